@@ -289,7 +289,7 @@ func (l *life) peerSettled(a netip.Addr, now time.Time) bool {
 	if !s.up() {
 		return false
 	}
-	return s.eor || s.graceful == unable && now.Sub(s.since) >= silentTime
+	return s.eor() || s.graceful == unable && now.Sub(s.since) >= silentTime
 }
 
 // silence returns when the next peer that sends no End-of-RIB counts as settled.
@@ -298,7 +298,7 @@ func (l *life) silence() time.Time {
 	defer l.mu.Unlock()
 	var t time.Time
 	for _, s := range l.sessions {
-		if at := s.since.Add(silentTime); s.up() && !s.eor && s.graceful == unable && at.After(time.Now()) {
+		if at := s.since.Add(silentTime); s.up() && !s.eor() && s.graceful == unable && at.After(time.Now()) {
 			t = earliest(t, at)
 		}
 	}
@@ -320,7 +320,7 @@ func (l *life) keepsStale(a netip.Addr, now time.Time) (stale bool, next time.Ti
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.sessions[a]
-	if !s.up() || !s.stale || s.eor {
+	if !s.up() || !s.stale || s.eor() {
 		return false, time.Time{}
 	}
 	if next = s.since.Add(l.r.pace.stale); s.graceful == unable || !now.Before(next) {
@@ -329,7 +329,7 @@ func (l *life) keepsStale(a netip.Addr, now time.Time) (stale bool, next time.Ti
 	return false, next
 }
 
-// learnCapabilities asks, for each new session, whether the peer will send End-of-RIB.
+// learnCapabilities reads, for each new session, whether the peer will send End-of-RIB, and for which families.
 func (l *life) learnCapabilities(ctx context.Context) error {
 	var ask []netip.Addr
 	l.mu.Lock()
@@ -344,14 +344,20 @@ func (l *life) learnCapabilities(ctx context.Context) error {
 		s, err := l.client.ListPeer(ctx, &api.ListPeerRequest{Address: a.String()})
 		err = list(s, err, func(x *api.ListPeerResponse) {
 			known := unable
+			var offered familySet
 			for _, c := range x.Peer.GetState().GetRemoteCap() {
 				if is(c, "GracefulRestartCapability") {
 					known = able
+				}
+				if m := new(api.MultiProtocolCapability); c.UnmarshalTo(m) == nil {
+					offered |= setOf(m.Family)
 				}
 			}
 			l.mu.Lock()
 			if s := l.sessions[a]; s.up() {
 				s.graceful, s.stale = known, x.Peer.GetGracefulRestart().GetPeerRestarting()
+				s.restartTime = time.Duration(x.Peer.GetGracefulRestart().GetPeerRestartTime()) * time.Second
+				s.families &= offered
 			}
 			l.mu.Unlock()
 		})

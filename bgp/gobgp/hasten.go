@@ -63,10 +63,15 @@ func (l *life) hasten(ctx context.Context, now time.Time) error {
 	for a, s := range l.sessions {
 		why := s.rest
 		s.rest = awake
-		if _, ours := l.peers[a]; !ours || s.state != api.PeerState_IDLE {
+		p, ours := l.peers[a]
+		if !ours || s.state != api.PeerState_IDLE {
 			continue
 		}
-		if why == ended && s.ends.take(hastenEnds, now) || why == refused && s.refusals.take(hastenRefusals, now) {
+		ends := hastenEnds
+		if p.Node != "" {
+			ends = hastenRefusals // it runs GoBGP too: refused, it would rest and refuse in turn
+		}
+		if why == ended && s.ends.take(ends, now) || why == refused && s.refusals.take(hastenRefusals, now) {
 			due[a] = s.idled
 		}
 	}
@@ -82,7 +87,7 @@ func (l *life) hasten(ctx context.Context, now time.Time) error {
 
 // wakePeer ends the rest that began at idled.
 func (l *life) wakePeer(ctx context.Context, addr string, idled time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout) // giving up halfway leaves the peer disabled until the next resync
 	defer cancel()
 	look := func() (p *api.Peer, err error) {
 		s, err := l.client.ListPeer(ctx, &api.ListPeerRequest{Address: addr})

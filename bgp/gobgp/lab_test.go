@@ -101,7 +101,7 @@ func (l *lab) startPaced(p pace, change ...func(*Config)) {
 			l.inst.Store(inst)
 			return inst, nil
 		},
-		Routes: l.routes.update, Replace: l.routes.replace, Synced: l.routes.markSynced,
+		Routes: l.routes.update, Replace: l.routes.replace, Synced: l.routes.markSynced, Installed: l.routes.byGateway,
 	}
 	for _, f := range change {
 		f(&cfg)
@@ -237,6 +237,18 @@ func (r *recorder) replace(routes []model.Route) {
 			r.deleted = append(r.deleted, p)
 		}
 	}
+}
+
+func (r *recorder) byGateway() map[netip.Addr][]netip.Prefix {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out := map[netip.Addr][]netip.Prefix{}
+	for p, via := range r.table {
+		if len(via) == 1 {
+			out[via[0]] = append(out[via[0]], p)
+		}
+	}
+	return out
 }
 
 func (r *recorder) markSynced() {

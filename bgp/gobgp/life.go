@@ -48,6 +48,7 @@ type life struct {
 	martianAt time.Time                    // when a martian route was last logged; emit's alone
 	linkLocal map[netip.Addr]link          // link-local peers, with their links; emit's alone
 	parallel  map[netip.Prefix][]*api.Path // see remember; emit's alone
+	retention retention
 
 	mu       sync.Mutex
 	gateAddr netip.Addr // whose session is no peer's
@@ -69,14 +70,16 @@ type outcome struct {
 
 // session is what the events told about one peer.
 type session struct {
-	state    api.PeerState_SessionState
-	since    time.Time // of the state
-	asn      uint32    // the peer's, as it said last
-	eor      bool      // End-of-RIB received in the present session
-	greeted  bool      // our routes were sent ahead of the gate
-	graceful capability
-	stale    bool // the speaker still holds routes of the session before
-	flaps    int  // how often an established session ended in this life
+	state       api.PeerState_SessionState
+	since       time.Time // of the state
+	asn         uint32    // the peer's, as it said last
+	families    familySet // that the present session may carry
+	eors        familySet // whose End-of-RIB was received in it
+	greeted     bool      // our routes were sent ahead of the gate
+	graceful    capability
+	restartTime time.Duration // of the peer's capability; 0: not known
+	stale       bool          // the speaker still holds routes of the session before
+	flaps       int           // how often an established session ended in this life
 	// rest: it went down, at idled, and is to be woken (hasten.go) as often as is allowed.
 	rest           rest
 	flooded        bool // it told more routes than it may (floods.go)
@@ -86,6 +89,21 @@ type session struct {
 }
 
 func (s *session) up() bool { return s != nil && s.state == api.PeerState_ESTABLISHED }
+
+// eor reports whether the peer has sent End-of-RIB for every family of the session (RFC 4724, section 2).
+func (s *session) eor() bool { return s.eors != 0 && s.families&^s.eors == 0 }
+
+// familySet is a set of unicast address families.
+type familySet uint8
+
+func setOf(families ...*api.Family) (s familySet) {
+	for _, f := range families {
+		if unicast(f) {
+			s |= 1 << f.Afi
+		}
+	}
+	return s
+}
 
 // capability says whether the peer announced graceful restart, and so sends End-of-RIB.
 type capability uint8
@@ -211,8 +229,8 @@ func (l *life) emit(ctx context.Context, events <-chan *api.WatchEventResponse, 
 	if l.hold {
 		table = map[netip.Prefix]model.Route{}
 	}
-	take := func(ev *api.WatchEventResponse) {
-		for _, c := range l.take(ev) {
+	collect := func(changes []change) {
+		for _, c := range changes {
 			switch {
 			case table == nil:
 				if len(pending) == 0 {
@@ -244,16 +262,19 @@ func (l *life) emit(ctx context.Context, events <-chan *api.WatchEventResponse, 
 	for {
 		select {
 		case ev := <-events:
-			take(ev)
+			collect(l.retain(l.take(ev)))
 			if len(pending) >= maxPending {
 				send()
 			}
+		case now := <-l.retention.poll:
+			collect(l.expire(now))
 		case <-flush.C:
 			send()
 		case <-l.syncNow:
 			// The End-of-RIBs that made the loop decide came through here, behind the routes.
 			send()
 			if table != nil {
+				l.retainMesh(table, time.Now())
 				routes := make([]model.Route, 0, len(table))
 				for _, r := range table {
 					routes = append(routes, r)
@@ -355,12 +376,14 @@ func (l *life) takePeer(p *api.Peer) {
 	if was != state {
 		s.state, s.since = state, now
 		if state == api.PeerState_ESTABLISHED {
-			s.eor, s.greeted, s.graceful, s.stale = false, false, unknown, false
+			s.families, s.eors = setOf(families(a)...), 0
+			s.greeted, s.graceful, s.restartTime, s.stale = false, unknown, 0, false
 			s.refusals = allowance{}
 		} else if was == api.PeerState_ESTABLISHED {
 			s.flaps++
 		}
 	}
+	restartTime, flaps := s.restartTime, s.flaps
 	l.mu.Unlock()
 	switch {
 	case down == refused:
@@ -375,29 +398,21 @@ func (l *life) takePeer(p *api.Peer) {
 		l.r.changed()
 	case was == api.PeerState_ESTABLISHED:
 		l.log.Warn("session is down", "peer", a.String(), "after", lasted.Round(time.Millisecond))
+		// Events do not say whether the end was graceful. The state of link-local peers does, and must: it is read
+		// ahead of the events.
+		if peer, ok := configOf(l.r.desired(), a); ok && (p.GracefulRestart == nil || p.GracefulRestart.PeerRestarting) {
+			l.retention.begin(peer, now.Add(restartTime), flaps)
+		}
 		l.loop.Poke()
 		l.r.changed()
 	}
 }
 
 func (l *life) takeEOR(p *api.Path) {
-	a, err := netip.ParseAddr(p.NeighborIp)
-	if err != nil {
-		return
-	}
-	a = a.Unmap()
-	from := []netip.Addr{a}
-	if linkLocal(a) {
-		from = nil
-		on, _ := l.linksOf(p)
-		for _, link := range on {
-			from = append(from, a.WithZone(link))
-		}
-	}
 	l.mu.Lock()
-	for _, a := range from {
+	for _, a := range l.sourcesOf(p) {
 		if s := l.sessions[a]; s != nil {
-			s.eor = true
+			s.eors |= setOf(p.Family)
 		}
 	}
 	l.mu.Unlock()

@@ -128,11 +128,28 @@ func (l *life) remember(paths []*api.Path) {
 	}
 }
 
+// sourcesOf returns the peers that the path may be from: one, unless a router is the peer on several links.
+func (l *life) sourcesOf(p *api.Path) (peers []netip.Addr) {
+	from, err := netip.ParseAddr(p.NeighborIp)
+	if err != nil {
+		return nil
+	}
+	if !linkLocal(from) {
+		return []netip.Addr{from.Unmap()}
+	}
+	for a, x := range l.linkLocal {
+		if a.WithZone("") == from && x.id == p.SourceId && (x.asn == 0 || x.asn == p.SourceAsn) {
+			peers = append(peers, a)
+		}
+	}
+	return peers
+}
+
 // linksOf returns the links of the link-local peers that the path may be from, and whether they
 // are internal ones. All of them lead there: they are links to one router.
 func (l *life) linksOf(p *api.Path) (on []string, internal bool) {
-	for a, x := range l.linkLocal {
-		if x.routes && a.WithZone("").String() == p.NeighborIp && x.id == p.SourceId && (x.asn == 0 || x.asn == p.SourceAsn) {
+	for _, a := range l.sourcesOf(p) {
+		if x := l.linkLocal[a]; x.routes {
 			on, internal = append(on, a.Zone()), x.internal
 		}
 	}

@@ -74,6 +74,12 @@ protocol bgp node {
 	l.eventually("in sync again", func() bool { return l.routes.syncs() == 2 })
 	via("2001:db8:1::/48", one)
 	via("192.0.2.0/24", two)
+
+	// So they do when a router restarts, and refuses connections before it is back.
+	two.crashAndRefuse()
+	two.startBird()
+	l.eventually("End-of-RIB", func() bool { s := l.status(two.addr); return s.State == "Established" && s.EndOfRIB })
+	via("192.0.2.0/24", two)
 	if lost := l.routes.lost(); len(lost) > 0 {
 		t.Errorf("lost %v", lost)
 	}

@@ -32,7 +32,7 @@ func transit(s *bgp.Speaker, p bgp.Peer) bool {
 	accept := func(r model.FilterRule) bool { return r.Accept }
 	for _, name := range strings.Split(p.Filters, ",") {
 		f := s.Filter(name)
-		if f != nil && slices.ContainsFunc(families(p), func(of *api.Family) bool {
+		if f != nil && slices.ContainsFunc(families(p.Addr), func(of *api.Family) bool {
 			return slices.ContainsFunc(f.Rules(true, of.Afi == api.Family_AFI_IP6), accept)
 		}) {
 			return true

@@ -48,6 +48,8 @@ type Config struct {
 	Routes  func(model.RouteUpdate)
 	Replace func([]model.Route)
 	Synced  func()
+	// Installed, when set, returns the learned routes in the kernel that have one gateway, by that gateway.
+	Installed func() map[netip.Addr][]netip.Prefix
 	// Restarting says that an earlier agent may have run on this node a moment ago: the
 	// kernel may hold learned routes, and the peers may keep ours (RFC 4724).
 	Restarting bool

@@ -373,9 +373,6 @@ func TestMeshKilled(t *testing.T) {
 		up()
 		t.Logf("all sessions are back after %v", time.Since(begin).Round(time.Millisecond))
 	}
-	if strings.Contains(nodes[0].log.String(), "Can't find configuration") {
-		return // these nodes share a host, and so reach listeners on the loopback before neighbours do (door)
-	}
 	for _, l := range nodes {
 		if lost := l.routes.lost(); len(lost) != 0 {
 			t.Errorf("a node dropped %v", lost)
@@ -387,7 +384,7 @@ func TestMeshKilled(t *testing.T) {
 // gets one entry for each.
 func (r *router) refuse(port string) (tries <-chan struct{}, stop func()) {
 	r.l.t.Helper()
-	ln, err := listenIn(r.name, net.JoinHostPort(r.addr.String(), port))
+	ln, err := listenIn(r.name, net.JoinHostPort("", port))
 	if err != nil {
 		r.l.t.Fatal(err)
 	}

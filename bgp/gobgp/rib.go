@@ -19,6 +19,7 @@ type change struct {
 	local  bool            // the best path is one that was put into the speaker over its API
 	// martian: it has next hops and they are left out, since nobody may lead there.
 	martian bool
+	path    *api.Path // the first of the prefix in the event; of a withdrawal, the one that was best
 }
 
 // decode turns a table event into changes. With multipath on, an event holds the best paths of
@@ -34,7 +35,7 @@ func decode(paths []*api.Path, links func(*api.Path) ([]string, bool)) []change 
 			continue
 		}
 		if n := len(out); n == 0 || out[n-1].prefix != prefix {
-			out = append(out, change{prefix: prefix})
+			out = append(out, change{prefix: prefix, path: p})
 		}
 		c := &out[len(out)-1]
 		switch {

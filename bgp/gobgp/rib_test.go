@@ -110,7 +110,11 @@ func TestDecode(t *testing.T) {
 		if c.links == nil {
 			c.links = on()
 		}
-		if got := decode(c.paths, c.links); !reflect.DeepEqual(got, c.want) {
+		got := decode(c.paths, c.links)
+		for i := range got {
+			got[i].path = nil
+		}
+		if !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

@@ -118,7 +118,7 @@ func (r *Reconciler) peerStatus(l *life, p bgp.Peer, now time.Time) PeerStatus {
 	}
 	if l != nil {
 		if x := l.sessions[p.Addr]; x != nil {
-			s.State, s.Since, s.Flaps, s.EndOfRIB = stateName(x.state), x.since, x.flaps, x.eor
+			s.State, s.Since, s.Flaps, s.EndOfRIB = stateName(x.state), x.since, x.flaps, x.eor()
 			s.ASN = cmp.Or(s.ASN, x.asn)
 			if x.state != api.PeerState_ESTABLISHED {
 				s.Why = whyDown(l.inst, &p, x, now)

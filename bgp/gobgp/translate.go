@@ -48,7 +48,7 @@ func apiPeer(p bgp.Peer, restarting bool) *api.Peer {
 			LocalRestarting: restarting,
 		},
 	}
-	for _, f := range families(p) {
+	for _, f := range families(p.Addr) {
 		out.AfiSafis = append(out.AfiSafis, &api.AfiSafi{
 			PrefixLimits:      &api.PrefixLimit{Family: f, MaxPrefixes: p.MaxPrefixes},
 			Config:            &api.AfiSafiConfig{Family: f, Enabled: true},
@@ -74,12 +74,12 @@ func apiPeer(p bgp.Peer, restarting bool) *api.Peer {
 	return out
 }
 
-// families are what a session is to carry.
-func families(p bgp.Peer) []*api.Family {
-	if p.Addr.Zone() != "" {
+// families are what a session with the peer is to carry.
+func families(peer netip.Addr) []*api.Family {
+	if peer.Zone() != "" {
 		return []*api.Family{familyOf(false), familyOf(true)}
 	}
-	return []*api.Family{familyOf(p.Addr.Is6())}
+	return []*api.Family{familyOf(peer.Is6())}
 }
 
 // description tells the reader of `gobgp neighbor` where a session comes from. It plays no part

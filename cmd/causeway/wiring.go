@@ -204,6 +204,7 @@ func (a *agent) newSpeaker() error {
 				a.routes.InSync(model.OwnerBGP)
 			}
 		},
+		Installed:  func() map[netip.Addr][]netip.Prefix { return a.routes.ByGateway(model.OwnerBGP) },
 		Restarting: a.intent.Restarting(),
 	})
 	return nil

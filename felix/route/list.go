@@ -32,6 +32,24 @@ func (t *Table) List(most int) (out []model.TableRoute, more int) {
 	return out, more
 }
 
+// ByGateway returns the owner's routes in the kernel that have one gateway, by that gateway. Routes of an earlier agent
+// that no owner has claimed are included.
+func (t *Table) ByGateway(owner model.Owner) map[netip.Addr][]netip.Prefix {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	out := map[netip.Addr][]netip.Prefix{}
+	for p, e := range t.core.entries.All() {
+		f := e.used()
+		if f == nil || !f.ours || len(f.group.hops) != 1 || !f.stale && t.core.owners[e.owner].owner != owner {
+			continue
+		}
+		if gw := f.group.hops[0].gw; gw.IsValid() {
+			out[gw] = append(out[gw], p)
+		}
+	}
+	return out
+}
+
 // used is the route of the main table that the kernel takes to the prefix: that of the least metric; nil: there is none.
 func (e *entry) used() (best *fibEntry) {
 	for f := e.fib; f != nil; f = f.next {

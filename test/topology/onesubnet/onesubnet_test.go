@@ -52,7 +52,8 @@ func TestOneSubnet(t *testing.T) {
 		{"17 a peer leads nodes' addresses astray", ledAstray},
 		{"18 pools translate what leaves them", natOutgoing},
 		{"19 all speakers end at once, and all agents", allEnd},
-		{"20 DEL leaves nothing", delAll},
+		{"20 two agents restart, and one is late", oneIsLate},
+		{"21 DEL leaves nothing", delAll},
 	} {
 		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
 			t.FailNow() // the fabric is not as the next scenario needs it

@@ -51,3 +51,29 @@ func allEnd(t *testing.T, f *scenario.Fabric) {
 	}
 	streams.LostNothing(t)
 }
+
+// oneIsLate restarts two agents, of which one is in sync before the other is back, as when an image is slow to pull.
+func oneIsLate(t *testing.T, f *scenario.Fabric) {
+	ctx := scenario.Context(t, 2*time.Minute)
+	nodes := []*lab.Node{f.Node("n1"), f.Node("n2")}
+	streams := operator.StartStreams(ctx, t, nodes[0].Pods()[0], nodes[1].Pods()[0])
+	streams = append(streams, operator.StartStreams(ctx, t, nodes[1].Pods()[0], nodes[0].Pods()[0])...)
+	for _, n := range nodes {
+		if err := n.Daemon("agent").Kill(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, n := range nodes {
+		if err := n.Daemon("agent").Start(ctx); err != nil {
+			t.Fatal(err)
+		}
+		operator.Await(t, time.Minute, n, "the speaker is in sync", func(st status.Status) error {
+			if !st.Speaker.Synced {
+				return errors.New("not yet")
+			}
+			return nil
+		})
+	}
+	meshed(t, f, "n1", "n2", "n3")
+	streams.LostNothing(t)
+}

@@ -1,0 +1,123 @@
+package gobgp
+
+import (
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	api "github.com/osrg/gobgp/v3/api"
+
+	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/reconcile"
+)
+
+const keptRoute, staleRoute = "192.0.2.0/24", "198.51.100.0/24"
+
+// crashAndRefuse kills BIRD and closes the node's next two connections, as a daemon does that is not configured yet.
+func (r *router) crashAndRefuse() {
+	r.l.t.Helper()
+	r.killBird()
+	r.l.eventually("the port is free", func() bool { return !strings.Contains(r.run("ss", "-ltn"), ":179") })
+	tries, stop := r.refuse("179")
+	defer stop()
+	r.l.eventually("two connections", func() bool { return len(tries) >= 2 })
+}
+
+// returnsWithFewer starts BIRD again without staleRoute, which must be the only route that was ever removed.
+func returnsWithFewer(l *lab, r *router) {
+	r.bird([]string{keptRoute}, "")
+	l.eventually("the stale route is removed", func() bool { return l.routes.via(staleRoute) == nil })
+	if lost := fmt.Sprint(l.routes.lost()); lost != "["+staleRoute+"]" {
+		l.t.Errorf("removed %s", lost)
+	}
+}
+
+// TestFailedConnectionInRestart: a restarting peer's routes outlast failed connections (RFC 4724, section 4.2), and
+// are removed by whatever ends the restart.
+func TestFailedConnectionInRestart(t *testing.T) {
+	t.Parallel()
+	removed := func(l *lab) {
+		l.set()
+		l.eventually("its routes are removed", func() bool { return l.routes.len() == 0 })
+	}
+	for name, end := range map[string]func(*lab, *router){
+		"it returns":    returnsWithFewer,
+		"it is deleted": func(l *lab, _ *router) { l.want.Peers = nil; removed(l) },
+		"it is filtered": func(l *lab, _ *router) {
+			l.want.Filters = []model.BGPFilter{{Name: "f", ImportV4: []model.FilterRule{{}}}}
+			removed(l)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t)
+			r := l.router(65001, func(p *bgp.Peer) { p.Filters = "f" })
+			l.want.Filters = []model.BGPFilter{{Name: "f"}}
+			l.start()
+			r.bird([]string{keptRoute, staleRoute}, "")
+			l.eventually("its routes", func() bool { return l.routes.len() == 2 && l.routes.syncs() == 1 })
+			r.crashAndRefuse()
+			if lost := l.routes.lost(); len(lost) > 0 {
+				t.Fatalf("removed %v", lost)
+			}
+			end(l, r)
+		})
+	}
+}
+
+func TestRetainedRoutesExpire(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	r := l.router(65001)
+	l.start()
+	r.bird([]string{staleRoute}, "graceful restart time 7;")
+	l.eventually("its route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+	r.crashAndRefuse()
+	l.eventually("its route is removed", func() bool { return l.routes.len() == 0 })
+}
+
+// TestPeersAbsentAtRestart: a restarted speaker keeps the routes to a mesh node that is late, and not those through a router.
+func TestPeersAbsentAtRestart(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	node, tor := l.router(ownASN, func(p *bgp.Peer) { p.Mesh = true }), l.router(65001)
+	quick := defaultPace
+	quick.gate, quick.window = time.Second, time.Second
+	l.startPaced(quick)
+	node.bird([]string{keptRoute, staleRoute}, "")
+	tor.bird([]string{"203.0.113.0/24"}, "")
+	l.eventually("routes", func() bool { return l.routes.len() == 3 && l.routes.syncs() == 1 })
+	node.killBird()
+	tor.killBird()
+	l.kill()
+	l.eventually("in sync again", func() bool { return l.routes.syncs() == 2 })
+	if lost := fmt.Sprint(l.routes.lost()); lost != "[203.0.113.0/24]" {
+		t.Fatalf("removed %s", lost)
+	}
+	l.routes.mu.Lock()
+	l.routes.deleted = nil
+	l.routes.mu.Unlock()
+	returnsWithFewer(l, node)
+}
+
+// TestEndOfRIBOfEachFamily: the routes of a session with two families are complete after the second End-of-RIB.
+func TestEndOfRIBOfEachFamily(t *testing.T) {
+	t.Parallel()
+	log := slog.New(slog.DiscardHandler)
+	peer := netip.MustParseAddr("fe80::1%eth1")
+	l := &life{
+		r: New(Config{Log: log}), log: log, loop: (&reconcile.Loop{Log: log}).Init(),
+		sessions: map[netip.Addr]*session{}, linkLocal: map[netip.Addr]link{peer: {routes: true}},
+	}
+	l.takePeer(&api.Peer{State: &api.PeerState{NeighborAddress: peer.String(), SessionState: api.PeerState_ESTABLISHED}})
+	for _, v6 := range []bool{false, true} {
+		l.takeEOR(&api.Path{NeighborIp: "fe80::1", Family: familyOf(v6)})
+		if got := l.peerSettled(peer, time.Now()); got != v6 {
+			t.Errorf("after End-of-RIB of %s: complete is %t", familyOf(v6), got)
+		}
+	}
+}
