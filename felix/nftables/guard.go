@@ -15,8 +15,8 @@ import (
 const (
 	encapGuard    = "encap-guard"
 	encapDrop     = "encap-drop"
-	encapNodes4   = "encap-nodes-4"
-	encapNodes6   = "encap-nodes-6"
+	encapNodes4   = "encap-sources-4"
+	encapNodes6   = "encap-sources-6"
 	encapDropped4 = "encap-dropped-4"
 	encapDropped6 = "encap-dropped-6"
 )
@@ -118,7 +118,7 @@ func (s *ruleset) look(c *chain, nodes *set, what, packets string, pods bool, ot
 	for _, m := range others {
 		add(true, what+" for a device of the host's own", packets, m, "return")
 	}
-	add(false, what+" that no node sent", packets, "fib daddr type local", ip(nodes.family)+" saddr . meta nfproto != @"+nodes.name, "goto", encapDrop)
+	add(false, what+" that no node sent", packets, "fib daddr type local", netKey(ip(nodes.family)+" saddr", nodes.family), "!= @"+nodes.name, "goto", encapDrop)
 	c.fallback = append(c.fallback, rule{and(packets, "fib daddr type local goto", encapDrop), what + " that no node sent"})
 }
 

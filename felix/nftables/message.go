@@ -21,8 +21,6 @@ const (
 	subsystem   = 10 // NFNL_SUBSYS_NFTABLES
 	groupEvents = 7  // NFNLGRP_NFTABLES
 	nfprotoINet = 1
-	nfprotoIPv4 = 2
-	nfprotoIPv6 = 10
 	headerLen   = 4 // struct nfgenmsg
 
 	msgNewTable   = 0

@@ -137,9 +137,9 @@ func (s *set) typ() string {
 	case kindIP, kindRecent, kindPace:
 		return s.addrType()
 	case kindNet:
-		// The second field says nothing. Without one nft would read all sets of prefixes as a
+		// The second field matches all (netKey). Without one nft would read all sets of prefixes as a
 		// whole whenever a member of any set changes: 50 ms for 10,000 prefixes.
-		return s.addrType() + " . nf_proto"
+		return s.addrType() + " . inet_proto"
 	case kindIPPort:
 		return s.addrType() + " . inet_proto . inet_service"
 	case kindDispatch:
@@ -209,9 +209,8 @@ func ends(p netip.Prefix) (first, last string) {
 func (s *set) memberKey(m policy.Member) string {
 	switch s.kind {
 	case kindNet:
-		family := string([]byte{familyNumber(s.family), 0, 0, 0})
 		first, last := ends(m.Prefix)
-		return first + family + last + family
+		return first + "\x00\x00\x00\x00" + last + "\xff\x00\x00\x00"
 	case kindIPPort:
 		b := append(m.Prefix.Addr().AsSlice(), m.Protocol, 0, 0, 0)
 		b = binary.BigEndian.AppendUint16(b, m.Port)
@@ -256,11 +255,7 @@ func (s *set) text(key string) []string {
 	case kindIP:
 		return []string{addr(key)}
 	case kindNet:
-		family := "ipv4"
-		if s.family == policy.IPv6 {
-			family = "ipv6"
-		}
-		return []string{span(key[:n], key[n+4:2*n+4]), family}
+		return []string{span(key[:n], key[n+4:2*n+4]), fmt.Sprintf("%d-%d", key[n], key[2*n+4])}
 	case kindIPPort:
 		return []string{addr(key[:n]), fmt.Sprint(key[n]), fmt.Sprint(binary.BigEndian.Uint16([]byte(key[n+4:])))}
 	case kindDispatch:
@@ -291,9 +286,20 @@ func identifier(name string) bool {
 	return true
 }
 
-func familyNumber(f policy.Family) byte {
+// netKey is what a rule looks up in a set of kindNet. The second field is read from the packet: for a meta field of
+// one byte nft 1.0.6 adds a byte swap, which Linux 7.3 refuses.
+func netKey(addr string, f policy.Family) string {
 	if f == policy.IPv6 {
-		return nfprotoIPv6
+		return addr + " . ip6 nexthdr"
 	}
-	return nfprotoIPv4
+	return addr + " . ip protocol"
+}
+
+// setName is the kernel's name of a policy's set. Release 3af8cfb has sets of prefixes of another type under the ID
+// itself; with a name of their own, an upgrade or a rollback replaces them like any other set.
+func setName(id policy.SetID) string {
+	if k, _, _ := policy.KindOf(id); k == policy.SetNet {
+		return "r" + string(id[1:])
+	}
+	return string(id)
 }

@@ -171,9 +171,9 @@ func (d dialect) match(r *policy.Rule, f policy.Family) (text string, ok bool) {
 				case port:
 					what += " . meta l4proto . " + e.port
 				case k == policy.SetNet:
-					what += " . meta nfproto"
+					what = netKey(e.addr, f)
 				}
-				m = append(m, what+" "+not+"@"+string(id))
+				m = append(m, what+" "+not+"@"+setName(id))
 			}
 		}
 		ask("", e.peer.In, false)

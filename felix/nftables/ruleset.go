@@ -183,7 +183,7 @@ func (s *ruleset) apply(d *policy.Delta) {
 		s.newSet(&d.NewSets[i])
 	}
 	for _, c := range d.ChangedSets {
-		x := s.t.sets[string(c.ID)]
+		x := s.t.sets[setName(c.ID)]
 		for _, m := range c.Add {
 			s.t.setMember(x.name, x.memberKey(m), "")
 		}
@@ -236,14 +236,14 @@ func (s *ruleset) apply(d *policy.Delta) {
 		s.hosts()
 	}
 	for _, id := range d.GoneSets {
-		s.t.removeSet(string(id))
+		s.t.removeSet(setName(id))
 	}
 }
 
 var setKinds = [...]kind{policy.SetIP: kindIP, policy.SetNet: kindNet, policy.SetIPPort: kindIPPort}
 
 func (s *ruleset) newSet(from *policy.Set) {
-	x := &set{name: string(from.ID), kind: setKinds[from.Kind], family: from.Family, comment: from.Origin, members: make(map[string]string, len(from.Members))}
+	x := &set{name: setName(from.ID), kind: setKinds[from.Kind], family: from.Family, comment: from.Origin, members: make(map[string]string, len(from.Members))}
 	for _, m := range from.Members {
 		x.members[x.memberKey(m)] = ""
 	}
