@@ -30,7 +30,7 @@ type flow struct {
 
 func flowOf(p trace.Packet) flow {
 	f := flow{p.Src, p.Dst, p.Protocol, 0, 0}
-	if trace.HasPorts(p.Protocol) {
+	if trace.HasPorts(p.Protocol) && p.Protocol != unix.IPPROTO_UDPLITE { // Linux 7.3 tracks UDP-Lite by addresses alone
 		f.sport, f.dport = p.SrcPort, p.DstPort
 	}
 	return f
