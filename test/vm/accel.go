@@ -29,8 +29,19 @@ func (a accel) args() []string {
 	if a == kvm {
 		return []string{"-accel", "kvm", "-cpu", "host"}
 	}
-	// Emulated, a kernel that has erms copies byte by byte, and la57 makes each look-up of a page longer.
-	return []string{"-accel", "tcg,thread=multi", "-cpu", "max,-erms,-la57"}
+	// An old processor: emulated, erms, la57 and AVX are slower than the code that does without them.
+	return []string{"-accel", "tcg,thread=multi", "-cpu", "Nehalem,+rdrand"}
+}
+
+// cmdline is the kernel's command line.
+func (a accel) cmdline() string {
+	const common = "console=ttyS0 panic=-1 loglevel=4 mitigations=off no_timer_check" // a busy computer's clock fails that check
+	if a == kvm {
+		return common
+	}
+	// Without the TSC each reading of the clock is a system call and an emulated device. With random addresses QEMU
+	// translates a program and its libraries again at every start.
+	return common + " tsc=reliable norandmaps init_on_alloc=0"
 }
 
 // acceleration remembers that KVM does not work although its device is there (on a

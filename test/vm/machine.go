@@ -157,7 +157,7 @@ func (m *machine) args(a accel, lines []line) []string {
 	args := append(a.args(), "-m", fmt.Sprint(m.Memory), "-smp", fmt.Sprint(m.CPUs),
 		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-nic", "none",
 		"-kernel", m.kernel.image(), "-initrd", "/proc/self/fd/3",
-		"-append", "console=ttyS0 panic=-1 loglevel=4 mitigations=off no_timer_check", // a busy computer's clock fails that check
+		"-append", a.cmdline(),
 		"-device", "virtio-serial-pci,max_ports=8")
 	for i, l := range lines {
 		args = append(args, "-chardev", fmt.Sprintf("socket,id=%s,fd=%d", l.name, i+4))
