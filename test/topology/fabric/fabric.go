@@ -5,7 +5,6 @@ package fabric
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"time"
@@ -24,6 +23,7 @@ type Fabric struct {
 // Poll calls done until it returns nil or ctx ends, and then returns its last error.
 func Poll(ctx context.Context, what string, done func() error) error {
 	for {
+		began := time.Now()
 		err := done()
 		if err == nil {
 			return nil
@@ -31,7 +31,8 @@ func Poll(ctx context.Context, what string, done func() error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%s: gave up: %w", what, err)
-		case <-time.After(20 * time.Millisecond):
+		// Longer after an attempt that was expensive: polling must leave the processor to what it waits for.
+		case <-time.After(min(20*time.Millisecond+2*time.Since(began), lab.Slow(200*time.Millisecond))):
 		}
 	}
 }
@@ -47,14 +48,9 @@ func (f *Fabric) Agents() []*lab.Node {
 	return out
 }
 
-// Status asks the agent of a node, as an operator would: causewayctl in the node.
+// Status reads the status of a node's agent from its socket. It is polled, and causewayctl would cost two processes each time.
 func Status(ctx context.Context, n *lab.Node) (status.Status, error) {
-	var st status.Status
-	out, err := n.Exec(ctx, "causewayctl", "status", "--json")
-	if err != nil {
-		return st, err
-	}
-	return st, json.Unmarshal([]byte(out), &st)
+	return status.Fetch(ctx, n.Path("/run/causeway/agent.sock"))
 }
 
 // Established returns nil when every session of every agent is up and its routes are in

@@ -4,6 +4,7 @@ package onesubnet
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -102,6 +103,14 @@ func meshed(t *testing.T, f *scenario.Fabric, nodes ...string) {
 }
 
 func fullMesh(t *testing.T, f *scenario.Fabric) {
+	scenario.Eventually(t, time.Minute, "causewayctl status --json shows the sessions", func() error {
+		var st status.Status
+		out, err := f.Node("n1").Exec(t.Context(), "causewayctl", "status", "--json")
+		if err := errors.Join(err, json.Unmarshal([]byte(out), &st)); err != nil {
+			return err
+		}
+		return operator.Established(st, peersOf("n1", "n1", "n2", "n3")...)
+	})
 	ctx := scenario.Context(t, time.Minute)
 	meshed(t, f, "n1", "n2", "n3")
 	for _, n := range f.Agents() {

@@ -102,20 +102,10 @@ func Context(t *testing.T, d time.Duration) context.Context {
 func Eventually(t *testing.T, within time.Duration, what string, done func() error) {
 	t.Helper()
 	within = lab.Slow(max(within, leastPatience))
-	deadline := time.Now().Add(within)
-	for {
-		err := done()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %s: %v", what, within, err)
-		}
-		select {
-		case <-t.Context().Done():
-			t.Fatal(t.Context().Err())
-		case <-time.After(20 * time.Millisecond):
-		}
+	ctx, cancel := context.WithTimeout(t.Context(), within)
+	defer cancel()
+	if err := fabric.Poll(ctx, fmt.Sprintf("%s, within %s", what, within), done); err != nil {
+		t.Fatal(err)
 	}
 }
 

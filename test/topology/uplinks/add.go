@@ -19,25 +19,29 @@ import (
 // stages are how far an ADD can have come when its agent is killed.
 var stages = []string{"nothing", "promised", "linked", "routed", "answered"}
 
-// killedInADD kills the agent at ever later moments of an ADD until every stage was hit, and looks for leaks after each
+// killedInADD kills the agent at different moments of an ADD until every stage was hit, and looks for leaks after each
 // DEL.
 func killedInADD(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, 5*time.Minute)
 	n := f.Node("n2")
 	before, links := addresses(t, n), podLinks(ctx, t, n)
 	hit := map[string]int{}
-	delay := time.Duration(0)
+	delay := lab.Slow(4 * time.Millisecond)
 	for round := range 200 {
-		missing := slices.ContainsFunc(stages, func(s string) bool { return hit[s] == 0 })
-		if !missing && round >= 25 {
-			break
+		target := slices.IndexFunc(stages, func(s string) bool { return hit[s] == 0 })
+		if target < 0 {
+			if round >= 25 {
+				break
+			}
+			target = round % len(stages)
 		}
 		stage := victim(ctx, t, n, fmt.Sprintf("victim%d", round), links, delay)
 		hit[stage]++
-		if stage == "answered" {
-			delay = 0
+		// Towards the target, by factors: an ADD takes 5 ms on an idle machine and 500 on a busy one.
+		if slices.Index(stages, stage) < target {
+			delay = delay * 4 / 3
 		} else {
-			delay += lab.Slow(500 * time.Microsecond)
+			delay = delay * 4 / 5
 		}
 		if after := addresses(t, n); !maps.Equal(before, after) {
 			t.Fatalf("round %d, killed when %s: the agent keeps %v, at first %v", round, stage, after, before)

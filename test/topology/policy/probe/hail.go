@@ -52,14 +52,17 @@ func (h *Hail) String() string { return h.from.String() }
 // Sent is how many datagrams the sender's kernel took so far.
 func (h *Hail) Sent() int64 { return h.sent.Load() }
 
-// run keeps the pace by the clock, as traffic.Stream does: after a stall it catches up.
+// run keeps the pace by the clock. After a stall it catches up by maxBurst rounds at most: on a busy machine the
+// backlog would grow faster than it is sent.
 func (h *Hail) run(interval time.Duration, targets []netip.AddrPort) {
+	const maxBurst = 10
 	defer close(h.ended)
 	start := time.Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for round := 0; ; {
-		for due := int(time.Since(start)/interval) + 1; round < due; round++ {
+		due := int(time.Since(start)/interval) + 1
+		for round = max(round, due-maxBurst); round < due; round++ {
 			for _, to := range targets {
 				c := h.conns[0]
 				if to.Addr().Is6() {
