@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/policy"
@@ -68,7 +69,17 @@ func (s *ruleset) beginGuard() {
 	}
 }
 
+// ofAdoptedGuard reports whether the guard of an earlier agent is in force and may use the set, which the kernel then
+// refuses to delete.
+func (t *table) ofAdoptedGuard(set string) bool {
+	c := t.chains[encapGuard]
+	return c != nil && c.adopt && strings.HasPrefix(set, "encap-")
+}
+
 func (s *ruleset) guard(g *guard) {
+	if c := s.t.chains[encapGuard]; c != nil && c.adopt {
+		s.t.all() // prunes its sets
+	}
 	c := &chain{name: encapGuard}
 	for i, f := range []policy.Family{policy.IPv4, policy.IPv6} {
 		x, v := s.t.sets[[]string{encapNodes4, encapNodes6}[i]], &g.families[i]

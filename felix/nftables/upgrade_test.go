@@ -48,3 +48,25 @@ func TestUpgradeOfPrefixSets(t *testing.T) {
 		t.Errorf("%s\n%s\nwant %s\n%s", handle(), got, wantHandle, want)
 	}
 }
+
+// TestUpgradeOfGuard: an adopted guard may use a set that this agent does not know. Policy goes on until the guard is
+// replaced, and the set is removed with it.
+func TestUpgradeOfGuard(t *testing.T) {
+	n, r := node(t)
+	guard := [2]model.EncapGuard{{VXLANPort: 4789, Sources: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}}}
+	kerneltest.Must(t, r.Guard(t.Context(), guard, nil))
+	r.Stop()
+	n.Lab.Run(t, "nft", "add set inet causeway encap-nodes-4 { type ipv4_addr; }; add rule inet causeway encap-guard ip saddr @encap-nodes-4 return")
+
+	r = start(t, n.Lab)
+	n.Backend = r
+	web(n, "app=a")
+	kerneltest.Must(t, n.Engine.SetEndpoint(kerneltest.Pod(0, "app=a")))
+	r.InSync()
+	n.Flush()
+	n.Expect("with the old guard", "outside > pod0:80 yes", "outside > pod0:81 no")
+	kerneltest.Must(t, r.Guard(t.Context(), guard, nil))
+	if got := table(n); strings.Contains(got, "encap-nodes-4") {
+		t.Errorf("the old set is left:\n%s", got)
+	}
+}
