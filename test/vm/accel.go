@@ -40,8 +40,8 @@ func (a accel) cmdline() string {
 		return common
 	}
 	// Without the TSC each reading of the clock is a system call and an emulated device. With random addresses QEMU
-	// translates a program and its libraries again at every start.
-	return common + " tsc=reliable norandmaps init_on_alloc=0"
+	// translates a program and its libraries again at every start. And clearing memory ahead of its use is slow.
+	return common + " tsc=reliable norandmaps init_on_alloc=0 transparent_hugepage=never"
 }
 
 // acceleration remembers that KVM does not work although its device is there (on a
