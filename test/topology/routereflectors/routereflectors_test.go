@@ -135,15 +135,19 @@ func reflected(t *testing.T, f *scenario.Fabric) {
 		}
 		for _, n := range f.Agents() {
 			scenario.Eventually(t, 15*time.Second, n.Name()+": routes", func() error { return directRoutes(ctx, n, v6, blocks) })
-			rib, err := operator.RIB(ctx, n, v6)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for block, owner := range blocks {
-				if err := pathsAreRight(n.Name(), owner, rib[block], v6); err != nil {
-					t.Errorf("%s: %s of %s: %v: %+v", n, block, owner, err, rib[block])
+			// The kernel keeps its routes while sessions restart: they say nothing of the speaker's.
+			scenario.Eventually(t, 15*time.Second, n.Name()+": paths", func() error {
+				rib, err := operator.RIB(ctx, n, v6)
+				if err != nil {
+					return err
 				}
-			}
+				for block, owner := range blocks {
+					if err := pathsAreRight(n.Name(), owner, rib[block], v6); err != nil {
+						return fmt.Errorf("%s of %s: %w: %+v", block, owner, err, rib[block])
+					}
+				}
+				return nil
+			})
 		}
 	}
 }
