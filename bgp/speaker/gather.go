@@ -45,6 +45,11 @@ func (g *gathered) SendMsg(m any) error {
 	}
 	ev, _ := m.(*api.WatchEventResponse)
 	paths := ev.GetTable().GetPaths()
+	if ev.GetTable() != nil && len(paths) == 0 {
+		// GoBGP sends one for each path that changes no best path (v3.37.0, server.notifyBestWatcher): a route that
+		// a soft reset leaves as it is, a refused one, a worse one.
+		return nil
+	}
 	if len(paths) == 0 || paths[0].Nlri == nil { // a peer event, or an End-of-RIB marker
 		if err := g.flush(); err != nil {
 			return err

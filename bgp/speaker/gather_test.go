@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	api "github.com/osrg/gobgp/v3/api"
@@ -55,12 +56,14 @@ func table(prefixes ...string) *api.WatchEventResponse {
 	return &api.WatchEventResponse{Event: &api.WatchEventResponse_Table{Table: t}}
 }
 
-func TestGather(t *testing.T) {
+func TestGather(t *testing.T) { synctest.Test(t, testGather) }
+
+func testGather(t *testing.T) {
 	peer := &api.WatchEventResponse{Event: &api.WatchEventResponse_Peer{Peer: &api.WatchEventResponse_PeerEvent{}}}
 	s := &sink{}
 	g := gather(s)
 	for _, m := range []*api.WatchEventResponse{
-		table("a", "a"), table("b"), // together
+		table("a", "a"), table(), table("b"), // together; an empty event is dropped
 		table("b"),       // another generation of b: never in one message with the first
 		table("c"), peer, // the peer event stays behind the routes
 		table("d"), table("eor"), table("e"),
@@ -105,7 +108,9 @@ func TestGatherInTime(t *testing.T) {
 	}
 }
 
-func TestGatherBounds(t *testing.T) {
+func TestGatherBounds(t *testing.T) { synctest.Test(t, testGatherBounds) }
+
+func testGatherBounds(t *testing.T) {
 	s := &sink{}
 	g := gather(s)
 	for i := range gatherPaths {
