@@ -30,6 +30,7 @@ type Policies struct {
 	wake    chan struct{}                      // capacity 1
 
 	publishing sync.Mutex // held while an update is published; taken before mu
+	batch      sync.Mutex // held by Batch and Take; taken between the two
 
 	mu      sync.Mutex
 	changes changeSet
@@ -114,6 +115,7 @@ func (p *Policies) Flush() {
 // Take returns what has changed since it was last called, or nil. Flush calls it; tests do
 // so instead.
 func (p *Policies) Take() *PolicyUpdate {
+	defer p.Batch()()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.settled || len(p.changes) == 0 && p.told {
@@ -123,6 +125,12 @@ func (p *Policies) Take() *PolicyUpdate {
 	u := &PolicyUpdate{changes: p.changes.take(), Pending: p.pending, Behind: p.behind}
 	p.changes = changeSet{} // a map does not shrink, and the first batch is large
 	return u
+}
+
+// Batch keeps what is set until end is called in one update: half of an edit may allow what neither version does.
+func (p *Policies) Batch() (end func()) {
+	p.batch.Lock()
+	return p.batch.Unlock
 }
 
 func (p *Policies) changed() {

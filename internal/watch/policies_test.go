@@ -3,7 +3,9 @@ package watch
 import (
 	"net/netip"
 	"reflect"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -434,5 +436,26 @@ func TestLogLimit(t *testing.T) {
 	o := Check(policyObject(t, "felix", "default", `{logActionRateLimit: 10/week, logActionRateLimitBurst: 10000}`), policyOptions)
 	if !o.Valid() || len(o.Problems) != 2 {
 		t.Errorf("10/week and 10000: in force %t, problems %v", o.Valid(), o.Problems)
+	}
+}
+
+// TestBatch: no update holds a part of a batch.
+func TestBatch(t *testing.T) {
+	p := NewPolicies(policyOptions, nil, func() {})
+	p.SetPending(nil)
+	p.Take()
+	const objects = 1000
+	taken := make(chan *PolicyUpdate)
+	end := p.Batch()
+	for i := range objects {
+		p.SetNamespace(model.Namespace{Name: strconv.Itoa(i)})
+		if i == 0 {
+			go func() { taken <- p.Take() }()
+		}
+		runtime.Gosched()
+	}
+	end()
+	if n := (<-taken).Len(); n != objects {
+		t.Errorf("an update of %d objects, want %d", n, objects)
 	}
 }

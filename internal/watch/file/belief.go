@@ -82,7 +82,7 @@ func (f *file) unread(err error, now time.Time) *file {
 	return next.decide(f, now, false)
 }
 
-// settled is the next state of a file that is as it was. moving is folder.moving.
+// settled is the next state of a file that is as it was. moving holds back removals (folder.moving, awaitsWriter).
 func (f *file) settled(now time.Time, moving bool) *file {
 	if f.due.IsZero() || f.due.After(now) {
 		return f

@@ -422,6 +422,7 @@ func (s *Source) reading(name string, age time.Duration, moving bool) func() sig
 	path, f, away := s.path(name), s.folder.file(name), s.dirOf(name).problem != ""
 	return func() sight {
 		now := time.Now()
+		moving := moving || f.awaitsWriter(path, now)
 		data, print, err := readFile(path)
 		switch {
 		case err == nil:
@@ -513,6 +514,9 @@ func (s *Source) listener(kind string) listener {
 
 // tellObjects tells which objects are others than before.
 func (s *Source) tellObjects() {
+	if s.policies != nil {
+		defer s.policies.Batch()()
+	}
 	changed := s.folder.joined.takeChanged()
 	for key := range changed {
 		to := s.listener(key.Kind)
