@@ -292,7 +292,10 @@ func (i *Instance) attend(p *plumbing, ended <-chan *os.ProcessState) {
 	)
 	wg.Go(func() { spoken = forward(p.stderr, i.cfg.Log.With("component", "speaker"), i.refusals.note) })
 	wg.Go(func() {
-		evidence = watchCrash(p.crash, func() ([]Heard, error) { return heard(i.proc.Pid, i.cfg.UID, except) })
+		evidence = watchCrash(p.crash, func() ([]Heard, error) {
+			defer p.widenCrash()
+			return heard(i.proc.Pid, i.cfg.UID, except)
+		})
 	})
 	state := <-ended
 	// Nobody else holds the other ends; the deadline is for the day that is not so.

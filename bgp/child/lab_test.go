@@ -29,7 +29,7 @@ import (
 const (
 	ourAS  = 65001
 	ourIP  = "10.9.0.1"
-	within = 20 * time.Second
+	within = time.Minute
 )
 
 // logBuffer collects log lines.

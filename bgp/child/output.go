@@ -68,6 +68,16 @@ func newPlumbing(dir *os.File) (*plumbing, error) {
 	return p, nil
 }
 
+// widenCrash lets the child write the rest of its report without waiting for each read. The runtime writes word by
+// word: on a saturated node thousands of waits would keep the dead speaker's sessions open for half a minute.
+func (p *plumbing) widenCrash() {
+	const size = 1 << 20 // the default of pipe-max-size (pipe(7))
+	if c, err := p.crash.SyscallConn(); err == nil {
+		// If the kernel refuses, the report is only slower.
+		_ = c.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, size) })
+	}
+}
+
 // pollable makes a file whose reads respect deadlines.
 func pollable(fd int, name string) *os.File {
 	_ = unix.SetNonblock(fd, true)
