@@ -25,7 +25,9 @@ func TestFlapping(t *testing.T) {
 	big.bird(routes, "")
 	have := func(n int) {
 		t.Helper()
-		l.within(2*time.Minute, fmt.Sprintf("%d routes", n), func() bool { return l.routes.len() == n })
+		for was := l.routes.len(); was != n; was = l.routes.len() { // the deadline is for a standstill
+			l.within(2*time.Minute, fmt.Sprintf("progress towards %d routes", n), func() bool { return l.routes.len() != was })
+		}
 	}
 	have(len(routes))
 	pid := l.inst.Load().PID()

@@ -272,13 +272,26 @@ func (s *Stream) Stop() *Report {
 	s.sender.Wait()
 	took := time.Since(s.start)
 	deadline := time.Now().Add(s.cfg.Grace)
-	for s.Received() < s.Sent() && time.Now().Before(deadline) {
+	for s.Received() < s.Sent() && (time.Now().Before(deadline) || s.unread()) {
 		time.Sleep(2 * time.Millisecond)
 	}
 	ports := s.SourcePorts()
 	s.close()
 	s.reader.Wait()
 	return s.report(took, ports)
+}
+
+// unread reports whether packets wait in the socket: they have arrived, however late this process reads them.
+func (s *Stream) unread() bool {
+	n := 0
+	raw, err := s.listener.SyscallConn()
+	if err == nil {
+		err = control(raw, func(fd int) (err error) {
+			n, err = unix.IoctlGetInt(fd, unix.SIOCINQ)
+			return err
+		})
+	}
+	return err == nil && n > 0
 }
 
 func (s *Stream) close() {

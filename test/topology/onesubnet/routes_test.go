@@ -209,7 +209,7 @@ func flushedRules(t *testing.T, f *scenario.Fabric) {
 	for _, flush := range []string{
 		"TOOL -t raw -F",
 		"TOOL -t raw -F cali-rpf-fail",
-		"TOOL -t raw -F; TOOL -t raw -X",
+		"TOOL -t raw -F && { TOOL -t raw -X || true; }", // the agent may be faster than -X
 		"echo '*raw\n:PREROUTING ACCEPT\nCOMMIT' | TOOL-restore",
 	} {
 		at := time.Now()

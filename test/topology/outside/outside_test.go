@@ -5,6 +5,7 @@ package outside_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -105,7 +106,7 @@ func newHost(t *testing.T) host1 {
 	must(t, os.WriteFile(file, []byte(topology), 0o644))
 	spec, err := lab.Load(file)
 	must(t, err)
-	l, err := lab.Up(t.Context(), spec, lab.Options{Ephemeral: true, BinDir: filepath.Join(checkout, "bin")})
+	l, err := lab.Up(t.Context(), spec, lab.Options{Name: fmt.Sprintf("t%d-outside", os.Getpid()%10000), Ephemeral: true, BinDir: filepath.Join(checkout, "bin")})
 	must(t, err)
 	t.Cleanup(func() { must(t, l.Down(context.Background())) })
 	h := host1{l.Node("host1"), t, checkout}

@@ -19,30 +19,21 @@ import (
 // stages are how far an ADD can have come when its agent is killed.
 var stages = []string{"nothing", "promised", "linked", "routed", "answered"}
 
-// killedInADD kills the agent at different moments of an ADD until every stage was hit, and looks for leaks after each
+// killedInADD kills the agent twice at every stage of an ADD, and looks for leaks after each
 // DEL.
 func killedInADD(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, 5*time.Minute)
 	n := f.Node("n2")
 	before, links := addresses(t, n), podLinks(ctx, t, n)
 	hit := map[string]int{}
-	delay := lab.Slow(4 * time.Millisecond)
-	for round := range 200 {
-		target := slices.IndexFunc(stages, func(s string) bool { return hit[s] == 0 })
+	// A kill can come early, by an event that is not the ADD's.
+	for round := range 50 {
+		target := slices.IndexFunc(stages, func(s string) bool { return hit[s] < 2 })
 		if target < 0 {
-			if round >= 25 {
-				break
-			}
-			target = round % len(stages)
+			break
 		}
-		stage := victim(ctx, t, n, fmt.Sprintf("victim%d", round), links, delay)
+		stage := victim(ctx, t, n, fmt.Sprintf("victim%d", round), links, stages[target])
 		hit[stage]++
-		// Towards the target, by factors: an ADD takes 5 ms on an idle machine and 500 on a busy one.
-		if slices.Index(stages, stage) < target {
-			delay = delay * 4 / 3
-		} else {
-			delay = delay * 4 / 5
-		}
 		if after := addresses(t, n); !maps.Equal(before, after) {
 			t.Fatalf("round %d, killed when %s: the agent keeps %v, at first %v", round, stage, after, before)
 		}
@@ -61,9 +52,9 @@ func killedInADD(t *testing.T, f *Fabric) {
 	f.PodsTalk(t, 10*time.Second)
 }
 
-// victim attaches a pod, kills the agent after the delay, starts it again and deletes the pod. It returns how far the
+// victim attaches a pod, kills the agent at a stage, starts it again and deletes the pod. It returns how far the
 // ADD had come.
-func victim(ctx context.Context, t *testing.T, n *lab.Node, name string, links []string, delay time.Duration) string {
+func victim(ctx context.Context, t *testing.T, n *lab.Node, name string, links []string, target string) string {
 	t.Helper()
 	agent := n.Daemon("agent")
 	pod, err := n.NewSandbox(ctx, name, lab.PodOptions{})
@@ -71,15 +62,24 @@ func victim(ctx context.Context, t *testing.T, n *lab.Node, name string, links [
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- pod.Attach(ctx) }()
+	attach := func() { done <- pod.Attach(ctx) }
 	answered := false
-	select {
-	case err := <-done:
+	switch target {
+	case "nothing":
+		go attach()
+		err = agent.Kill(ctx)
+	case "answered":
+		err = pod.Attach(ctx)
 		answered = err == nil
 		done <- err
-	case <-time.After(delay): // the moment of the kill is what is varied
+		err = agent.Kill(ctx)
+	default:
+		cancel := killAt(ctx, t, n, target)
+		go attach()
+		err = agent.Wait(ctx)
+		cancel()
 	}
-	if err := agent.Kill(ctx); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
 	stage := stageOf(ctx, t, pod, links, answered)
