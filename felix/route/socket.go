@@ -25,7 +25,9 @@ const (
 	// about 1 KiB there. Memory is taken only while messages queue.
 	eventBuffer = 64 << 20
 	writeBuffer = 8 << 20
-	skipStats   = 1 << 3 // RTEXT_FILTER_SKIP_STATS, linux/rtnetlink.h
+	// eventSize holds a route with 500 next hops. A larger notification counts as lost, and leads to a dump.
+	eventSize = 16 << 10
+	skipStats = 1 << 3 // RTEXT_FILTER_SKIP_STATS, linux/rtnetlink.h
 )
 
 // sockets are the real kernel: one netlink socket each for notifications, dumps and
@@ -152,7 +154,7 @@ func (s *sockets) drain(tell func(*event)) error {
 	}()
 	var overrun error
 	for {
-		err := s.events.Receive(func(m nlmsg.Message) error {
+		err := s.events.ReceiveMany(eventSize, func(m nlmsg.Message) error {
 			if m.Port == s.writes.Port {
 				// The echo of a write. Its sequence number places all events around it.
 				s.echo = max(s.echo, s.seq-uint64(uint32(s.seq)-m.Seq))

@@ -98,3 +98,36 @@ func TestRepeat(t *testing.T) {
 		t.Errorf("%v after %d tries", err, n)
 	}
 }
+
+// TestReceiveMany reads four answers with room for three, one of them too long.
+func TestReceiveMany(t *testing.T) {
+	const size = 128 // more than an error, less than a link
+	s, err := Open(Config{Protocol: unix.NETLINK_ROUTE, Nonblock: true, Send: 1 << 16, Receive: 1 << 16, Read: 3 * size})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	var e Encoder
+	for seq, name := range []string{"nosuchlink", "lo", "nosuchlink", "nosuchlink"} {
+		at := e.Begin(unix.RTM_GETLINK, 0, uint32(seq))
+		e.Buf = append(e.Buf, make([]byte, unix.SizeofIfInfomsg)...)
+		e.Text(unix.IFLA_IFNAME, name)
+		e.End(at)
+	}
+	if err := s.Send(e.Buf); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []struct {
+		seqs []uint32
+		err  error
+	}{{[]uint32{0, 2}, unix.ENOBUFS}, {[]uint32{3}, nil}, {nil, unix.EAGAIN}} {
+		var seqs []uint32
+		err := s.ReceiveMany(size, func(m Message) error {
+			seqs = append(seqs, m.Seq)
+			return nil
+		})
+		if !slices.Equal(seqs, want.seqs) || !errors.Is(err, want.err) {
+			t.Errorf("got %v, %v; want %v, %v", seqs, err, want.seqs, want.err)
+		}
+	}
+}

@@ -29,6 +29,8 @@ type Socket struct {
 	FD   int
 	Port uint32 // notifications that carry it tell of what was sent here
 	read []byte
+
+	batch []mmsghdr // parts of read, for ReceiveMany
 }
 
 // Open opens a socket in the network namespace of the calling thread.
@@ -112,7 +114,12 @@ func (s *Socket) Receive(each func(Message) error) error {
 	if err != nil {
 		return wrap(err)
 	}
-	for b := s.read[:n]; len(b) >= HeaderLen; {
+	return messages(s.read[:n], each)
+}
+
+// messages splits a datagram.
+func messages(b []byte, each func(Message) error) error {
+	for len(b) >= HeaderLen {
 		size := int(ne.Uint32(b))
 		if size < HeaderLen || size > len(b) {
 			return errors.New("netlink: malformed message")

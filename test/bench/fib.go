@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/nlmsg"
 	"github.com/causeway-net/causeway/test/lab"
 )
 
@@ -27,10 +28,10 @@ func routeAt(i int) netip.Prefix {
 // listens as `ip monitor` does, for whoever writes them, and drains its socket every few
 // milliseconds: so it costs every receiver the same, and little.
 type fibWatch struct {
-	fd   int
-	want int
-	seen []bool
-	have int // of the first want routes, those that are as they should be
+	socket *nlmsg.Socket
+	want   int
+	seen   []bool
+	have   int // of the first want routes, those that are as they should be
 	// refused says which routes should not be in the kernel; nil: all should.
 	refused func(i int) bool
 
@@ -42,29 +43,22 @@ const fibTick = 2 * time.Millisecond
 
 // watchFIB begins to listen in n for the first want routes.
 func watchFIB(n *lab.Node, want int) (*fibWatch, error) {
-	w := &fibWatch{fd: -1, want: want, seen: make([]bool, want)}
-	err := n.Do(func() error {
-		var err error
-		if w.fd, err = unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE); err != nil {
-			return err
-		}
-		if err := unix.SetsockoptInt(w.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 256<<20); err != nil {
-			return err
-		}
-		return unix.Bind(w.fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (unix.RTNLGRP_IPV4_ROUTE - 1)})
+	w := &fibWatch{want: want, seen: make([]bool, want)}
+	err := n.Do(func() (err error) {
+		w.socket, err = nlmsg.Open(nlmsg.Config{
+			Protocol: unix.NETLINK_ROUTE, Nonblock: true, Receive: 256 << 20, Read: 64 << 10, Groups: []uint{unix.RTNLGRP_IPV4_ROUTE},
+		})
+		return err
 	})
 	if err != nil {
-		w.close()
 		return nil, fmt.Errorf("node %s: watching routes: %w", n, err)
 	}
 	return w, nil
 }
 
 func (w *fibWatch) close() {
-	if w.fd >= 0 {
-		unix.Close(w.fd)
-		w.fd = -1
-	}
+	w.socket.Close()
+	w.socket = nil
 }
 
 // expect changes which routes should be in the kernel.
@@ -81,10 +75,9 @@ func (w *fibWatch) expect(refused func(i int) bool) {
 func (w *fibWatch) wait(ctx context.Context) error {
 	tick := time.NewTicker(fibTick)
 	defer tick.Stop()
-	buf := make([]byte, 64<<10)
 	for {
 		before := w.have
-		if err := w.drain(buf); err != nil {
+		if err := w.drain(); err != nil {
 			return fmt.Errorf("watching routes: %w", err)
 		}
 		if w.have > before {
@@ -105,26 +98,17 @@ func (w *fibWatch) wait(ctx context.Context) error {
 }
 
 // drain reads what has come. Losing a message (ENOBUFS) is an error: counts would be wrong.
-func (w *fibWatch) drain(buf []byte) error {
-	for {
-		n, _, err := unix.Recvfrom(w.fd, buf, 0)
-		switch {
-		case errors.Is(err, unix.EAGAIN):
+func (w *fibWatch) drain() (err error) {
+	for err == nil {
+		err = w.socket.ReceiveMany(512, func(m nlmsg.Message) error {
+			w.note(m.Type, m.Body)
 			return nil
-		case errors.Is(err, unix.EINTR):
-			continue
-		case err != nil:
-			return err
-		}
-		for b := buf[:n]; len(b) >= unix.NLMSG_HDRLEN; {
-			size := int(binary.NativeEndian.Uint32(b))
-			if size < unix.NLMSG_HDRLEN || size > len(b) {
-				return fmt.Errorf("a message of %d bytes in %d", size, len(b))
-			}
-			w.note(binary.NativeEndian.Uint16(b[4:]), b[unix.NLMSG_HDRLEN:size])
-			b = b[min(len(b), (size+3)&^3):]
-		}
+		})
 	}
+	if errors.Is(err, unix.EAGAIN) {
+		return nil
+	}
+	return err
 }
 
 // note counts a route of the sender that has come or gone. The layout is struct rtmsg
