@@ -25,6 +25,11 @@ const SocketName = "gobgp.sock"
 // TokenKey is the gRPC metadata key of the agent's token.
 const TokenKey = "causeway-token"
 
+// PackedKey is the gRPC metadata key with which the agent asks for packed table events. In these, NlriBinary of a
+// prefix's first path lists more prefixes that have the same paths: each is the value of an NLRI behind its length,
+// as protowire.AppendBytes writes it. The agent has to ask, since after a package upgrade it may start a newer child.
+const PackedKey = "causeway-packed"
+
 // Words on the control socket, each a line.
 const (
 	wordReady     = "ready"

@@ -11,8 +11,10 @@ import (
 
 	api "github.com/osrg/gobgp/v3/api"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
@@ -185,7 +187,7 @@ func (l *life) ended(ctx context.Context, o outcome) (*life, end, error) {
 
 // watch reads the speaker's events until ctx is cancelled or the stream breaks.
 func (l *life) watch(ctx context.Context, events chan<- *api.WatchEventResponse, watching chan<- struct{}) error {
-	stream, err := l.client.WatchEvent(ctx, &api.WatchEventRequest{
+	stream, err := l.client.WatchEvent(metadata.AppendToOutgoingContext(ctx, child.PackedKey, "1"), &api.WatchEventRequest{
 		Peer: &api.WatchEventRequest_Peer{},
 		Table: &api.WatchEventRequest_Table{Filters: []*api.WatchEventRequest_Table_Filter{
 			{Type: api.WatchEventRequest_Table_Filter_BEST, Init: true},
@@ -321,7 +323,7 @@ func (l *life) take(ev *api.WatchEventResponse) []change {
 		if c.martian && time.Since(l.martianAt) >= time.Minute {
 			l.martianAt = time.Now()
 			l.log.Warn("a route to addresses of the host, its links or multicast came over BGP; it and others like it are left out",
-				"prefix", c.prefix.String(), "peer", paths[0].NeighborIp)
+				"prefix", c.prefix.String(), "peer", c.path.NeighborIp)
 		}
 		if c.local {
 			l.mu.Lock()

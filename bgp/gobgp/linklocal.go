@@ -90,8 +90,8 @@ func (l *life) relink(ctx context.Context, was map[netip.Addr]link) (changes []c
 	if !changed {
 		return nil
 	}
-	for _, paths := range l.parallel {
-		changes = append(changes, decode(paths, l.linksOf)...)
+	for prefix, paths := range l.parallel {
+		changes = append(changes, changeOf(prefix, paths, l.linksOf))
 	}
 	return changes
 }
@@ -109,22 +109,16 @@ func (l *life) remember(paths []*api.Path) {
 		}
 		l.parallel = map[netip.Prefix][]*api.Path{}
 	}
-	for len(paths) > 0 {
-		prefix, ok := prefixOf(paths[0])
-		n, over := 0, false
-		for ; n < len(paths); n++ {
-			if p, _ := prefixOf(paths[n]); p != prefix {
-				break
-			}
-			from, err := netip.ParseAddr(paths[n].NeighborIp)
-			over = over || err == nil && linkLocal(from) && !paths[n].IsWithdraw
-		}
-		if ok && over {
-			l.parallel[prefix] = slices.Clone(paths[:n])
+	overLink := func(p *api.Path) bool {
+		from, err := netip.ParseAddr(p.NeighborIp)
+		return err == nil && linkLocal(from) && !p.IsWithdraw
+	}
+	for prefix, set := range pathSets(paths) {
+		if slices.ContainsFunc(set, overLink) {
+			l.parallel[prefix] = slices.Clone(set)
 		} else {
 			delete(l.parallel, prefix)
 		}
-		paths = paths[n:]
 	}
 }
 

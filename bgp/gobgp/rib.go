@@ -1,6 +1,7 @@
 package gobgp
 
 import (
+	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ import (
 // change is what became of one prefix: the whole new set of next hops, or none.
 type change struct {
 	prefix netip.Prefix
-	hops   []model.NextHop // sorted, unique; empty: no learned route any more
+	hops   []model.NextHop // sorted, unique, read-only; empty: no learned route any more
 	local  bool            // the best path is one that was put into the speaker over its API
 	// martian: it has next hops and they are left out, since nobody may lead there.
 	martian bool
@@ -29,15 +30,46 @@ type change struct {
 // internal one.
 func decode(paths []*api.Path, links func(*api.Path) ([]string, bool)) []change {
 	var out []change
+	var c change
+	for prefix, set := range pathSets(paths) {
+		if c.path != set[0] || c.martian || martian(prefix) { // else packed prefixes share their next hops
+			c = changeOf(prefix, set, links)
+		}
+		c.prefix = prefix
+		out = append(out, c)
+	}
+	return out
+}
+
+// pathSets yields the unicast prefixes of a table event, the packed ones too (child.PackedKey), each with its paths.
+func pathSets(paths []*api.Path) iter.Seq2[netip.Prefix, []*api.Path] {
+	return func(yield func(netip.Prefix, []*api.Path) bool) {
+		for n := 0; len(paths) > 0; paths = paths[n:] {
+			prefix, ok := prefixOf(paths[0])
+			for n = 1; ok && n < len(paths); n++ {
+				if p, _ := prefixOf(paths[n]); p != prefix {
+					break
+				}
+			}
+			for more := paths[0].NlriBinary; unicast(paths[0].Family); {
+				if ok && !yield(prefix, paths[:n]) {
+					return
+				}
+				nlri, size := protowire.ConsumeBytes(more)
+				if size < 0 {
+					break
+				}
+				more = more[size:]
+				prefix, ok = parseNLRI(nlri)
+			}
+		}
+	}
+}
+
+// changeOf decodes the best paths of one prefix.
+func changeOf(prefix netip.Prefix, paths []*api.Path, links func(*api.Path) ([]string, bool)) change {
+	c := change{prefix: prefix, path: paths[0]}
 	for _, p := range paths {
-		prefix, ok := prefixOf(p)
-		if !ok {
-			continue
-		}
-		if n := len(out); n == 0 || out[n-1].prefix != prefix {
-			out = append(out, change{prefix: prefix, path: p})
-		}
-		c := &out[len(out)-1]
 		switch {
 		case p.IsWithdraw || p.IsNexthopInvalid:
 		case isLocal(p):
@@ -48,13 +80,9 @@ func decode(paths []*api.Path, links func(*api.Path) ([]string, bool)) []change 
 			c.hops = appendNextHops(c.hops, p, links)
 		}
 	}
-	for i := range out {
-		if h := out[i].hops; len(h) > 1 {
-			slices.SortFunc(h, model.NextHop.Compare)
-			out[i].hops = slices.Compact(h)
-		}
-	}
-	return out
+	slices.SortFunc(c.hops, model.NextHop.Compare)
+	c.hops = slices.Compact(c.hops)
+	return c
 }
 
 // martians are destinations that no router may tell a host the way to: the host itself, its
@@ -108,9 +136,14 @@ func prefixOf(p *api.Path) (netip.Prefix, bool) {
 	if !unicast(p.Family) || p.Nlri == nil || !is(p.Nlri, "IPAddressPrefix") {
 		return netip.Prefix{}, false
 	}
+	return parseNLRI(p.Nlri.Value)
+}
+
+// parseNLRI reads an encoded IPAddressPrefix.
+func parseNLRI(nlri []byte) (netip.Prefix, bool) {
 	var bits uint64
 	var text string
-	eachField(p.Nlri.Value, func(n protowire.Number, v uint64, b []byte) {
+	eachField(nlri, func(n protowire.Number, v uint64, b []byte) {
 		switch n {
 		case 1:
 			bits = v

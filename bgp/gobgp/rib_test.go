@@ -3,9 +3,11 @@ package gobgp
 import (
 	"net/netip"
 	"reflect"
+	"slices"
 	"testing"
 
 	api "github.com/osrg/gobgp/v3/api"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -162,5 +164,30 @@ func BenchmarkDecode(b *testing.B) {
 		if len(decode(paths, nil)) != 1 {
 			b.Fatal()
 		}
+	}
+}
+
+// TestDecodePacked: packed prefixes mean what events of their own would.
+func TestDecodePacked(t *testing.T) {
+	var plain, packed []*api.Path
+	for _, hop := range []string{"10.0.0.8", "10.0.0.7"} {
+		first := len(packed)
+		for i, prefix := range []string{"127.1.0.0/16", "192.0.2.0/24", "0.0.0.0/0", "169.254.1.0/24", "198.51.100.0/24"} {
+			set := func() []*api.Path { return []*api.Path{learned(t, prefix, "10.0.0.9"), learned(t, prefix, hop)} }
+			plain = append(plain, set()...)
+			if i == 0 {
+				packed = append(packed, set()...)
+			} else {
+				packed[first].NlriBinary = protowire.AppendBytes(packed[first].NlriBinary, set()[0].Nlri.Value)
+			}
+		}
+		other := learned(t, "203.0.113.0/24", hop)
+		plain, packed = append(plain, other), append(packed, other)
+	}
+	got, want := decode(packed, nil), decode(plain, nil)
+	if len(want) != 12 || !slices.EqualFunc(got, want, func(a, b change) bool {
+		return a.prefix == b.prefix && a.martian == b.martian && slices.Equal(a.hops, b.hops)
+	}) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

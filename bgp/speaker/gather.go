@@ -12,8 +12,11 @@ import (
 
 // Bounds of a gathered message.
 const (
-	gatherPaths = 256
+	gatherPaths = 1024
 	gatherFor   = time.Millisecond
+	// A message of floodPaths or more is taken for part of a large table, and the next one gathers for longer.
+	floodPaths = 16
+	floodFor   = 10 * time.Millisecond
 )
 
 // gathered makes one message of many table events of the agent's watch, and leaves out of
@@ -22,9 +25,13 @@ const (
 // kernel costs. Others' watches see what GoBGP sends.
 type gathered struct {
 	grpc.ServerStream
+	packed bool // child.PackedKey
 
 	mu    sync.Mutex // guards what follows, and keeps sends one after the other
 	batch []*api.Path
+	last  []*api.Path // the end of batch: its last event that is not packed
+	paths int         // in batch, with the packed ones
+	flood time.Time   // until when a message gathers, if that is later than gatherFor
 	timer *time.Timer
 	err   error // of a send that nobody waited for; the next one returns it
 }
@@ -36,7 +43,7 @@ func gather(ss grpc.ServerStream) *gathered {
 	return g
 }
 
-// SendMsg sends m, or keeps its paths for at most gatherFor. The order of events stays.
+// SendMsg sends m, or keeps its paths for at most floodFor. The order of events stays.
 func (g *gathered) SendMsg(m any) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -56,6 +63,19 @@ func (g *gathered) SendMsg(m any) error {
 		}
 		return g.ServerStream.SendMsg(m)
 	}
+	if !g.packed || !pack(g.last, paths) {
+		if err := g.add(paths); err != nil {
+			return err
+		}
+	}
+	if g.paths += len(paths); g.paths >= gatherPaths {
+		return g.flush()
+	}
+	return nil
+}
+
+// add appends an event to the batch. It is called with mu held.
+func (g *gathered) add(paths []*api.Path) error {
 	// The reader takes a run of paths of one prefix for the whole set of them, so that two
 	// events of one prefix must not meet.
 	if n := len(g.batch); n > 0 && sameNLRI(g.batch[n-1], paths[0]) {
@@ -64,14 +84,12 @@ func (g *gathered) SendMsg(m any) error {
 		}
 	}
 	if len(g.batch) == 0 {
-		g.timer.Reset(gatherFor)
+		g.timer.Reset(max(gatherFor, time.Until(g.flood)))
 	}
 	for _, p := range paths {
 		g.batch = append(g.batch, slim(p))
 	}
-	if len(g.batch) >= gatherPaths {
-		return g.flush()
-	}
+	g.last = g.batch[len(g.batch)-len(paths):]
 	return nil
 }
 
@@ -96,7 +114,10 @@ func (g *gathered) flush() error {
 	}
 	g.timer.Stop()
 	m := &api.WatchEventResponse{Event: &api.WatchEventResponse_Table{Table: &api.WatchEventResponse_TableEvent{Paths: g.batch}}}
-	g.batch = nil
+	if g.paths >= floodPaths {
+		g.flood = time.Now().Add(floodFor)
+	}
+	g.batch, g.last, g.paths = nil, nil, 0
 	return g.ServerStream.SendMsg(m)
 }
 
@@ -109,12 +130,10 @@ func slim(p *api.Path) *api.Path {
 	out := &api.Path{
 		Nlri: p.Nlri, Family: p.Family, NeighborIp: p.NeighborIp,
 		IsWithdraw: p.IsWithdraw, IsNexthopInvalid: p.IsNexthopInvalid,
-	}
-	if strings.HasPrefix(p.NeighborIp, "fe") { // a link-local address does not tell who it was
-		out.SourceAsn, out.SourceId = p.SourceAsn, p.SourceId
+		SourceAsn: p.SourceAsn, SourceId: p.SourceId, // a link-local address does not identify the peer
 	}
 	for _, attr := range p.Pattrs {
-		if strings.HasSuffix(attr.TypeUrl, ".NextHopAttribute") || strings.HasSuffix(attr.TypeUrl, ".MpReachNLRIAttribute") {
+		if strings.HasSuffix(attr.TypeUrl, nextHopType) || strings.HasSuffix(attr.TypeUrl, mpReachType) {
 			out.Pattrs = append(out.Pattrs, attr)
 		}
 	}

@@ -92,6 +92,7 @@ func (g guard) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo
 	defer g.survive(info.FullMethod, &err)
 	if path.Base(info.FullMethod) == "WatchEvent" && g.agent(ss.Context()) {
 		watch := gather(redacted{ss})
+		watch.packed = len(metadata.ValueFromIncomingContext(ss.Context(), child.PackedKey)) > 0
 		defer watch.close()
 		return next(srv, watch)
 	}
