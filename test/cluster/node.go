@@ -167,7 +167,8 @@ disabled_plugins = ['io.containerd.nri.v1.nri', 'io.containerd.snapshotter.v1.er
 `, runc)
 }
 
-// kubeletConfig: images cannot be pulled, so none is ever collected.
+// kubeletConfig: images cannot be pulled, so none is ever collected. Nothing is evicted: for that kubelet would read the
+// statistics of every container every ten seconds (pkg/kubelet/eviction, synchronize).
 func (n *Node) kubeletConfig() string {
 	return fmt.Sprintf(`apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
@@ -184,7 +185,8 @@ failSwapOn: false
 maxPods: 250
 imageGCHighThresholdPercent: 100
 imageGCLowThresholdPercent: 99
-evictionHard: {memory.available: 100Mi, nodefs.available: 0%%, nodefs.inodesFree: 0%%, imagefs.available: 0%%, imagefs.inodesFree: 0%%}
+evictionHard: {memory.available: 0%%, nodefs.available: 0%%, nodefs.inodesFree: 0%%, imagefs.available: 0%%, imagefs.inodesFree: 0%%}
+localStorageCapacityIsolation: false
 volumePluginDir: /var/lib/kubelet/volume-plugins
 serializeImagePulls: false
 registryPullQPS: 0
