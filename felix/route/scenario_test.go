@@ -531,10 +531,16 @@ func (m *monitor) Write(b []byte) (int, error) {
 	return m.out.Write(b)
 }
 
-func (m *monitor) text() string {
+// text leaves out the kernel's own routes: those of link-local addresses come seconds after their link.
+func (m *monitor) text() (out string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.out.String()
+	for line := range strings.Lines(m.out.String()) {
+		if !strings.Contains(line, "proto kernel") {
+			out += line
+		}
+	}
+	return out
 }
 
 func startMonitor(t *testing.T, ns *netns) *monitor {

@@ -133,10 +133,30 @@ func (l *Lab) build(cfg Config) error {
 	if err := Within(l.HostNS, l.openHost); err != nil {
 		return err
 	}
-	if err := l.usable(cfg.Host...); err != nil {
+	if err := errors.Join(l.awaitLinks(), l.usable(cfg.Host...)); err != nil {
 		return err
 	}
 	return l.SetRoutes(cfg.Routes)
+}
+
+// awaitLinks waits until the host's links send. They were up before their peers, and drop all packets until a work
+// queue of the kernel has seen the carrier (linkwatch_do_dev in net/core/link_watch.c).
+func (l *Lab) awaitLinks() error {
+	for name, k := range l.links {
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+			link, err := l.nl.LinkByIndex(k.index)
+			if err != nil {
+				return fmt.Errorf("link %s: %w", name, err)
+			}
+			if link.Attrs().OperState == netlink.OperUp {
+				break
+			}
+			if time.Now().After(deadline) {
+				return fmt.Errorf("link %s is %s after a minute", name, link.Attrs().OperState)
+			}
+		}
+	}
+	return nil
 }
 
 // usable waits until the host takes packets to its addresses. An IPv6 address becomes so in a work queue of the
