@@ -281,10 +281,15 @@ func (c *Cluster) KubectlCommand(ctx context.Context, args ...string) *exec.Cmd 
 // API server's address answers; the caller waits for it.
 func (c *Cluster) StartKubectl(cmd *exec.Cmd) error { return c.cp.StartNet(cmd) }
 
-// Apply is `kubectl apply` of manifests.
-func (c *Cluster) Apply(ctx context.Context, manifests string) error {
-	cmd := c.KubectlCommand(ctx, "apply", "-f", "-")
-	cmd.Stdin = strings.NewReader(manifests)
-	_, err := machine.Output(ctx, cmd, c.cp.StartNet)
+// Apply is `kubectl apply` of manifests. It retries if an object appears between kubectl's GET and its POST, as the
+// controller's default objects can.
+func (c *Cluster) Apply(ctx context.Context, manifests string) (err error) {
+	for range 3 {
+		cmd := c.KubectlCommand(ctx, "apply", "-f", "-")
+		cmd.Stdin = strings.NewReader(manifests)
+		if _, err = machine.Output(ctx, cmd, c.cp.StartNet); err == nil || !strings.Contains(err.Error(), "(AlreadyExists)") {
+			break
+		}
+	}
 	return err
 }
