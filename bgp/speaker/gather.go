@@ -2,6 +2,8 @@ package speaker
 
 import (
 	"bytes"
+	"hash/maphash"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +19,8 @@ const (
 	// A message of floodPaths or more is taken for part of a large table, and the next one gathers for longer.
 	floodPaths = 16
 	floodFor   = 10 * time.Millisecond
+	// packWindow is how many earlier events an event may be packed into: a soft reset mixes routes and withdrawals.
+	packWindow = 4
 )
 
 // gathered makes one message of many table events of the agent's watch, and leaves out of
@@ -26,24 +30,27 @@ const (
 type gathered struct {
 	grpc.ServerStream
 	packed bool // child.PackedKey
+	seed   maphash.Seed
 
-	mu    sync.Mutex // guards what follows, and keeps sends one after the other
-	batch []*api.Path
-	last  []*api.Path // the end of batch: its last event that is not packed
-	paths int         // in batch, with the packed ones
-	flood time.Time   // until when a message gathers, if that is later than gatherFor
-	timer *time.Timer
-	err   error // of a send that nobody waited for; the next one returns it
+	mu       sync.Mutex // guards what follows, and keeps sends one after the other
+	batch    []*api.Path
+	events   [][]*api.Path   // the parts of batch
+	prefixes map[uint64]bool // hashes of those in batch; a collision only ends it early
+	paths    int             // in batch, with the packed ones
+	flood    time.Time       // until when a message gathers, if that is later than gatherFor
+	timer    *time.Timer
+	err      error // of a send that nobody waited for; the next one returns it
 }
 
 func gather(ss grpc.ServerStream) *gathered {
-	g := &gathered{ServerStream: ss}
+	g := &gathered{ServerStream: ss, seed: maphash.MakeSeed(), prefixes: map[uint64]bool{}}
 	g.timer = time.AfterFunc(time.Hour, g.flushLate)
 	g.timer.Stop()
 	return g
 }
 
-// SendMsg sends m, or keeps its paths for at most floodFor. The order of events stays.
+// SendMsg sends m, or keeps its paths for at most floodFor. Events of one prefix stay in order, and
+// none passes a peer event or an End-of-RIB.
 func (g *gathered) SendMsg(m any) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -63,34 +70,41 @@ func (g *gathered) SendMsg(m any) error {
 		}
 		return g.ServerStream.SendMsg(m)
 	}
-	if !g.packed || !pack(g.last, paths) {
-		if err := g.add(paths); err != nil {
+	// A message has one event of a prefix: packing reorders them, and the reader takes a run of paths of one prefix
+	// for the whole set.
+	if slices.ContainsFunc(paths, func(p *api.Path) bool { return g.prefixes[g.hash(p)] }) {
+		if err := g.flush(); err != nil {
 			return err
 		}
 	}
-	if g.paths += len(paths); g.paths >= gatherPaths {
+	g.add(paths)
+	if g.paths >= gatherPaths {
 		return g.flush()
 	}
 	return nil
 }
 
-// add appends an event to the batch. It is called with mu held.
-func (g *gathered) add(paths []*api.Path) error {
-	// The reader takes a run of paths of one prefix for the whole set of them, so that two
-	// events of one prefix must not meet.
-	if n := len(g.batch); n > 0 && sameNLRI(g.batch[n-1], paths[0]) {
-		if err := g.flush(); err != nil {
-			return err
-		}
-	}
+func (g *gathered) hash(p *api.Path) uint64 { return maphash.Bytes(g.seed, p.Nlri.GetValue()) }
+
+// add puts an event into the batch. It is called with mu held.
+func (g *gathered) add(paths []*api.Path) {
 	if len(g.batch) == 0 {
 		g.timer.Reset(max(gatherFor, time.Until(g.flood)))
+	}
+	if g.paths += len(paths); g.paths < gatherPaths { // else it is the last one
+		for _, p := range paths {
+			g.prefixes[g.hash(p)] = true
+		}
+	}
+	for _, earlier := range g.events[max(0, len(g.events)-packWindow):] {
+		if g.packed && pack(earlier, paths) {
+			return
+		}
 	}
 	for _, p := range paths {
 		g.batch = append(g.batch, slim(p))
 	}
-	g.last = g.batch[len(g.batch)-len(paths):]
-	return nil
+	g.events = append(g.events, g.batch[len(g.batch)-len(paths):])
 }
 
 // close sends what is left, when the watch is over.
@@ -117,7 +131,8 @@ func (g *gathered) flush() error {
 	if g.paths >= floodPaths {
 		g.flood = time.Now().Add(floodFor)
 	}
-	g.batch, g.last, g.paths = nil, nil, 0
+	g.batch, g.events, g.paths = nil, nil, 0
+	clear(g.prefixes)
 	return g.ServerStream.SendMsg(m)
 }
 

@@ -80,15 +80,35 @@ func TestFlood(t *testing.T) {
 			{1, gatherFor, 4},
 		} {
 			for n := range step.routes {
-				if err := g.SendMsg(table(fmt.Sprint(n, "/"))); err != nil {
+				if err := g.SendMsg(table(fmt.Sprint(i, ".", n, "/"))); err != nil {
 					t.Fatal(err)
 				}
 			}
 			time.Sleep(step.wait)
 			synctest.Wait()
-			if want := slices.Repeat([]string{"0/1"}, step.sent); !slices.Equal(s.seen(), want) {
+			if want := []string{"0.0/1", "1.0/1", "3.0/1", "4.0/1"}[:step.sent]; !slices.Equal(s.seen(), want) {
 				t.Fatalf("step %d: sent %q, want %q", i, s.seen(), want)
 			}
+		}
+	})
+}
+
+// TestPackMixed: routes and withdrawals are packed apart, and no route passes the withdrawal of its prefix.
+func TestPackMixed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &sink{}
+		g := gather(s)
+		g.packed = true
+		for _, e := range []string{"+a", "-b", "+c", "-d", "+d"} {
+			m := table(e[1:])
+			m.GetTable().Paths[0].IsWithdraw = e[0] == '-'
+			if err := g.SendMsg(m); err != nil {
+				t.Fatal(err)
+			}
+		}
+		g.close()
+		if want := []string{"a1b1", "d1"}; !slices.Equal(s.seen(), want) {
+			t.Errorf("sent %q, want %q", s.seen(), want)
 		}
 	})
 }
