@@ -14,7 +14,7 @@ const (
 	// looks cut off.
 	settleTime = 500 * time.Millisecond
 	// tailTime is for the last document of a file otherwise: its writer may be between
-	// two lines of it. Files in blockFolder are exempt, being put there by rename.
+	// two lines of it. A file that a rename has replaced is exempt, as are all in blockFolder.
 	tailTime = 100 * time.Millisecond
 )
 

@@ -168,7 +168,7 @@ func (s *Source) Run(ctx context.Context) error {
 
 // follow takes in what changes.
 func (s *Source) follow(ctx context.Context, events <-chan fsnotify.Event, failures <-chan error) error {
-	dirty := map[string]bool{}
+	dirty := map[string]bool{} // true: replaced by a rename, and nothing else
 	var rescan bool
 	var due time.Time // when dirty is looked at; zero: nothing is dirty
 	soon := func(wait time.Duration) {
@@ -190,7 +190,7 @@ func (s *Source) follow(ctx context.Context, events <-chan fsnotify.Event, failu
 				rescan = true
 				soon(debounce)
 			case name != "":
-				dirty[name] = true
+				s.markDirty(dirty, name, e.Op)
 				soon(debounce)
 			}
 		case err, ok := <-failures:
@@ -228,7 +228,7 @@ func (s *Source) follow(ctx context.Context, events <-chan fsnotify.Event, failu
 
 // readDirty reads files that have changed. Those that should still be left alone stay dirty; rest is for how long, or 0.
 func (s *Source) readDirty(dirty map[string]bool) (rest time.Duration) {
-	for name := range dirty {
+	for name, replaced := range dirty {
 		if wait := s.rest(name); wait > 0 {
 			if rest == 0 || wait < rest {
 				rest = wait
@@ -237,6 +237,9 @@ func (s *Source) readDirty(dirty map[string]bool) (rest time.Duration) {
 		}
 		delete(dirty, name)
 		s.read(name, 0)
+		if replaced {
+			s.acceptTail(name)
+		}
 	}
 	return rest
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
 )
 
@@ -41,4 +42,21 @@ func openForWriting(path string) bool {
 func (f *file) awaitsWriter(path string, now time.Time) bool {
 	quiet := now.Sub(f.since)
 	return f.state == present && !f.due.IsZero() && quiet >= settleTime && quiet < writerTime && openForWriting(path)
+}
+
+// markDirty records an event. fsnotify reports IN_MOVED_TO as Create: for a name that exists it can be nothing else.
+func (s *Source) markDirty(dirty map[string]bool, name string, op fsnotify.Op) {
+	_, earlier := dirty[name]
+	dirty[name] = !earlier && op == fsnotify.Create && s.folder.file(name).state == present
+}
+
+// acceptTail applies the last document of a file that a rename has replaced, without waiting for more of it.
+func (s *Source) acceptTail(name string) {
+	f := s.folder.file(name)
+	if f.state != present || f.due.IsZero() || s.later.has(name) || openForWriting(s.path(name)) {
+		return
+	}
+	next := *f
+	next.open = false
+	s.folder.put(next.decide(f, time.Now(), s.folder.moving))
 }

@@ -1,9 +1,13 @@
 package file
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"github.com/fsnotify/fsnotify"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -28,4 +32,48 @@ func TestSlowWriter(t *testing.T) {
 	r.holds("both pools while the file is open", 3*settleTime, both)
 	f.Close()
 	r.await("one pool", func(s *model.Snapshot) bool { return len(s.Pools) == 1 })
+}
+
+// TestReplacedFile: only a finished file that is renamed over another is applied whole at once.
+func TestReplacedFile(t *testing.T) {
+	const name = "pool.yaml"
+	for what, c := range map[string]struct {
+		events            []fsnotify.Op
+		isNew, open, want bool
+	}{
+		"renamed over":         {events: []fsnotify.Op{fsnotify.Create}, want: true},
+		"renamed while open":   {events: []fsnotify.Op{fsnotify.Create}, open: true},
+		"renamed and appended": {events: []fsnotify.Op{fsnotify.Create, fsnotify.Write}},
+		"removed and created":  {events: []fsnotify.Op{fsnotify.Remove, fsnotify.Create}},
+		"created":              {events: []fsnotify.Op{fsnotify.Create}, isNew: true},
+		"written in place":     {events: []fsnotify.Op{fsnotify.Write}},
+	} {
+		t.Run(what, func(t *testing.T) {
+			dir := t.TempDir()
+			s, err := New(Config{Dir: dir, Node: "n1", Log: slog.New(slog.DiscardHandler), Publish: func(*model.Snapshot) {}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !c.isNew {
+				write(t, dir, name, "# none yet\n")
+				s.read(name, time.Minute)
+			}
+			replace(t, dir, name, poolManifest("a", "10.1.0.0/16"))
+			if c.open {
+				f, err := os.OpenFile(s.path(name), os.O_WRONLY, 0)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer f.Close()
+			}
+			dirty := map[string]bool{}
+			for _, op := range c.events {
+				s.markDirty(dirty, name, op)
+			}
+			s.readDirty(dirty)
+			if got := s.folder.holds(""); got != c.want {
+				t.Errorf("the pool is applied: %t, want %t", got, c.want)
+			}
+		})
+	}
 }
