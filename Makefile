@@ -39,7 +39,7 @@ deps:
 demo: deps build plugins
 	$(BIN)/causeway-lab demo
 
-## test: everything that runs on one machine without Kubernetes (some 20 minutes the first time)
+## test: everything that runs on one machine without Kubernetes (under 15 minutes the first time)
 test: deps build plugins
 	@deploy/scripts/deps chromium
 	deploy/scripts/test
