@@ -100,9 +100,11 @@ func (f *Finder) Run(ctx context.Context) error {
 			return nil
 		case <-f.poke:
 		case <-timer.C:
-		case _, open := <-links:
+		case u, open := <-links:
 			if !open { // the kernel ends it when more happens than was read
 				links = nil
+			} else if !running(u.Attrs()) {
+				f.wentDown(u.Attrs().Index)
 			}
 		case m := <-f.messages:
 			f.take(m, time.Now())
@@ -143,7 +145,7 @@ func (f *Finder) step(ctx context.Context, wanted []string, now time.Time) time.
 		if err != nil {
 			f.log.Warn("a link cannot be read", "link", name, "error", err)
 		} else {
-			l.is(at.Index, at.Flags&net.FlagUp != 0 && at.RawFlags&unix.IFF_RUNNING != 0, now)
+			l.is(at.Index, running(&at), now)
 		}
 		was := l.router
 		l.choose(now, func() []netip.Addr { return f.neighbours(l) })
@@ -158,8 +160,11 @@ func (f *Finder) step(ctx context.Context, wanted []string, now time.Time) time.
 		}
 		routers[name] = l.result(now)
 		settled = settled && !l.searching(now)
-		if !l.router.IsValid() || l.trouble != "" {
-			next = time.Second
+		if l.unsure(now) || l.trouble != "" {
+			next = min(next, time.Second)
+		}
+		if wait := l.advertiseAt.Sub(now); wait > 0 {
+			next = min(next, wait)
 		}
 	}
 	f.mu.Lock()
@@ -173,6 +178,19 @@ func (f *Finder) step(ctx context.Context, wanted []string, now time.Time) time.
 		f.changed()
 	}
 	return next
+}
+
+func running(at *netlink.LinkAttrs) bool {
+	return at.Flags&net.FlagUp != 0 && at.RawFlags&unix.IFF_RUNNING != 0
+}
+
+// wentDown notes that a link was down, though it may be up again when step looks.
+func (f *Finder) wentDown(index int) {
+	for _, l := range f.links {
+		if l.index == index {
+			l.up = false
+		}
+	}
 }
 
 // attributes are those of a link; the zero value where there is none of that name.
@@ -201,15 +219,13 @@ func (f *Finder) take(m message, now time.Time) {
 			}
 		}
 		// Who asks, or is new, does not know this node yet.
-		if now.Sub(l.advertised) > time.Second {
-			l.advertised = time.Time{}
-		}
+		l.advertiseSoon(now)
 	}
 }
 
 // send sends what is due on a link.
 func (f *Finder) send(l *link, at netlink.LinkAttrs, now time.Time) error {
-	advertise, ask := now.Sub(l.advertised) >= every, l.asks(now)
+	advertise, ask := !now.Before(l.advertiseAt), l.asks(now)
 	if f.conn == nil || !advertise && !ask {
 		return nil
 	}
@@ -234,7 +250,7 @@ func (f *Finder) send(l *link, at netlink.LinkAttrs, now time.Time) error {
 		if err := write(advertisement(at.HardwareAddr), allNodes); err != nil {
 			return err
 		}
-		l.advertised = now
+		l.advertiseAt = now.Add(every)
 	}
 	if ask {
 		if err := write(solicitation(at.HardwareAddr), allRouters); err != nil {

@@ -14,6 +14,11 @@ const (
 	// every is the time between two advertisements; FRR's for such links, too (bgpd/bgpd.h,
 	// BGP_UNNUM_DEFAULT_RA_INTERVAL).
 	every = 10 * time.Second
+	// holdOff is how long an advertisement waits after the link came up or a router showed itself. FRR's bgpd
+	// gets each link event twice (8.4: bgpd/bgp_zebra.c and bgpd/rfapi/vnc_zebra.c). The late copy of a "down"
+	// erases a neighbour that was quicker (bgp_ifp_down), zebra never reports it again (rtadv_process_advert),
+	// and the session stays Idle until the link goes down once more.
+	holdOff = time.Second
 	// quiet is after which time a router that advertises itself no more may be replaced.
 	quiet = 3*every + 5*time.Second
 	// patience is how long a router may take to answer before that is a problem. FRR answers a
@@ -33,9 +38,10 @@ type link struct {
 	router netip.Addr
 	heard  map[netip.Addr]time.Time
 
-	advertised, asked time.Time // when this node last sent these
-	times             int       // that it asked since then
-	trouble           string    // why nothing can be sent
+	advertiseAt time.Time // when this node's next advertisement is due
+	asked       time.Time // when it last sent a solicitation
+	times       int       // that it asked since the link is up
+	trouble     string    // why nothing can be sent
 }
 
 // is notes how the link is now. A router that was found stays while the link is down: it is most
@@ -45,7 +51,7 @@ func (l *link) is(index int, up bool, now time.Time) {
 		l.router = netip.Addr{}
 	}
 	if up && (!l.up || index != l.index) {
-		l.since, l.advertised, l.asked, l.times = now, time.Time{}, time.Time{}, 0
+		l.since, l.advertiseAt, l.asked, l.times = now, now.Add(holdOff), time.Time{}, 0
 		l.heard = map[netip.Addr]time.Time{}
 	}
 	l.index, l.up = index, up
@@ -60,6 +66,13 @@ func (l *link) hear(from netip.Addr, now time.Time) {
 		return
 	}
 	l.heard[from] = now
+}
+
+// advertiseSoon brings the next advertisement forward, for a router that does not know this node yet.
+func (l *link) advertiseSoon(now time.Time) {
+	if at := now.Add(holdOff); at.Before(l.advertiseAt) {
+		l.advertiseAt = at
+	}
 }
 
 // choose decides which router it is. neighbours asks the kernel, for routers that send no
@@ -102,10 +115,15 @@ func (l *link) searching(now time.Time) bool {
 	return l.up && !l.router.IsValid() && now.Sub(l.since) < patience
 }
 
-// asks reports whether a solicitation is due: again after 1, 2, 4 and 8 seconds, and then as often
+// unsure reports whether there is no router, or the link has just come up and may lead to another one.
+func (l *link) unsure(now time.Time) bool {
+	return !l.router.IsValid() || len(l.heard) == 0 && now.Sub(l.since) < patience
+}
+
+// asks reports whether a solicitation is due: again after 2, 4 and 8 seconds, and then as often
 // as the node advertises itself.
 func (l *link) asks(now time.Time) bool {
-	return !l.router.IsValid() && now.Sub(l.asked) >= min(time.Second<<min(l.times, 4), every)
+	return l.unsure(now) && now.Sub(l.asked) >= min(time.Second<<min(l.times, 4), every)
 }
 
 // result is what BGP is told.

@@ -107,6 +107,54 @@ func TestAsks(t *testing.T) {
 	}
 }
 
+// TestHoldOff: no advertisement follows a link's or a router's start at once, and none is put off by solicitations.
+func TestHoldOff(t *testing.T) {
+	l := &link{name: "eth1"}
+	f := &Finder{links: map[string]*link{"eth1": l}}
+	after := func(ms time.Duration) time.Time { return begin.Add(ms * time.Millisecond) }
+	due := func(what string, ms time.Duration) {
+		t.Helper()
+		if !l.advertiseAt.Equal(after(ms)) {
+			t.Errorf("%s: the advertisement is due after %s, want %d ms", what, l.advertiseAt.Sub(begin), ms)
+		}
+	}
+	l.is(7, true, begin)
+	due("the link came up", 1000)
+	f.take(message{index: 7, from: one}, after(1))
+	f.take(message{index: 7, from: one, solicited: true}, after(900))
+	due("the router is quick", 1000)
+	l.advertiseAt = after(11_000)
+	f.take(message{index: 7, from: one}, after(2000))
+	due("a known router", 11_000)
+	f.take(message{index: 7, from: two}, after(3000))
+	due("a new router", 4000)
+}
+
+// TestShortFlap: a link that is up again before it is looked at may lead to another router all the same.
+func TestShortFlap(t *testing.T) {
+	l := &link{name: "eth1"}
+	f := &Finder{links: map[string]*link{"eth1": l}}
+	l.is(7, true, begin)
+	l.hear(one, begin)
+	l.choose(begin, known())
+	now := begin.Add(every)
+	f.wentDown(8)
+	if l.is(7, true, now); l.asks(now) {
+		t.Error("it asks after another link was down")
+	}
+	f.wentDown(7)
+	if l.is(7, true, now); !l.asks(now) {
+		t.Error("it does not ask who is there now")
+	}
+	if l.asks(now.Add(patience)) {
+		t.Error("it asks for ever where the router sends no advertisements")
+	}
+	l.hear(two, now)
+	if l.choose(now, known()); l.router != two {
+		t.Errorf("the router is %s, want %s", l.router, two)
+	}
+}
+
 // TestManyRouters bounds what a link full of them costs.
 func TestManyRouters(t *testing.T) {
 	l := &link{name: "eth1"}

@@ -132,23 +132,15 @@ func talk(t *testing.T, f *uplinks.Fabric) {
 	}
 }
 
-// torReplaced gives a ToR another link-local address on its link to n1, and a new bgpd, as a new switch has.
-// A bgpd of FRR 8.4 that runs through the change now and then leaves the peer Idle without a start timer.
+// torReplaced gives a ToR another link-local address on its link to n1, as a new switch has one.
 func torReplaced(t *testing.T, f *uplinks.Fabric) {
 	ctx := scenario.Context(t, time.Minute)
-	bgpd := f.Node("tor1").Daemon("bgpd")
-	if err := bgpd.Kill(ctx); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range [][]string{
 		{"ip", "link", "set", "eth1", "down"}, {"ip", "link", "set", "eth1", "address", "02:00:00:00:99:01"}, {"ip", "link", "set", "eth1", "up"},
 	} {
 		if out, err := f.Node("tor1").Exec(ctx, c...); err != nil {
 			t.Fatal(err, out)
 		}
-	}
-	if err := bgpd.Start(ctx); err != nil {
-		t.Fatal(err)
 	}
 	f.Whole(t)
 }
