@@ -1,11 +1,13 @@
 package tunnel
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -44,6 +46,32 @@ func (c *counted) peers(index int) (map[mac]fdbEntry, map[netip.Addr]neighEntry,
 	return c.kernel.peers(index)
 }
 
+// unread stands for the reader of notifications where the test delivers them itself.
+type unread chan struct{}
+
+func (u unread) read(*inbox, func()) error { <-u; return nil }
+func (u unread) close()                    { close(u) }
+
+// queued returns the notifications that wait in the socket. The kernel sends those of a write before it
+// acknowledges the write.
+func queued(t *testing.T, sub *subscription) (out []syscall.NetlinkMessage) {
+	t.Helper()
+	buf := make([]byte, 64<<10)
+	for {
+		n, _, err := unix.Recvfrom(sub.s.GetFd(), buf, unix.MSG_DONTWAIT)
+		if errors.Is(err, unix.EAGAIN) {
+			return out
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		msgs, err := syscall.ParseNetlinkMessage(slices.Clone(buf[:n]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		out = append(out, msgs...)
+	}
+}
+
 // TestCostOfAChange: with 1,000 peers the coming, change and going of one costs one message
 // for the FDB and one for the neighbour, and no reading; a Set that changes nothing costs
 // none. Counted at the seam, and by the kernel's own notifications.
@@ -61,6 +89,19 @@ func TestCostOfAChange(t *testing.T) {
 				c.kernel, err = open()
 				return c, err
 			}
+			// A notification that is read after the next change contradicts it, and rightly costs a reading.
+			d.listen = func() (notices, error) { return make(unread), nil }
+			var notes *subscription
+			n.run(func() {
+				var err error
+				if notes, err = subscribe(); err != nil {
+					t.Error(err)
+				}
+			})
+			if t.Failed() {
+				return
+			}
+			defer notes.close()
 			startIn(t, n, d)
 			dev := deviceOf(k, 1)
 			for i := range 1000 {
@@ -75,17 +116,20 @@ func TestCostOfAChange(t *testing.T) {
 			}
 			set()
 			var ops []string
+			var told []syscall.NetlinkMessage
 			reads := 0
 			settle := func() { // every notification of our own writes has come in and was looked at
 				t.Helper()
 				eventually(t, func() string {
 					set()
-					d.inbox.mu.Lock()
-					quiet := d.inbox.waits == 0 && d.inbox.doubt == [kinds]doubt{}
-					d.inbox.mu.Unlock()
+					msgs := queued(t, notes)
+					for _, m := range msgs {
+						d.inbox.put(m.Header.Type, m.Data)
+					}
+					told = append(told, msgs...)
 					o, r := c.take()
 					ops, reads = append(ops, o...), reads+r
-					if !quiet || len(o)+r > 0 {
+					if len(msgs)+len(o)+r > 0 {
 						return "the loop is busy"
 					}
 					return ""
@@ -96,16 +140,7 @@ func TestCostOfAChange(t *testing.T) {
 				t.Fatalf("status %v", s)
 			}
 
-			var notes *subscription
-			n.run(func() {
-				var err error
-				if notes, err = subscribe(); err != nil {
-					t.Error(err)
-				}
-			})
-			if t.Failed() {
-				return
-			}
+			told = nil
 			m := nodeMAC("node1002", k)
 			p := peerOf(k, 1002)
 			moved := peerOf(k, 1003).Underlay
@@ -129,27 +164,17 @@ func TestCostOfAChange(t *testing.T) {
 				}
 			}
 			seen := map[string]int{}
-			if err := notes.s.SetReceiveTimeout(&unix.Timeval{Usec: 200_000}); err != nil {
-				t.Fatal(err)
-			}
-			for {
-				msgs, _, err := notes.s.Receive()
-				if err != nil {
-					break
-				}
-				for _, msg := range msgs {
-					if x, ok := parseNeigh(msg.Data); ok && (msg.Header.Type == unix.RTM_NEWNEIGH || msg.Header.Type == unix.RTM_DELNEIGH) {
-						what := "neighbour"
-						if x.family == unix.AF_BRIDGE && !x.full {
-							continue
-						} else if x.family == unix.AF_BRIDGE {
-							what = "FDB entry"
-						}
-						seen[fmt.Sprintf("%s %s", map[bool]string{true: "set", false: "deleted"}[msg.Header.Type == unix.RTM_NEWNEIGH && x.state == unix.NUD_PERMANENT], what)]++
+			for _, msg := range told {
+				if x, ok := parseNeigh(msg.Data); ok && (msg.Header.Type == unix.RTM_NEWNEIGH || msg.Header.Type == unix.RTM_DELNEIGH) {
+					what := "neighbour"
+					if x.family == unix.AF_BRIDGE && !x.full {
+						continue
+					} else if x.family == unix.AF_BRIDGE {
+						what = "FDB entry"
 					}
+					seen[fmt.Sprintf("%s %s", map[bool]string{true: "set", false: "deleted"}[msg.Header.Type == unix.RTM_NEWNEIGH && x.state == unix.NUD_PERMANENT], what)]++
 				}
 			}
-			notes.close()
 			if seen["set FDB entry"] != 2 || seen["set neighbour"] != 1 || seen["deleted FDB entry"] != 1 || seen["deleted neighbour"] < 1 || seen["deleted neighbour"] > 2 {
 				t.Errorf("the kernel told of %v", seen)
 			}
