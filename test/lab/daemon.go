@@ -232,6 +232,9 @@ func (d *Daemon) Start(ctx context.Context) error {
 			return d.fail("configure: %w", err)
 		}
 	}
+	if d.keepsBFD() {
+		return d.prioritize(ctx)
+	}
 	return nil
 }
 

@@ -72,8 +72,7 @@ func (f *Fabric) cut(t *testing.T, n *lab.Node, link string) {
 	}
 }
 
-// noticed waits until both ends of n1's eth1 know that it is down. A link that is back before is no cut to them, and FRR
-// 8.4 may leave the session Idle then.
+// noticed waits until both ends of n1's eth1 know that it is down. A link that is back before is no cut to them.
 func (f *Fabric) noticed(ctx context.Context, t *testing.T, cut operator.Since) {
 	t.Helper()
 	operator.Await(t, time.Minute, f.Node("n1"), "the session over the cut link is down", func(st status.Status) error {
