@@ -14,16 +14,17 @@ import (
 
 	"github.com/vishvananda/netns"
 
+	"github.com/causeway-net/causeway/internal/exectest"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 func sh(t *testing.T, commands string) string {
 	t.Helper()
-	out, err := exec.Command("sh", "-ec", commands).CombinedOutput()
+	out, err := exectest.Output("sh", "-ec", commands)
 	if err != nil {
 		t.Fatalf("%v: %s\n%s", err, out, commands)
 	}
-	return string(out)
+	return out
 }
 
 // rig is a node with two pods and a host beyond it.

@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/tunnel"
+	"github.com/causeway-net/causeway/internal/exectest"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -51,8 +52,7 @@ func newNetNS(t testing.TB) *netns {
 }
 
 func (n *netns) try(program, args string) (string, error) {
-	out, err := exec.Command(program, append([]string{"-n", n.name}, strings.Fields(args)...)...).CombinedOutput()
-	return string(out), err
+	return exectest.Output(program, append([]string{"-n", n.name}, strings.Fields(args)...)...)
 }
 
 func (n *netns) ip(args string) string {

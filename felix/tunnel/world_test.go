@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/exectest"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -152,8 +153,7 @@ func (n *netns) remove() ([]string, error) { return Remove(context.Background(),
 
 // try runs ip(8) or bridge(8) inside.
 func (n *netns) try(program, args string) (string, error) {
-	out, err := exec.Command(program, append([]string{"-n", n.name}, strings.Fields(args)...)...).CombinedOutput()
-	return string(out), err
+	return exectest.Output(program, append([]string{"-n", n.name}, strings.Fields(args)...)...)
 }
 
 func (n *netns) ip(args string) string {

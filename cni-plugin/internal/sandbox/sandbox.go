@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/exectest"
 )
 
 const (
@@ -115,11 +117,11 @@ func In(t testing.TB, path string, command ...string) string {
 // Run runs a command, which must succeed, and returns its output.
 func Run(t testing.TB, command ...string) string {
 	t.Helper()
-	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
+	out, err := exectest.Output(command[0], command[1:]...)
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, out)
 	}
-	return string(out)
+	return out
 }
 
 // Open opens a namespace for the length of the test.
