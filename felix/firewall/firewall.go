@@ -59,6 +59,12 @@ type statement map[string]json.RawMessage
 // sibling is the key of a chain in the same table.
 func (c *chain) sibling(name string) [4]string { return [4]string{c.program, c.Family, c.Table, name} }
 
+// beforeDNAT reports whether a base chain sees destinations that are not translated yet.
+func (c *chain) beforeDNAT() bool {
+	const dstnat = -100 // NF_IP_PRI_NAT_DST, linux/netfilter_ipv4.h
+	return (c.Hook == "prerouting" || c.Hook == "output") && c.Prio < dstnat
+}
+
 func (c *chain) String() string {
 	if c.program != "" {
 		return fmt.Sprintf("%s, table %s, chain %s", c.program, c.Table, c.Name)
@@ -192,13 +198,13 @@ func parse(text []byte) (out listing, err error) {
 func (r *Rules) Ask(p trace.Packet) []Finding {
 	var out []Finding
 	for _, hook := range r.way(p) {
-		at := p
-		if hook == "prerouting" && p.FirstDst.IsValid() {
-			at.Dst, at.DstPort = p.FirstDst, p.FirstDstPort
-		}
 		for _, c := range r.bases {
 			if c.Hook != hook || p.Src.Is4() && c.Family == "ip6" || p.Src.Is6() && c.Family == "ip" {
 				continue
+			}
+			at := p
+			if c.beforeDNAT() && p.FirstDst.IsValid() {
+				at.Dst, at.DstPort = p.FirstDst, p.FirstDstPort
 			}
 			w := walk{rules: r, pkt: &at}
 			if end, sure := w.ask(c); end == drops || !sure {

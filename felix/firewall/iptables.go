@@ -15,6 +15,9 @@ import (
 // hooks are the built-in chains of iptables that are looked at.
 var hooks = map[string]string{"INPUT": "input", "FORWARD": "forward", "OUTPUT": "output", "PREROUTING": "prerouting", "POSTROUTING": "postrouting"}
 
+// priorities are those of the tables that come before filter (linux/netfilter_ipv4.h).
+var priorities = map[iptables.Table]int{iptables.Raw: -300, iptables.Mangle: -150}
+
 // readIPTables adds tables as iptables keeps them, with either backend: a packet meets both.
 func (r *Rules) readIPTables(ctx context.Context, families []iptables.Family, tables []iptables.Table) error {
 	said := saying{}
@@ -50,7 +53,7 @@ func (r *Rules) readTable(ctx context.Context, said saying, f iptables.Family, b
 	}
 	program := family + "tables-" + string(b)
 	for name, s := range saved {
-		c := &chain{Family: family, Table: string(t), Name: name, program: program, Hook: hooks[name], Policy: strings.ToLower(s.Default)}
+		c := &chain{Family: family, Table: string(t), Name: name, program: program, Hook: hooks[name], Prio: priorities[t], Policy: strings.ToLower(s.Default)}
 		for _, rule := range s.Rules {
 			c.rules = append(c.rules, said.translate(family, rule))
 		}

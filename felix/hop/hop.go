@@ -75,7 +75,7 @@ func (n *Node) Ask(ctx context.Context, q explain.Question) (*explain.Hop, error
 	if p.rules, err = firewall.ReadWay(ctx, q.To.Is6(), n.cfg.Own...); err != nil {
 		return nil, fmt.Errorf("the host's firewall: %w", err)
 	}
-	for _, step := range []func(context.Context) error{p.enter, p.service, p.route, p.guard, p.policy, p.firewall, p.leave} {
+	for _, step := range []func(context.Context) error{p.enter, p.routeToService, p.service, p.route, p.guard, p.policy, p.firewall, p.leave} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -183,6 +183,11 @@ func (p *packet) leave(context.Context) error {
 	if !w.Tunnel.To.IsValid() {
 		p.Next = nil
 		p.stop("tunnel", "causewayctl status names nodes that the tunnel lacks, and why", "%s does not know which node has %s", w.Name, w.Neighbour)
+		return nil
+	}
+	if !w.Tunnel.From.IsValid() {
+		p.Next = nil
+		p.stop("tunnel", fmt.Sprintf("ip route get %s says why", w.Tunnel.To), "no route leads to %s, the other end of %s", w.Tunnel.To, w.Name)
 		return nil
 	}
 	t := &explain.Tunnel{Device: w.Name, Node: p.nodeAt(w.Tunnel.To), Outer: explain.Packet{From: w.Tunnel.From, To: w.Tunnel.To}}

@@ -11,6 +11,21 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
+// routeToService checks that the node has a route to the address of a Service that it calls itself. connect(2) looks
+// that up before any rule translates it (tcp_v4_connect in net/ipv4/tcp_ipv4.c); forwarded packets are translated first.
+func (p *packet) routeToService(context.Context) error {
+	if p.In != "" || p.q.Reply || !p.q.First.IsValid() {
+		return nil
+	}
+	service := p.q.First.Addr()
+	way, err := p.kernel.Ask(p.q.From, service, "")
+	if err == nil && way.Refused != "" {
+		p.stop("route", fmt.Sprintf("the node needs a route to it, and a default route will do: ip route get %s from %s", service, p.q.From),
+			"the node cannot send to the Service's address %s: %s", service, way.Refused)
+	}
+	return err
+}
+
 // service asks the rules that translate destinations. What they send on is asked about anew, with the pod that it goes to.
 func (p *packet) service(ctx context.Context) error {
 	if p.q.Reply || !trace.HasPorts(p.q.Protocol) || !p.q.First.IsValid() && p.inPool(p.q.To) {

@@ -50,7 +50,8 @@ type Question struct {
 	// neither it begins here if From is here; else the node takes the link of the way back.
 	At     netip.Addr
 	Tunnel string
-	// First is where it went before the address of a Service was translated; not valid: it was not.
+	// First is where it went before the address of a Service was translated, or the masquerade of an answer
+	// undone; not valid: neither was.
 	First netip.AddrPort
 	// Reply: it belongs to a connection that the node has let pass.
 	Reply bool

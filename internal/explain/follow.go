@@ -130,6 +130,9 @@ func newWalk(f Fabric) *walk {
 func (w *walk) ask(ctx context.Context, node string, q Question) (*Hop, error) {
 	if q.Reply {
 		if first, changed := w.sources[source{node, q.To}]; changed {
+			if !w.untracked[node] {
+				q.First = netip.AddrPortFrom(q.To, q.Port)
+			}
 			q.To = first
 		}
 		q.Reply = !w.untracked[node]

@@ -101,6 +101,7 @@ func run(t *testing.T, stream uint64, nftables, vxlan, nat string) {
 			return
 		}
 	}
+	t.Run("before and after translation", f.translated)
 	t.Run("services", f.services)
 	t.Run("sizes", f.sizes)
 }

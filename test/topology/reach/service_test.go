@@ -66,6 +66,39 @@ func (f *fabric) oneEach(t *testing.T) {
 	f.serve(t, rules.String())
 }
 
+// translated holds which of a connection's addresses a route or a rule sees: the Service's or its pod's, the client's
+// or the masqueraded one.
+func (f *fabric) translated(t *testing.T) {
+	f.manifests.Write(t, "policies.yaml", "")
+	pod, node, service := f.places[0], f.places[f.pods], f.fronts[2]
+	names := strings.NewReplacer("SERVICE", service.addr(false).String(), "BACKEND", service.behind.String(),
+		"CLIENT", node.addr(false).String(), "PEER", f.places[f.pods+1].addr(false).String())
+	const table, untable = "nft 'table inet other { chain c { type filter hook %s drop; }; }'", "nft delete table inet other"
+	for _, w := range []struct{ do, undo string }{
+		{"ip route add blackhole SERVICE", "ip route del SERVICE"},
+		{"ip route add throw SERVICE", "ip route del SERVICE"},
+		{"ip rule add to SERVICE prohibit", "ip rule del to SERVICE prohibit"},
+		{fmt.Sprintf(table, "prerouting priority -10; ip daddr BACKEND"), untable},
+		{fmt.Sprintf(table, "prerouting priority -200; ip daddr BACKEND"), untable},
+		{fmt.Sprintf(table, "output priority -200; ip daddr SERVICE"), untable},
+		{"iptables -t raw -I OUTPUT -d BACKEND -j DROP", "iptables -t raw -D OUTPUT -d BACKEND -j DROP"},
+		{"iptables -t raw -A PREROUTING -s BACKEND -d CLIENT -j DROP", "iptables -t raw -D PREROUTING -s BACKEND -d CLIENT -j DROP"},
+		{"ip route add blackhole PEER", "ip route del PEER"},
+	} {
+		run := func(command string) {
+			if _, err := node.exec(scenario.Context(t, time.Minute), "sh", "-ec", names.Replace(command)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		run(w.do)
+		for _, from := range []place{node, pod} {
+			f.agree(t, []string{w.do}, attempt{from: from, to: service, port: 80})
+		}
+		run(w.undo)
+	}
+	f.PodsTalk(t, time.Minute)
+}
+
 // services reaches two pods on two nodes by the address of a Service, from a pod, from one of them and from a node;
 // then one of the two is closed.
 func (f *fabric) services(t *testing.T) {

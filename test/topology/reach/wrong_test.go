@@ -53,6 +53,9 @@ func (f *fabric) wrong(a attempt) wrong {
 		route := fmt.Sprintf("%s/%d metric 7", to, bits)
 		return wrong{node, fmt.Sprintf("%s route add %s %s", ip, one("blackhole", "unreachable", "prohibit"), route), ip + " route del " + route}
 	case 5:
+		if a.to.behind.IsValid() && from == a.to.addr(a.v6) { // a stated limit: rules from the address of a Service
+			from = a.to.behind
+		}
 		rule := fmt.Sprintf("from %s to %s %s", from, to, one("prohibit", "unreachable", "blackhole"))
 		return wrong{node, ip + " rule add " + rule, ip + " rule del " + rule}
 	}
