@@ -25,10 +25,11 @@ func (u *Uplinks) Networks() (map[string][]netip.Prefix, error) {
 	for _, l := range seen {
 		names[l.Index] = l.Name
 	}
-	for family, all := range map[int]netip.Prefix{
-		netlink.FAMILY_V4: netip.PrefixFrom(netip.IPv4Unspecified(), 0),
-		netlink.FAMILY_V6: netip.PrefixFrom(netip.IPv6Unspecified(), 0),
-	} {
+	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
+		all := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+		if family == netlink.FAMILY_V6 {
+			all = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
+		}
 		routes, err := nlmsg.Repeat(func() ([]netlink.Route, error) {
 			return netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_MAIN}, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_DST)
 		})
