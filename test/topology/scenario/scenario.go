@@ -88,10 +88,10 @@ func (w testWriter) Write(p []byte) (int, error) {
 // what waits for a timer of ours (the resync of every 90 s) or of BGP is not.
 const leastPatience = time.Minute
 
-// Context is a context that ends with the test or after d and a minute, which are there for
-// what hangs; longer on a slow computer (lab.Slow).
+// Context is a context that ends with the test or after d and five minutes, which are there for
+// what hangs: it outlasts several waits of Eventually. Longer on a slow computer (lab.Slow).
 func Context(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), lab.Slow(d+leastPatience))
+	ctx, cancel := context.WithTimeout(t.Context(), lab.Slow(d+5*leastPatience))
 	t.Cleanup(cancel)
 	return ctx
 }
