@@ -387,7 +387,7 @@ func (r *Reconciler) apply(ctx context.Context, resync bool) error {
 		if t == nil {
 			continue
 		}
-		if anew {
+		if anew || drifted[name] { // what somebody else did may have caused a refusal, or ended it
 			t.again()
 		}
 		if resync || drifted[name] || t.err != nil {
