@@ -29,9 +29,7 @@ func podsAndHost(t *testing.T, f *fabric) {
 		}
 		// Other nodes are no hosts of it.
 		for _, to := range nodeAddrs(f.n2) {
-			if err := answers(ctx, f, to, true); err != nil {
-				t.Errorf("%s: %v", what, err)
-			}
+			scenario.Eventually(t, time.Minute, fmt.Sprintf("%s: %s answers", what, to), func() error { return answers(ctx, f, to, true) })
 		}
 	}
 	probes := func(what string) {

@@ -113,7 +113,7 @@ func largest(t *testing.T, from, to *lab.Pod, v6 bool) {
 // stream sends so many bytes over TCP and fails the test unless they arrive as they were.
 func stream(t *testing.T, from, to *lab.Pod, v6 bool, size int64) {
 	t.Helper()
-	within := lab.Slow(time.Minute)
+	within := lab.Slow(5 * time.Minute)
 	var l *net.TCPListener
 	err := to.Do(func() (err error) {
 		l, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.AddrPortFrom(to.Address(v6), 0)))

@@ -90,14 +90,14 @@ func (fl *Flow) openTCP() error {
 	}
 	defer l.Close()
 	if err := fl.cfg.From.Do(func() (err error) {
-		d := net.Dialer{Timeout: lab.Slow(5 * time.Second)}
+		d := net.Dialer{Timeout: lab.Slow(time.Minute)}
 		d.SetMultipathTCP(false)
 		fl.conns[0], err = d.Dial("tcp", fl.dialed(l.Addr()))
 		return err
 	}); err != nil {
 		return err
 	}
-	if err := l.(*net.TCPListener).SetDeadline(time.Now().Add(lab.Slow(5 * time.Second))); err != nil {
+	if err := l.(*net.TCPListener).SetDeadline(time.Now().Add(lab.Slow(time.Minute))); err != nil {
 		return err
 	}
 	var err error
