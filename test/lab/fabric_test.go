@@ -68,6 +68,7 @@ func established(t *testing.T, n *Node) map[string]bool {
 }
 
 // TestTwoRacksFabric: the routers' half of the fabric, with nobody in the nodes' seats.
+// The ToRs wait for them until their update-delay is over.
 func TestTwoRacksFabric(t *testing.T) {
 	t.Parallel()
 	l := upShipped(t, "two-racks")
@@ -79,7 +80,7 @@ func TestTwoRacksFabric(t *testing.T) {
 		return ""
 	})
 	for _, prefix := range []string{"10.0.1.11/32", "fd00:0:2::14/128"} {
-		eventually(t, 10*time.Second, func() string {
+		eventually(t, time.Minute, func() string {
 			out, err := spine.Exec(t.Context(), "vtysh", "-c", "show bgp "+map[bool]string{true: "ipv6", false: "ipv4"}[strings.Contains(prefix, ":")]+" unicast "+prefix)
 			if err != nil || strings.Count(out, "multipath") < 2 {
 				return fmt.Sprintf("%s has not two paths at the spine: %s %v", prefix, out, err)
@@ -118,7 +119,7 @@ func TestRestartOfToR(t *testing.T) {
 		}
 		return ""
 	}
-	eventually(t, 30*time.Second, sessions)
+	eventually(t, time.Minute, sessions)
 	// From rack 2 over the spine to tor1a's loopback, which tor1a must go on answering from
 	// its own table.
 	s, err := traffic.Start(t.Context(), traffic.Config{From: l.Node("tor2a"), To: tor, Target: tor.mustAddr(t, "lo"), PPS: 500, Flows: 5})
@@ -134,7 +135,7 @@ func TestRestartOfToR(t *testing.T) {
 	if err := tor.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 30*time.Second, sessions)
+	eventually(t, time.Minute, sessions)
 	if r := s.Stop(); r.Lost > 0 || r.Sent < 100 {
 		t.Errorf("traffic while the ToR restarted: %s", r)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,11 +42,13 @@ func TestTwoRacks(t *testing.T) {
 	}
 	f.WaitEstablished(t, 30*time.Second)
 	f.AddPods(t, podsPerNode)
-	f.Run(t, append([]uplinks.Scenario{
+	f.Run(t, slices.Concat([]uplinks.Scenario{
 		{Name: "pods talk across racks", Run: podsTalk},
 		{Name: "the spine reaches pods", Run: spineReachesPods},
 		{Name: "learned routes use both uplinks", Run: func(t *testing.T, f *uplinks.Fabric) { f.Whole(t) }},
-	}, uplinks.Scenarios...)...)
+	}, uplinks.Scenarios, []uplinks.Scenario{
+		{Name: "a restarted ToR waits for a late node", Run: lateNode},
+	})...)
 }
 
 // peers are the ToRs' addresses on their links to a node.
