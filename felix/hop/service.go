@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/firewall"
+	"github.com/causeway-net/causeway/felix/lookup"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -19,11 +20,15 @@ func (p *packet) routeToService(context.Context) error {
 	}
 	service := p.q.First.Addr()
 	way, err := p.kernel.Ask(p.q.From, service, "")
-	if err == nil && way.Refused != "" {
-		p.stop("route", fmt.Sprintf("the node needs a route to it, and a default route will do: ip route get %s from %s", service, p.q.From),
-			"the node cannot send to the Service's address %s: %s", service, way.Refused)
+	if err != nil || way.Refused == "" {
+		return err
 	}
-	return err
+	remedy := "remove the route or rule that refuses it: ip route show table all match %s; ip rule"
+	if way.Refused == lookup.NoRoute {
+		remedy = "the node needs a route to it, and a default route will do: ip route get %s"
+	}
+	p.stop("route", fmt.Sprintf(remedy, service), "the node cannot send to the Service's address %s: %s", service, way.Refused)
+	return nil
 }
 
 // service asks the rules that translate destinations. What they send on is asked about anew, with the pod that it goes to.

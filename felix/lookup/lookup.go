@@ -17,6 +17,9 @@ import (
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
+// NoRoute is Way.Refused where no route matches, unlike where one refuses.
+const NoRoute = "there is no route"
+
 // Way is the kernel's answer.
 type Way struct {
 	// Refused says why there is none; nothing else is said then.
@@ -157,7 +160,7 @@ func (k *Kernel) Ask(from, to netip.Addr, in string) (w Way, err error) {
 func refusal(no unix.Errno) string {
 	switch no {
 	case unix.ENETUNREACH:
-		return "there is no route"
+		return NoRoute
 	case unix.EHOSTUNREACH:
 		return "an unreachable route matches, or the host does not forward"
 	case unix.EINVAL:
