@@ -62,9 +62,9 @@ func (k *PolicyKeeper) Publish(u *watch.PolicyUpdate) {
 	if err := k.told.Keep(u); err != nil {
 		k.log.Warn("the next agent will not know all of policy until the datastore answers", "error", err)
 	}
-	if u.Behind && len(u.Pending) == 0 && !k.whole && k.recalled == nil {
-		// The objects of running pods are still held. Without them the rules of an earlier agent would give way to
-		// ones that close these pods (I3).
+	if u.Behind && len(u.Pending) == 0 && !k.whole {
+		// The objects of this node's pods are still held. Without them the rules of an earlier agent would give way to
+		// ones that close running pods (I3); with them a new pod could be ahead of its policy (I2).
 		waiting := *u
 		waiting.Pending = []string{"interrupted watches"}
 		u = &waiting

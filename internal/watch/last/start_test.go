@@ -2,9 +2,14 @@ package last
 
 import (
 	"log/slog"
+	"os"
 	"path/filepath"
 	"testing"
 
+	networkingv1 "k8s.io/api/networking/v1"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
@@ -27,5 +32,31 @@ func TestPolicyKeeperStartsBehind(t *testing.T) {
 		if complete := len(last.Pending) == 0; complete != step.complete {
 			t.Errorf("%s: pending are %q, want complete: %t", step.name, last.Pending, step.complete)
 		}
+	}
+}
+
+// TestPolicyKeeperRecalledBehind: what was recalled does not give way to a source that is behind, whose pods can be newer
+// than its policies (I2).
+func TestPolicyKeeperRecalledBehind(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "policy.json")
+	if err := os.WriteFile(path, []byte("{\"Form\":1,\"Node\":\"n1\"}\n{\"namespace\":{\"Name\":\"old\"}}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a := live(t, path)
+	a.policies.SetPending([]string{"pods"})
+	a.see("what was recalled", func() bool { return a.recalled })
+
+	a.policies.SetBehind(true)
+	a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: "db", UID: "u", Labels: map[string]string{"app": "db"}, Addresses: address("10.0.0.1")})
+	a.policies.SetPending(nil)
+	a.policies.Set(object(t, &v3.GlobalNetworkPolicy{}, `{metadata: {name: hosts}, spec: {selector: has(host)}}`))
+	a.policies.Set(object(t, &v3.HostEndpoint{}, `{metadata: {name: h, labels: {host: ""}}, spec: {node: n1, interfaceName: eth0}}`))
+	a.see("what was told after the pod", func() bool { return a.applies(model.PolicyGlobal, "", "hosts") == 1 })
+
+	a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, db))
+	a.policies.SetBehind(false)
+	a.see("the pod with its policy", func() bool { return !a.recalled && a.applies(model.PolicyKubernetes, "prod", "db") == 1 })
+	if len(a.open) > 0 {
+		t.Errorf("without their policy were %v", a.open)
 	}
 }
