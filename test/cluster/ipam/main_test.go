@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
@@ -41,11 +42,18 @@ func ready(t *testing.T) {
 	t.Cleanup(func() { removeAll(t) })
 }
 
+// removeAll asks until all are gone: the API server deletes one after the other, and ends a request after a minute
+// (--request-timeout), which a thousand blocks can take on a busy machine.
 func removeAll(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	if err := clients(t).V3.Delete().Resource("ipamblocks").Do(ctx).Error(); err != nil {
+	remove := func() error { return clients(t).V3.Delete().Resource("ipamblocks").Do(ctx).Error() }
+	err := remove()
+	for apierrors.IsTimeout(err) {
+		err = remove()
+	}
+	if err != nil {
 		t.Errorf("delete all blocks: %v", err)
 	}
 }
