@@ -73,7 +73,7 @@ func Run(ctx context.Context, opts Options) error {
 	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, log: log.slog}
 	srv := server.NewBgpServer(
 		server.LoggerOption(log),
-		server.TimingHookOption(afterwards{limits}),
+		server.TimingHookOption(afterwards{log, limits}),
 		server.GrpcListenAddress(listen),
 		server.GrpcOption([]grpc.ServerOption{
 			grpc.UnaryInterceptor(g.unary),

@@ -1,0 +1,130 @@
+package speaker
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	api "github.com/osrg/gobgp/v3/api"
+	"github.com/osrg/gobgp/v3/pkg/log"
+	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
+	"github.com/osrg/gobgp/v3/pkg/server"
+)
+
+// countingLog counts the debug lines that GoBGP puts together, whether they are written or not.
+type countingLog struct {
+	*bgpLog
+	updates chan struct{}
+	paths   atomic.Int64 // lines about single paths
+}
+
+func (c *countingLog) Debug(msg string, f log.Fields) {
+	c.bgpLog.Debug(msg, f)
+	if msg == "received update" {
+		c.updates <- struct{}{}
+	} else if f["Data"] != nil || f["Path"] != nil || f["Topic"] == "Table" && f["Key"] != nil {
+		c.paths.Add(1)
+	}
+}
+
+// TestLinesOfPaths runs GoBGP with the log: it tells of every update, for the label, and of each path
+// only if that is to be written.
+func TestLinesOfPaths(t *testing.T) {
+	const updates, prefixes = 20, 50
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	l := &countingLog{bgpLog: newLog(io.Discard, slog.LevelInfo), updates: make(chan struct{}, updates)}
+	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{l.bgpLog, newPrefixLimits()}))
+	go srv.Serve()
+	t.Cleanup(srv.Stop)
+	send := peerOf(ctx, t, srv)
+	attrs := []bgp.PathAttributeInterface{
+		bgp.NewPathAttributeOrigin(0), bgp.NewPathAttributeNextHop("192.0.2.2"),
+		bgp.NewPathAttributeAsPath([]bgp.AsPathParamInterface{bgp.NewAsPathParam(bgp.BGP_ASPATH_ATTR_TYPE_SEQ, []uint16{65002})}),
+	}
+	for i := range updates {
+		var nlri []*bgp.IPAddrPrefix
+		for j := range prefixes {
+			nlri = append(nlri, bgp.NewIPAddrPrefix(24, fmt.Sprintf("10.%d.%d.0", i, j)))
+		}
+		send(bgp.NewBGPUpdateMessage(nil, attrs, nlri))
+	}
+	for i := range updates {
+		select {
+		case <-l.updates:
+		case <-ctx.Done():
+			t.Fatalf("the log heard of %d of %d updates", i, updates)
+		}
+	}
+	afterReset := func() int64 {
+		t.Helper()
+		if err := srv.ResetPeer(ctx, &api.ResetPeerRequest{Address: "127.0.0.1", Soft: true, Direction: api.ResetPeerRequest_IN}); err != nil {
+			t.Fatal(err)
+		}
+		return l.paths.Swap(0)
+	}
+	if n := afterReset(); n > 1 {
+		t.Errorf("%d lines of paths for the updates and a soft reset, want the first of the reset at most", n)
+	}
+	l.SetLevel(log.DebugLevel)
+	if n := afterReset(); n < updates*prefixes {
+		t.Errorf("%d lines for %d paths while debugging", n, updates*prefixes)
+	}
+}
+
+// peerOf starts the server, lets it connect to the test on loopback, and returns how to send to it.
+func peerOf(ctx context.Context, t *testing.T, srv *server.BgpServer) (send func(*bgp.BGPMessage)) {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ln, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	must(err)
+	context.AfterFunc(ctx, func() { _ = ln.Close() })
+	must(srv.StartBgp(ctx, &api.StartBgpRequest{Global: &api.Global{Asn: 65001, RouterId: "192.0.2.1", ListenPort: -1}}))
+	must(srv.AddPeer(ctx, &api.AddPeerRequest{Peer: &api.Peer{
+		Conf:      &api.PeerConf{NeighborAddress: "127.0.0.1", PeerAsn: 65002},
+		Transport: &api.Transport{RemotePort: uint32(ln.Addr().(*net.TCPAddr).Port)},
+	}}))
+	conn, err := ln.Accept()
+	must(err)
+	t.Cleanup(func() { _ = conn.Close() })
+	send = func(m *bgp.BGPMessage) {
+		t.Helper()
+		b, err := m.Serialize()
+		must(err)
+		_, err = conn.Write(b)
+		must(err)
+	}
+	send(bgp.NewBGPOpenMessage(65002, 90, "192.0.2.2", nil))
+	send(bgp.NewBGPKeepAliveMessage())
+	return send
+}
+
+// TestLevelCanBeSet: GoBGP's SetLogLevel skips the level that GetLevel gives, which so is the true one or none.
+func TestLevelCanBeSet(t *testing.T) {
+	levels := map[api.SetLogLevelRequest_Level]slog.Level{
+		api.SetLogLevelRequest_ERROR: slog.LevelError, api.SetLogLevelRequest_WARN: slog.LevelWarn,
+		api.SetLogLevelRequest_INFO: slog.LevelInfo, api.SetLogLevelRequest_DEBUG: slog.LevelDebug,
+	}
+	for _, busy := range []bool{false, true} {
+		for _, from := range levels {
+			for to, want := range levels {
+				l := newLog(io.Discard, from)
+				l.heard.Store(busy)
+				err := server.NewBgpServer(server.LoggerOption(l)).SetLogLevel(t.Context(), &api.SetLogLevelRequest{Level: to})
+				if got := l.level.Level(); err != nil || got != want {
+					t.Errorf("from %s to %s, busy %v: %s, %v", from, to, busy, got, err)
+				}
+			}
+		}
+	}
+}
