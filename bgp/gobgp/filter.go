@@ -140,6 +140,7 @@ type weaver struct {
 	steps  int
 	// accepted: a rule before this one accepts, so that its route must pass the rest.
 	accepted bool
+	marked   bool // by markConcerned
 }
 
 func matchAny(set string) *api.MatchSet  { return &api.MatchSet{Type: api.MatchSet_ANY, Name: set} }
@@ -223,6 +224,9 @@ func (w *weaver) rule(x filtered, name string, v6 bool, r model.FilterRule, peer
 		actions, rest = w.accept(r)
 	}
 	direct := w.direct(x, r, len(rest) > 0)
+	if len(direct) > 0 && !w.marked && w.shortcut.concerns(r) {
+		w.markConcerned()
+	}
 	for _, k := range cases {
 		with := &api.Conditions{
 			NeighborSet: c.NeighborSet, PrefixSet: c.PrefixSet, AfiSafiIn: c.AfiSafiIn, AsPathSet: c.AsPathSet,
@@ -263,6 +267,9 @@ func (w *weaver) prefix(c *api.Conditions, v6 bool, r model.FilterRule) bool {
 	}
 	if least > most {
 		return invert
+	}
+	if least == 0 && most == r.CIDR.Addr().BitLen() { // every prefix of the family, without a lookup
+		return !invert
 	}
 	set := w.set(api.DefinedType_PREFIX, nil, &api.Prefix{IpPrefix: r.CIDR.String(), MaskLengthMin: uint32(least), MaskLengthMax: uint32(most)})
 	if c.PrefixSet = matchAny(set); invert {
@@ -436,7 +443,6 @@ func (f filtering) weave(sets []*api.DefinedSet, policy *api.Policy) ([]*api.Def
 	if !export { // a peer must not decide in a filter's place
 		w.state("peers-tags", &api.Conditions{LargeCommunitySet: matchAny(w.large(largeTags))}, &api.Actions{LargeCommunity: remove(largeTags)})
 		w.state("peers-tags", &api.Conditions{CommunitySet: matchAny(w.community(tagDecided, tagHalf, shared))}, &api.Actions{Community: remove(tagDecided, tagHalf, shared)})
-		w.markConcerned()
 	}
 	accepts := false
 	for _, x := range f.sessions {

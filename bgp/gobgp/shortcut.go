@@ -44,11 +44,23 @@ func routers(s *bgp.Speaker) (out []string) {
 	return slices.DeleteFunc(slices.Compact(out), func(h string) bool { return slices.Contains(others, h) })
 }
 
-// markConcerned tags what the normal rules decide.
+// concerns reports whether the normal rules can look at the prefix of a route that the rule matches.
+func (s shortcut) concerns(r model.FilterRule) bool {
+	if r.Match != model.FilterIn && r.Match != model.FilterEqual || !r.CIDR.IsValid() {
+		return true
+	}
+	return slices.ContainsFunc(s.concerned, func(c span) bool {
+		return c.max >= r.CIDR.Bits() && netip.MustParsePrefix(c.prefix).Overlaps(r.CIDR)
+	})
+}
+
+// markConcerned tags what the normal rules decide, unless that is done. It stands right before the first statement
+// that needs the tag: what a rule decides earlier is spared the lookup.
 func (w *weaver) markConcerned() {
-	if len(w.shortcut.routers) == 0 {
+	if w.marked {
 		return
 	}
+	w.marked = true
 	for _, set := range prefixSets(w.name+"-concerned", w.shortcut.concerned) {
 		w.sets = append(w.sets, set)
 		w.state("concerned", &api.Conditions{PrefixSet: matchAny(set.Name), NeighborSet: matchAny(w.set(api.DefinedType_NEIGHBOR, w.shortcut.routers))},
@@ -61,6 +73,7 @@ func (w *weaver) acceptUnconcerned() {
 	if len(w.shortcut.routers) == 0 {
 		return
 	}
+	w.markConcerned()
 	c := &api.Conditions{NeighborSet: matchAny(w.set(api.DefinedType_NEIGHBOR, w.shortcut.routers))}
 	w.state("unconcerned", w.unconcerned(c), &api.Actions{RouteAction: api.RouteAction_ACCEPT})
 	w.state("tags", &api.Conditions{CommunitySet: matchAny(w.community(tagConcerned))},

@@ -22,6 +22,10 @@ func TestShortcut(t *testing.T) {
 	all, passed, short := 0, 0, 0
 	for round := range 40 {
 		w := newWorld(rand.New(rand.NewPCG(seed, uint64(round))), false)
+		// Rules for prefixes that no normal rule looks at, and for some that lie right beside those.
+		for _, p := range []string{"20.0.0.0/8", "10.24.0.0/14", "10.18.0.0/25", "10.18.0.0/24", "10.9.0.0/16", "10.9.0.1/32"} {
+			w.nets = append(w.nets, netip.MustParsePrefix(p))
+		}
 		s := concernedSpeaker(w)
 		for i := range s.Peers {
 			s.Peers[i].Filters = pick(w, []string{"", "a", "b", "a,b", "b,none"})
@@ -104,6 +108,47 @@ func TestNestedPrefixes(t *testing.T) {
 		p := netip.MustParsePrefix(prefix)
 		if got := spansOf(sets[map[bool]int{true: 1}[p.Addr().Is6()]]).hold(p); got != want {
 			t.Errorf("%s: %v, want %v", p, got, want)
+		}
+	}
+}
+
+// TestLookups counts the prefix sets that a router's route is looked up in until it is decided, and
+// holds that the normal rules still refuse what they must.
+func TestLookups(t *testing.T) {
+	in := func(accept bool, cidr string) model.FilterRule {
+		return model.FilterRule{Accept: accept, CIDR: netip.MustParsePrefix(cidr), Match: model.FilterIn}
+	}
+	outside := in(true, "20.0.0.0/8")
+	outside.Match = model.FilterNotIn
+	for name, c := range map[string]struct {
+		rule     model.FilterRule
+		route    string
+		accepted bool
+		lookups  int // 0: any number
+	}{
+		"refused by the rule":               {in(false, "20.0.0.0/8"), "20.1.2.0/24", false, 1},
+		"passed by the rule":                {in(false, "21.0.0.0/8"), "20.1.2.0/24", true, 2},
+		"accepted far from the cluster":     {in(true, "20.0.0.0/8"), "20.1.2.0/24", true, 1},
+		"accepted with the whole family":    {in(true, "0.0.0.0/0"), "20.1.2.0/24", true, 1},
+		"the own address, with the family":  {in(true, "0.0.0.0/0"), "10.16.7.1/32", false, 0},
+		"the own address, with its subnet":  {in(true, "10.16.7.0/24"), "10.16.7.1/32", false, 0},
+		"the own address, by itself":        {in(true, "10.16.7.1/32"), "10.16.7.1/32", false, 0},
+		"the own address, outside of a net": {outside, "10.16.7.1/32", false, 0},
+	} {
+		s := concernedSpeaker(newWorld(rand.New(rand.NewPCG(1, 1)), false))
+		s.Filters, s.Peers[0].Filters = []model.BGPFilter{{Name: "a", ImportV4: []model.FilterRule{c.rule}}}, "a"
+		classes := classify(&s)
+		sets, imports := classes.filters.weave(importPolicy(1, classes))
+		policy := newJudge(sets, &api.Policy{Name: "none"}, imports).imports
+		lookups := 0
+		for i, x := range imports.Statements {
+			if x.Conditions.GetPrefixSet() != nil { // GoBGP asks that before all else
+				policy[i].conditions = slices.Insert(policy[i].conditions, 0, func(*subject) bool { lookups++; return true })
+			}
+		}
+		accepted, by := verdict(policy, &subject{prefix: netip.MustParsePrefix(c.route), peer: s.Peers[0].Addr, from: typeOf(&s.Peers[0])})
+		if accepted != c.accepted || c.lookups != 0 && lookups != c.lookups {
+			t.Errorf("%s: accepted %v by %q after %d lookups, want %v after %d", name, accepted, by, lookups, c.accepted, c.lookups)
 		}
 	}
 }
