@@ -88,7 +88,7 @@ func (c *core) next(limit int) []op {
 	if !c.ready {
 		return nil
 	}
-	var ops []op
+	ops := make([]op, 0, min(limit, c.pending))
 	for _, f := range c.evict {
 		if f.group != nil { // still there
 			ops = append(ops, deletion(f))
