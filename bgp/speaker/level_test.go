@@ -1,7 +1,9 @@
 package speaker
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	api "github.com/osrg/gobgp/v3/api"
+	"github.com/osrg/gobgp/v3/pkg/apiutil"
 	"github.com/osrg/gobgp/v3/pkg/log"
 	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
 	"github.com/osrg/gobgp/v3/pkg/server"
@@ -32,6 +35,14 @@ func (c *countingLog) Debug(msg string, f log.Fields) {
 	}
 }
 
+// routeAttributes are those of the peer's routes.
+func routeAttributes() []bgp.PathAttributeInterface {
+	return []bgp.PathAttributeInterface{
+		bgp.NewPathAttributeOrigin(0), bgp.NewPathAttributeNextHop("192.0.2.2"),
+		bgp.NewPathAttributeAsPath([]bgp.AsPathParamInterface{bgp.NewAsPathParam(bgp.BGP_ASPATH_ATTR_TYPE_SEQ, []uint16{65002})}),
+	}
+}
+
 // TestLinesOfPaths runs GoBGP with the log: it tells of every update, for the label, and of each path
 // only if that is to be written.
 func TestLinesOfPaths(t *testing.T) {
@@ -43,16 +54,12 @@ func TestLinesOfPaths(t *testing.T) {
 	go srv.Serve()
 	t.Cleanup(srv.Stop)
 	send := peerOf(ctx, t, srv)
-	attrs := []bgp.PathAttributeInterface{
-		bgp.NewPathAttributeOrigin(0), bgp.NewPathAttributeNextHop("192.0.2.2"),
-		bgp.NewPathAttributeAsPath([]bgp.AsPathParamInterface{bgp.NewAsPathParam(bgp.BGP_ASPATH_ATTR_TYPE_SEQ, []uint16{65002})}),
-	}
 	for i := range updates {
 		var nlri []*bgp.IPAddrPrefix
 		for j := range prefixes {
 			nlri = append(nlri, bgp.NewIPAddrPrefix(24, fmt.Sprintf("10.%d.%d.0", i, j)))
 		}
-		send(bgp.NewBGPUpdateMessage(nil, attrs, nlri))
+		send(bgp.NewBGPUpdateMessage(nil, routeAttributes(), nlri))
 	}
 	for i := range updates {
 		select {
@@ -74,6 +81,40 @@ func TestLinesOfPaths(t *testing.T) {
 	l.SetLevel(log.DebugLevel)
 	if n := afterReset(); n < updates*prefixes {
 		t.Errorf("%d lines for %d paths while debugging", n, updates*prefixes)
+	}
+}
+
+// TestRefusedRouteIsNoWarning: the import policy refuses a peer's route to a prefix that has another path,
+// as when one of two ToRs is filtered.
+func TestRefusedRouteIsNoWarning(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var out bytes.Buffer
+	l := &countingLog{bgpLog: newLog(&out, slog.LevelWarn), updates: make(chan struct{}, 1)}
+	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{l.bgpLog, newPrefixLimits()}))
+	go srv.Serve()
+	t.Cleanup(srv.Stop)
+	send := peerOf(ctx, t, srv)
+	prefix := bgp.NewIPAddrPrefix(24, "10.0.0.0")
+	other, err := apiutil.NewPath(prefix, false, routeAttributes(), time.Now())
+	if err == nil {
+		_, err = srv.AddPath(ctx, &api.AddPathRequest{Path: other})
+	}
+	refuse := &api.PolicyAssignment{Name: "global", Direction: api.PolicyDirection_IMPORT, DefaultAction: api.RouteAction_REJECT}
+	if err := errors.Join(err, srv.SetPolicyAssignment(ctx, &api.SetPolicyAssignmentRequest{Assignment: refuse})); err != nil {
+		t.Fatal(err)
+	}
+	send(bgp.NewBGPUpdateMessage(nil, routeAttributes(), []*bgp.IPAddrPrefix{prefix}))
+	select {
+	case <-l.updates:
+	case <-ctx.Done():
+		t.Fatal("no update came")
+	}
+	if _, err := srv.GetBgp(ctx, &api.GetBgpRequest{}); err != nil { // answered when the update is done
+		t.Fatal(err)
+	}
+	if out.Len() > 0 {
+		t.Error(out.String())
 	}
 }
 

@@ -78,8 +78,19 @@ func (l *bgpLog) Fatal(msg string, f log.Fields) {
 }
 
 func (l *bgpLog) Error(msg string, f log.Fields) { l.emit(slog.LevelError, msg, f) }
-func (l *bgpLog) Warn(msg string, f log.Fields)  { l.emit(slog.LevelWarn, msg, f) }
 func (l *bgpLog) Info(msg string, f log.Fields)  { l.emit(slog.LevelInfo, msg, f) }
+
+// nothingToWithdraw is no fault: GoBGP makes a withdrawal of each route that the import policy refuses, and says
+// this where the prefix has another path (v3.37.0, server.propagateUpdate), as from a second ToR.
+const nothingToWithdraw = "No matching path for withdraw found, may be path was not installed into table"
+
+func (l *bgpLog) Warn(msg string, f log.Fields) {
+	level := slog.LevelWarn
+	if msg == nothingToWithdraw {
+		level = slog.LevelDebug
+	}
+	l.emit(level, msg, f)
+}
 
 func (l *bgpLog) Debug(msg string, f log.Fields) {
 	l.label(msg, f)
