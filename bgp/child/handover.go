@@ -28,6 +28,8 @@ const TokenKey = "causeway-token"
 // PackedKey is the gRPC metadata key with which the agent asks for packed table events. In these, NlriBinary of a
 // prefix's first path lists more prefixes that have the same paths: each is the value of an NLRI behind its length,
 // as protowire.AppendBytes writes it. The agent has to ask, since after a package upgrade it may start a newer child.
+// Such a watch tells of peers, End-of-RIBs and best paths, whatever its request says, and only what the agent reads
+// of them. One that is not the first, or begins after an event, is GoBGP's own.
 const PackedKey = "causeway-packed"
 
 // Words on the control socket, each a line.

@@ -41,6 +41,7 @@ type guard struct {
 	token  string
 	open   bool // everyone who reaches the socket may write
 	limits *prefixLimits
+	feed   *feed
 	log    *slog.Logger
 }
 
@@ -90,11 +91,12 @@ func (g guard) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo
 		return err
 	}
 	defer g.survive(info.FullMethod, &err)
-	if path.Base(info.FullMethod) == "WatchEvent" && g.agent(ss.Context()) {
-		watch := gather(redacted{ss})
-		watch.packed = len(metadata.ValueFromIncomingContext(ss.Context(), child.PackedKey)) > 0
-		defer watch.close()
-		return next(srv, watch)
+	ctx := ss.Context()
+	if path.Base(info.FullMethod) == "WatchEvent" && g.agent(ctx) && len(metadata.ValueFromIncomingContext(ctx, child.PackedKey)) > 0 {
+		if g.feed.claim() {
+			return g.feed.serve(ctx, redacted{ss}.SendMsg)
+		}
+		g.log.Warn("the agent's watch began after the speaker's first event; large tables reach the kernel more slowly")
 	}
 	return next(srv, redacted{ss})
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -53,7 +52,8 @@ func TestLinesOfPaths(t *testing.T) {
 	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{l.bgpLog, newPrefixLimits()}))
 	go srv.Serve()
 	t.Cleanup(srv.Stop)
-	send := peerOf(ctx, t, srv)
+	startBGP(ctx, t, srv, true)
+	send := peerOf(ctx, t, srv, 1).send
 	for i := range updates {
 		var nlri []*bgp.IPAddrPrefix
 		for j := range prefixes {
@@ -94,7 +94,8 @@ func TestRefusedRouteIsNoWarning(t *testing.T) {
 	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{l.bgpLog, newPrefixLimits()}))
 	go srv.Serve()
 	t.Cleanup(srv.Stop)
-	send := peerOf(ctx, t, srv)
+	startBGP(ctx, t, srv, true)
+	send := peerOf(ctx, t, srv, 1).send
 	prefix := bgp.NewIPAddrPrefix(24, "10.0.0.0")
 	other, err := apiutil.NewPath(prefix, false, routeAttributes(), time.Now())
 	if err == nil {
@@ -116,38 +117,6 @@ func TestRefusedRouteIsNoWarning(t *testing.T) {
 	if out.Len() > 0 {
 		t.Error(out.String())
 	}
-}
-
-// peerOf starts the server, lets it connect to the test on loopback, and returns how to send to it.
-func peerOf(ctx context.Context, t *testing.T, srv *server.BgpServer) (send func(*bgp.BGPMessage)) {
-	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	ln, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	must(err)
-	context.AfterFunc(ctx, func() { _ = ln.Close() })
-	must(srv.StartBgp(ctx, &api.StartBgpRequest{Global: &api.Global{Asn: 65001, RouterId: "192.0.2.1", ListenPort: -1}}))
-	must(srv.AddPeer(ctx, &api.AddPeerRequest{Peer: &api.Peer{
-		Conf:      &api.PeerConf{NeighborAddress: "127.0.0.1", PeerAsn: 65002},
-		Transport: &api.Transport{RemotePort: uint32(ln.Addr().(*net.TCPAddr).Port)},
-	}}))
-	conn, err := ln.Accept()
-	must(err)
-	t.Cleanup(func() { _ = conn.Close() })
-	send = func(m *bgp.BGPMessage) {
-		t.Helper()
-		b, err := m.Serialize()
-		must(err)
-		_, err = conn.Write(b)
-		must(err)
-	}
-	send(bgp.NewBGPOpenMessage(65002, 90, "192.0.2.2", nil))
-	send(bgp.NewBGPKeepAliveMessage())
-	return send
 }
 
 // TestLevelCanBeSet: GoBGP's SetLogLevel skips the level that GetLevel gives, which so is the true one or none.

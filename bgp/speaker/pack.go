@@ -1,65 +1,122 @@
 package speaker
 
 import (
-	"bytes"
+	"net/netip"
 	"slices"
-	"strings"
 
 	api "github.com/osrg/gobgp/v3/api"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// pack adds the prefix of an event to the paths of an earlier one (child.PackedKey), and reports whether it could:
-// the two must differ in nothing else that the agent reads.
-func pack(earlier, event []*api.Path) bool {
-	if !onePrefix(earlier) || !onePrefix(event) || !slices.EqualFunc(earlier, event, sameButPrefix) {
-		return false
+// packWindow is how many earlier groups a prefix may join: a soft reset mixes routes and withdrawals.
+const packWindow = 4
+
+// packet is a table event in the making, in which prefixes with the same paths share them (child.PackedKey).
+// It has a prefix once at most: packing changes their order, and the agent takes a run of paths of one prefix
+// for the whole set.
+type packet struct {
+	groups   []group
+	prefixes map[netip.Prefix]struct{}
+}
+
+// group is the prefixes of one family that have the same paths.
+type group struct {
+	paths    []bestPath
+	prefixes []netip.Prefix
+}
+
+func (p *packet) has(prefix netip.Prefix) bool {
+	_, ok := p.prefixes[prefix]
+	return ok
+}
+
+// add takes a prefix that the packet does not have yet.
+func (p *packet) add(prefix netip.Prefix, paths []bestPath) {
+	if p.prefixes == nil {
+		p.prefixes = map[netip.Prefix]struct{}{}
 	}
-	earlier[0].NlriBinary = protowire.AppendBytes(earlier[0].NlriBinary, event[0].Nlri.Value)
-	return true
-}
-
-func onePrefix(paths []*api.Path) bool {
-	return len(paths) > 0 && !slices.ContainsFunc(paths, func(p *api.Path) bool { return !sameNLRI(p, paths[0]) })
-}
-
-// sameButPrefix compares the fields that slim keeps.
-func sameButPrefix(a, b *api.Path) bool {
-	return a.IsWithdraw == b.IsWithdraw && a.IsNexthopInvalid == b.IsNexthopInvalid &&
-		a.NeighborIp == b.NeighborIp && a.SourceAsn == b.SourceAsn && a.SourceId == b.SourceId &&
-		a.Family.GetAfi() == b.Family.GetAfi() && a.Family.GetSafi() == b.Family.GetSafi() &&
-		bytes.Equal(attribute(a, nextHopType), attribute(b, nextHopType)) &&
-		bytes.Equal(withoutNLRIs(attribute(a, mpReachType)), withoutNLRIs(attribute(b, mpReachType)))
-}
-
-// The ends of the type URLs of the attributes that hold next hops.
-const (
-	nextHopType = ".NextHopAttribute"
-	mpReachType = ".MpReachNLRIAttribute"
-)
-
-// attribute returns the encoded attribute of that type, or nil.
-func attribute(p *api.Path, typ string) []byte {
-	for _, a := range p.Pattrs {
-		if strings.HasSuffix(a.TypeUrl, typ) {
-			return a.Value
+	p.prefixes[prefix] = struct{}{}
+	for i := max(0, len(p.groups)-packWindow); i < len(p.groups); i++ {
+		if g := &p.groups[i]; g.prefixes[0].Addr().Is4() == prefix.Addr().Is4() && slices.Equal(g.paths, paths) {
+			g.prefixes = append(g.prefixes, prefix)
+			return
 		}
 	}
-	return nil
+	p.groups = append(p.groups, group{slices.Clone(paths), []netip.Prefix{prefix}})
 }
 
-// withoutNLRIs cuts the prefixes off the end of an encoded MpReachNLRIAttribute.
-func withoutNLRIs(attr []byte) []byte {
-	const nlris = 3 // api/attribute.proto
-	end := 0
-	for at := 0; at < len(attr); {
-		field, _, n := protowire.ConsumeField(attr[at:])
-		if n < 0 {
-			return attr
+// take empties the packet.
+func (p *packet) take() []group {
+	groups := p.groups
+	p.groups = nil
+	clear(p.prefixes)
+	return groups
+}
+
+// encode makes the table event of a packet's groups.
+func encode(groups []group) *api.WatchEventResponse {
+	var out []*api.Path
+	for _, g := range groups {
+		family := &api.Family{Afi: api.Family_AFI_IP6, Safi: api.Family_SAFI_UNICAST}
+		if g.prefixes[0].Addr().Is4() {
+			family.Afi = api.Family_AFI_IP
 		}
-		if at += n; field != nlris {
-			end = at
+		nlri := &anypb.Any{TypeUrl: prefixType, Value: appendNLRI(nil, g.prefixes[0])}
+		first := len(out)
+		for _, p := range g.paths {
+			path := p.path(family)
+			path.Nlri, path.Pattrs, path.IsWithdraw, path.IsNexthopInvalid = nlri, p.attributes(), p.withdrawn, p.nextHopInvalid
+			out = append(out, path)
+		}
+		var one []byte
+		for _, prefix := range g.prefixes[1:] {
+			one = appendNLRI(one[:0], prefix)
+			out[first].NlriBinary = protowire.AppendBytes(out[first].NlriBinary, one)
 		}
 	}
-	return attr[:end]
+	return tableEvent(out)
+}
+
+var prefixType = anyOf(&api.IPAddressPrefix{}).TypeUrl
+
+// appendNLRI appends an encoded IPAddressPrefix (GoBGP, api/attribute.proto), without the allocations of a message.
+func appendNLRI(b []byte, p netip.Prefix) []byte {
+	const prefixLen, prefix = 1, 2
+	var text [len("ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff")]byte
+	b = protowire.AppendVarint(protowire.AppendTag(b, prefixLen, protowire.VarintType), uint64(p.Bits()))
+	return protowire.AppendBytes(protowire.AppendTag(b, prefix, protowire.BytesType), p.Addr().AppendTo(text[:0]))
+}
+
+func (p bestPath) attributes() (out []*anypb.Any) {
+	if p.nextHop.IsValid() {
+		out = append(out, anyOf(&api.NextHopAttribute{NextHop: p.nextHop.String()}))
+	}
+	if p.mpNextHop.IsValid() {
+		out = append(out, anyOf(&api.MpReachNLRIAttribute{NextHops: []string{p.mpNextHop.String()}}))
+	}
+	return out
+}
+
+// path is one from this source without a prefix, which is how an End-of-RIB is told.
+func (s source) path(family *api.Family) *api.Path {
+	text := func(a netip.Addr) string { return string(a.AppendTo(nil)) } // empty if there is none
+	return &api.Path{Family: family, SourceAsn: s.asn, SourceId: text(s.id), NeighborIp: text(s.addr)}
+}
+
+func anyOf(m proto.Message) *anypb.Any {
+	a, err := anypb.New(m)
+	if err != nil {
+		panic(err) // only text that is not UTF-8 fails, and these are addresses
+	}
+	return a
+}
+
+func tableEvent(paths []*api.Path) *api.WatchEventResponse {
+	return &api.WatchEventResponse{Event: &api.WatchEventResponse_Table{Table: &api.WatchEventResponse_TableEvent{Paths: paths}}}
+}
+
+func peerEvent(t api.WatchEventResponse_PeerEvent_Type, p *api.Peer) *api.WatchEventResponse {
+	return &api.WatchEventResponse{Event: &api.WatchEventResponse_Peer{Peer: &api.WatchEventResponse_PeerEvent{Type: t, Peer: p}}}
 }

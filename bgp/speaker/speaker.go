@@ -70,7 +70,7 @@ func Run(ctx context.Context, opts Options) error {
 
 	log := newLog(opts.Stderr, in.LogLevel)
 	limits := newPrefixLimits()
-	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, log: log.slog}
+	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, feed: newFeed(), log: log.slog}
 	srv := server.NewBgpServer(
 		server.LoggerOption(log),
 		server.TimingHookOption(afterwards{log, limits}),
@@ -82,6 +82,7 @@ func Run(ctx context.Context, opts Options) error {
 			grpc.MaxSendMsgSize(maxMessage),
 		}),
 	)
+	tap(srv, g.feed)
 	go srv.Serve() // for as long as the process lives; GoBGP has no way to end it
 	go limits.run(ctx, srv)
 

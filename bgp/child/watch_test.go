@@ -1,0 +1,55 @@
+package child_test
+
+import (
+	"context"
+	"testing"
+
+	api "github.com/osrg/gobgp/v3/api"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/causeway-net/causeway/bgp/child"
+)
+
+// TestWhoseWatchIsPacked: that of the first agent that asks. The one of an older agent, which does not ask, and a
+// second one get GoBGP's own events, with all attributes.
+func TestWhoseWatchIsPacked(t *testing.T) {
+	hosts := subnet(t, 1)
+	r := startSpeaker(t, nil)
+	ctx, cancel := context.WithTimeout(t.Context(), within)
+	defer cancel()
+	asks := metadata.AppendToOutgoingContext(ctx, child.PackedKey, "1")
+	watch := func(ctx context.Context) api.GobgpApi_WatchEventClient {
+		s, err := r.api.WatchEvent(ctx, &api.WatchEventRequest{
+			Peer:  &api.WatchEventRequest_Peer{},
+			Table: &api.WatchEventRequest_Table{Filters: []*api.WatchEventRequest_Table_Filter{{Type: api.WatchEventRequest_Table_Filter_BEST}}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if ev, err := s.Recv(); ev.GetPeer().GetType() != api.WatchEventResponse_PeerEvent_END_OF_INIT {
+			t.Fatalf("the watch begins with %v, %v", ev, err)
+		}
+		return s
+	}
+	older, first, second := watch(ctx), watch(asks), watch(asks)
+	r.startBGP(t, nil, hosts...)
+	if _, err := hosts[0].open(t).Write(hosts[0].update(1, 1)); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		watch      api.GobgpApi_WatchEventClient
+		attributes int
+	}{"older": {older, 3}, "first": {first, 1}, "second": {second, 3}} {
+		var paths []*api.Path
+		for len(paths) == 0 {
+			ev, err := c.watch.Recv()
+			if err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+			paths = ev.GetTable().GetPaths()
+		}
+		if len(paths[0].Pattrs) != c.attributes || paths[0].NeighborIp != hosts[0].ip {
+			t.Errorf("%s: %v, want %d attributes", name, paths, c.attributes)
+		}
+	}
+}
