@@ -166,27 +166,17 @@ func parseNLRI(nlri []byte) (netip.Prefix, bool) {
 // There is more than one where the same router is the peer on several links.
 func appendNextHops(hops []model.NextHop, p *api.Path, links func(*api.Path) ([]string, bool)) []model.NextHop {
 	var hop netip.Addr
-	for _, attr := range p.Pattrs {
-		var field protowire.Number
-		switch {
-		case is(attr, "NextHopAttribute"):
-			field = 1
-		case is(attr, "MpReachNLRIAttribute"):
-			field = 2
-		default:
-			continue
+	attr, field := nextHopAttribute(p)
+	eachField(attr, func(n protowire.Number, _ uint64, b []byte) {
+		if n != field || hop.IsValid() {
+			return
 		}
-		eachField(attr.Value, func(n protowire.Number, _ uint64, b []byte) {
-			if n != field || hop.IsValid() {
-				return
-			}
-			a, err := netip.ParseAddr(string(b))
-			a = a.Unmap().WithZone("")
-			if err == nil && !a.IsUnspecified() && !a.IsLinkLocalUnicast() && !a.IsLoopback() && !a.IsMulticast() {
-				hop = a
-			}
-		})
-	}
+		a, err := netip.ParseAddr(string(b))
+		a = a.Unmap().WithZone("")
+		if err == nil && !a.IsUnspecified() && !a.IsLinkLocalUnicast() && !a.IsLoopback() && !a.IsMulticast() {
+			hop = a
+		}
+	})
 	if from, err := netip.ParseAddr(p.NeighborIp); err == nil && linkLocal(from) {
 		if on, internal := links(p); !internal || !hop.IsValid() {
 			for _, link := range on {
@@ -199,6 +189,20 @@ func appendNextHops(hops []model.NextHop, p *api.Path, links func(*api.Path) ([]
 		hops = append(hops, model.NextHop{Addr: hop})
 	}
 	return hops
+}
+
+// nextHopAttribute returns the encoded attribute that has the path's next hop, and the field of that. GoBGP leaves
+// an UPDATE's NEXT_HOP also on the routes of its MP_REACH_NLRI, which it is not for (RFC 4760, section 3).
+func nextHopAttribute(p *api.Path) (attr []byte, field protowire.Number) {
+	for _, a := range p.Pattrs {
+		switch {
+		case is(a, "MpReachNLRIAttribute"):
+			return a.Value, 2
+		case is(a, "NextHopAttribute"):
+			attr = a.Value
+		}
+	}
+	return attr, 1
 }
 
 // is reports whether the message is GoBGP's of that name.

@@ -1,0 +1,69 @@
+package gobgp
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	packet "github.com/osrg/gobgp/v3/pkg/packet/bgp"
+)
+
+// TestNextHopBesideReach: a route in MP_REACH_NLRI has the next hop that stands there, also when the UPDATE has
+// a NEXT_HOP, which is for its other routes or to be ignored (RFC 4760, section 3).
+func TestNextHopBesideReach(t *testing.T) {
+	t.Parallel()
+	const other = "198.51.100.9"
+	l := newLab(t)
+	peers := map[bool]*talker{false: l.talker(65001, false, nil), true: l.talker(65002, true, nil)}
+	l.start()
+	for _, c := range []struct {
+		prefix, hop, plain string // plain: a prefix of the same UPDATE, outside MP_REACH_NLRI
+		reachFirst         bool
+	}{
+		{prefix: "2001:db8:1::/48", hop: "fd00::1"},
+		{prefix: "2001:db8:2::/48", hop: "fd00::2", reachFirst: true},
+		{prefix: "203.0.113.0/26", hop: "fd00::3"}, // RFC 8950
+		{prefix: "203.0.113.64/26", hop: "198.51.100.4", plain: "203.0.113.128/26"},
+	} {
+		p := netip.MustParsePrefix(c.prefix)
+		x := peers[p.Addr().Is6()]
+		l.eventually("the session is up", func() bool { return l.status(x.addr).State == "Established" })
+		var nlri packet.AddrPrefixInterface = packet.NewIPAddrPrefix(uint8(p.Bits()), p.Addr().String())
+		if p.Addr().Is6() {
+			nlri = packet.NewIPv6AddrPrefix(uint8(p.Bits()), p.Addr().String())
+		}
+		attrs := []packet.PathAttributeInterface{
+			packet.NewPathAttributeOrigin(0),
+			packet.NewPathAttributeAsPath([]packet.AsPathParamInterface{packet.NewAs4PathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, []uint32{x.asn})}),
+			packet.NewPathAttributeNextHop(other),
+			packet.NewPathAttributeMpReachNLRI(c.hop, []packet.AddrPrefixInterface{nlri}),
+		}
+		if c.reachFirst { // as RFC 7606, section 5.1 has it
+			slices.Reverse(attrs)
+		}
+		want := map[netip.Prefix]netip.Addr{p: netip.MustParseAddr(c.hop)}
+		var plain []*packet.IPAddrPrefix
+		if q, err := netip.ParsePrefix(c.plain); err == nil {
+			plain, want[q] = append(plain, packet.NewIPAddrPrefix(uint8(q.Bits()), q.Addr().String())), netip.MustParseAddr(other)
+		}
+		b, err := packet.NewBGPUpdateMessage(nil, attrs, plain).Serialize()
+		if err == nil {
+			x.mu.Lock()
+			_, err = x.conn.Write(b)
+			x.mu.Unlock()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for prefix, hop := range want {
+			l.eventually(prefix.String(), func() bool { return len(l.routes.via(prefix.String())) > 0 })
+			if got := l.routes.via(prefix.String()); !slices.Equal(got, []netip.Addr{hop}) {
+				t.Errorf("%s leads to %s, want %s", prefix, got, hop)
+			}
+			learned, err := l.node.Learned(t.Context(), []netip.Prefix{prefix})
+			if got := learned[prefix]; err != nil || len(got) != 1 || got[0].NextHop != hop {
+				t.Errorf("%s is shown as %+v, %v; want it to lead to %s", prefix, got, err, hop)
+			}
+		}
+	}
+}
