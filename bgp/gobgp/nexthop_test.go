@@ -46,15 +46,7 @@ func TestNextHopBesideReach(t *testing.T) {
 		if q, err := netip.ParsePrefix(c.plain); err == nil {
 			plain, want[q] = append(plain, packet.NewIPAddrPrefix(uint8(q.Bits()), q.Addr().String())), netip.MustParseAddr(other)
 		}
-		b, err := packet.NewBGPUpdateMessage(nil, attrs, plain).Serialize()
-		if err == nil {
-			x.mu.Lock()
-			_, err = x.conn.Write(b)
-			x.mu.Unlock()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		x.send(packet.NewBGPUpdateMessage(nil, attrs, plain))
 		for prefix, hop := range want {
 			l.eventually(prefix.String(), func() bool { return len(l.routes.via(prefix.String())) > 0 })
 			if got := l.routes.via(prefix.String()); !slices.Equal(got, []netip.Addr{hop}) {
@@ -65,5 +57,40 @@ func TestNextHopBesideReach(t *testing.T) {
 				t.Errorf("%s is shown as %+v, %v; want it to lead to %s", prefix, got, err, hop)
 			}
 		}
+	}
+}
+
+// TestReachWithoutNextHop: GoBGP takes an MP_REACH_NLRI whose next hop is empty. Its routes lead nowhere, and not to
+// a NEXT_HOP beside it; the session and its other routes go on.
+func TestReachWithoutNextHop(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	x := l.talker(65001, true, nil)
+	l.start()
+	l.eventually("the session is up", func() bool { return l.status(x.addr).State == "Established" })
+	good := told{prefix: netip.MustParsePrefix("2001:db8:1::/48"), path: []uint32{x.asn}, hop: netip.MustParseAddr("fd00::1")}
+	bad := good.update(false)
+	update := bad.Body.(*packet.BGPUpdate)
+	update.PathAttributes = append(update.PathAttributes[:2], packet.NewPathAttributeNextHop("198.51.100.9"),
+		// AFI, SAFI, length of the next hop, reserved, 2001:db8::/32 (RFC 4760, section 3)
+		packet.NewPathAttributeUnknown(packet.BGP_ATTR_FLAG_OPTIONAL, packet.BGP_ATTR_TYPE_MP_REACH_NLRI, []byte{0, 2, 1, 0, 0, 32, 0x20, 1, 0xd, 0xb8}))
+	x.send(bad)
+	x.send(good.update(false))
+	l.eventually("the route behind it", func() bool { return len(l.routes.via(good.prefix.String())) > 0 })
+	if l.routes.len() != 1 || !x.once() {
+		t.Errorf("routes %v; the first session is up: %v", l.routes, x.once())
+	}
+}
+
+func (x *talker) send(m *packet.BGPMessage) {
+	x.t.Helper()
+	b, err := m.Serialize()
+	if err == nil {
+		x.mu.Lock()
+		_, err = x.conn.Write(b)
+		x.mu.Unlock()
+	}
+	if err != nil {
+		x.t.Fatal(err)
 	}
 }

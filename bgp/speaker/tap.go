@@ -1,6 +1,7 @@
 package speaker
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"reflect"
@@ -151,7 +152,7 @@ func (r *eventReader) path(v reflect.Value) bestPath {
 		case *bgp.PathAttributeNextHop:
 			p.nextHop = addrOf(a.Value)
 		case *bgp.PathAttributeMpReachNLRI:
-			p.mpNextHop = addrOf(a.Nexthop)
+			p.mpNextHop = cmp.Or(addrOf(a.Nexthop), netip.IPv6Unspecified()) // an empty one, too, overrides NEXT_HOP
 		}
 	}
 	return p
