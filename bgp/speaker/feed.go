@@ -28,9 +28,9 @@ type feed struct {
 	mu    sync.Mutex // guards what follows
 	state feedState
 	queue []feedItem
-	open  packet      // goes behind the queue
+	open  batch       // goes behind the queue
 	timer *time.Timer // closes open
-	flood time.Time   // until when a packet gathers, if that is later than gatherFor
+	flood time.Time   // until when a batch gathers, if that is later than gatherFor
 }
 
 type feedState int
@@ -52,7 +52,7 @@ func newFeed() *feed {
 	f.timer = time.AfterFunc(time.Hour, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.closePacket()
+		f.closeBatch()
 	})
 	f.timer.Stop()
 	return f
@@ -75,7 +75,7 @@ func (f *feed) serve(ctx context.Context, send func(any) error) error {
 	defer func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.state, f.queue, f.open = feedOver, nil, packet{}
+		f.state, f.queue, f.open = feedOver, nil, batch{}
 	}()
 	for {
 		select {
@@ -98,6 +98,7 @@ func (f *feed) serve(ctx context.Context, send func(any) error) error {
 	}
 }
 
+// routes takes all best paths of a prefix, or the withdrawal of the last. The caller may use paths again.
 func (f *feed) routes(prefix netip.Prefix, paths []bestPath) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -105,22 +106,23 @@ func (f *feed) routes(prefix netip.Prefix, paths []bestPath) {
 		return
 	}
 	if f.open.has(prefix) {
-		f.closePacket()
+		f.closeBatch()
 	}
 	f.open.add(prefix, paths)
 	switch len(f.open.prefixes) {
 	case 1:
 		f.timer.Reset(max(gatherFor, time.Until(f.flood)))
 	case gatherPrefixes:
-		f.closePacket()
+		f.closeBatch()
 	}
 }
 
+// event takes a session's state, or an End-of-RIB.
 func (f *feed) event(ev *api.WatchEventResponse) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.wanted() {
-		f.closePacket()
+		f.closeBatch()
 		f.push(feedItem{event: ev})
 	}
 }
@@ -133,7 +135,7 @@ func (f *feed) wanted() bool {
 	return f.state == feedRead
 }
 
-func (f *feed) closePacket() {
+func (f *feed) closeBatch() {
 	n := len(f.open.prefixes)
 	if n == 0 {
 		return

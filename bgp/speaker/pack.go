@@ -13,10 +13,10 @@ import (
 // packWindow is how many earlier groups a prefix may join: a soft reset mixes routes and withdrawals.
 const packWindow = 4
 
-// packet is a table event in the making, in which prefixes with the same paths share them (child.PackedKey).
+// batch is a table event in the making, in which prefixes with the same paths share them (child.PackedKey).
 // It has a prefix once at most: packing changes their order, and the agent takes a run of paths of one prefix
 // for the whole set.
-type packet struct {
+type batch struct {
 	groups   []group
 	prefixes map[netip.Prefix]struct{}
 }
@@ -27,35 +27,35 @@ type group struct {
 	prefixes []netip.Prefix
 }
 
-func (p *packet) has(prefix netip.Prefix) bool {
-	_, ok := p.prefixes[prefix]
+func (b *batch) has(prefix netip.Prefix) bool {
+	_, ok := b.prefixes[prefix]
 	return ok
 }
 
-// add takes a prefix that the packet does not have yet.
-func (p *packet) add(prefix netip.Prefix, paths []bestPath) {
-	if p.prefixes == nil {
-		p.prefixes = map[netip.Prefix]struct{}{}
+// add takes a prefix that the batch does not have yet.
+func (b *batch) add(prefix netip.Prefix, paths []bestPath) {
+	if b.prefixes == nil {
+		b.prefixes = map[netip.Prefix]struct{}{}
 	}
-	p.prefixes[prefix] = struct{}{}
-	for i := max(0, len(p.groups)-packWindow); i < len(p.groups); i++ {
-		if g := &p.groups[i]; g.prefixes[0].Addr().Is4() == prefix.Addr().Is4() && slices.Equal(g.paths, paths) {
+	b.prefixes[prefix] = struct{}{}
+	for i := max(0, len(b.groups)-packWindow); i < len(b.groups); i++ {
+		if g := &b.groups[i]; g.prefixes[0].Addr().Is4() == prefix.Addr().Is4() && slices.Equal(g.paths, paths) {
 			g.prefixes = append(g.prefixes, prefix)
 			return
 		}
 	}
-	p.groups = append(p.groups, group{slices.Clone(paths), []netip.Prefix{prefix}})
+	b.groups = append(b.groups, group{slices.Clone(paths), []netip.Prefix{prefix}})
 }
 
-// take empties the packet.
-func (p *packet) take() []group {
-	groups := p.groups
-	p.groups = nil
-	clear(p.prefixes)
+// take empties the batch.
+func (b *batch) take() []group {
+	groups := b.groups
+	b.groups = nil
+	clear(b.prefixes)
 	return groups
 }
 
-// encode makes the table event of a packet's groups.
+// encode makes the table event of a batch's groups.
 func encode(groups []group) *api.WatchEventResponse {
 	var out []*api.Path
 	for _, g := range groups {

@@ -17,14 +17,6 @@ import (
 // and encodes all its attributes, which takes as long as the routing itself. Names and types are checked by reflect;
 // no memory layout is assumed. TestFeedTellsWhatGoBGPTells holds the two ways against each other.
 
-// observer hears of events in GoBGP's server goroutine, in their order. It must not wait.
-type observer interface {
-	// routes tells all best paths of a prefix, or the withdrawal of the last. They are valid during the call.
-	routes(prefix netip.Prefix, paths []bestPath)
-	// event tells of a session's state, or of an End-of-RIB.
-	event(*api.WatchEventResponse)
-}
-
 // bestPath is what the agent reads of a path, but for its prefix (bgp/gobgp/rib.go).
 type bestPath struct {
 	source
@@ -38,9 +30,9 @@ type source struct {
 	id, addr netip.Addr
 }
 
-// tap has the server tell o of its events from now on. It is called before Serve.
-func tap(srv *server.BgpServer, o observer) {
-	r := &eventReader{to: o}
+// tap has the server tell f of its events from now on, in its own goroutine. It is called before Serve.
+func tap(srv *server.BgpServer, f *feed) {
+	r := &eventReader{to: f}
 	watchers := unexported(reflect.ValueOf(srv), "watcherMap")
 	for kind, read := range map[string]func(reflect.Value){"bestpath": r.best, "peerstate": r.peer, "eor": r.eor} {
 		// A watcher whose filter refuses everything needs no queue (BgpServer.notifyWatcher).
@@ -66,7 +58,7 @@ func unexported(v reflect.Value, name string) reflect.Value {
 
 // eventReader reads GoBGP's events. It belongs to the server goroutine.
 type eventReader struct {
-	to    observer
+	to    *feed
 	paths []bestPath
 
 	// What is read for every path, as it was found the first time.
