@@ -5,21 +5,28 @@ import (
 	"testing"
 
 	api "github.com/osrg/gobgp/v3/api"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/causeway-net/causeway/bgp/child"
 )
 
-// TestWhoseWatchIsPacked: that of the first agent that asks. The one of an older agent, which does not ask, and a
-// second one get GoBGP's own events, with all attributes.
+// TestWhoseWatchIsPacked: that of the first agent that asks. The one of an older agent, which does not ask, a
+// second one, and one without the token get GoBGP's own events, with all attributes.
 func TestWhoseWatchIsPacked(t *testing.T) {
 	hosts := subnet(t, 1)
-	r := startSpeaker(t, nil)
+	r := startSpeaker(t, func(c *child.Config) { c.TCPAddr = "127.0.0.1:50062" })
+	conn, err := grpc.NewClient("127.0.0.1:50062", grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
 	asks := metadata.AppendToOutgoingContext(ctx, child.PackedKey, "1")
-	watch := func(ctx context.Context) api.GobgpApi_WatchEventClient {
-		s, err := r.api.WatchEvent(ctx, &api.WatchEventRequest{
+	watch := func(ctx context.Context, client api.GobgpApiClient) api.GobgpApi_WatchEventClient {
+		s, err := client.WatchEvent(ctx, &api.WatchEventRequest{
 			Peer:  &api.WatchEventRequest_Peer{},
 			Table: &api.WatchEventRequest_Table{Filters: []*api.WatchEventRequest_Table_Filter{{Type: api.WatchEventRequest_Table_Filter_BEST}}},
 		})
@@ -31,7 +38,8 @@ func TestWhoseWatchIsPacked(t *testing.T) {
 		}
 		return s
 	}
-	older, first, second := watch(ctx), watch(asks), watch(asks)
+	stranger := watch(asks, api.NewGobgpApiClient(conn))
+	older, first, second := watch(ctx, r.api), watch(asks, r.api), watch(asks, r.api)
 	r.startBGP(t, nil, hosts...)
 	if _, err := hosts[0].open(t).Write(hosts[0].update(1, 1)); err != nil {
 		t.Fatal(err)
@@ -39,7 +47,7 @@ func TestWhoseWatchIsPacked(t *testing.T) {
 	for name, c := range map[string]struct {
 		watch      api.GobgpApi_WatchEventClient
 		attributes int
-	}{"older": {older, 3}, "first": {first, 1}, "second": {second, 3}} {
+	}{"stranger": {stranger, 3}, "older": {older, 3}, "first": {first, 1}, "second": {second, 3}} {
 		var paths []*api.Path
 		for len(paths) == 0 {
 			ev, err := c.watch.Recv()
