@@ -88,9 +88,7 @@ type Enforcer struct {
 	backend  Backend // nil before Use
 	retire   func(context.Context) error
 	encap    [2]model.EncapGuard
-	gathered []*policy.Delta // not handed to the backend yet
-	read     bool            // the last update left nothing to wait for
-	complete bool            // and the policies in force need nothing else (Config.Needs)
+	gate     *gate           // between engine and backend
 	missing  []string        // what is waited for, as far as the datastore names it
 	synced   bool            // the backend was told InSync
 	flushed  uint64          // how often the engine's changes were taken
@@ -122,6 +120,7 @@ func New(cfg Config) (*Enforcer, error) {
 	e := &Enforcer{
 		cfg: cfg, judge: conntrack.NewJudge(cfg.Flows.Route), engine: engine, pods: newPods(engine, cfg.Objects),
 		start: make(chan struct{}), wake: make(chan struct{}, 1), dirty: make(chan struct{}, 1), news: make(chan struct{}), addrs: newClearance(),
+		gate: newGate(),
 	}
 	var err error
 	e.cutter, err = conntrack.New(conntrack.Config{Log: cfg.Log, Bit: cfg.Marks.Forbidden, Verdict: e.judge.Verdict, Kernel: cfg.Flows})
@@ -167,35 +166,35 @@ func (e *Enforcer) Publish(u *watch.PolicyUpdate) {
 		// What was in force of it stays so, and Problems says why.
 		e.cfg.Log.Warn("policy", "problem", err)
 	}
-	e.read, e.missing = len(u.Pending) == 0, u.Pending
+	e.gate.inputs.policies, e.gate.inputs.recalled, e.missing = len(u.Pending) == 0, u.Recalled, u.Pending
 	e.flush()
 }
 
 // flush takes the engine's changes, and gives them to the backend unless something is missing. It is called with mu held.
 func (e *Enforcer) flush() {
-	if d := e.engine.Flush(); !d.Empty() {
-		e.gathered = append(e.gathered, d)
-	}
+	e.gate.hold(e.engine.Flush())
 	e.flushed++
-	known := e.cfg.Needs == nil || e.cfg.Needs(e.engine.NeedsRemotePods(), e.engine.NeedsService)
-	e.complete = e.read && known || e.pods.recalled // what an earlier agent knew replaces all that was not read
+	e.gate.inputs.references = e.cfg.Needs == nil || e.cfg.Needs(e.engine.NeedsRemotePods(), e.engine.NeedsService)
 	e.hand()
 	e.tell()
 }
 
 // hand gives the backend what it may have. It is called with mu held.
 func (e *Enforcer) hand() {
-	if e.backend == nil || !e.complete {
+	if e.backend == nil {
 		return
 	}
-	for _, d := range e.gathered {
+	deltas, open := e.gate.release()
+	if !open {
+		return
+	}
+	for _, d := range deltas {
 		e.backend.Apply(d)
 	}
-	if len(e.gathered) > 0 && len(e.standing) == 0 {
+	if len(deltas) > 0 && len(e.standing) == 0 {
 		e.since = e.began
 	}
-	e.standing = append(e.standing, e.gathered...)
-	e.gathered = nil
+	e.standing = append(e.standing, deltas...)
 	if !e.synced {
 		e.synced = true
 		e.backend.InSync()
@@ -385,7 +384,7 @@ func (e *Enforcer) reconsider(deltas []*policy.Delta) {
 // not fit twice. The next delta comes here again.
 func (e *Enforcer) restart() {
 	e.mu.Lock()
-	if len(e.gathered) > 0 {
+	if len(e.gate.held) > 0 {
 		e.mu.Unlock()
 		return
 	}

@@ -27,18 +27,26 @@ type kernel struct {
 	program *policy.Program
 	bad     error // a delta that does not fit
 	synced  bool
+	opened  map[string]bool // interfaces that accepted all ingress after any delta
 	encap   [2]model.EncapGuard
 	hold    chan struct{} // Wait waits for it to be closed; nil: not at all
 	wrong   map[string]error
 }
 
-func newKernel() *kernel { return &kernel{program: policy.NewProgram(), wrong: map[string]error{}} }
+func newKernel() *kernel {
+	return &kernel{program: policy.NewProgram(), wrong: map[string]error{}, opened: map[string]bool{}}
+}
 
 func (k *kernel) Run(ctx context.Context) error { <-ctx.Done(); return nil }
 func (k *kernel) Apply(d *policy.Delta) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.bad = errors.Join(k.bad, k.program.Apply(d))
+	for _, ep := range d.Endpoints {
+		if len(ep.Ingress.Tiers) == 0 && ep.Ingress.Default != policy.Deny {
+			k.opened[ep.Interface] = true
+		}
+	}
 }
 func (k *kernel) InSync() {
 	k.mu.Lock()

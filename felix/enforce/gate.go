@@ -1,0 +1,60 @@
+package enforce
+
+import (
+	"github.com/causeway-net/causeway/felix/policy"
+)
+
+// inputs says which of the engine's inputs are complete.
+type inputs struct {
+	policies   bool // every kind of policy object was read
+	references bool // the pods, nodes and Services that the policies select were read
+	recalled   bool // the previous agent's complete copy of both is in use
+}
+
+func (in inputs) complete() bool { return in.policies && in.references || in.recalled }
+
+// gate is the only path from the engine to the backend (I2). The engine allows all traffic of a pod that no known
+// policy selects, so its output is valid only while its inputs are complete. The gate holds the output until then.
+// It releases the net change, and never a state that was computed from incomplete inputs.
+type gate struct {
+	inputs inputs
+	held   []*policy.Delta
+	// The objects that the backend has after all released deltas.
+	chains    map[policy.ChainID]bool
+	endpoints map[string]bool // by interface
+}
+
+func newGate() *gate { return &gate{chains: map[policy.ChainID]bool{}, endpoints: map[string]bool{}} }
+
+// hold takes the engine's next delta.
+func (g *gate) hold(d *policy.Delta) {
+	if !d.Empty() {
+		g.held = append(g.held, d)
+	}
+}
+
+// release returns the deltas for the backend. open is false while an input is incomplete.
+func (g *gate) release() (deltas []*policy.Delta, open bool) {
+	if !g.inputs.complete() {
+		return nil, false
+	}
+	deltas, g.held = g.held, nil
+	if len(deltas) > 1 {
+		deltas = []*policy.Delta{g.merge(deltas)}
+	}
+	for _, d := range deltas {
+		for i := range d.Chains {
+			g.chains[d.Chains[i].ID] = true
+		}
+		for _, id := range d.GoneChains {
+			delete(g.chains, id)
+		}
+		for i := range d.Endpoints {
+			g.endpoints[d.Endpoints[i].Interface] = true
+		}
+		for _, name := range d.GoneEndpoints {
+			delete(g.endpoints, name)
+		}
+	}
+	return deltas, true
+}
