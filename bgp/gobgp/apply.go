@@ -57,7 +57,9 @@ func (l *life) apply(ctx context.Context, resync bool) error {
 		l.choreo.want = want
 		errs = append(errs, l.advertise(ctx, want), l.greet(ctx), l.applyPeers(ctx, want))
 	}
-	errs = append(errs, l.withdraw(ctx, want))
+	if !l.greetedBehindGate() {
+		errs = append(errs, l.withdraw(ctx, want))
+	}
 	err := errors.Join(errs...)
 	l.r.mu.Lock()
 	l.r.err = err
@@ -87,13 +89,6 @@ func (l *life) excused(ctx context.Context, err error) error {
 	}
 }
 
-// call bounds one call to the speaker.
-func call[Q, R any](ctx context.Context, f func(context.Context, Q) (R, error), q Q) (R, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	return f(ctx, q)
-}
-
 // stream is a server-side stream of the GoBGP API.
 type stream[T any] interface{ Recv() (T, error) }
 
@@ -119,7 +114,7 @@ func (l *life) startBGP(ctx context.Context, s *bgp.Speaker) error {
 	if gate := gateListener(s); !slices.Contains(s.ListenAddrs, unspecified(gate)) {
 		listen = append(listen, gate.String())
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 	defer cancel()
 	device := ""
 	if child.CanListen() {
@@ -147,7 +142,7 @@ func (l *life) startBGP(ctx context.Context, s *bgp.Speaker) error {
 
 // observe reads what the speaker really does, so that what someone else changed is mended.
 func (l *life) observe(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 	defer cancel()
 	g, err := l.client.GetBgp(ctx, &api.GetBgpRequest{})
 	if err != nil {
@@ -268,6 +263,7 @@ func (l *life) applyPeers(ctx context.Context, want *bgp.Speaker) error {
 	l.mu.Lock()
 	l.failures = failures
 	l.mu.Unlock()
+	l.recordAbsent(now)
 	open, err := l.letIn(ctx, now)
 	errs = append(errs, err)
 	for _, t := range []time.Time{open, turn, expiry} {
@@ -299,9 +295,9 @@ func (l *life) addPeer(ctx context.Context, p bgp.Peer, now time.Time) error {
 	restarting := l.r.restartingFor(p, now)
 	l.r.suspects.admit(p.Addr, now)
 	l.r.mu.Unlock()
-	if _, err := call(ctx, func(ctx context.Context, q *api.AddPeerRequest) (any, error) {
-		return l.client.AddPeer(ctx, q)
-	}, &api.AddPeerRequest{Peer: apiPeer(p, restarting)}); err != nil {
+	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
+	defer cancel()
+	if _, err := l.client.AddPeer(ctx, &api.AddPeerRequest{Peer: apiPeer(p, restarting)}); err != nil {
 		return fmt.Errorf("the speaker refuses it: %s", status.Convert(err).Message())
 	}
 	l.mu.Lock()
@@ -319,7 +315,7 @@ func (l *life) addPeer(ctx context.Context, p bgp.Peer, now time.Time) error {
 // without: DeletePeer alone leaves the key with the listener, and the peer could not come back
 // without a password.
 func (l *life) deletePeer(ctx context.Context, addr string, asn uint32, password bool) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 	defer cancel()
 	if password {
 		if _, err := l.client.UpdatePeer(ctx, &api.UpdatePeerRequest{Peer: &api.Peer{
@@ -368,7 +364,7 @@ func (l *life) tell(ctx context.Context, want *bgp.Speaker, gone bool) error {
 
 // tellPaths makes all changes with one call, since thousands of Services can come and go at once.
 func (l *life) tellPaths(ctx context.Context, changes []bgp.Change) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 	defer cancel()
 	s, err := l.client.AddPathStream(ctx)
 	if err != nil {

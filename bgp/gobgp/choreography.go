@@ -11,6 +11,7 @@ import (
 	api "github.com/osrg/gobgp/v3/api"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 // stage is how far the return of the peers has come in one life.
@@ -99,6 +100,7 @@ func (l *life) advance(ctx context.Context, now time.Time, want *bgp.Speaker, re
 	if c.stage == stageBegin {
 		c.enter(stageFirst, now)
 		c.restarting = restarting
+		l.setDeferring(restarting)
 		if restarting && len(first) > 1 {
 			if err := l.openGate(ctx, want); err != nil {
 				l.log.Warn("no restart gate; peers return one by one", "reason", err)
@@ -109,11 +111,11 @@ func (l *life) advance(ctx context.Context, now time.Time, want *bgp.Speaker, re
 	for {
 		switch c.stage {
 		case stageFirst:
-			if !c.single || !now.Before(c.since.Add(l.r.pace.window)) {
+			if !c.single || !now.Before(l.stalls.deadline(c.since, l.r.pace.window)) {
 				if len(first) > 0 {
 					return first, time.Time{}
 				}
-				if wait := c.since.Add(l.r.pace.gate); !c.single && !l.settled(now) && now.Before(wait) && c.restarting {
+				if wait := l.stalls.deadline(c.since, l.r.pace.gate); !c.single && !l.expectedSettled(now) && now.Before(wait) && c.restarting {
 					return nil, earliest(wait, l.silence())
 				}
 			} else if p, wait := l.oneByOne(first, now); p != nil || !wait.IsZero() {
@@ -122,9 +124,10 @@ func (l *life) advance(ctx context.Context, now time.Time, want *bgp.Speaker, re
 			if err := l.closeGate(ctx, now); err != nil {
 				l.log.Warn("restart gate did not open; routes are sent to each peer in its own time", "reason", err)
 			}
-			c.enter(stageSettle, now)
+			l.setDeferring(false)
+			c.enter(stageSettle, time.Now())
 		case stageSettle:
-			if wait := c.since.Add(l.r.pace.settle); len(last) > 0 && now.Before(wait) {
+			if wait := l.stalls.deadline(c.since, l.r.pace.settle); len(last) > 0 && now.Before(wait) {
 				return nil, wait
 			}
 			c.enter(stageLast, now)
@@ -139,8 +142,8 @@ func (l *life) advance(ctx context.Context, now time.Time, want *bgp.Speaker, re
 			if c.synced {
 				return add, time.Time{}
 			}
-			wait := l.started.Add(l.r.pace.window)
-			if t := c.added.Add(l.r.pace.turn); c.single && t.After(wait) {
+			wait := l.stalls.deadline(l.started, l.r.pace.window)
+			if t := l.stalls.deadline(c.added, l.r.pace.turn); c.single && t.After(wait) {
 				wait = t
 			}
 			if len(add) > 0 || !l.settled(now) && now.Before(wait) {
@@ -157,7 +160,7 @@ func (l *life) advance(ctx context.Context, now time.Time, want *bgp.Speaker, re
 // time; until then, when to look again. It returns nothing when all are through.
 func (l *life) oneByOne(missing []bgp.Peer, now time.Time) ([]bgp.Peer, time.Time) {
 	c := &l.choreo
-	if wait := c.turnAt.Add(l.r.pace.turn); c.turn.IsValid() && l.failures[c.turn] == nil && now.Before(wait) && !l.peerSettled(c.turn, now) {
+	if wait := l.stalls.deadline(c.turnAt, l.r.pace.turn); c.turn.IsValid() && l.failures[c.turn] == nil && now.Before(wait) && !l.peerSettled(c.turn, now) {
 		return nil, earliest(wait, l.silence())
 	}
 	if len(missing) == 0 {
@@ -169,7 +172,7 @@ func (l *life) oneByOne(missing []bgp.Peer, now time.Time) ([]bgp.Peer, time.Tim
 
 // openGate adds the gate to the speaker and takes its place.
 func (l *life) openGate(ctx context.Context, want *bgp.Speaker) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 	defer cancel()
 	listener := gateListener(want)
 	addr, err := gateAddr(listener, want.Peers)
@@ -209,13 +212,14 @@ func (l *life) closeGate(ctx context.Context, now time.Time) error {
 		l.shut(ctx, now)
 	}
 	for _, p := range missing {
-		if err := l.deletePeer(ctx, p.Addr.String(), p.ASN, p.Password != ""); err != nil {
+		switch err := l.deletePeer(erratum.IfDown(ctx, p.Addr.String()), p.Addr.String(), p.ASN, p.Password != ""); {
+		case err == nil:
+			delete(l.peers, p.Addr)
+		case !erratum.IsUp(err): // a peer that is up has received the restart bits
 			l.log.Error("peer could not be deleted", "peer", p.Addr.String(), "error", err)
-			continue
 		}
-		delete(l.peers, p.Addr)
 	}
-	wait, cancel := context.WithTimeout(ctx, releaseTime)
+	wait, cancel := l.stalls.withTimeout(ctx, releaseTime)
 	err := g.release(wait)
 	cancel()
 	if derr := l.deletePeer(ctx, g.addr.String(), l.choreo.global.ASN, false); derr != nil && err == nil {
@@ -250,7 +254,7 @@ func (l *life) greet(ctx context.Context) error {
 			continue
 		}
 		l.mu.Lock()
-		s.greeted = true
+		s.greeted, l.endOfRIBAt = true, time.Now()
 		l.mu.Unlock()
 	}
 	return errors.Join(errs...)
@@ -289,7 +293,7 @@ func (l *life) peerSettled(a netip.Addr, now time.Time) bool {
 	if !s.up() {
 		return false
 	}
-	return s.eor() || s.graceful == unable && now.Sub(s.since) >= silentTime
+	return s.eor() || s.graceful == unable && !now.Before(l.stalls.deadline(s.since, silentTime))
 }
 
 // silence returns when the next peer that sends no End-of-RIB counts as settled.
@@ -298,7 +302,7 @@ func (l *life) silence() time.Time {
 	defer l.mu.Unlock()
 	var t time.Time
 	for _, s := range l.sessions {
-		if at := s.since.Add(silentTime); s.up() && !s.eor() && s.graceful == unable && at.After(time.Now()) {
+		if at := l.stalls.deadline(s.since, silentTime); s.up() && !s.eor() && s.graceful == unable && at.After(time.Now()) {
 			t = earliest(t, at)
 		}
 	}
@@ -323,7 +327,7 @@ func (l *life) keepsStale(a netip.Addr, now time.Time) (stale bool, next time.Ti
 	if !s.up() || !s.stale || s.eor() {
 		return false, time.Time{}
 	}
-	if next = s.since.Add(l.r.pace.stale); s.graceful == unable || !now.Before(next) {
+	if next = l.stalls.deadline(s.since, l.r.pace.stale); s.graceful == unable || !now.Before(next) {
 		return true, time.Time{}
 	}
 	return false, next
@@ -340,7 +344,7 @@ func (l *life) learnCapabilities(ctx context.Context) error {
 	}
 	l.mu.Unlock()
 	for _, a := range ask {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 		s, err := l.client.ListPeer(ctx, &api.ListPeerRequest{Address: a.String()})
 		err = list(s, err, func(x *api.ListPeerResponse) {
 			known := unable

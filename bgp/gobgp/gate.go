@@ -129,11 +129,7 @@ func openGate(ctx context.Context, addr netip.Addr, listener netip.AddrPort, asn
 }
 
 func (g *gate) handshake(ctx context.Context, asn uint32, routerID netip.Addr) error {
-	if t, ok := ctx.Deadline(); ok {
-		if err := g.conn.SetDeadline(t); err != nil {
-			return err
-		}
-	}
+	defer context.AfterFunc(ctx, func() { g.conn.Close() })()
 	if _, err := g.conn.Write(openMessage(asn, otherID(routerID))); err != nil {
 		return err
 	}
@@ -146,10 +142,8 @@ func (g *gate) handshake(ctx context.Context, asn uint32, routerID netip.Addr) e
 			return fmt.Errorf("message of type %d instead of %d", typ, want)
 		}
 	}
-	if _, err := g.conn.Write(message(msgKeepalive, nil)); err != nil {
-		return err
-	}
-	return g.conn.SetDeadline(time.Time{})
+	_, err := g.conn.Write(message(msgKeepalive, nil))
+	return err
 }
 
 // run keeps the session alive and looks for the speaker's End-of-RIB.

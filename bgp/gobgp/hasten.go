@@ -8,6 +8,8 @@ import (
 	"time"
 
 	api "github.com/osrg/gobgp/v3/api"
+
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 // GoBGP rests for 5 s after a session has ended, after an attempt at one has, and when the time
@@ -78,7 +80,7 @@ func (l *life) hasten(ctx context.Context, now time.Time) error {
 	l.mu.Unlock()
 	var errs []error
 	for _, a := range sortedAddrs(due) {
-		if err := l.wakePeer(ctx, a.String(), due[a]); err != nil {
+		if err := l.wakePeer(ctx, a.String(), due[a]); err != nil && !erratum.IsUp(err) {
 			errs = append(errs, fmt.Errorf("peer %s: %w", a, err))
 		}
 	}
@@ -87,7 +89,7 @@ func (l *life) hasten(ctx context.Context, now time.Time) error {
 
 // wakePeer ends the rest that began at idled.
 func (l *life) wakePeer(ctx context.Context, addr string, idled time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout) // giving up halfway leaves the peer disabled until the next resync
+	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout) // giving up halfway leaves the peer disabled until the next resync
 	defer cancel()
 	look := func() (p *api.Peer, err error) {
 		s, err := l.client.ListPeer(ctx, &api.ListPeerRequest{Address: addr})
@@ -104,10 +106,10 @@ func (l *life) wakePeer(ctx context.Context, addr string, idled time.Time) error
 	if p.State.SessionState != api.PeerState_IDLE || p.State.AdminState != api.PeerState_UP || time.Since(idled) > restLeft {
 		return nil
 	}
-	if _, err := l.client.ResetPeer(ctx, &api.ResetPeerRequest{Address: addr}); err != nil {
+	if _, err := l.client.ResetPeer(erratum.IfDown(ctx, addr), &api.ResetPeerRequest{Address: addr}); err != nil {
 		return fmt.Errorf("ResetPeer: %w", err)
 	}
-	if _, err := l.client.DisablePeer(ctx, &api.DisablePeerRequest{Address: addr}); err != nil {
+	if _, err := l.client.DisablePeer(erratum.IfDown(ctx, addr), &api.DisablePeerRequest{Address: addr}); err != nil {
 		return fmt.Errorf("DisablePeer: %w", err)
 	}
 	// A request that comes while another is on its way is dropped in silence.

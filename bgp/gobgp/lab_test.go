@@ -502,6 +502,9 @@ func (r *router) monitor() *testLog {
 	}
 	go func() {
 		for u := range updates {
+			if u.Dst != nil && u.Dst.IP.IsLinkLocalUnicast() { // duplicate address detection has finished
+				continue
+			}
 			what := "set"
 			if u.Type == unix.RTM_DELROUTE {
 				what = "deleted"

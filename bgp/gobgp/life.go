@@ -52,6 +52,8 @@ type life struct {
 	parallel  map[netip.Prefix][]*api.Path // see remember; emit's alone
 	retention retention
 
+	stalls stalls
+
 	mu       sync.Mutex
 	gateAddr netip.Addr // whose session is no peer's
 	sessions map[netip.Addr]*session
@@ -63,6 +65,9 @@ type life struct {
 	marked   time.Time            // since when what is announced carries the marks of a graceful shutdown; zero: it does not
 	silent   bool                 // no path of our own is announced
 	judge    func() *judge        // of the policies in force, made when it is asked for; nil before the first
+
+	deferring  bool      // End-of-RIB is deferred until the peers are back from our restart
+	endOfRIBAt time.Time // when the last deferred End-of-RIB was queued
 }
 
 type outcome struct {
@@ -81,6 +86,7 @@ type session struct {
 	graceful    capability
 	restartTime time.Duration // of the peer's capability; 0: not known
 	stale       bool          // the speaker still holds routes of the session before
+	staleUntil  time.Time     // until when the speaker may hold routes of the last session
 	flaps       int           // how often an established session ended in this life
 	// rest: it went down, at idled, and is to be woken (hasten.go) as often as is allowed.
 	rest           rest
@@ -91,6 +97,9 @@ type session struct {
 }
 
 func (s *session) up() bool { return s != nil && s.state == api.PeerState_ESTABLISHED }
+
+// connected reports whether the peer may consider the session established.
+func (s *session) connected() bool { return s != nil && s.state >= api.PeerState_OPENCONFIRM }
 
 // eor reports whether the peer has sent End-of-RIB for every family of the session (RFC 4724, section 2).
 func (s *session) eor() bool { return s.eors != 0 && s.families&^s.eors == 0 }
@@ -128,10 +137,19 @@ func (r *Reconciler) live(ctx context.Context, inst Instance, hold bool) (*life,
 		locals:    map[netip.Prefix]bool{},
 		counts:    map[netip.Addr]counts{},
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	stop := ctx.Done()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
+	wg.Go(func() {
+		select {
+		case <-stop:
+			l.linger(ctx)
+			cancel()
+		case <-ctx.Done():
+		}
+	})
 
 	dial, done := context.WithTimeout(ctx, callTimeout)
 	conn, err := inst.Dial(dial)
@@ -162,6 +180,12 @@ func (r *Reconciler) live(ctx context.Context, inst Instance, hold bool) (*life,
 	r.mu.Lock()
 	r.life = l
 	r.mu.Unlock()
+	wg.Go(func() {
+		if err := l.heartbeat(ctx); err != nil {
+			l.finish(outcome{endFailed, err})
+			conn.Close() // ends the calls that wait for the speaker
+		}
+	})
 	wg.Go(func() {
 		defer l.choreo.abandon()
 		_ = l.loop.Run(ctx)
@@ -264,7 +288,7 @@ func (l *life) emit(ctx context.Context, events <-chan *api.WatchEventResponse, 
 	for {
 		select {
 		case ev := <-events:
-			collect(l.retain(l.take(ev)))
+			collect(l.retain(l.take(ctx, ev)))
 			if len(pending) >= maxPending {
 				send()
 			}
@@ -304,10 +328,10 @@ func (l *life) emit(ctx context.Context, events <-chan *api.WatchEventResponse, 
 }
 
 // take keeps the books for one event, and returns what changed among the learned routes.
-func (l *life) take(ev *api.WatchEventResponse) []change {
+func (l *life) take(ctx context.Context, ev *api.WatchEventResponse) []change {
 	if p := ev.GetPeer(); p != nil {
 		if a, err := netip.ParseAddr(p.Peer.GetState().GetNeighborAddress()); err == nil && linkLocal(a) {
-			return l.takeLinkLocal()
+			return l.takeLinkLocal(ctx)
 		}
 		l.takePeer(p.Peer)
 		return nil
@@ -383,6 +407,7 @@ func (l *life) takePeer(p *api.Peer) {
 			s.refusals = allowance{}
 		} else if was == api.PeerState_ESTABLISHED {
 			s.flaps++
+			s.staleUntil = now.Add(s.restartTime)
 		}
 	}
 	restartTime, flaps := s.restartTime, s.flaps
@@ -403,7 +428,7 @@ func (l *life) takePeer(p *api.Peer) {
 		// Events do not say whether the end was graceful. The state of link-local peers does, and must: it is read
 		// ahead of the events.
 		if peer, ok := configOf(l.r.desired(), a); ok && (p.GracefulRestart == nil || p.GracefulRestart.PeerRestarting) {
-			l.retention.begin(peer, now.Add(restartTime), flaps)
+			l.retention.begin(peer, now, restartTime, flaps)
 		}
 		l.loop.Poke()
 		l.r.changed()

@@ -32,8 +32,8 @@ func linkLocal(a netip.Addr) bool { return a.Is6() && a.IsLinkLocalUnicast() }
 
 // takeLinkLocal reads the state of all link-local peers after an event about one of them, and
 // returns the routes that lead over other links now.
-func (l *life) takeLinkLocal() []change {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+func (l *life) takeLinkLocal(ctx context.Context) []change {
+	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 	defer cancel()
 	known := map[netip.Addr]link{}
 	var peers []*api.Peer

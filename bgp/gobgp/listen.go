@@ -40,11 +40,11 @@ func (l *life) letIn(ctx context.Context, now time.Time) (next time.Time, err er
 	if !d.guarded || d.open {
 		return time.Time{}, nil
 	}
-	if deadline := d.since.Add(l.r.pace.gate); now.Before(deadline) {
+	if deadline := l.stalls.deadline(d.since, l.r.pace.gate); now.Before(deadline) {
 		if l.choreo.single && l.choreo.stage <= stageFirst {
 			return deadline, nil // others are still to be added
 		}
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 		defer cancel()
 		s, err := l.client.ListPeer(ctx, &api.ListPeerRequest{})
 		err = list(s, err, func(x *api.ListPeerResponse) {

@@ -53,6 +53,8 @@ type Config struct {
 	// Restarting says that an earlier agent may have run on this node a moment ago: the
 	// kernel may hold learned routes, and the peers may keep ours (RFC 4724).
 	Restarting bool
+	// AbsentFile, when set, stores the peers without a session for the next agent. It must not survive a reboot.
+	AbsentFile string
 	// Changed, when set, is called after the state of a session or of the speaker changed;
 	// it must not block.
 	Changed func()
@@ -78,9 +80,11 @@ type pace struct {
 	// stale is how long the routes of a peer that restarted are kept without its End-of-RIB
 	// (the upper bound of RFC 4724, section 4.2; 360 s is FRR's, too).
 	stale time.Duration
+	// hung is how long the speaker may leave a heartbeat unanswered before it is replaced.
+	hung time.Duration
 }
 
-var defaultPace = pace{gate: 6 * time.Second, window: 10 * time.Second, settle: 500 * time.Millisecond, turn: 5 * time.Second, replace: 10 * time.Second, stale: 6 * time.Minute}
+var defaultPace = pace{gate: 6 * time.Second, window: 10 * time.Second, settle: 500 * time.Millisecond, turn: 5 * time.Second, replace: 10 * time.Second, stale: 6 * time.Minute, hung: policyTimeout}
 
 const (
 	// silentTime is how long a peer without graceful restart, which sends no End-of-RIB,
@@ -104,6 +108,8 @@ type Reconciler struct {
 	log  *slog.Logger
 	pace pace
 	poke chan struct{} // a new desired state, for the time without a life
+
+	absent absentPeers // belongs to the loop of the current life
 
 	mu       sync.Mutex
 	want     *bgp.Speaker
@@ -198,6 +204,12 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	r.mu.Lock()
 	r.began = time.Now()
 	r.mu.Unlock()
+	if r.cfg.AbsentFile != "" {
+		var err error
+		if r.absent, err = loadAbsent(r.cfg.AbsentFile); err != nil {
+			r.log.Warn("cannot read the list of absent peers; waiting for all peers", "error", err)
+		}
+	}
 	for ctx.Err() == nil {
 		if r.desired() == nil {
 			select {

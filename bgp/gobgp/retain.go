@@ -51,8 +51,9 @@ func configOf(want *bgp.Speaker, a netip.Addr) (c peerConfig, ok bool) {
 // peerRestart is a peer that is expected back.
 type peerRestart struct {
 	peer     peerConfig // when the restart began
-	deadline time.Time
-	flaps    int // of its session at that time
+	began    time.Time
+	limit    time.Duration // the restart time
+	flaps    int           // of its session at that time
 	retained map[netip.Prefix]bool
 }
 
@@ -63,13 +64,13 @@ type retention struct {
 	poll     <-chan time.Time // nil without restarts
 }
 
-func (r *retention) begin(p peerConfig, deadline time.Time, flaps int) *peerRestart {
+func (r *retention) begin(p peerConfig, began time.Time, limit time.Duration, flaps int) *peerRestart {
 	if len(r.restarts) == 0 {
 		*r = retention{map[netip.Addr]*peerRestart{}, map[netip.Prefix]*peerRestart{}, time.After(retainPoll)}
 	}
 	x := r.restarts[p.Addr]
 	if x == nil || len(x.retained) == 0 {
-		x = &peerRestart{peer: p, deadline: deadline, flaps: flaps, retained: map[netip.Prefix]bool{}}
+		x = &peerRestart{peer: p, began: began, limit: limit, flaps: flaps, retained: map[netip.Prefix]bool{}}
 		r.restarts[p.Addr] = x
 	}
 	return x
@@ -134,7 +135,7 @@ func (l *life) retainMesh(table map[netip.Prefix]model.Route, now time.Time) {
 			installed = l.r.cfg.Installed()
 		}
 		config, _ := configOf(want, p.Addr)
-		x := l.retention.begin(config, l.started.Add(p.RestartTime), l.sessionOf(p.Addr).flaps)
+		x := l.retention.begin(config, l.started, p.RestartTime, l.sessionOf(p.Addr).flaps)
 		for _, prefix := range installed[p.Addr] {
 			if _, learned := table[prefix]; !learned && !l.isLocal(prefix) {
 				table[prefix] = model.Route{Prefix: prefix, NextHops: []model.NextHop{{Addr: p.Addr}}}
@@ -172,9 +173,9 @@ func (l *life) expire(now time.Time) (withdrawals []change) {
 func (l *life) restartOver(x *peerRestart, now time.Time) bool {
 	s := l.sessionOf(x.peer.Addr)
 	if s.up() {
-		return l.peerSettled(x.peer.Addr, now) || now.Sub(s.since) >= l.r.pace.stale
+		return l.peerSettled(x.peer.Addr, now) || !now.Before(l.stalls.deadline(s.since, l.r.pace.stale))
 	}
-	return s.flaps > x.flaps || !now.Before(x.deadline)
+	return s.flaps > x.flaps || !now.Before(l.stalls.deadline(x.began, x.limit))
 }
 
 // sessionOf returns a copy of the peer's session, which is zero before the first event.

@@ -27,16 +27,16 @@ type replacement struct {
 
 // over reports whether the next may go: the peer is back and had time to pass our routes on, or
 // it had its time. wait is when to look again.
-func (x *replacement) over(settled bool, now time.Time, p pace) (over bool, wait time.Time) {
+func (x *replacement) over(settled bool, now time.Time, p pace, stalls *stalls) (over bool, wait time.Time) {
 	if settled && x.settled.IsZero() {
 		x.settled = now
 	}
 	if !settled {
 		x.settled = time.Time{}
 	}
-	wait = x.at.Add(p.replace)
+	wait = stalls.deadline(x.at, p.replace)
 	if !x.settled.IsZero() {
-		wait = earliest(wait, x.settled.Add(p.settle))
+		wait = earliest(wait, stalls.deadline(x.settled, p.settle))
 	}
 	return !now.Before(wait), wait
 }
@@ -62,7 +62,7 @@ func (l *life) turns(waiting []netip.Addr, now time.Time) (due []netip.Addr, nex
 			delete(l.replacing, a)
 			continue
 		}
-		over, wait := x.over(l.peerSettled(a, now), now, l.r.pace)
+		over, wait := x.over(l.peerSettled(a, now), now, l.r.pace, &l.stalls)
 		if over {
 			delete(l.replacing, a)
 			continue

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/causeway-net/causeway/bgp/child"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 	"github.com/causeway-net/causeway/internal/heap"
 )
 
@@ -71,17 +72,20 @@ func Run(ctx context.Context, opts Options) error {
 	log := newLog(opts.Stderr, in.LogLevel)
 	limits := newPrefixLimits()
 	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, feed: newFeed(), log: log.slog}
+	sessions := erratum.NewSessions()
 	srv := server.NewBgpServer(
 		server.LoggerOption(log),
 		server.TimingHookOption(afterwards{log, limits}),
 		server.GrpcListenAddress(listen),
 		server.GrpcOption([]grpc.ServerOption{
 			grpc.UnaryInterceptor(g.unary),
+			grpc.ChainUnaryInterceptor(sessions.Unary), // runs after the guard
 			grpc.StreamInterceptor(g.stream),
 			grpc.MaxRecvMsgSize(maxMessage),
 			grpc.MaxSendMsgSize(maxMessage),
 		}),
 	)
+	sessions.Attach(srv)
 	tap(srv, g.feed)
 	go srv.Serve() // for as long as the process lives; GoBGP has no way to end it
 	go limits.run(ctx, srv)

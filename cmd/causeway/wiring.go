@@ -206,6 +206,7 @@ func (a *agent) newSpeaker() error {
 		},
 		Installed:  func() map[netip.Addr][]netip.Prefix { return a.routes.ByGateway(model.OwnerBGP) },
 		Restarting: a.intent.Restarting(),
+		AbsentFile: filepath.Join(a.o.runDir, "absent-peers"),
 	})
 	return nil
 }

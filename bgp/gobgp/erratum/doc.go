@@ -9,6 +9,7 @@
 // # Corrections in this package
 //
 // Sessions:
+//   - ifdown.go: calls that must not end a session that has just come up.
 //
 // Routes:
 package erratum

@@ -1,0 +1,82 @@
+package gobgp
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"strings"
+	"time"
+)
+
+// After a restart the node defers End-of-RIB until the peers whose routes it may re-advertise are back. Until then its
+// own routes are stale at the other peers, which delete them if the node restarts again (RFC 4724, section 4.2). To
+// keep that period short, the node does not wait for absent peers: those of which it had no routes before the restart.
+
+// absentPeers is a set of peer addresses.
+type absentPeers map[netip.Addr]bool
+
+// loadAbsent reads the set that the previous agent saved. Without the file all peers are waited for.
+func loadAbsent(path string) (absentPeers, error) {
+	out := absentPeers{}
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return out, nil
+	}
+	for line := range strings.Lines(string(data)) {
+		text, whole := strings.CutSuffix(line, "\n")
+		if a, err := netip.ParseAddr(text); err == nil && whole {
+			out[a] = true
+		}
+	}
+	return out, err
+}
+
+// save replaces the file. It removes the old one first: after a failure no peer is wrongly taken for absent.
+func (s absentPeers) save(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if len(s) == 0 {
+		return nil
+	}
+	var text strings.Builder
+	for _, a := range sortedAddrs(s) {
+		fmt.Fprintln(&text, a)
+	}
+	return os.WriteFile(path, []byte(text.String()), 0o600)
+}
+
+// recordAbsent updates the set for the next speaker run and the next agent.
+func (l *life) recordAbsent(now time.Time) {
+	absent := absentPeers{}
+	for a := range l.peers {
+		s := l.sessionOf(a)
+		expected := l.choreo.restarting && !l.choreo.synced && !l.r.absent[a]
+		if !expected && !s.up() && !now.Before(s.staleUntil) {
+			absent[a] = true
+		}
+	}
+	if maps.Equal(absent, l.r.absent) {
+		return
+	}
+	l.r.absent = absent
+	if path := l.r.cfg.AbsentFile; path != "" {
+		if err := absent.save(path); err != nil {
+			l.log.Warn("cannot save the list of absent peers; the next agent waits for all peers", "error", err)
+		}
+	}
+}
+
+// expectedSettled reports whether all peers have sent their routes, except absent peers that are still not connected.
+func (l *life) expectedSettled(now time.Time) bool {
+	for a := range l.peers {
+		s := l.sessionOf(a)
+		if (!l.r.absent[a] || s.connected()) && !l.peerSettled(a, now) {
+			return false
+		}
+	}
+	return true
+}

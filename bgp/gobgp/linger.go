@@ -1,0 +1,61 @@
+package gobgp
+
+import (
+	"context"
+	"time"
+)
+
+// sendTime is how long the speaker is given to write queued routes and End-of-RIB to its sockets.
+const sendTime = 300 * time.Millisecond
+
+// linger delays an orderly stop until every connected peer has received End-of-RIB, but no longer than the restart
+// gate lasts. A peer deletes the routes that are still stale when the session ends again (RFC 4724, section 4.2).
+func (l *life) linger(ctx context.Context) {
+	if !l.owesEndOfRIB() {
+		return
+	}
+	l.log.Info("stop delayed until the peers have received End-of-RIB")
+	ctx, cancel := context.WithTimeout(ctx, l.r.pace.gate+time.Second)
+	defer cancel()
+	for ctx.Err() == nil && l.owesEndOfRIB() {
+		pause(ctx, 10*time.Millisecond)
+	}
+}
+
+// owesEndOfRIB reports whether a connected peer may hold stale routes of this node.
+func (l *life) owesEndOfRIB() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.sessions {
+		if s.connected() && (l.deferring && !s.greeted || time.Since(l.endOfRIBAt) < sendTime) {
+			return true
+		}
+	}
+	return false
+}
+
+// setDeferring records whether End-of-RIB is deferred until the peers are back.
+func (l *life) setDeferring(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.deferring && !on {
+		l.endOfRIBAt = time.Now()
+	}
+	l.deferring = on
+}
+
+// greetedBehindGate reports whether a peer has received routes while GoBGP still suppresses updates to it. A route
+// that is deleted in this period would never be withdrawn from that peer.
+func (l *life) greetedBehindGate() bool {
+	if l.choreo.gate == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.sessions {
+		if s.up() && s.greeted {
+			return true
+		}
+	}
+	return false
+}

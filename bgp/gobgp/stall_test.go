@@ -1,0 +1,173 @@
+package gobgp
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	api "github.com/osrg/gobgp/v3/api"
+
+	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+func TestDeadlineExcludesStalls(t *testing.T) {
+	at := func(s int) time.Time { return time.Unix(int64(1000+s), 0) }
+	var s stalls
+	for _, second := range []int{0, 1, 2, 10, 11} { // a stall from 3 to 10
+		s.beat(at(second), time.Second)
+	}
+	for _, x := range []struct {
+		name             string
+		now, start, wait int
+		want             time.Time
+	}{
+		{"over before the stall", 11, 0, 2, at(2)},
+		{"spans the stall", 11, 0, 6, at(13)},
+		{"begins in the stall", 11, 5, 1, at(11)},
+		{"begins after the stall", 11, 11, 6, at(17)},
+		{"a stall that no heartbeat has recorded yet", 60, 11, 6, at(65).Add(minStall)},
+	} {
+		if got := s.deadlineAt(at(x.now), at(x.start), time.Duration(x.wait)*time.Second); !got.Equal(x.want) {
+			t.Errorf("%s: deadline after %v, want %v", x.name, got.Sub(at(0)), x.want.Sub(at(0)))
+		}
+	}
+}
+
+func (l *lab) signal(s syscall.Signal) {
+	l.t.Helper()
+	if err := syscall.Kill(l.inst.Load().PID(), s); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// TestSpeakerStallsAtRestart stops a restarted speaker for longer than the gate, the sync window and the call timeout.
+func TestSpeakerStallsAtRestart(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	a, b := l.router(65001), l.router(65002)
+	l.advertise("10.244.1.0/26")
+	l.start()
+	a.bird([]string{keptRoute}, "")
+	b.bird([]string{staleRoute}, "")
+	x := l.watched(a, b)
+	l.eventually("routes", func() bool { return l.routes.len() == 2 })
+	x.watch()
+	l.kill()
+	l.eventually("peers are added again", func() bool { return strings.Count(l.log.String(), "peer added") >= 4 })
+	l.signal(syscall.SIGSTOP)
+	l.eventually("the stall is reported", func() bool { return strings.Contains(l.node.Glance().Error, "has not responded for 12s") })
+	l.signal(syscall.SIGCONT)
+	l.eventually("sync", func() bool { return l.routes.syncs() == 2 && l.node.Glance().Error == "" })
+	x.over("10.244.2.0/26")
+}
+
+func TestHungSpeakerIsReplaced(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	r := l.router(65001)
+	l.advertise("10.244.1.0/26")
+	p := defaultPace
+	p.hung = callTimeout
+	l.startPaced(p)
+	r.bird([]string{keptRoute}, "")
+	x := l.watched(r)
+	x.watch()
+	l.signal(syscall.SIGSTOP)
+	l.eventually("sync of a new speaker", func() bool { return l.routes.syncs() == 2 })
+	x.over("10.244.2.0/26")
+}
+
+// TestIfDown resets an established session with and without the precondition.
+func TestIfDown(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	peer := l.talker(65001, false, nil)
+	l.start()
+	l.eventually("session", func() bool { return l.status(peer.addr).State == "Established" })
+	conn, err := l.inst.Load().Dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	client, addr := api.NewGobgpApiClient(conn), peer.addr.String()
+	if _, err := client.DeletePeer(erratum.IfDown(t.Context(), addr), &api.DeletePeerRequest{Address: addr}); !erratum.IsUp(err) || !peer.once() {
+		t.Fatalf("corrected: error %v, session kept: %t", err, peer.once())
+	}
+	if _, err := client.DeletePeer(t.Context(), &api.DeletePeerRequest{Address: addr}); err != nil {
+		t.Fatal(err)
+	}
+	l.eventually("plain GoBGP ends the session", func() bool { return !peer.once() })
+}
+
+// transitLab is a node whose export filter lets it re-advertise routes of a second peer to the first.
+func transitLab(t *testing.T) (l *lab, first, second *router) {
+	l = newLab(t)
+	first, second = l.router(65001, func(p *bgp.Peer) { p.Filters = "f" }), l.router(65002)
+	l.want.Filters = []model.BGPFilter{{Name: "f", ExportV4: []model.FilterRule{{Accept: true}}}}
+	l.advertise("10.244.1.0/26")
+	return l, first, second
+}
+
+// TestRestartDoesNotWaitForAbsentPeer: End-of-RIB is not deferred for a peer that had no session under the previous agent.
+func TestRestartDoesNotWaitForAbsentPeer(t *testing.T) {
+	t.Parallel()
+	l, tor, absent := transitLab(t)
+	file := filepath.Join(t.TempDir(), "absent-peers")
+	withFile := func(c *Config) { c.AbsentFile = file }
+	p := defaultPace
+	p.window = time.Second
+	l.startPaced(p, withFile)
+	tor.bird([]string{keptRoute}, "")
+	x := l.watched(tor)
+	x.watch()
+	l.eventually("the absent peer is saved", func() bool {
+		saved, err := loadAbsent(file)
+		return err == nil && len(saved) == 1 && saved[absent.addr]
+	})
+	l.end()
+	p.gate, p.window = time.Hour, time.Hour
+	l.startPaced(p, withFile, func(c *Config) { c.Restarting = true })
+	l.up(tor)
+	l.eventually("the gate is released", func() bool { return strings.Contains(l.log.String(), "sync finished") })
+	x.over("10.244.2.0/26")
+	absent.bird(nil, "")
+	l.eventually("the peer is no longer absent", func() bool { _, err := os.Stat(file); return os.IsNotExist(err) })
+}
+
+// TestStopWhileEndOfRIBIsDeferred stops the agent while one peer is back and the node waits for the other.
+func TestStopWhileEndOfRIBIsDeferred(t *testing.T) {
+	t.Parallel()
+	l, tor, _ := transitLab(t)
+	p := defaultPace
+	p.window = time.Second
+	l.startPaced(p)
+	tor.bird([]string{keptRoute}, "")
+	x := l.watched(tor)
+	x.watch()
+	for range 2 {
+		l.end()
+		l.start(func(c *Config) { c.Restarting = true })
+		l.up(tor)
+	}
+	x.over("10.244.2.0/26")
+}
+
+// TestWithdrawBehindGate: a route that is deleted while GoBGP suppresses updates is withdrawn afterwards.
+func TestWithdrawBehindGate(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	tor := l.router(65001)
+	l.router(65002)
+	l.advertise("10.244.1.0/26")
+	tor.bird(nil, "")
+	l.start(func(c *Config) { c.Restarting = true })
+	l.eventually("advertised", func() bool { return tor.has("10.244.1.0/26") })
+	l.want.Adverts = nil
+	l.set()
+	l.eventually("withdrawn", func() bool { return !tor.has("10.244.1.0/26") })
+}
