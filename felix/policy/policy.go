@@ -335,7 +335,7 @@ func (e *Engine) SetHost(h model.HostPolicy) {
 		e.log = &LogOptions{Prefix: e.log.Prefix, Limit: h.LogLimit, Burst: h.LogBurst}
 		e.renderAll = true
 	}
-	h.FailsafeIn, h.FailsafeOut = slices.Clone(h.FailsafeIn), slices.Clone(h.FailsafeOut)
+	h.FailsafeIn, h.FailsafeOut = withBFD(h.FailsafeIn), withBFD(h.FailsafeOut)
 	if slices.Equal(h.FailsafeIn, e.host.FailsafeIn) && slices.Equal(h.FailsafeOut, e.host.FailsafeOut) && h.EndpointToHost == e.host.EndpointToHost &&
 		h.LogLimit == e.host.LogLimit && h.LogBurst == e.host.LogBurst {
 		return
