@@ -8,7 +8,6 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"unsafe"
@@ -44,10 +43,8 @@ func run() error {
 		return errors.New("`causeway bfd` starts this program")
 	}
 	log := slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
-	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGINT, unix.SIGTERM)
-	defer stop()
 	a, err := unix.SchedGetAttr(0, 0)
 	realtime := err == nil && a.Policy == unix.SCHED_RR
 	log.Info("bfd starts", "version", release.Version(version), "realtime", realtime)
-	return server.New(server.Config{Dir: ".", Log: log, Ordinary: !realtime}).Run(ctx)
+	return server.New(server.Config{Dir: ".", Log: log, Ordinary: !realtime}).RunUntilSignal(context.Background())
 }

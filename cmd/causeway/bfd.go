@@ -32,6 +32,8 @@ func bfdCommand() *cobra.Command {
 		Long: "Keep the node's BFD sessions, for the agent, which says which ones over a socket in --run-dir.\n\n" +
 			"Sessions stay up while the agent is away, and when this process is replaced by another one. Started as\n" +
 			"root it becomes --uid, with real-time scheduling where it may have that.\n\n" +
+			"After SIGTERM it waits 3 s for a new process, and sends AdminDown to the peers if none comes. After SIGHUP\n" +
+			"it exits at once, and a process that starts within the detection time resumes the sessions.\n\n" +
 			"Every flag may be given as an environment variable: --run-dir is CAUSEWAY_RUN_DIR.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -66,7 +66,7 @@ func (a *agent) pathStatus(peers []status.Peer) {
 		default:
 			p.BFD = &status.BFD{
 				State: s.State.String(), Since: s.Since, Peer: s.PeerState.String(), Interval: s.Interval, Detection: s.Detection,
-				Multihop: s.Link == "", Losses: s.Losses, Error: s.Error,
+				Multihop: s.Link == "" || s.MultihopPort, Losses: s.Losses, Error: s.Error,
 			}
 			if s.Losses > 0 {
 				p.BFD.LostAt, p.BFD.Reason = s.Loss.At, s.Loss.String()

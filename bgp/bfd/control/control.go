@@ -31,6 +31,8 @@ type Session struct {
 	Wanted
 	bfd.Status
 	Since time.Time `json:"since,omitzero"` // of the state
+	// MultihopPort is true if the session uses UDP port 4784. A peer on a link may choose that port, too.
+	MultihopPort bool `json:"multihopPort,omitempty"`
 	// Error is what keeps packets from being sent, or from being understood.
 	Error string `json:"error,omitempty"`
 }

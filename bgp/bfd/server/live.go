@@ -18,21 +18,23 @@ type live struct {
 	look    func(place) // reads what has arrived there
 	changed func(*live) // hears that its report says something new
 	discr   uint32      // constant
-	place   place       // constant
+	place   place       // constant; as configured
 	peer    netip.Addr  // constant; without its zone
 
-	mu     sync.Mutex // guards what follows
-	want   control.Wanted
-	s      *bfd.Session
-	out    *outlet // nil: to be opened
-	port   uint16  // of out, or to be its
-	err    error   // of the last attempt to send
-	deaf   error   // of the last packet of the peer
-	timer  *time.Timer
-	over   time.Time // it ends then, once the peer was told; zero: it goes on
-	closed bool
-	since  time.Time
-	told   control.Session // as changed was last called for
+	mu        sync.Mutex // guards what follows
+	want      control.Wanted
+	s         *bfd.Session
+	current   place   // the port in use; see listen.go
+	listenErr error   // why that port is not open
+	out       *outlet // nil: to be opened
+	port      uint16  // of out, or to be its
+	err       error   // of the last attempt to send
+	deaf      error   // of the last packet of the peer
+	timer     *time.Timer
+	over      time.Time // it ends then, once the peer was told; zero: it goes on
+	closed    bool
+	since     time.Time
+	told      control.Session // as changed was last called for
 }
 
 // start makes the session run. s is one that is new, or resumed.
@@ -45,22 +47,51 @@ func (l *live) start(s *bfd.Session) {
 }
 
 func (l *live) tick() {
-	l.look(l.place)
+	current, _ := l.ports()
+	l.look(current)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.advance()
 }
 
-// receive takes a packet of the peer, which came in by the link of that index.
-func (l *live) receive(p bfd.Packet, link int) {
+// receive takes a packet of the peer, which came in by the link of that index, on that port.
+func (l *live) receive(p bfd.Packet, link int, at place) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || l.out == nil || l.out.link != 0 && l.out.link != link {
 		return
 	}
+	if at != l.current {
+		if l.s.Status().State != bfd.Down || p.State == bfd.AdminDown {
+			return
+		}
+		l.current = at
+		l.log.Info("the peer uses the other BFD port; switching to it", "peer", l.want.Peer.String(), "port", at.port())
+	}
 	l.deaf = nil
 	l.s.Receive(time.Now(), p)
 	l.advance()
+}
+
+// ports returns the port in use, and whether the session also listens on the other one.
+func (l *live) ports() (current place, both bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.current, !l.place.multihop && l.s.Status().State != bfd.Up
+}
+
+// setListenError records why the port in use is not open; nil if it is.
+func (l *live) setListenError(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || err == nil && l.listenErr == nil {
+		return
+	}
+	if l.listenErr == nil {
+		l.log.Error("cannot listen; retrying", "peer", l.want.Peer.String(), "error", err)
+	}
+	l.listenErr = err
+	l.report()
 }
 
 // misheard keeps why a packet of the peer was no good.
@@ -116,10 +147,11 @@ func (l *live) advance() {
 }
 
 func (l *live) send(p bfd.Packet) {
-	if l.err = l.open(); l.err != nil {
+	// Another daemon that has the port may have a session with this peer. Our packets would take it down.
+	if l.err = l.open(); l.err != nil || l.listenErr != nil {
 		return
 	}
-	if l.err = l.out.send(p.Append(make([]byte, 0, bfd.Size))); l.err != nil {
+	if l.err = l.out.send(p.Append(make([]byte, 0, bfd.Size)), l.current); l.err != nil {
 		l.out.conn.Close() // the link may be another one of the same name next time
 		l.out = nil
 	}
@@ -166,8 +198,8 @@ func (l *live) logChange(r control.Session) {
 
 // status is called with mu held.
 func (l *live) status() control.Session {
-	r := control.Session{Wanted: l.want, Status: l.s.Status(), Since: l.since}
-	if err := errors.Join(l.err, l.deaf); err != nil {
+	r := control.Session{Wanted: l.want, Status: l.s.Status(), Since: l.since, MultihopPort: l.current.multihop}
+	if err := errors.Join(l.listenErr, l.err, l.deaf); err != nil {
 		r.Error = err.Error()
 	}
 	return r
@@ -203,7 +235,7 @@ func (l *live) abandon() (saved, bool) {
 }
 
 func (l *live) save() saved {
-	return saved{Wanted: l.want, Port: l.port, Since: l.since, Session: l.s.Save()}
+	return saved{Wanted: l.want, Port: l.port, MultihopPort: l.current.multihop, Since: l.since, Session: l.s.Save()}
 }
 
 // close is called with mu held.

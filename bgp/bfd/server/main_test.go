@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
-	"os/signal"
 	"syscall"
 	"testing"
 )
@@ -18,10 +17,8 @@ const inside = "CAUSEWAY_TEST_NETNS"
 // run in a network namespace of their own so that the root namespace is never touched.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "bfd" {
-		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-		defer stop()
 		log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
-		exit(New(Config{Dir: os.Args[2], Log: log, Ordinary: true}).Run(ctx))
+		exit(New(Config{Dir: os.Args[2], Log: log, Ordinary: true}).RunUntilSignal(context.Background()))
 	}
 	if os.Getenv(inside) != "" {
 		if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {

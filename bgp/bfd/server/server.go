@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-net/causeway/bgp/bfd"
@@ -35,6 +36,8 @@ type Server struct {
 	log *slog.Logger
 
 	news chan struct{} // something is to be told or saved
+	// standby is true while the previous process is running. It resumes the sessions if this one exits.
+	standby atomic.Bool
 
 	noteMu sync.Mutex
 	notes  map[*live]struct{} // that changed since they were told
@@ -47,6 +50,7 @@ type Server struct {
 	gone     []netip.Addr // since the agent was told
 	agent    net.Conn     // that hears of changes; nil: none
 	tellAll  bool
+	stopping bool // shutdown has disabled the sessions; no new ones start
 }
 
 // New returns a Server without sessions.
@@ -56,8 +60,8 @@ func New(cfg Config) *Server {
 
 func (s *Server) String() string { return "bfd" }
 
-// Run takes over the sessions of the process before and keeps them until ctx is cancelled. It ends
-// without a word to the peers: the next process goes on, or they notice that the host is gone.
+// Run takes over the sessions of the process before and keeps them until ctx is cancelled. It sends
+// nothing to the peers when it returns, so that the next process can resume the sessions. See RunUntilSignal.
 func (s *Server) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		heir, err := s.reign(ctx)
@@ -91,7 +95,12 @@ func await(ctx context.Context, c net.Conn) {
 func (s *Server) reign(ctx context.Context) (heir net.Conn, err error) {
 	forebear := succeed(ctx, s.socket(), s.log)
 	if forebear != nil {
+		s.standby.Store(true)
 		defer forebear.Close()
+		go func() {
+			_, _ = io.Copy(io.Discard, forebear) // until either process closes the connection
+			s.standby.Store(false)
+		}()
 	}
 	s.notes = map[*live]struct{}{}
 	s.mu.Lock()
@@ -142,7 +151,8 @@ func (s *Server) resume() {
 	for _, v := range left {
 		l := s.add(v.Wanted, v.Session.LocalDiscr)
 		l.port, l.since = v.Port, v.Since
-		l.start(v.resume(age, rand.Float64))
+		l.current.multihop = l.place.multihop || v.MultihopPort
+		s.start(l, v.resume(age, rand.Float64))
 	}
 	if len(left) > 0 {
 		s.log.Info("sessions taken up", "count", len(left), "after", age.Round(time.Millisecond))
@@ -179,31 +189,23 @@ func (s *Server) leave() {
 
 // add makes a session that is still to be started, with mu held.
 func (s *Server) add(w control.Wanted, discr uint32) *live {
-	l := &live{log: s.log, look: s.look, changed: s.note, discr: discr, place: placeOf(w), peer: w.Peer.WithZone(""), want: w}
+	l := &live{log: s.log, look: s.look, changed: s.note, discr: discr, place: placeOf(w), current: placeOf(w), peer: w.Peer.WithZone(""), want: w}
 	s.sessions[w.Peer], s.discrs[discr] = l, l
-	s.listen(l)
 	return l
 }
 
-// listen opens the place where the session's packets arrive, with mu held. No port is open that
-// no session needs.
-func (s *Server) listen(l *live) {
-	if s.inlets[l.place] != nil {
-		return
-	}
-	in, err := openInlet(l.place, s.take)
-	if err != nil {
-		l.misheard(err)
-		return
-	}
-	s.inlets[l.place] = in
+// start runs a session that add returned, with mu held. Its first tick takes mu, so nothing is sent
+// before the result of listen is known.
+func (s *Server) start(l *live, session *bfd.Session) {
+	l.start(session)
+	s.listen(l)
 }
 
 // set makes the sessions those that are wanted; with partial the others stay.
 func (s *Server) set(want []control.Wanted, partial bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.inlets == nil {
+	if s.inlets == nil || s.stopping {
 		return // it has left
 	}
 	keep := map[netip.Addr]bool{}
@@ -221,16 +223,22 @@ func (s *Server) set(want []control.Wanted, partial bool) {
 		}
 		discr := newDiscr(func(d uint32) bool { return s.discrs[d] != nil })
 		l := s.add(w, discr)
-		l.start(bfd.New(discr, w.Timers, rand.Float64))
+		s.start(l, bfd.New(discr, w.Timers, rand.Float64))
 	}
-	for a, l := range s.sessions {
+	for a := range s.sessions {
 		if !keep[a] && !partial {
-			delete(s.sessions, a)
-			s.leaving[a] = l
-			s.gone = append(s.gone, a)
-			l.farewell()
+			s.disable(a)
 		}
 	}
+}
+
+// disable ends the session with a peer by sending AdminDown, with mu held.
+func (s *Server) disable(peer netip.Addr) {
+	l := s.sessions[peer]
+	delete(s.sessions, peer)
+	s.leaving[peer] = l
+	s.gone = append(s.gone, peer)
+	l.farewell()
 }
 
 // drop ends a session without a word, with mu held.
@@ -248,18 +256,7 @@ func (s *Server) upkeep() {
 			delete(s.discrs, l.discr)
 		}
 	}
-	used := map[place]bool{}
-	for _, l := range s.discrs {
-		used[l.place] = true
-		s.listen(l)
-	}
-	var idle []*inlet
-	for p, in := range s.inlets {
-		if !used[p] {
-			idle = append(idle, in)
-			delete(s.inlets, p)
-		}
-	}
+	idle := s.reconcilePorts()
 	serving := len(s.sessions) > 0
 	s.mu.Unlock()
 	for _, in := range idle {
@@ -294,11 +291,12 @@ func (s *Server) take(a arrival) {
 	}
 	s.mu.Unlock()
 	switch {
-	case l == nil || l.place != a.place || !l.isFrom(a.from):
+	case l == nil || !l.isFrom(a.from):
+	case l.place.multihop && !a.multihop, !l.place.multihop && a.ttl != ttl:
 	case err != nil:
 		l.misheard(err)
 	default:
-		l.receive(p, a.link)
+		l.receive(p, a.link, a.place)
 	}
 }
 

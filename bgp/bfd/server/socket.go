@@ -60,20 +60,23 @@ type inlet struct {
 	raw  syscall.RawConn
 	take func(arrival)
 	done chan struct{}
+	// routed is true if the socket has no TTL filter. Server.mu guards it.
+	routed bool
 
 	mu  sync.Mutex // keeps packets in order; guards what follows
 	buf [512]byte
 	oob [256]byte
 }
 
-func openInlet(p place, take func(arrival)) (*inlet, error) {
+// openInlet opens a port. Unless routed is true, the kernel drops packets that crossed a router.
+func openInlet(p place, routed bool, take func(arrival)) (*inlet, error) {
 	network := "udp4"
 	if p.v6 {
 		network = "udp6"
 	}
 	cfg := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		return withFD(c, func(fd int) error {
-			if !p.multihop {
+			if !routed {
 				if err := fromTheLink(fd, p.v6); err != nil {
 					return err
 				}
@@ -88,12 +91,12 @@ func openInlet(p place, take func(arrival)) (*inlet, error) {
 	}}
 	c, err := cfg.ListenPacket(context.Background(), network, fmt.Sprintf(":%d", p.port()))
 	if errors.Is(err, unix.EADDRINUSE) {
-		return nil, fmt.Errorf("UDP port %d is another program's: stop the other BFD daemon of this host", p.port())
+		return nil, fmt.Errorf("UDP port %d is in use by another program: stop the other BFD daemon of this host", p.port())
 	}
 	if err != nil {
 		return nil, err
 	}
-	in := &inlet{place: p, conn: c.(*net.UDPConn), take: take, done: make(chan struct{})}
+	in := &inlet{place: p, conn: c.(*net.UDPConn), take: take, routed: routed, done: make(chan struct{})}
 	if in.raw, err = in.conn.SyscallConn(); err != nil {
 		c.Close()
 		return nil, err
@@ -121,6 +124,23 @@ func fromTheLink(fd int, v6 bool) error {
 		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
 	}
 	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
+}
+
+// allowRouted removes or attaches the TTL filter.
+func (in *inlet) allowRouted(allow bool) error {
+	if in.routed == allow {
+		return nil
+	}
+	err := withFD(in.raw, func(fd int) error {
+		if allow {
+			return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0)
+		}
+		return fromTheLink(fd, in.v6)
+	})
+	if err == nil {
+		in.routed = allow
+	}
+	return err
 }
 
 func (in *inlet) close() {
@@ -178,7 +198,7 @@ func (a *arrival) read(oob []byte) {
 // outlet sends the packets of one session.
 type outlet struct {
 	conn *net.UDPConn
-	to   netip.AddrPort
+	to   netip.Addr
 	port uint16
 	link int // index; 0: any
 }
@@ -186,7 +206,7 @@ type outlet struct {
 // openOutlet makes the socket. port is the one to have, if it can be: a session keeps its source
 // port (RFC 5881, section 4), also from one process to the next.
 func openOutlet(w control.Wanted, port uint16) (*outlet, error) {
-	out := &outlet{to: netip.AddrPortFrom(w.Peer, uint16(placeOf(w).port()))}
+	out := &outlet{to: w.Peer}
 	if w.Link != "" {
 		i, err := net.InterfaceByName(w.Link)
 		if err != nil {
@@ -240,8 +260,8 @@ func sendOptions(fd int, w control.Wanted) error {
 	return err
 }
 
-func (o *outlet) send(b []byte) error {
-	_, err := o.conn.WriteToUDPAddrPort(b, o.to)
+func (o *outlet) send(b []byte, at place) error {
+	_, err := o.conn.WriteToUDPAddrPort(b, netip.AddrPortFrom(o.to, uint16(at.port())))
 	return err
 }
 

@@ -26,7 +26,7 @@ func TestTTL(t *testing.T) {
 				w.Link = ""
 			}
 			got := make(chan arrival, 3)
-			in, err := openInlet(placeOf(w), func(a arrival) {
+			in, err := openInlet(placeOf(w), multihop, func(a arrival) {
 				a.bytes = append([]byte{}, a.bytes...)
 				got <- a
 			})
@@ -50,7 +50,7 @@ func TestTTL(t *testing.T) {
 					return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TTL, ttl)
 				})
 				if err == nil {
-					err = out.send([]byte(text))
+					err = out.send([]byte(text), placeOf(w))
 				}
 				if err != nil {
 					t.Fatal(err)
@@ -82,7 +82,7 @@ func TestTTL(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	if _, err := openInlet(place{}, nil); err == nil {
+	if _, err := openInlet(place{}, false, nil); err == nil {
 		t.Error("two programs have one port")
 	} else if !strings.Contains(err.Error(), "stop the other BFD daemon") {
 		t.Error(err)

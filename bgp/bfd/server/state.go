@@ -29,6 +29,8 @@ type saved struct {
 	Port    uint16    `json:"port"`
 	Since   time.Time `json:"since"`
 	Session bfd.Saved `json:"session"`
+	// MultihopPort is control.Session.MultihopPort.
+	MultihopPort bool `json:"multihopPort,omitempty"`
 }
 
 // uptime is a clock that all processes share and nobody sets.

@@ -1,0 +1,95 @@
+package server
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/causeway-net/causeway/bgp/bfd"
+	"github.com/causeway-net/causeway/bgp/bfd/control"
+)
+
+var addrA, addrB = netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("10.1.0.2")
+
+// want configures one session. Its detection time of 15 s outlasts the start of a process on a busy machine.
+func (e *end) want(local, peer netip.Addr, link string) {
+	timers := usual
+	timers.Mult = 50
+	e.agent.Set([]control.Wanted{{Peer: peer, Local: local, Link: link, Timers: timers}}, false)
+}
+
+// TestPortInUse checks that the process survives a port conflict, reports it, sends nothing, and recovers.
+func TestPortInUse(t *testing.T) {
+	a, b := newEnds(t)
+	other, err := net.ListenPacket("udp4", ":3784")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	b.start()
+	b.want(addrB, addrA, "bfd0")
+	b.await("started", addrA, func(control.Session) bool { return true })
+	first := a.start()
+	a.want(addrA, addrB, "bfd0")
+	a.await("reporting the port", addrB, func(s control.Session) bool { return strings.Contains(s.Error, "UDP port 3784 is in use") })
+
+	// The next process finds the session in the state file.
+	_ = first.Process.Signal(syscall.SIGHUP)
+	_ = first.Wait()
+	a.start()
+	a.said("cannot listen", 2)
+	if s := b.agent.Sessions()[addrA]; s.PeerDiscr != 0 {
+		t.Errorf("the peer received a packet during the conflict: %+v", s)
+	}
+
+	other.Close()
+	a.await("up", addrB, func(s control.Session) bool { return up(s) && s.Error == "" })
+}
+
+// TestPeerOnLinkUsesMultihopPort has a peer that behaves like FRR with ttl-security.
+func TestPeerOnLinkUsesMultihopPort(t *testing.T) {
+	a, b := newEnds(t)
+	first := a.start()
+	b.start()
+	a.want(addrA, addrB, "bfd0")
+	b.want(addrB, addrA, "")
+	a.await("up on port 4784", addrB, func(s control.Session) bool { return up(s) && s.MultihopPort })
+	before := b.await("up", addrA, up)
+
+	a.start()
+	a.said("sessions taken up", 1)
+	_ = first.Process.Signal(syscall.SIGTERM)
+	_ = first.Wait()
+	a.requireUndisturbed(b, before)
+}
+
+// TestTTLFilterFollowsSessions checks that port 4784 accepts routed packets only while a multihop session exists.
+func TestTTLFilterFollowsSessions(t *testing.T) {
+	s := &Server{inlets: map[place]*inlet{}}
+	p := place{multihop: true}
+	if err := s.openPort(p, false); err != nil {
+		t.Fatal(err)
+	}
+	in := s.inlets[p]
+	defer in.close()
+	// Detaching fails with ENOENT if the socket has no filter.
+	if err := errors.Join(s.openPort(p, true), in.allowRouted(false), s.openPort(p, true), s.openPort(p, false)); err != nil || !in.routed {
+		t.Errorf("routed is %t, want true; error: %v", in.routed, err)
+	}
+}
+
+// requireUndisturbed negotiates a new interval with the peer, which needs a working session, and checks
+// that the peer's session has been up since before.
+func (e *end) requireUndisturbed(peer *end, before control.Session) {
+	e.t.Helper()
+	w := e.agent.Sessions()[addrB].Wanted
+	w.Timers.MinRx += usual.MinRx / 10
+	e.agent.Set([]control.Wanted{w}, false)
+	now := peer.await("renegotiated", addrA, func(s control.Session) bool { return s.State == bfd.Up && s.Interval == w.Timers.MinRx })
+	if !now.Since.Equal(before.Since) {
+		e.t.Errorf("the peer's session went down: %+v", now)
+	}
+}

@@ -1,0 +1,44 @@
+package server
+
+import (
+	"syscall"
+	"testing"
+
+	"github.com/causeway-net/causeway/bgp/bfd"
+	"github.com/causeway-net/causeway/bgp/bfd/control"
+)
+
+// TestShutdown checks that the peer receives AdminDown only if no process takes over the session.
+func TestShutdown(t *testing.T) {
+	a, b := newEnds(t)
+	process := a.start()
+	b.start()
+	a.want(addrA, addrB, "bfd0")
+	b.want(addrB, addrA, "bfd0")
+	a.await("up", addrB, up)
+	before := b.await("up", addrA, up)
+
+	// systemctl restart
+	_ = process.Process.Signal(syscall.SIGHUP)
+	_ = process.Wait()
+	process = a.start()
+	a.requireUndisturbed(b, before)
+
+	// kubectl delete pod
+	_ = process.Process.Signal(syscall.SIGTERM)
+	next := a.start()
+	_ = process.Wait()
+	a.requireUndisturbed(b, before)
+
+	// kubectl delete daemonset
+	_ = next.Process.Signal(syscall.SIGTERM)
+	if err := next.Wait(); err != nil {
+		t.Errorf("exit after SIGTERM: %v", err)
+	}
+	if s := b.await("down", addrA, func(s control.Session) bool { return s.State != bfd.Up }); s.PeerState != bfd.AdminDown || s.Losses != 0 {
+		t.Errorf("the peer did not receive AdminDown: %+v", s)
+	}
+
+	a.start()
+	b.await("up again", addrA, up)
+}
