@@ -40,7 +40,8 @@ type Policy struct {
 	prefix   string // begins the names of workloads' interfaces, and of no other
 	families []*policyFamily
 
-	poke chan struct{}
+	poke     chan struct{}
+	declared chan struct{} // see Declared
 
 	mu      sync.Mutex
 	queue   []policyStep
@@ -121,7 +122,7 @@ func NewPolicy(cfg PolicyConfig) (*Policy, error) {
 	}
 	p := &Policy{
 		log: cfg.Log.With("reconciler", "policy"), sets: cfg.Sets, owner: cfg.SetOwner, prefix: cfg.Workloads,
-		poke: make(chan struct{}, 1), unready: map[string]error{},
+		poke: make(chan struct{}, 1), declared: make(chan struct{}), unready: map[string]error{},
 		members: newMembership(cfg.Known), endpoints: map[string]*placed{}, chains: map[policy.ChainID]uint64{}, gone: map[string]uint64{},
 	}
 	p.stepped.L = &p.mu
@@ -362,6 +363,9 @@ func (p *Policy) step(ctx context.Context, steps []policyStep, upTo uint64) {
 		f.write(e)
 	}
 	p.mu.Unlock()
+	if len(steps) > 0 && steps[0].begin {
+		close(p.declared)
+	}
 	for _, f := range p.families {
 		if err := f.to.wait(ctx); err != nil {
 			return

@@ -23,21 +23,8 @@ type SavedRule struct {
 // Saved reads others' chains of a table, as the backend has them. There are none where nobody has the table, or
 // the backend has no programs. It makes no table, and loads no module.
 func Saved(ctx context.Context, family Family, b Backend, t Table) (map[string]SavedChain, error) {
-	p, err := find(ctx, family, b)
-	if err != nil {
-		return nil, nil
-	}
-	if b == Legacy { // whose programs would make it
-		names, err := os.ReadFile("/proc/thread-self/net/" + map[Family]string{IPv4: "ip", IPv6: "ip6"}[family] + "_tables_names")
-		if err != nil || !slices.Contains(strings.Fields(string(names)), string(t)) {
-			return nil, nil
-		}
-	}
-	text, err := save(ctx, p, t)
-	if err != nil && strings.Contains(err.Error(), "Could not fetch rule set generation id: Invalid argument") {
-		return nil, nil // the kernel has no nf_tables
-	}
-	if err != nil {
+	text, err := savedText(ctx, family, b, t)
+	if err != nil || text == nil {
 		return nil, err
 	}
 	out := map[string]SavedChain{}
@@ -59,4 +46,23 @@ func Saved(ctx context.Context, family Family, b Backend, t Table) (map[string]S
 		}
 	}
 	return out, nil
+}
+
+// savedText returns the output of iptables-save for one table, or nil if the backend or the table does not exist.
+func savedText(ctx context.Context, family Family, b Backend, t Table) ([]byte, error) {
+	p, err := find(ctx, family, b)
+	if err != nil {
+		return nil, nil
+	}
+	if b == Legacy { // whose programs would make it
+		names, err := os.ReadFile("/proc/thread-self/net/" + map[Family]string{IPv4: "ip", IPv6: "ip6"}[family] + "_tables_names")
+		if err != nil || !slices.Contains(strings.Fields(string(names)), string(t)) {
+			return nil, nil
+		}
+	}
+	text, err := save(ctx, p, t)
+	if err != nil && strings.Contains(err.Error(), "Could not fetch rule set generation id: Invalid argument") {
+		return nil, nil // the kernel has no nf_tables
+	}
+	return text, err
 }

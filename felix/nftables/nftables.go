@@ -381,6 +381,17 @@ func (p *Policy) Wait(ctx context.Context, interfaces ...string) error {
 	return errors.Join(errs...)
 }
 
+// Written waits for all applied changes. It returns an error if the table could not be written. Refused chains drop
+// packets, and are no error here.
+func (p *Policy) Written(ctx context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.await(ctx, slices.Clone(p.pending)); err != nil {
+		return err
+	}
+	return p.err
+}
+
 // await returns when a round has ended, and each of these steps is in the kernel or was tried. It is called with mu held.
 func (p *Policy) await(ctx context.Context, steps []*step) error {
 	waiting := func(s *step) bool { return !s.done && !s.tried }

@@ -9,7 +9,15 @@ import (
 	"sigs.k8s.io/knftables"
 )
 
-// Remove takes the table away, and with it all that is ours, in one transaction. Nothing that
+// HasPolicy reports whether the table exists in the calling thread's network namespace.
+func HasPolicy() (exists bool) {
+	_ = asking(func(s socket) error { // a kernel without nf_tables has no table
+		return s.ask(msgGetTable, syscall.NLM_F_DUMP, func(a attrs) { exists = exists || a.text(attrTable) == TableName })
+	})
+	return exists
+}
+
+// Remove takes the table away, and with it all that is ours. Nothing that
 // is not there is an error, nor is a kernel without nf_tables. It must not run beside a Policy. kernel is optional: a
 // Host of this network namespace. gone: there was a table.
 func Remove(ctx context.Context, kernel Kernel) (gone bool, err error) {
@@ -25,7 +33,16 @@ func Remove(ctx context.Context, kernel Kernel) (gone bool, err error) {
 	case !now.there:
 		return false, nil
 	}
+	// Base chains are flushed first. A packet that is in a chain during the deletion would find the maps empty, and be
+	// dropped. If the flush fails, the deletion reports the cause.
 	tx := kernel.NewTransaction()
+	for name, c := range now.chains {
+		if c.base != (base{}) {
+			tx.Flush(&knftables.Chain{Name: name})
+		}
+	}
+	_ = kernel.Run(ctx, tx)
+	tx = kernel.NewTransaction()
 	tx.Add(&knftables.Table{}) // so that it is no error when somebody was faster
 	tx.Delete(&knftables.Table{})
 	if err := kernel.Run(ctx, tx); err != nil {

@@ -27,8 +27,20 @@ func (f *Filter) useIPTables() {
 	})
 	// That iptables works at all, Ready asks anyway.
 	if f.use(setNAT, func() error { return nil }, err) {
-		f.cfg.Policy.Use(backend, f.retireNFTables)
+		h := newHandover(backend, f.previousOfIPTables, true)
+		f.writable = [2]<-chan struct{}{h.finished.done, backend.Declared()}
+		f.cfg.Policy.Use(h, h.retire(backend.Written, f.retireNFTables))
 	}
+}
+
+// previousOfIPTables reports whether nftables, or the iptables backend that is not in use, has policy rules.
+func (f *Filter) previousOfIPTables(ctx context.Context) bool {
+	return nftables.HasPolicy() || f.Rules[0].OtherHasPolicy(ctx)
+}
+
+// previousOfNFTables reports whether iptables has policy rules.
+func previousOfNFTables(ctx context.Context) bool {
+	return iptables.HasPolicy(ctx, iptables.NFT) || iptables.HasPolicy(ctx, iptables.Legacy)
 }
 
 // useNFTables makes one nftables table do all: policy, NAT, and the guard of encapsulation.
@@ -49,7 +61,9 @@ func (f *Filter) useNFTables() {
 	}
 	f.Guard.Use(backend)
 	f.use(backend.SetNAT, backend.Ready, nil)
-	f.cfg.Policy.Use(nftablesPolicy{backend, f.setToHost}, f.retireIPTables)
+	// Not deferred: the table passes the packets of guarded pods until it has their policy.
+	h := newHandover(nftablesPolicy{backend, f.setToHost}, previousOfNFTables, false)
+	f.cfg.Policy.Use(h, h.retire(backend.Written, f.retireIPTables))
 }
 
 // use notes what the backend does beside policy, and how to ask whether its rules can be brought into the kernel at

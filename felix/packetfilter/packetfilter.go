@@ -51,6 +51,9 @@ type Filter struct {
 	iptables iptables.Backend // chosen then, as nftables
 	nftables bool
 	retiring chan struct{} // closed when nftables enforces: what iptables has of ours goes
+	// With iptables, the Reconcilers start when one of these is closed: no other backend has rules, or the complete
+	// policy is declared. Set before chosen is closed.
+	writable [2]<-chan struct{}
 
 	mu      sync.Mutex
 	felix   model.Felix  // of the last snapshot
@@ -210,6 +213,13 @@ func (f *Filter) run(ctx context.Context, r *iptables.Reconciler) error {
 		if !iptables.Installed(ctx) {
 			<-ctx.Done()
 			return nil
+		}
+	} else {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-f.writable[0]:
+		case <-f.writable[1]:
 		}
 	}
 	return r.Run(ctx)

@@ -57,7 +57,7 @@ func TestChoice(t *testing.T) {
 			}
 			f.Set(&model.Snapshot{Felix: tc.first})
 			f.Set(&model.Snapshot{Felix: tc.later})
-			if _, nftables := e.backend.(nftablesPolicy); nftables != tc.nftables || f.nftables != tc.nftables || f.iptables != tc.iptables {
+			if _, nftables := e.backend.(*handover).Backend.(nftablesPolicy); nftables != tc.nftables || f.nftables != tc.nftables || f.iptables != tc.iptables {
 				t.Errorf("%T, iptables by %q", e.backend, f.iptables)
 			}
 			if got := f.Warnings(); tc.warning == "" && len(got) > 0 ||
