@@ -1,0 +1,205 @@
+package nft
+
+import (
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/nlmsg"
+)
+
+// Constants of nf_tables.h that package unix lacks.
+const (
+	attrConnlimitCount = 1 // NFTA_CONNLIMIT_COUNT
+	attrConnlimitFlags = 2
+	connlimitInverted  = 1 // NFT_CONNLIMIT_F_INV
+)
+
+// statement compiles the next statement.
+func (r *rule) statement() {
+	none := func(*nlmsg.Encoder) {}
+	_, verdict := verdicts[r.peek()]
+	switch {
+	case verdict:
+		r.immediate(unix.NFT_REG_VERDICT, Data{Verdict: r.verdict()})
+	case r.accept("counter"):
+		r.expr("counter", none)
+	case r.accept("notrack"):
+		r.expr("notrack", none)
+	case r.accept("limit rate"):
+		r.expr("limit", r.limit)
+	case r.accept("log"):
+		r.expr("log", r.log)
+	case r.accept("update"):
+		r.update()
+	case r.accept("masquerade"):
+		r.masquerade()
+	case r.accept("snat"):
+		r.snat()
+	case r.accept("ct count over"):
+		r.expr("connlimit", func(e *nlmsg.Encoder) {
+			e.Big32(attrConnlimitCount, r.u32())
+			e.Big32(attrConnlimitFlags, connlimitInverted)
+		})
+	case r.accept("reject with tcp reset"):
+		if r.protocol != unix.IPPROTO_TCP {
+			r.equal(fieldProtocol, []byte{unix.IPPROTO_TCP})
+		}
+		r.expr("reject", func(e *nlmsg.Encoder) {
+			e.Big32(unix.NFTA_REJECT_TYPE, unix.NFT_REJECT_TCP_RST)
+			e.Bytes(unix.NFTA_REJECT_ICMP_CODE, 0)
+		})
+	default:
+		r.match()
+	}
+}
+
+func (r *rule) immediate(to uint32, d Data) {
+	r.expr("immediate", func(e *nlmsg.Encoder) {
+		e.Big32(unix.NFTA_IMMEDIATE_DREG, to)
+		putData(e, unix.NFTA_IMMEDIATE_DATA, d)
+	})
+}
+
+// ipv4ChecksumOffset is the position of the header checksum (RFC 791).
+const ipv4ChecksumOffset = 10
+
+// assign compiles the rest of "meta mark set" and of "ip saddr set".
+func (r *rule) assign(f *field) {
+	switch {
+	case f == fieldMark:
+		r.expect("meta mark")
+		or := r.accept("or")
+		if !or {
+			r.expect("and")
+		}
+		mask, xor := r.value(f.typ, r.next()), make([]byte, f.typ.size)
+		if or {
+			for i, bits := range mask {
+				mask[i], xor[i] = ^bits, bits
+			}
+		}
+		r.load(f, register, f.typ.size)
+		r.bitwise(mask, xor)
+		r.expr("meta", func(e *nlmsg.Encoder) {
+			e.Big32(unix.NFTA_META_KEY, f.key)
+			e.Big32(unix.NFTA_META_SREG, register)
+		})
+	case f.typ == typeIPv4:
+		r.immediate(register, Data{Value: r.value(f.typ, r.next())})
+		r.expr("payload", func(e *nlmsg.Encoder) {
+			e.Big32(unix.NFTA_PAYLOAD_SREG, register)
+			e.Big32(unix.NFTA_PAYLOAD_BASE, f.key)
+			e.Big32(unix.NFTA_PAYLOAD_OFFSET, f.offset)
+			e.Big32(unix.NFTA_PAYLOAD_LEN, uint32(f.typ.size))
+			e.Big32(unix.NFTA_PAYLOAD_CSUM_TYPE, unix.NFT_PAYLOAD_CSUM_INET)
+			e.Big32(unix.NFTA_PAYLOAD_CSUM_OFFSET, ipv4ChecksumOffset)
+			e.Big32(unix.NFTA_PAYLOAD_CSUM_FLAGS, unix.NFT_PAYLOAD_L4CSUM_PSEUDOHDR)
+		})
+	default:
+		r.fail("only the mark and IPv4 addresses can be set")
+	}
+}
+
+var secondsPer = map[string]uint64{"second": 1, "minute": 60, "hour": 3600, "day": 86400}
+
+// limit compiles the rest of "limit rate". The kernel replaces a burst of 0 by 5.
+func (r *rule) limit(e *nlmsg.Encoder) {
+	if r.accept("over") {
+		e.Big32(unix.NFTA_LIMIT_FLAGS, unix.NFT_LIMIT_F_INV)
+	}
+	rate, unit, _ := strings.Cut(r.next(), "/")
+	put64(e, unix.NFTA_LIMIT_RATE, r.number(rate, 64))
+	put64(e, unix.NFTA_LIMIT_UNIT, choose(&r.scanner, secondsPer, unit))
+	e.Big32(unix.NFTA_LIMIT_TYPE, unix.NFT_LIMIT_PKTS)
+	r.expect("burst")
+	e.Big32(unix.NFTA_LIMIT_BURST, r.u32())
+	r.expect("packets")
+}
+
+// levelNotice is NFT_LOGLEVEL_NOTICE.
+const levelNotice = 5
+
+func (r *rule) log(e *nlmsg.Encoder) {
+	if r.accept("prefix") {
+		e.Text(unix.NFTA_LOG_PREFIX, r.text())
+	}
+	if r.accept("level notice") {
+		e.Big32(unix.NFTA_LOG_LEVEL, levelNotice)
+	}
+	if r.accept("group") {
+		e.Big16(unix.NFTA_LOG_GROUP, uint16(r.number(r.next(), 16)))
+	}
+}
+
+// update compiles the rest of "update @set { field [limit rate …] }".
+func (r *rule) update() {
+	name := r.setReference()
+	r.expect("{")
+	r.loadKey([]*field{r.field()})
+	r.expr("dynset", func(e *nlmsg.Encoder) {
+		e.Text(unix.NFTA_DYNSET_SET_NAME, name)
+		e.Big32(unix.NFTA_DYNSET_OP, unix.NFT_DYNSET_OP_UPDATE)
+		e.Big32(unix.NFTA_DYNSET_SREG_KEY, register)
+		if r.accept("limit rate") {
+			nest(e, unix.NFTA_DYNSET_EXPR, func() { putExpr(e, "limit", r.limit) })
+		}
+	})
+	r.expect("}")
+}
+
+// natOptions loads an optional port range and parses the flags that follow it. The result appends their attributes.
+func (r *rule) natOptions(ports string, attrMin, attrMax, attrFlags uint16) func(*nlmsg.Encoder) {
+	var flags uint32
+	var v span
+	if ports != "" {
+		v, flags = r.span(typePort, ports), unix.NF_NAT_RANGE_PROTO_SPECIFIED
+		r.immediate(unix.NFT_REG_2, Data{Value: v.first})
+		if !v.single() {
+			r.immediate(unix.NFT_REG_3, Data{Value: v.last})
+		}
+	}
+	if r.accept("fully-random") {
+		flags |= unix.NF_NAT_RANGE_PROTO_RANDOM_FULLY
+	}
+	return func(e *nlmsg.Encoder) {
+		if ports != "" {
+			e.Big32(attrMin, unix.NFT_REG_2)
+		}
+		if !v.single() {
+			e.Big32(attrMax, unix.NFT_REG_3)
+		}
+		e.Big32(attrFlags, flags)
+	}
+}
+
+func (r *rule) masquerade() {
+	ports := ""
+	if r.accept("to") {
+		ports = strings.TrimPrefix(r.next(), ":")
+	}
+	r.expr("masq", r.natOptions(ports, unix.NFTA_MASQ_REG_PROTO_MIN, unix.NFTA_MASQ_REG_PROTO_MAX, unix.NFTA_MASQ_FLAGS))
+}
+
+func (r *rule) snat() {
+	family, t := IP, typeIPv4
+	if r.accept("ip6") {
+		family, t = IP6, typeIPv6
+	} else {
+		r.expect("ip")
+	}
+	r.expect("to")
+	separator := ":"
+	if family == IP6 {
+		separator = "]:"
+	}
+	addr, ports, _ := strings.Cut(r.next(), separator)
+	r.immediate(register, Data{Value: r.value(t, strings.TrimPrefix(addr, "["))})
+	options := r.natOptions(ports, unix.NFTA_NAT_REG_PROTO_MIN, unix.NFTA_NAT_REG_PROTO_MAX, unix.NFTA_NAT_FLAGS)
+	r.expr("nat", func(e *nlmsg.Encoder) {
+		e.Big32(unix.NFTA_NAT_TYPE, unix.NFT_NAT_SNAT)
+		e.Big32(unix.NFTA_NAT_FAMILY, uint32(family))
+		e.Big32(unix.NFTA_NAT_REG_ADDR_MIN, register)
+		options(e)
+	})
+}
