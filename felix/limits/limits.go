@@ -73,6 +73,6 @@ func Remove(ctx context.Context, log *slog.Logger) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	there, terr := removeTable(ctx)
+	there, terr := table.Remove(ctx)
 	return there || len(devices) > 0, errors.Join(shape(log, nil), terr)
 }

@@ -233,3 +233,41 @@ func TestCounts(t *testing.T) {
 		t.Errorf("left:\n%s", got)
 	}
 }
+
+// TestExempt: UDP does not count as a connection, and the host's own connections to a pod are never limited. The agent
+// starts on the table of release 0035af7, which counted both.
+func TestExempt(t *testing.T) {
+	r := newRig(t)
+	r.listen(r.pod)
+	sh(t, "ip netns exec "+r.node+` nft 'table inet causeway-limits {
+		chain refuse { meta l4proto tcp reject with tcp reset; drop; }
+		chain cali1-to-0-0-1 { ct state new ct count over 1 counter goto refuse; }
+		map from { type ifname : verdict; }
+		map to { type ifname : verdict; elements = { "cali1" : jump cali1-to-0-0-1 }; }
+		chain forward { type filter hook forward priority 11; iifname vmap @from; oifname vmap @to; }
+		chain input { type filter hook input priority 11; iifname vmap @from; }
+		chain output { type filter hook output priority 11; oifname vmap @to; }
+	}'`)
+	r.limit(map[string]model.Limits{"cali1": {Ingress: model.Limit{Connections: 1}}})
+	dial := func(from string, want bool) {
+		t.Helper()
+		c, err := r.dial(from, "10.0.0.2")
+		if (err == nil) != want {
+			t.Fatalf("from %s: %v, want success: %t", from, err, want)
+		}
+		if err == nil {
+			t.Cleanup(func() { c.Close() })
+		}
+	}
+	sh(t, "ip netns exec "+r.other+" bash -c 'for port in 1 2 3; do echo >/dev/udp/10.0.0.2/$port; done'")
+	dial(r.node, true)
+	dial(r.other, true)
+	dial(r.other, false)
+	dial(r.node, true)
+
+	slow := model.Limit{Packets: 1, PacketBurst: 1}
+	r.limit(map[string]model.Limits{"cali1": {Ingress: slow, Egress: slow}})
+	if out := sh(t, "ip netns exec "+r.node+" ping -q -i0.002 -c50 -W10 10.0.0.2"); !strings.Contains(out, " 50 received") {
+		t.Errorf("the host's packets are limited:\n%s", out)
+	}
+}
