@@ -6,17 +6,15 @@
 package firewall
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/iptables"
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/trace"
 )
 
@@ -33,7 +31,7 @@ type Rules struct {
 	// foreign are the families and tables that iptables cannot show, since nft(8) put rules there.
 	foreign [][2]string
 	whole   bool // see ReadWay
-	// tables are those of nftables that have chains, by family and name; nil: nft(8) does not say.
+	// tables are those of nftables that have chains, by family and name.
 	tables map[[2]string]bool
 
 	// Returned: our own rules in iptables leave to the next ones what workloads send to the host.
@@ -54,6 +52,7 @@ type chain struct {
 	rules               [][]statement
 }
 
+// statement is a statement of a rule in the form of libnftables-json(5).
 type statement map[string]json.RawMessage
 
 // sibling is the key of a chain in the same table.
@@ -72,7 +71,7 @@ func (c *chain) String() string {
 	return fmt.Sprintf("table %s %s, chain %s", c.Family, c.Table, c.Name)
 }
 
-// Read reads the rules of the thread's network namespace; own names tables of nftables that are not looked at. Without nft(8), or on
+// Read reads the rules of the thread's network namespace; own names tables of nftables that are not looked at. On
 // a kernel without nf_tables, there are none of those.
 func Read(ctx context.Context, own ...string) (*Rules, error) {
 	r := &Rules{chains: map[[4]string]*chain{}}
@@ -90,107 +89,47 @@ func ReadWay(ctx context.Context, v6 bool, own ...string) (*Rules, error) {
 }
 
 func (r *Rules) read(ctx context.Context, families []iptables.Family, of []iptables.Table, own []string) error {
-	list, err := run(ctx, "chains")
-	if err != nil {
+	var chains []nft.Chain
+	if err := nft.With(func(conn *nft.Conn) (err error) {
+		chains, err = conn.Chains(nft.AnyFamily)
 		return err
+	}); err != nil && !nft.Unsupported(err) {
+		return fmt.Errorf("list nftables chains: %w", err)
 	}
-	if len(list.chains) > 0 {
-		r.tables = map[[2]string]bool{}
-		for _, c := range list.chains {
-			r.tables[[2]string{c.Family, c.Table}] = true
-		}
+	r.tables = map[[2]string]bool{}
+	for _, c := range chains {
+		r.tables[[2]string{c.Table.Family.String(), c.Table.Name}] = true
 	}
 	if err := r.readIPTables(ctx, families, of); err != nil {
 		return err
 	}
-	tables := map[[2]string]bool{}
-	for _, c := range list.chains {
+	tables := map[nft.Table]bool{}
+	for _, c := range chains {
 		routed := c.Hook == "forward" || c.Hook == "input" || c.Hook == "output"
-		looked := c.Type == "filter" && (routed || r.whole && (c.Hook == "prerouting" || c.Hook == "postrouting")) && !slices.Contains(own, c.Table)
-		if looked && !r.byIPTables(c) {
-			tables[[2]string{c.Family, c.Table}] = true
+		looked := c.Type == "filter" && (routed || r.whole && (c.Hook == "prerouting" || c.Hook == "postrouting")) && !slices.Contains(own, c.Table.Name)
+		if looked && !r.byIPTables(newChain(c)) {
+			tables[c.Table] = true
 		}
 	}
 	for t := range tables {
-		part, err := run(ctx, "table", t[0], t[1])
+		part, err := r.readNFTable(t)
 		if err != nil {
 			return err
 		}
-		for _, c := range part.chains {
+		for _, c := range part {
 			if c.Type == "filter" && !r.byIPTables(c) {
 				r.bases = append(r.bases, c)
 			}
 		}
-		r.add(part)
 	}
 	slices.SortStableFunc(r.bases, func(a, b *chain) int { return cmp.Or(cmp.Compare(a.Prio, b.Prio), cmp.Compare(a.String(), b.String())) })
 	return nil
-}
-
-// add adds chains with their rules.
-func (r *Rules) add(part listing) {
-	for _, c := range part.chains {
-		r.chains[c.sibling(c.Name)] = c
-	}
-	for _, x := range part.rules {
-		if c := r.chains[[4]string{"", x.Family, x.Table, x.Chain}]; c != nil {
-			c.rules = append(c.rules, x.Expr)
-		}
-	}
 }
 
 // byIPTables reports whether the base chain is one of those that iptables-nft shows. Others may stand in the same table.
 func (r *Rules) byIPTables(c *chain) bool {
 	return (c.Family == "ip" || c.Family == "ip6") && slices.Contains([]string{"filter", "mangle", "raw", "security", "nat"}, c.Table) &&
 		hooks[c.Name] == c.Hook && !slices.Contains(r.foreign, [2]string{c.Family, c.Table})
-}
-
-type rule struct {
-	Family, Table, Chain string
-	Expr                 []statement
-}
-
-type listing struct {
-	chains []*chain
-	rules  []rule
-}
-
-// run asks nft(8) for a list without the elements of named sets, of which there may be very many; libnftables-json(5)
-// describes it.
-func run(ctx context.Context, what ...string) (out listing, err error) {
-	text, err := exec.CommandContext(ctx, "nft", append([]string{"-j", "-t", "list"}, what...)...).Output()
-	var said *exec.ExitError
-	if errors.Is(err, exec.ErrNotFound) || errors.As(err, &said) && bytes.Contains(said.Stderr, []byte("cache initialization failed: Invalid argument")) {
-		return out, nil // the latter is what nft says of a kernel without nf_tables
-	}
-	if err != nil {
-		return out, fmt.Errorf("nft list %v: %w", what, err)
-	}
-	return parse(text)
-}
-
-func parse(text []byte) (out listing, err error) {
-	var all struct{ Nftables []map[string]json.RawMessage }
-	if err := json.Unmarshal(text, &all); err != nil {
-		return out, fmt.Errorf("nft's list: %w", err)
-	}
-	for _, object := range all.Nftables {
-		if b, ok := object["chain"]; ok {
-			c := &chain{}
-			if err := json.Unmarshal(b, c); err != nil {
-				return out, fmt.Errorf("nft's list: chain: %w", err)
-			}
-			out.chains = append(out.chains, c)
-		}
-		if b, ok := object["rule"]; ok {
-			var r rule
-			if err := json.Unmarshal(b, &r); err != nil {
-				return out, fmt.Errorf("nft's list: rule: %w", err)
-			}
-			out.rules = append(out.rules, r)
-		}
-	}
-	return out, nil
 }
 
 // Ask says which chains do not let the first packet of a connection pass, or with Answers the next ones. What the packet leaves open (an invalid

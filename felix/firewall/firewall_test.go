@@ -68,7 +68,16 @@ func TestAsk(t *testing.T) {
 		{"a rule that may let pass what passes anyhow", `table inet fw { chain through { type filter hook forward priority 0; ip ttl 1 accept; }; }`, out, ""},
 		{"what is for the host", `table inet fw { chain incoming { type filter hook input priority 0; policy drop; fib daddr type local accept; }; }`, in, ""},
 		{"BGP", `table inet fw { chain incoming { type filter hook input priority 0; policy drop; iifname "lo" accept; tcp dport 22 accept; }; }`, in, "table inet fw, chain incoming drops"},
-		{"IPIP", `table inet fw { chain incoming { type filter hook input priority 0; policy drop; meta l4proto 4 accept; }; }`, ipip, "table inet fw, chain incoming may drop"},
+		{"IPIP", `table inet fw { chain incoming { type filter hook input priority 0; policy drop; meta l4proto 4 accept; }; }`, ipip, ""},
+		{"IPIP beside a port", `table inet fw { chain incoming { type filter hook input priority 0; policy drop; tcp dport 22 accept; icmp type echo-request accept; }; }`, ipip, "table inet fw, chain incoming drops"},
+		{"in a range of ports", `table inet fw { chain through { type filter hook forward priority 0; tcp dport 70-90 drop; }; }`, out, "table inet fw, chain through drops"},
+		{"outside of ranges", `table inet fw { chain through { type filter hook forward priority 0; tcp dport 81-90 drop; tcp dport < 80 drop; tcp dport != 1-100 drop; tcp dport { 1-79, 81-65535 } drop; }; }`, out, ""},
+		{"a set of prefixes", `table ip fw { chain through { type filter hook forward priority 0; ip saddr { 10.244.0.0/15, 192.0.2.1 } ip daddr != { 10.0.0.0/8, 224.0.0.0/3 } drop; }; }`, out, "table ip fw, chain through drops"},
+		{"a prefix with a mask", `table inet fw { chain through { type filter hook forward priority 0; ip saddr 10.245.128.0/17 drop; ip6 saddr ::/1 drop; }; }`, out, ""},
+		{"a mask that is no prefix", `table inet fw { chain through { type filter hook forward priority 0; ip saddr and 0.0.0.255 == 0.0.0.1 drop; }; }`, out, "table inet fw, chain through may drop"},
+		{"interfaces", `table inet fw { chain through { type filter hook forward priority 0; iif lo accept; iifname { "eth0", "cali1" } oifname != "cali*" ip protocol tcp ct state != invalid drop; }; }`, out, "table inet fw, chain through drops"},
+		{"a concatenation", `table inet fw { chain through { type filter hook forward priority 0; ip saddr . tcp dport { 10.245.0.1 . 81 } drop; }; }`, out, "table inet fw, chain through may drop"},
+		{"a rate", `table inet fw { chain through { type filter hook forward priority 0; limit rate over 1/second counter log drop; }; }`, out, "table inet fw, chain through may drop"},
 		{"VXLAN", `table inet fw { chain incoming { type filter hook input priority 0; policy drop; udp dport 4789 accept; tcp dport 22 accept; }; }`, vxlan, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -167,7 +176,6 @@ func TestReadWay(t *testing.T) {
 func TestWithoutNFTables(t *testing.T) {
 	dir := t.TempDir()
 	for program, says := range map[string]string{
-		"nft":               "netlink: Error: cache initialization failed: Invalid argument",
 		"iptables-nft-save": "iptables-nft-save v1.8.9 (nf_tables): Could not fetch rule set generation id: Invalid argument",
 	} {
 		kerneltest.Must(t, os.WriteFile(filepath.Join(dir, program), []byte("#!/bin/sh\necho '"+says+"' >&2\nexit 4\n"), 0o755))

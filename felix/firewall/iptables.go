@@ -140,11 +140,9 @@ func (o option) say() (out []statement) {
 		}
 		out = append(out, statement{name: text})
 	}
-	type object = map[string]any
 	match := func(left, right any) {
 		say("match", object{"op": map[bool]string{false: "==", true: "!="}[o.not], "left": left, "right": right})
 	}
-	meta := func(key string) any { return object{"meta": object{"key": key}} }
 	header := func(protocol, field string) any {
 		return object{"payload": object{"protocol": protocol, "field": field}}
 	}

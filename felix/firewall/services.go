@@ -5,13 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/netip"
-	"os/exec"
-	"regexp"
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/iptables"
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/trace"
 )
 
@@ -46,7 +44,7 @@ func (r *Rules) Backends(ctx context.Context, p trace.Packet) ([]Backend, error)
 			(&walk{rules: r, pkt: &p, services: s}).chain(c, 0)
 		}
 	}
-	if err := s.kubeProxy(ctx, r, &p); err != nil {
+	if err := s.kubeProxy(r, &p); err != nil {
 		return nil, err
 	}
 	return s.found, nil
@@ -55,50 +53,51 @@ func (r *Rules) Backends(ctx context.Context, p trace.Packet) ([]Backend, error)
 // kubeProxyTable is that of kube-proxy's mode nftables.
 const kubeProxyTable = "kube-proxy"
 
-var gotoChain = regexp.MustCompile(` : (?:goto|jump) (\S+)`)
-
 // kubeProxy asks for the chain of the Service alone: its map has an element for each (pkg/proxy/nftables/README.md of
 // Kubernetes).
-func (s *services) kubeProxy(ctx context.Context, r *Rules, p *trace.Packet) error {
-	protocol, _ := protocol(p.Protocol)
-	family := "ip"
+func (s *services) kubeProxy(r *Rules, p *trace.Packet) error {
+	table := nft.Table{Family: nft.IP, Name: kubeProxyTable}
 	if p.Dst.Is6() {
-		family = "ip6"
+		table.Family = nft.IP6
 	}
-	if r.tables != nil && !r.tables[[2]string{family, kubeProxyTable}] {
+	if !r.tables[[2]string{table.Family.String(), table.Name}] {
 		return nil
 	}
-	maps := map[string]string{"service-ips": fmt.Sprintf("{ %s . %s . %d }", p.Dst, protocol, p.DstPort)}
+	port := []byte{p.Protocol, 0, 0, 0, byte(p.DstPort >> 8), byte(p.DstPort), 0, 0} // each field fills whole registers
+	maps := map[string][]byte{"service-ips": append(p.Dst.AsSlice(), port...)}
 	if p.Out == "" { // for an address of the host
-		maps["service-nodeports"] = fmt.Sprintf("{ %s . %d }", protocol, p.DstPort)
+		maps["service-nodeports"] = port
 	}
 	for name, key := range maps {
-		text, err := exec.CommandContext(ctx, "nft", "get", "element", family, kubeProxyTable, name, key).Output()
-		if err != nil {
-			continue // there is no such Service, or no kube-proxy in this mode
+		to := lookup(table, name, key)
+		if to == nil || to.Verdict == nil || to.Verdict.Chain == "" {
+			continue // there is no such Service
 		}
-		to := gotoChain.FindSubmatch(text)
-		if to == nil {
-			continue
-		}
-		table, err := run(ctx, "table", family, kubeProxyTable)
-		if err != nil {
+		if _, err := r.readNFTable(table); err != nil {
 			return err
 		}
-		r.add(table)
-		start := &chain{Family: family, Table: kubeProxyTable}
+		start := &chain{Family: table.Family.String(), Table: table.Name}
 		w := &walk{rules: r, pkt: p, services: s}
-		s.masked = w.outsider(ctx, r.chains[start.sibling("services")])
-		w.chain(r.chains[start.sibling(string(to[1]))], 0)
+		s.masked = w.outsider(table, r.chains[start.sibling("services")])
+		w.chain(r.chains[start.sibling(to.Verdict.Chain)], 0)
 		s.masked = false
 	}
 	return nil
 }
 
+// lookup returns an element of a set, or nil if it cannot be read.
+func lookup(table nft.Table, set string, key []byte) (e *nft.Element) {
+	_ = nft.With(func(conn *nft.Conn) (err error) {
+		e, err = conn.Lookup(table, set, key)
+		return err
+	})
+	return e
+}
+
 // outsider reports whether the packet goes to a cluster IP from elsewhere, as the first rules of kube-proxy's chain
 // services ask (since Kubernetes 1.37; before that the chain of each Service does).
-func (w *walk) outsider(ctx context.Context, services *chain) bool {
-	if services == nil || exec.CommandContext(ctx, "nft", "get", "element", services.Family, services.Table, "cluster-ips", fmt.Sprintf("{ %s }", w.pkt.Dst)).Run() != nil {
+func (w *walk) outsider(table nft.Table, services *chain) bool {
+	if services == nil || lookup(table, "cluster-ips", w.pkt.Dst.AsSlice()) == nil {
 		return false
 	}
 	return slices.ContainsFunc(services.rules, func(rule []statement) bool {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"strconv"
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/iptables"
@@ -213,32 +214,25 @@ func (w *walk) value(left json.RawMessage) (is string, known bool) {
 		return fmt.Sprint(w.rules.Back == p.In), w.rules.Back != ""
 	case l.Meta != nil:
 		switch l.Meta.Key {
-		case "iifname", "iif":
+		case "iifname":
 			return p.In, p.In != "*"
-		case "oifname", "oif":
+		case "oifname":
 			return p.Out, p.Out != "*"
 		case "l4proto":
 			return protocol(p.Protocol)
+		case protocolNumber:
+			return fmt.Sprint(p.Protocol), p.Protocol != 0
 		case "nfproto":
 			return map[bool]string{true: "ipv4", false: "ipv6"}[p.Src.Is4()], true
 		}
 	case l.Payload != nil:
-		ports := map[uint8]string{model.ProtocolTCP: "tcp", model.ProtocolUDP: "udp"}[p.Protocol]
 		switch l.Payload.Protocol + " " + l.Payload.Field {
 		case "ip saddr", "ip6 saddr":
 			return address(p.Src, l.Payload.Protocol)
 		case "ip daddr", "ip6 daddr":
 			return address(p.Dst, l.Payload.Protocol)
-		case "ip protocol", "ip6 nexthdr":
-			return protocol(p.Protocol)
-		case "tcp dport", "udp dport", "th dport":
-			if l.Payload.Protocol != "th" && l.Payload.Protocol != ports {
-				return "another protocol", p.Protocol != 0
-			}
+		case "th dport":
 			return fmt.Sprint(p.DstPort), p.DstPort != 0
-		}
-		if icmp := p.Protocol == model.ProtocolICMP || p.Protocol == model.ProtocolICMPv6; strings.HasPrefix(l.Payload.Protocol, "icmp") && !icmp {
-			return "another protocol", p.Protocol != 0
 		}
 	}
 	return "", false
@@ -300,6 +294,9 @@ func equalTo(is string, to any) truth {
 		if set, ok := to["set"]; ok {
 			return equalTo(is, set)
 		}
+		if ends, ok := to["range"].([]any); ok && len(ends) == 2 {
+			return within(is, fmt.Sprint(ends[0]), fmt.Sprint(ends[1]))
+		}
 		if prefix, ok := to["prefix"].(map[string]any); ok {
 			n, err := netip.ParsePrefix(fmt.Sprintf("%v/%v", prefix["addr"], prefix["len"]))
 			a, err2 := netip.ParseAddr(is)
@@ -312,4 +309,22 @@ func equalTo(is string, to any) truth {
 		}
 	}
 	return unsure
+}
+
+// within reports whether an address or a number is in a range.
+func within(is, first, last string) truth {
+	inside := false
+	if a, err := netip.ParseAddr(is); err == nil {
+		from, _ := netip.ParseAddr(first)
+		to, _ := netip.ParseAddr(last)
+		inside = from.Compare(a) <= 0 && a.Compare(to) <= 0
+	} else if n, err := strconv.Atoi(is); err == nil {
+		from, _ := strconv.Atoi(first)
+		to, _ := strconv.Atoi(last)
+		inside = from <= n && n <= to
+	}
+	if inside {
+		return yes
+	}
+	return no
 }

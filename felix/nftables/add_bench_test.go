@@ -5,17 +5,38 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os/exec"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"sigs.k8s.io/knftables"
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// clumsy is a kernel that only nft writes to.
-type clumsy struct{ *written }
+// clumsy is a kernel that only the nft binary writes to.
+type clumsy struct {
+	*written
+	lab *kerneltest.Lab
+}
+
+func (k clumsy) Run(ctx context.Context, tx *knftables.Transaction) error {
+	k.mu.Lock()
+	k.scripts = append(k.scripts, tx.String())
+	k.mu.Unlock()
+	return k.lab.Within(func() error {
+		cmd := exec.CommandContext(ctx, "nft", "-f", "-")
+		cmd.Stdin = strings.NewReader(tx.String())
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+}
 
 func (clumsy) Edit(context.Context, []nftables.Member) error { return errors.ErrUnsupported }
 
@@ -33,7 +54,7 @@ func BenchmarkAdd(b *testing.B) {
 		to := &written{Host: nftables.NewHost().Within(lab.Within)}
 		var r *rig
 		if by == "nft" {
-			r = startOn(b, clumsy{to}, nil)
+			r = startOn(b, clumsy{to, lab}, nil)
 		} else {
 			r = startOn(b, to, nil)
 		}

@@ -185,7 +185,7 @@ func TestSwitched(t *testing.T) {
 func TestMembers(t *testing.T) {
 	ours, theirs := kerneltest.NewNode(t), kerneltest.NewNode(t)
 	one, two := &written{Host: nftables.NewHost().Within(ours.Lab.Within)}, &written{Host: nftables.NewHost().Within(theirs.Lab.Within)}
-	a, b := startOn(t, one, nil), startOn(t, clumsy{two}, nil)
+	a, b := startOn(t, one, nil), startOn(t, clumsy{two, theirs.Lab}, nil)
 	ours.Backend, theirs.Backend = a, b
 	same := func(what string) {
 		t.Helper()
@@ -329,7 +329,7 @@ func TestEditMuch(t *testing.T) {
 // TestClumsy has a kernel that takes nothing but what nft writes: all works, and slower.
 func TestClumsy(t *testing.T) {
 	n := kerneltest.NewNode(t)
-	r := startOn(t, clumsy{&written{Host: nftables.NewHost().Within(n.Lab.Within)}}, nil)
+	r := startOn(t, clumsy{&written{Host: nftables.NewHost().Within(n.Lab.Within)}, n.Lab}, nil)
 	n.Backend = r
 	web(n, "app=a")
 	kerneltest.Must(t, n.Engine.SetEndpoint(expected(1, "app=a")))

@@ -9,19 +9,16 @@ import (
 	"slices"
 	"sync"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
 
-// Host is the kernel of a network namespace: written by nft(8), which must be 1.0.1 or
-// newer, and read over netlink.
+// Host is the kernel of a network namespace. It is written and read over netlink.
 type Host struct {
 	within func(func() error) error
-
-	mu  sync.Mutex
-	nft knftables.Interface
 
 	edit sync.Mutex
 	conn *editor // nil: there is none
@@ -34,57 +31,20 @@ func NewHost() *Host { return &Host{within: func(f func() error) error { return 
 func (h *Host) Within(enter func(func() error) error) *Host { return &Host{within: enter} }
 
 // NewTransaction begins a transaction on the table.
-func (h *Host) NewTransaction() *knftables.Transaction {
-	var tx *knftables.Transaction
-	err := h.within(func() error {
-		nft, err := h.open()
-		if err == nil {
-			tx = nft.NewTransaction()
-		}
-		return err
-	})
-	if err != nil { // and Run will say so
-		tx = knftables.NewFake(knftables.InetFamily, TableName).NewTransaction()
-	}
-	return tx
-}
+func (h *Host) NewTransaction() *knftables.Transaction { return policyTable.NewTransaction() }
 
-// open finds nft, once.
-func (h *Host) open() (knftables.Interface, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.nft == nil {
-		nft, err := knftables.New(knftables.InetFamily, TableName)
-		if err != nil {
-			return nil, err
-		}
-		h.nft = nft
-	}
-	return h.nft, nil
-}
-
-// slow is how long a transaction may take. nft that is ended before it is done has changed
-// nothing, or all.
-const slow = 2 * time.Minute
-
-// Run has nft bring a transaction into the kernel.
+// Run applies a transaction.
 func (h *Host) Run(ctx context.Context, tx *knftables.Transaction) error {
-	ctx, cancel := context.WithTimeout(ctx, slow)
-	defer cancel()
-	return h.within(func() error {
-		nft, err := h.open()
-		if err != nil {
-			return err
-		}
-		return nft.Run(ctx, tx)
-	})
+	return h.within(func() error { return nft.Run(ctx, tx.String()) })
 }
 
 // Read returns what stands in the table.
 func (h *Host) Read(context.Context) (s State, err error) {
-	err = h.within(func() (err error) {
-		s, err = readState()
-		return err
+	err = h.within(func() error {
+		return nft.With(func(conn *nft.Conn) (err error) {
+			s, err = readState(conn)
+			return err
+		})
 	})
 	return s, err
 }
@@ -92,13 +52,13 @@ func (h *Host) Read(context.Context) (s State, err error) {
 // Members returns the keys of a set.
 func (h *Host) Members(_ context.Context, set string) ([]string, error) {
 	c := content{members: map[string]string{}}
-	err := h.within(func() error { return asking(func(s socket) error { return s.readMembers(set, &c) }) })
+	err := h.within(func() error { return nft.With(func(conn *nft.Conn) error { return readMembers(conn, set, &c) }) })
 	return slices.Sorted(maps.Keys(c.members)), err
 }
 
 // Count hands over how much each rule of a chain has met; of all chains where it is empty.
 func (h *Host) Count(_ context.Context, chain string, f func(chain, comment string, packets, bytes uint64)) error {
-	return h.within(func() error { return asking(func(s socket) error { return s.eachRule(chain, f) }) })
+	return h.within(func() error { return nft.With(func(conn *nft.Conn) error { return eachRule(conn, chain, f) }) })
 }
 
 // Watch tells of transactions that touch the table.
@@ -149,7 +109,7 @@ func listen() (*os.File, error) {
 	}
 	// A start of ours is told member by member.
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20)
-	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (groupEvents - 1)}); err != nil {
+	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (unix.NFNLGRP_NFTABLES - 1)}); err != nil {
 		unix.Close(fd)
 		return nil, os.NewSyscallError("bind", err)
 	}

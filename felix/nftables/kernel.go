@@ -13,7 +13,7 @@ type Kernel interface {
 	// Run brings a transaction into the kernel, or nothing of it.
 	Run(ctx context.Context, tx *knftables.Transaction) error
 	// Edit has members come and go in sets and maps that are there, in this order, or none of
-	// them. It is Run for what needs no nft(8): a hundredth of its time.
+	// them. It is faster than Run, but its error does not name the refused member.
 	Edit(ctx context.Context, members []Member) error
 	// Read returns what stands in the table.
 	Read(ctx context.Context) (State, error)

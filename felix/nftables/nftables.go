@@ -6,8 +6,8 @@
 // interface's name whatever their number, and the sets that rules ask. What a delta changes
 // goes into the kernel as one transaction: a packet meets the rules and sets of before or of
 // after (I2), and only what differs is written (I8). One more leads pods that had no chains to
-// theirs, once they stand. nft(8) does it, by knftables; where only members of sets and maps change,
-// as for a CNI ADD, netlink does it alone.
+// theirs, once they stand. Package nft compiles the transaction's text to netlink. If only members of sets and maps
+// change, as for a CNI ADD, they are sent without text over a socket that stays open.
 //
 // The kernel is read over netlink, at the start, after somebody else has changed the table,
 // and now and then. In between what we wrote is what stands there: each rule carries the
@@ -84,7 +84,7 @@ type Policy struct {
 	// Of Run's goroutine.
 	due      time.Time // when what was refused is tried again
 	failures int       // in a row
-	clumsy   string    // why netlink alone did not do, the last time
+	clumsy   string    // the last error of Edit
 	unread   bool      // the last try to read the table failed: the next round begins with it
 	changed  bool      // somebody else has changed the table, and it is not healed yet
 	healed   func()    // Config.Healed
@@ -323,8 +323,8 @@ func (p *Policy) writePlan(ctx context.Context) (more bool, err error) {
 	return false, fmt.Errorf("write table inet %s: %w", TableName, err)
 }
 
-// transact brings a plan into the kernel: without nft where that can be. What the kernel
-// refuses so goes to nft as well, which says what it is about.
+// transact brings a plan into the kernel: by Edit if only members change. If Edit fails, Run repeats the
+// transaction, because its error names the refused line.
 func (p *Policy) transact(ctx context.Context, plan *plan) error {
 	if !plan.edits() {
 		return p.kernel.Run(ctx, plan.tx)
@@ -336,7 +336,7 @@ func (p *Policy) transact(ctx context.Context, plan *plan) error {
 	}
 	if s := err.Error(); s != p.clumsy && ctx.Err() == nil {
 		p.clumsy = s
-		p.log.Warn("members of sets are not to be changed over netlink; nft tries", "error", err)
+		p.log.Warn("cannot change members of sets; repeating the transaction to find the cause", "error", err)
 	}
 	return p.kernel.Run(ctx, plan.tx)
 }

@@ -1,14 +1,16 @@
 package nftables
 
 import (
+	"errors"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"sigs.k8s.io/knftables"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
 
 // plan is one transaction, and what stands in the kernel once it has passed.
@@ -321,19 +323,12 @@ func (s *set) element(key, value string) *knftables.Element {
 	return e
 }
 
-// line is where in a transaction an error of nft is.
-var line = regexp.MustCompile(`/dev/stdin:(\d+):`)
-
-// culprit is the object that an error of nft is about.
+// culprit returns the object of the line that a transaction failed at.
 func (p *plan) culprit(err error) (object, bool) {
-	m := line.FindStringSubmatch(err.Error())
-	if m == nil {
+	var bad *nft.Error
+	if !errors.As(err, &bad) || bad.Line > len(p.owners) {
 		return object{}, false
 	}
-	n, convErr := strconv.Atoi(m[1])
-	if convErr != nil || n < 1 || n > len(p.owners) {
-		return object{}, false
-	}
-	o := p.owners[n-1]
+	o := p.owners[bad.Line-1]
 	return o, o != object{} && o.set != numberSet
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/nftables"
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
@@ -33,7 +34,7 @@ func (k *refusing) line(tx *knftables.Transaction) error {
 	for l := range strings.Lines(tx.String()) {
 		n++
 		if k.bad(l) {
-			return fmt.Errorf("/dev/stdin:%d:1-20: Error: refused by the test", n)
+			return &nft.Error{Line: n, Text: l, Err: errors.New("refused by the test")}
 		}
 	}
 	return nil

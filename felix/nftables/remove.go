@@ -2,18 +2,16 @@ package nftables
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"syscall"
 
 	"sigs.k8s.io/knftables"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
 
 // HasPolicy reports whether the table exists in the calling thread's network namespace.
-func HasPolicy() (exists bool) {
-	_ = asking(func(s socket) error { // a kernel without nf_tables has no table
-		return s.ask(msgGetTable, syscall.NLM_F_DUMP, func(a attrs) { exists = exists || a.text(attrTable) == TableName })
-	})
+func HasPolicy() bool {
+	exists, _ := policyTable.Exists()
 	return exists
 }
 
@@ -26,8 +24,8 @@ func Remove(ctx context.Context, kernel Kernel) (gone bool, err error) {
 	}
 	now, err := kernel.Read(ctx)
 	switch {
-	case errors.Is(err, syscall.EINVAL), errors.Is(err, syscall.EOPNOTSUPP), errors.Is(err, syscall.EPROTONOSUPPORT):
-		return false, nil // a kernel without nf_tables
+	case nft.Unsupported(err):
+		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("read table inet %s: %w", TableName, err)
 	case !now.there:

@@ -7,11 +7,14 @@ import (
 
 	"sigs.k8s.io/knftables"
 
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // SourceTable is the nftables table, of family ip, that SetSource makes.
 const SourceTable = "causeway-ipip"
+
+var sourceTable = nft.Table{Family: nft.IP, Name: SourceTable}
 
 // SetSource has IPIP packets that this host sends to nodes leave with the source own, whatever
 // iptables' backend is; the zero Addr takes that back. host are the devices that keep theirs.
@@ -24,31 +27,15 @@ const SourceTable = "causeway-ipip"
 // The rule does not translate: no connection is tracked for it, and what comes back needs nothing.
 // It works in the network namespace of the calling thread.
 func SetSource(ctx context.Context, own netip.Addr, nodes []netip.Prefix, host []model.HostTunnel) error {
-	nft, err := knftables.New(knftables.IPv4Family, SourceTable)
-	if err != nil {
-		return fmt.Errorf("nftables: %w", err)
-	}
-	return setSource(ctx, nft, own, nodes, host)
-}
-
-func setSource(ctx context.Context, nft knftables.Interface, own netip.Addr, nodes []netip.Prefix, host []model.HostTunnel) error {
-	tx := nft.NewTransaction()
 	if !own.IsValid() || len(nodes) == 0 {
-		if _, err := nft.List(ctx, "chains"); knftables.IsNotFound(err) {
-			return nil
-		}
-		tx.Delete(&knftables.Table{})
-		if err := nft.Run(ctx, tx); err != nil && !knftables.IsNotFound(err) {
-			return fmt.Errorf("table ip %s: %w", SourceTable, err)
-		}
-		return nil
+		_, err := RemoveSource(ctx)
+		return err
 	}
+	tx := sourceTable.NewTransaction()
 	tx.Add(&knftables.Table{Comment: knftables.PtrTo("outer source of Causeway's IPIP")})
 	tx.Add(&knftables.Set{Name: "nodes", Type: "ipv4_addr", Flags: []knftables.SetFlag{knftables.IntervalFlag}, AutoMerge: knftables.PtrTo(true)})
 	tx.Flush(&knftables.Set{Name: "nodes"})
-	for _, p := range nodes {
-		tx.Add(&knftables.Element{Set: "nodes", Key: []string{p.String()}})
-	}
+	tx.Add(nft.Prefixes("nodes", nodes))
 	// Before connection tracking, so that it knows these packets as the other node does.
 	tx.Add(&knftables.Chain{Name: "output", Type: knftables.PtrTo(knftables.FilterType), Hook: knftables.PtrTo(knftables.OutputHook), Priority: knftables.PtrTo(knftables.RawPriority)})
 	tx.Flush(&knftables.Chain{Name: "output"})
@@ -61,24 +48,11 @@ func setSource(ctx context.Context, nft knftables.Interface, own netip.Addr, nod
 		tx.Add(&knftables.Rule{Chain: "output", Rule: knftables.Concat(rule, "return")})
 	}
 	tx.Add(&knftables.Rule{Chain: "output", Rule: knftables.Concat("ip daddr @nodes ip saddr !=", own, "ip saddr set", own)})
-	if err := nft.Run(ctx, tx); err != nil {
+	if err := nft.Run(ctx, tx.String()); err != nil {
 		return fmt.Errorf("table ip %s: %w", SourceTable, err)
 	}
 	return nil
 }
 
 // RemoveSource takes away what SetSource made, and reports whether there was anything.
-func RemoveSource(ctx context.Context) (bool, error) {
-	nft, err := knftables.New(knftables.IPv4Family, SourceTable)
-	if err != nil {
-		return false, nil // without nft there is none
-	}
-	chains, err := nft.List(ctx, "chains") // of this table; none where it is not there
-	if knftables.IsNotFound(err) {
-		err = nil
-	}
-	if err != nil || len(chains) == 0 {
-		return false, err
-	}
-	return true, setSource(ctx, nft, netip.Addr{}, nil, nil)
-}
+func RemoveSource(ctx context.Context) (bool, error) { return sourceTable.Remove(ctx) }

@@ -17,11 +17,14 @@ import (
 
 	"sigs.k8s.io/knftables"
 
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
 
 // Table is the name of the nftables table, of family inet.
 const Table = "causeway-services"
+
+var table = nft.Table{Family: nft.INet, Name: Table}
 
 // priority is after table filter (0), where kube-proxy refuses connections to Services without endpoints.
 const priority = "10"
@@ -72,7 +75,7 @@ func (g *Guard) apply(ctx context.Context, _ bool) error {
 	if ranges == nil {
 		return nil
 	}
-	_, err := write(ctx, ranges)
+	err := write(ctx, ranges)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.err = err
@@ -80,49 +83,33 @@ func (g *Guard) apply(ctx context.Context, _ bool) error {
 }
 
 // Remove takes the table away, and reports whether there was one.
-func Remove(ctx context.Context) (bool, error) { return write(ctx, nil) }
+func Remove(ctx context.Context) (bool, error) { return table.Remove(ctx) }
 
-// write brings the table into the kernel in one transaction, whatever stood there; without ranges there is none.
-// there: there was one.
-func write(ctx context.Context, ranges []netip.Prefix) (there bool, err error) {
-	nft, err := knftables.New(knftables.InetFamily, Table)
-	if err != nil {
-		if len(ranges) == 0 {
-			return false, nil // without nft there is no table
-		}
-		return false, fmt.Errorf("nftables: %w", err)
+// write replaces the table in one transaction. Without ranges it removes the table.
+func write(ctx context.Context, ranges []netip.Prefix) error {
+	if len(ranges) == 0 {
+		_, err := Remove(ctx)
+		return err
 	}
-	chains, err := nft.List(ctx, "chains")
-	if err != nil && !knftables.IsNotFound(err) {
-		return false, fmt.Errorf("table inet %s: %w", Table, err)
-	}
-	if there = len(chains) > 0; !there && len(ranges) == 0 {
-		return false, nil
-	}
-	tx := nft.NewTransaction()
-	tx.Add(&knftables.Table{Comment: knftables.PtrTo("announced ranges of Services, where no Service has the address")})
+	tx := table.NewTransaction()
+	tx.Add(&knftables.Table{})
 	tx.Delete(&knftables.Table{})
-	if len(ranges) > 0 {
-		tx.Add(&knftables.Table{Comment: knftables.PtrTo("announced ranges of Services, where no Service has the address")})
-		tx.Add(&knftables.Chain{
-			Name: "forward", Type: knftables.PtrTo(knftables.FilterType), Hook: knftables.PtrTo(knftables.ForwardHook), Priority: knftables.PtrTo(knftables.BaseChainPriority(priority)),
-		})
-		// Pods may have a way to what is outside and yet in such a range.
-		tx.Add(&knftables.Rule{Chain: "forward", Rule: `iifname "cali*" return`})
-		for _, f := range []struct{ set, kind, match string }{{"ranges4", "ipv4_addr", "ip"}, {"ranges6", "ipv6_addr", "ip6"}} {
-			tx.Add(&knftables.Set{Name: f.set, Type: f.kind, Flags: []knftables.SetFlag{knftables.IntervalFlag}, AutoMerge: knftables.PtrTo(true)})
-			tx.Add(&knftables.Rule{Chain: "forward", Rule: knftables.Concat(f.match, "daddr", "@"+f.set, "ct status & dnat == 0 counter drop")})
-		}
-		for _, p := range ranges {
-			set := "ranges4"
-			if p.Addr().Is6() {
-				set = "ranges6"
-			}
-			tx.Add(&knftables.Element{Set: set, Key: []string{p.String()}})
+	tx.Add(&knftables.Table{Comment: knftables.PtrTo("announced ranges of Services, where no Service has the address")})
+	tx.Add(&knftables.Chain{
+		Name: "forward", Type: knftables.PtrTo(knftables.FilterType), Hook: knftables.PtrTo(knftables.ForwardHook), Priority: knftables.PtrTo(knftables.BaseChainPriority(priority)),
+	})
+	// Pods may have a way to what is outside and yet in such a range.
+	tx.Add(&knftables.Rule{Chain: "forward", Rule: `iifname "cali*" return`})
+	for _, f := range []struct{ set, kind, match string }{{"ranges4", "ipv4_addr", "ip"}, {"ranges6", "ipv6_addr", "ip6"}} {
+		tx.Add(&knftables.Set{Name: f.set, Type: f.kind, Flags: []knftables.SetFlag{knftables.IntervalFlag}, AutoMerge: knftables.PtrTo(true)})
+		tx.Add(&knftables.Rule{Chain: "forward", Rule: knftables.Concat(f.match, "daddr", "@"+f.set, "ct status & dnat == 0 counter drop")})
+		otherFamily := func(p netip.Prefix) bool { return p.Addr().Is6() != (f.match == "ip6") }
+		if some := slices.DeleteFunc(slices.Clone(ranges), otherFamily); len(some) > 0 {
+			tx.Add(nft.Prefixes(f.set, some))
 		}
 	}
-	if err := nft.Run(ctx, tx); err != nil {
-		return there, fmt.Errorf("table inet %s: %w", Table, err)
+	if err := nft.Run(ctx, tx.String()); err != nil {
+		return fmt.Errorf("%s: %w", table, err)
 	}
-	return there, nil
+	return nil
 }

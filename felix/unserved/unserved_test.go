@@ -64,7 +64,10 @@ func TestUnserved(t *testing.T) {
 				err = netns.Set(ns)
 			}
 			if err == nil {
-				there, err = write(t.Context(), ranges)
+				there, err = table.Exists()
+			}
+			if err == nil {
+				err = write(t.Context(), ranges)
 			}
 			done <- err
 		}()
