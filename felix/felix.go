@@ -34,6 +34,8 @@ type Rules interface {
 // Policy decides what a pod may send and receive; felix/enforce.Enforcer does.
 type Policy interface {
 	Restore(...model.Endpoint)
+	// Recovering says whether some restored endpoints still lack their identity. No rule changes meanwhile.
+	Recovering(bool)
 	// Attach returns when the pod's policy is in the kernel, and until then nothing passes.
 	Attach(context.Context, model.Endpoint) error
 	Detach(model.Endpoint)
@@ -64,14 +66,21 @@ type Dataplane struct {
 	own        []netip.Prefix // the node's blocks
 	advertised []netip.Prefix // those of own that are advertised as a whole
 	endpoints  map[model.AttachmentKey]model.Endpoint
-	outside    []netip.Addr          // sorted
-	nat        *[2]model.OutgoingNAT // nil before the first snapshot
+	lost       map[model.AttachmentKey]bool // endpoints that wait for Recovered
+	outside    []netip.Addr                 // sorted
+	nat        *[2]model.OutgoingNAT        // nil before the first snapshot
 }
 
 // New makes a Dataplane that knows the endpoints the journal holds: pods that an earlier
-// agent attached and that may be running.
-func New(cfg Config, restored []model.Endpoint) *Dataplane {
-	d := &Dataplane{cfg: cfg, endpoints: map[model.AttachmentKey]model.Endpoint{}}
+// agent attached and that may be running. lost are running pods that the journal lacks. They keep their routes and
+// rules until Recovered.
+func New(cfg Config, restored []model.Endpoint, lost ...model.Endpoint) *Dataplane {
+	d := &Dataplane{cfg: cfg, endpoints: map[model.AttachmentKey]model.Endpoint{}, lost: map[model.AttachmentKey]bool{}}
+	for _, ep := range lost {
+		d.lost[ep.Key] = true
+	}
+	cfg.Policy.Recovering(len(lost) > 0)
+	restored = slices.Concat(restored, lost)
 	var routes []model.Route
 	for _, ep := range restored {
 		d.endpoints[ep.Key] = ep
@@ -81,6 +90,42 @@ func New(cfg Config, restored []model.Endpoint) *Dataplane {
 	cfg.Routes.InSync(model.OwnerWorkload)
 	cfg.Policy.Restore(restored...)
 	return d
+}
+
+// Recovered replaces the lost endpoints of New by their complete records. It removes a lost endpoint that has none.
+func (d *Dataplane) Recovered(eps []model.Endpoint) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for key := range d.lost {
+		old := d.endpoints[key]
+		var routes []model.Route
+		if i := slices.IndexFunc(eps, func(ep model.Endpoint) bool { return ep.Key == key }); i >= 0 {
+			d.endpoints[key], routes = eps[i], dataplane.WorkloadRoutes(eps[i])
+			d.cfg.Policy.Restore(eps[i])
+		} else {
+			delete(d.endpoints, key)
+			d.cfg.Policy.Detach(old)
+		}
+		stale := slices.DeleteFunc(dataplane.Prefixes(dataplane.WorkloadRoutes(old)), func(p netip.Prefix) bool {
+			return slices.Contains(dataplane.Prefixes(routes), p)
+		})
+		d.cfg.Routes.Update(model.OwnerWorkload, model.RouteUpdate{Set: routes, Delete: stale})
+	}
+	clear(d.lost)
+	d.cfg.Policy.Recovering(false)
+	if d.nat != nil { // there is a snapshot
+		d.findOutside()
+	}
+}
+
+// findOutside is called with mu held.
+func (d *Dataplane) findOutside() {
+	var outside []netip.Addr
+	for _, ep := range d.endpoints {
+		outside = append(outside, dataplane.Outside(d.advertised, ep)...)
+	}
+	slices.SortFunc(outside, netip.Addr.Compare)
+	d.setOutside(slices.Compact(outside))
 }
 
 // Set takes a new snapshot: the node's blocks, and what is translated, may have changed.
@@ -94,12 +139,7 @@ func (d *Dataplane) Set(snap *model.Snapshot) {
 	d.cfg.Routes.Replace(model.OwnerBlock, dataplane.BlockRoutes(d.own, lent))
 	d.cfg.Routes.InSync(model.OwnerBlock)
 	d.cfg.Policy.SetBlocks(d.own, lent)
-	var outside []netip.Addr
-	for _, ep := range d.endpoints {
-		outside = append(outside, dataplane.Outside(d.advertised, ep)...)
-	}
-	slices.SortFunc(outside, netip.Addr.Compare)
-	d.setOutside(slices.Compact(outside))
+	d.findOutside()
 	nat := [2]model.OutgoingNAT{dataplane.OutgoingNAT(snap, false), dataplane.OutgoingNAT(snap, true)}
 	if d.nat == nil || !nat[0].Equal(d.nat[0]) || !nat[1].Equal(d.nat[1]) {
 		d.nat = &nat
@@ -109,6 +149,9 @@ func (d *Dataplane) Set(snap *model.Snapshot) {
 
 // Attach puts the pod's routes, rules and policy in force and returns when they are.
 func (d *Dataplane) Attach(ctx context.Context, ep model.Endpoint) error {
+	d.mu.Lock()
+	delete(d.lost, ep.Key) // a repeated ADD has the complete record
+	d.mu.Unlock()
 	for _, r := range d.cfg.Rules {
 		if err := r.Wait(ctx); err != nil {
 			return err
@@ -144,6 +187,7 @@ func (d *Dataplane) Detach(_ context.Context, ep model.Endpoint) error {
 		return nil
 	}
 	delete(d.endpoints, ep.Key)
+	delete(d.lost, ep.Key)
 	d.cfg.Routes.Update(model.OwnerWorkload, model.RouteUpdate{Delete: dataplane.Prefixes(dataplane.WorkloadRoutes(known))})
 	d.setOutside(slices.DeleteFunc(slices.Clone(d.outside), func(a netip.Addr) bool { return slices.Contains(known.Addresses, a) }))
 	d.cfg.Policy.Detach(known)

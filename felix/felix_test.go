@@ -60,7 +60,11 @@ type fakePolicy struct {
 	own  []netip.Prefix
 	lent []netip.Addr
 	err  error
+
+	recovering bool
 }
+
+func (f *fakePolicy) Recovering(now bool) { f.recovering = now }
 
 func newFakePolicy() *fakePolicy { return &fakePolicy{have: map[model.AttachmentKey]model.Endpoint{}} }
 

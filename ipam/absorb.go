@@ -101,6 +101,10 @@ func (a *Allocator) adoptMarks(b *Block) (dirty bool) {
 			found = append(found, addr)
 		case s.Handle == a.stashHandle():
 			used = append(used, addr)
+		case s.Attrs[AttrNode] == a.cfg.Node && a.abandoned(addr, s):
+			a.log.Info("address released: the pod's link is gone", "address", addr.String(), "handle", s.Handle)
+			a.record(record{Kind: recFree, Addrs: []netip.Addr{addr}, Block: b.CIDR, Handle: s.Handle, At: a.cfg.Now()})
+			dirty = true
 		case s.Attrs[AttrNode] == a.cfg.Node && (s.Attrs[AttrPod] != "" || s.Attrs[AttrInterface] != ""):
 			o, ok := a.orphans[addr]
 			if !ok {

@@ -62,9 +62,20 @@ func (a *Allocator) assign(ctx context.Context, req model.AddressRequest) (model
 		a.mu.Unlock()
 		return model.Endpoint{}, ErrClosed
 	}
+	if len(a.lost) > 0 { // the key, or an address that it requests, may be a lost link's
+		a.mu.Unlock()
+		if err := a.read(ctx); err != nil {
+			return model.Endpoint{}, err
+		}
+		a.mu.Lock()
+	}
 	if at := a.state.endpoints[req.Key]; at != nil {
 		defer a.mu.Unlock()
-		return at.endpoint(), nil
+		ep := at.endpoint()
+		if ep.Pod == "" && req.Pod != "" { // restored without a name; Wired records it
+			ep.Namespace, ep.Pod, ep.PodUID = req.Namespace, req.Pod, req.PodUID
+		}
+		return ep, nil
 	}
 	if len(req.NoIPAM) > 0 {
 		a.mu.Unlock()
@@ -120,6 +131,7 @@ func (a *Allocator) assign(ctx context.Context, req model.AddressRequest) (model
 			a.putBack(a.state.holds[h.addr])
 		}
 		a.mu.Unlock()
+		a.wake() // Run repairs the journal
 		return model.Endpoint{}, err
 	}
 	a.wake()
@@ -198,6 +210,7 @@ func (a *Allocator) Wired(ctx context.Context, ep model.Endpoint) error {
 	b := a.record(record{Kind: recSet, Endpoint: &ep, Blocks: at.blocks, At: at.at})
 	a.mu.Unlock()
 	if err := a.journal.commit(b, false); err != nil {
+		a.wake() // Run repairs the journal
 		return fmt.Errorf("wired %s: %w", ep.Key, err)
 	}
 	return nil
@@ -207,7 +220,8 @@ func (a *Allocator) Wired(ctx context.Context, ep model.Endpoint) error {
 // is empty, and returns the endpoints that were. When it returns nil that is on disk; the
 // blocks learn it later. Where nothing is to be released it returns nil, nil. On an error
 // the endpoints are gone from memory all the same and the addresses are used for nothing
-// else; the call has to be repeated until it succeeds.
+// else; the call has to be repeated until it succeeds. With Config.Links it also succeeds
+// while the journal cannot be written: see commitRelease.
 func (a *Allocator) Release(ctx context.Context, containerID, ifName string) ([]model.Endpoint, error) {
 	eps, err := a.release(ctx, "", containerID, ifName)
 	if err != nil {
@@ -230,10 +244,10 @@ func (a *Allocator) release(ctx context.Context, network, containerID, ifName st
 	out := a.state.list(func(ep model.Endpoint) bool {
 		return ep.Key.ContainerID == containerID && (ifName == "" || ep.Key.IfName == ifName) && (network == "" || ep.Network == network)
 	})
-	known := a.synced || a.state.whole
+	known := a.forgetLinks(containerID, ifName) || a.synced || a.state.whole
 	a.mu.Unlock()
 	if len(out) == 0 && !known {
-		if err := a.read(ctx); err != nil {
+		if err := a.readForRelease(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -249,7 +263,7 @@ func (a *Allocator) release(ctx context.Context, network, containerID, ifName st
 	out = append(out, a.releaseOrphans(network, containerID, ifName)...)
 	a.mu.Unlock()
 	// Also when nothing was found: the record of an earlier, failed call may be waiting.
-	if err := a.journal.commit(a.journal.last(), true); err != nil {
+	if err := a.commitRelease(); err != nil {
 		return out, err
 	}
 	if len(out) > 0 {
@@ -332,7 +346,7 @@ func (a *Allocator) Retain(ctx context.Context, network string, keep []model.Att
 		}
 	}
 	// Also when nothing was found: the record of an earlier, failed call may be waiting.
-	errs = append(errs, a.journal.commit(a.journal.last(), true))
+	errs = append(errs, a.commitRelease())
 	if err := errors.Join(errs...); err != nil {
 		return out, fmt.Errorf("retain network %s: %w", network, err)
 	}

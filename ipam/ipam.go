@@ -73,6 +73,16 @@ type Config struct {
 	Known     func(context.Context, []Stray) (map[netip.Addr]bool, error)
 	LeakGrace func() time.Duration // required with Known
 
+	// Links, if set, returns the host ends of the pods' links: name, MTU, routed addresses, and key and network where
+	// the link has an owner. New calls it once and corrects the journal with the result.
+	Links func() ([]model.Endpoint, error)
+	// BackupDir, if set, is a directory for a copy of the journal's endpoints. It need not survive a reboot.
+	BackupDir string
+	// Identify, if set, corrects the pod names and UIDs of endpoints that are restored from links and blocks.
+	Identify func(context.Context, []model.Endpoint) error
+	// Recovered, if set, is called once with those endpoints: see Lost. It must not call Assign or Release.
+	Recovered func([]model.Endpoint)
+
 	// Tunnels, if set, hears of this node's tunnel addresses, by model.Tunnel: of those that
 	// the journal has when Run begins, once when it is known which there are, and of every
 	// change. A new address is in the journal, on disk, before it is told, and it is told
@@ -155,6 +165,12 @@ type Allocator struct {
 	closed          bool
 	tunnels         tunnels
 
+	backup     backup
+	links      *links                                 // nil without Config.Links
+	lost       map[model.AttachmentKey]model.Endpoint // links that the journal lacks, until the blocks were read
+	recovering bool                                   // Config.Recovered is still to be called; the writer's token guards it
+	failure    error                                  // of Run's last pass
+
 	// What follows belongs to the holder of the writer's token, and of mu as well where
 	// it is changed; so either suffices for reading.
 	blocks  map[netip.Prefix]*Block // last known version of our own blocks and those we hold addresses of
@@ -168,7 +184,7 @@ type Allocator struct {
 }
 
 // New opens the journal (it replays it) and returns an Allocator that knows its
-// endpoints. It fails when the journal belongs to another node or is open in another
+// endpoints. It fails when the journal has running pods of another node name or is open in another
 // process. Nothing is read from the Store yet.
 func New(cfg Config) (*Allocator, error) {
 	if err := cfg.defaults(); err != nil {
@@ -190,7 +206,15 @@ func New(cfg Config) (*Allocator, error) {
 		empty:   map[netip.Prefix]time.Time{},
 	}
 	a.writer <- struct{}{}
-	j, err := openJournal(cfg, a.log, &a.state, a.mirror)
+	a.backup, a.lost = backup{dir: cfg.BackupDir, log: a.log}, map[model.AttachmentKey]model.Endpoint{}
+	if cfg.Links != nil {
+		list, err := cfg.Links()
+		if err != nil {
+			return nil, fmt.Errorf("ipam: %w", err)
+		}
+		a.links = newLinks(list)
+	}
+	j, err := openJournal(cfg, a.log, &a.state, a.mirror, a.reconcile)
 	if err != nil {
 		return nil, fmt.Errorf("ipam: journal %s: %w", cfg.JournalDir, err)
 	}
@@ -332,6 +356,16 @@ func (a *Allocator) Ready() error {
 	return nil
 }
 
+// Trouble returns why this node's blocks could not be read since the start, or since they were in doubt, or nil.
+func (a *Allocator) Trouble() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.sure() {
+		return nil
+	}
+	return a.failure
+}
+
 // servable returns nil when one of w's pools has a stashed address or has not failed of
 // late (Run tries again every now and then). a.mu is held.
 func (a *Allocator) servable(w want) error {
@@ -369,6 +403,7 @@ func (a *Allocator) unlockWriter() { a.writer <- struct{}{} }
 // disk. a.mu is held.
 func (a *Allocator) record(r record) *batch {
 	a.state.apply(r)
+	a.backup.apply(r)
 	return a.journal.append(r)
 }
 

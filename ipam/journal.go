@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 )
@@ -35,7 +36,7 @@ type journal struct {
 	log      *slog.Logger
 	syncFile func(*os.File) error
 	mirror   func() (*batch, []byte) // the frames of the whole state and the batch that it includes
-	lock     *os.File
+	lock     *os.File                // nil: the lock file could not be opened
 
 	mu       sync.Mutex
 	cond     *sync.Cond
@@ -54,14 +55,19 @@ type journal struct {
 
 // openJournal opens the journal in cfg.JournalDir and replays it into s. The mirror
 // function returns the frames of the state as it then is, and calls cut in the same
-// critical section.
-func openJournal(cfg Config, log *slog.Logger, s *state, mirror func() (*batch, []byte)) (j *journal, err error) {
+// critical section. correct changes s before the journal is written again.
+func openJournal(cfg Config, log *slog.Logger, s *state, mirror func() (*batch, []byte), correct func() error) (j *journal, err error) {
 	j = &journal{dir: cfg.JournalDir, log: log, syncFile: cfg.SyncFile, mirror: mirror, open: &batch{n: 1}, limit: compactMin}
 	j.cond = sync.NewCond(&j.mu)
-	if j.lock, err = lockFolder(j.dir); err != nil {
+	if j.lock, err = lockFolder(j.dir); DiskFault(err) {
+		log.Warn("cannot lock the journal's directory", "error", err)
+	} else if err != nil {
 		return nil, err
 	}
-	if err := j.load(cfg, s); err != nil {
+	if err = j.load(cfg, s); err == nil {
+		err = correct()
+	}
+	if err != nil {
 		j.lock.Close()
 		return nil, err
 	}
@@ -74,11 +80,25 @@ func openJournal(cfg Config, log *slog.Logger, s *state, mirror func() (*batch, 
 	if err := j.replace(frames); err != nil {
 		// Everything is known and nothing can be promised. The node's pods and routes live
 		// on with that; Run tries again, which batch 1 as a failed one makes it do.
-		log.Error("journal cannot be written; no pod starts or ends until it can", "dir", j.dir, "error", err)
+		log.Error("journal cannot be written; no pod starts until it can", "dir", j.dir, "error", err)
 		j.broken = fmt.Errorf("journal %s: %w", j.dir, err)
 		j.open = &batch{n: 2}
 	}
 	return j, nil
+}
+
+// DiskFault reports whether err is that of a full, read-only or failing file system. The agent runs without a
+// writable journal, because its pods need their routes and rules.
+func DiskFault(err error) bool {
+	faults := []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EPERM, syscall.EIO, syscall.ENOENT}
+	return slices.ContainsFunc(faults, func(fault error) bool { return errors.Is(err, fault) })
+}
+
+// HasJournal reports whether a directory contains a journal.
+func HasJournal(dir string) bool {
+	data, _ := os.ReadFile(filepath.Join(dir, journalFile))
+	_, n := frameAt(data)
+	return n > 0
 }
 
 // lockFolder makes the journal's folder this agent's alone, until the file that it returns is closed.
@@ -88,7 +108,7 @@ func lockFolder(dir string) (*os.File, error) {
 	}
 	name := filepath.Join(dir, journalLock)
 	lock, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR|syscall.O_CLOEXEC, 0o600)
-	if errors.Is(err, syscall.EROFS) { // a file system with an error on it: there may be a journal to read
+	if DiskFault(err) { // a file system with an error on it: there may be a journal to read
 		lock, err = os.OpenFile(name, os.O_RDONLY|syscall.O_CLOEXEC, 0)
 	}
 	if err != nil {
@@ -103,13 +123,18 @@ func lockFolder(dir string) (*os.File, error) {
 
 // load makes s what the journal says.
 func (j *journal) load(cfg Config, s *state) error {
-	if err := os.Remove(filepath.Join(j.dir, journalNew)); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EROFS) {
+	if err := os.Remove(filepath.Join(j.dir, journalNew)); err != nil && !DiskFault(err) {
 		return err
 	}
 	path := filepath.Join(j.dir, journalFile)
 	data, err := os.ReadFile(path)
 	exists := err == nil
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	switch {
+	case exists, errors.Is(err, fs.ErrNotExist):
+	case DiskFault(err):
+		j.log.Error("cannot read the journal; it is treated as lost", "error", err)
+		return nil
+	default:
 		return err
 	}
 	records, holes, end := scan(data)
@@ -119,9 +144,6 @@ func (j *journal) load(cfg Config, s *state) error {
 	if len(records) > 0 && records[0].Version > journalVersion {
 		return fmt.Errorf("%s has version %d, want %d at most: it was written by a newer agent", path, records[0].Version, journalVersion)
 	}
-	if s.node != "" && s.node != cfg.Node {
-		return fmt.Errorf("%s is that of node %q and this is node %q: remove it only if no pod of the old name lives here", path, s.node, cfg.Node)
-	}
 	// A journal comes into being whole (rename), so its first record is always there.
 	if len(records) == 0 {
 		holes = []hole{{0, len(data)}}
@@ -129,7 +151,7 @@ func (j *journal) load(cfg Config, s *state) error {
 	switch {
 	case exists && len(holes) > 0:
 		s.whole = false
-		return j.keepDamaged(data, holes, fmt.Sprintf("%s.damaged-%d", path, cfg.Now().UnixNano()))
+		j.keepDamaged(data, holes, fmt.Sprintf("%s.damaged-%d", path, cfg.Now().UnixNano()))
 	case end < len(data):
 		j.log.Warn("journal had a torn end, as a crash leaves it; cut off", "file", path, "bytes", len(data)-end)
 	}
@@ -137,15 +159,14 @@ func (j *journal) load(cfg Config, s *state) error {
 }
 
 // keepDamaged keeps a copy of a journal of which parts cannot be read, and says which.
-func (j *journal) keepDamaged(data []byte, holes []hole, file string) error {
+func (j *journal) keepDamaged(data []byte, holes []hole, file string) {
 	if err := os.WriteFile(file, data, 0o600); err != nil {
-		return fmt.Errorf("keep a copy of the damaged journal: %w", err)
+		j.log.Warn("cannot keep a copy of the damaged journal", "error", err)
 	}
 	for _, h := range holes {
-		j.log.Error("journal is damaged, records are lost; addresses that they named stay allocated until DEL or GC names them",
+		j.log.Error("journal is damaged, records are lost",
 			"file", filepath.Join(j.dir, journalFile), "from", h.from, "to", h.to, "copy", file)
 	}
-	return nil
 }
 
 // append puts a record into the open batch. The state must not change between its
@@ -248,19 +269,19 @@ func (j *journal) gone() bool {
 	return gone
 }
 
-// restore writes the file again where somebody removed it. Errors show in health.
+// restore writes the file again if it was removed or its last write failed. Errors show in health.
 func (j *journal) restore() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for j.busy {
 		j.cond.Wait()
 	}
-	if j.closed || j.broken != nil {
-		return // commit does the same with a broken one
+	if j.closed {
+		return
 	}
 	j.busy = true
 	j.mu.Unlock()
-	if j.gone() {
+	if j.needsReplacing() || j.gone() {
 		j.rewrite()
 	}
 	j.mu.Lock()
@@ -359,7 +380,10 @@ func (j *journal) close() error {
 	}
 	j.closed = true
 	j.cond.Broadcast()
-	err := j.lock.Close()
+	var err error
+	if j.lock != nil {
+		err = j.lock.Close()
+	}
 	if j.file != nil {
 		err = errors.Join(j.file.Close(), err)
 	}

@@ -98,6 +98,9 @@ func TestJournalBelongsToOneNodeAndProcess(t *testing.T) {
 		t.Errorf("second process: %v", err)
 	}
 	a.Close()
+	if err := os.WriteFile(filepath.Join(cfg.JournalDir, "journal"), frames(head, setRecord("a", "10.0.0.1")), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	cfg.Node = "n2"
 	if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), `"n1"`) {
 		t.Errorf("other node: %v", err)

@@ -37,6 +37,7 @@ func (a *Allocator) assignOutside(req model.AddressRequest) (model.Endpoint, err
 		a.mu.Lock()
 		a.record(record{Kind: recDrop, Key: &req.Key})
 		a.mu.Unlock()
+		a.wake() // Run repairs the journal
 		return model.Endpoint{}, err
 	}
 	ep.Addresses = slices.Clone(ep.Addresses)

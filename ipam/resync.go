@@ -59,6 +59,9 @@ func (a *Allocator) resync(ctx context.Context) error {
 			a.log.Warn("block cannot be read and is left alone", "block", cidr.String(), "error", err)
 		}
 	}
+	if err := a.recoverLost(ctx, list); err != nil {
+		return err
+	}
 	if a.namesDue() || lost {
 		if err := a.readNames(ctx, lost); err != nil {
 			return err

@@ -58,6 +58,9 @@ func (a *Allocator) Run(ctx context.Context) error {
 			return nil
 		}
 		err := a.pass(ctx)
+		a.mu.Lock()
+		a.failure = err
+		a.mu.Unlock()
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -69,6 +72,9 @@ func (a *Allocator) Run(ctx context.Context) error {
 			}
 			failures++
 			backoff = reconcile.Backoff(failures, minBackoff, maxBackoff)
+			if a.journal.health() != nil && DiskFault(err) {
+				backoff = min(backoff, 2*time.Second) // the node is not ready meanwhile
+			}
 			backoff += rand.N(backoff / 5) // nodes do not march in step
 		default:
 			if failures > 0 {
@@ -131,12 +137,16 @@ func (a *Allocator) soon() time.Duration {
 	if len(a.waits) > 0 {
 		d = min(d, waitFor)
 	}
+	if a.journal.health() != nil {
+		d = min(d, time.Second)
+	}
 	return min(d, a.tunnelsDue(), a.leaksDue())
 }
 
 func (a *Allocator) pass(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+	a.journal.restore() // also while the Store is away
 	a.reclaim(ctx)
 	if err := a.lockWriter(ctx); err != nil {
 		return err

@@ -192,7 +192,7 @@ func runAgent(ctx context.Context, o options) error {
 		return err
 	}
 	log = log.With("node", o.nodeName)
-	if err := errors.Join(ownFolder("--run-dir", o.runDir), ownFolder("--state-dir", o.stateDir)); err != nil {
+	if err := errors.Join(ownFolder("--run-dir", o.runDir), ownStateFolder(log, o.stateDir)); err != nil {
 		return err
 	}
 	if os.Getenv("GOGC") == "" {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/bgp/bfd/control"
+	"github.com/causeway-net/causeway/ipam"
 )
 
 // ownFolder makes a folder that the agent has for itself, mode 0700. One that is there and
@@ -45,6 +46,20 @@ func ownFolder(flag, path string) error {
 			flag, path, st.Mode().Perm(), entries[0].Name())
 	}
 	return os.Chmod(path, 0o700)
+}
+
+// ownStateFolder is ownFolder for the journal's directory. A disk fault does not stop the agent, since running pods
+// need it. A directory with a journal is the agent's whatever its mode: it may have been mounted under a running agent.
+func ownStateFolder(log *slog.Logger, path string) error {
+	err := ownFolder("--state-dir", path)
+	if err != nil && ipam.HasJournal(path) {
+		err = os.Chmod(path, 0o700)
+	}
+	if ipam.DiskFault(err) {
+		log.Warn("cannot prepare the state directory", "error", err)
+		return nil
+	}
+	return err
 }
 
 // runFolder is the folder of the sockets while this agent has it: its lock is held.

@@ -47,6 +47,10 @@ func (a *agent) warnings() []string {
 	if err := a.ipam.Ready(); err != nil && !errors.Is(err, ipam.ErrNotReady) {
 		out = append(out, fmt.Sprintf("new pods get no address: %v. Another IPPool gives them some, or a higher limit where one is named", err))
 	}
+	if a.data.trouble() == nil {
+		warn("this node's IPAMBlocks were not read yet: ", a.ipam.Trouble())
+	}
+	out = append(out, a.linkWarnings()...)
 	warn("", a.links.Trouble())
 	out = append(out, a.links.ForeignSources(a.snapshot().Felix)...)
 	out = append(out, a.filter.Warnings()...)

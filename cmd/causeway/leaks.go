@@ -35,14 +35,23 @@ func (a *agent) claimants(ctx context.Context, strays []ipam.Stray) (map[netip.A
 	if a.data.clients == nil {
 		return out, nil
 	}
+	pods, err := a.nodePods(ctx)
+	if err != nil {
+		return nil, err
+	}
+	claimed(out, pods, strays)
+	return out, nil
+}
+
+// nodePods lists the pods of this node in the Kubernetes API.
+func (a *agent) nodePods(ctx context.Context) ([]corev1.Pod, error) {
 	pods, err := a.data.clients.Core.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", a.o.nodeName).String(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list the pods of this node: %w", err)
 	}
-	claimed(out, pods.Items, strays)
-	return out, nil
+	return pods.Items, nil
 }
 
 // linked adds the strays whose containers have a link.

@@ -22,6 +22,7 @@ func (a *agent) enforcement(known []model.Endpoint) error {
 	}
 	a.policy, err = enforce.New(enforce.Config{
 		Log: a.log, Flush: a.data.policies.Flush, Objects: a.data.workload != nil, Needs: a.data.needs, Marks: marks, Routed: a.routes.Wait, Moved: a.moved,
+		Unidentified: unidentified,
 	})
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -46,6 +47,8 @@ type agent struct {
 	o       options
 	log     *slog.Logger
 	started time.Time
+
+	startLinks []string // names of the pods' links at the start
 
 	ended    func() bool // the agent was asked to end, and does not fail
 	run      *runFolder
@@ -137,6 +140,8 @@ func (a *agent) newSource() (err error) {
 		Node: a.o.nodeName, Store: a.data.store, JournalDir: a.o.stateDir, Log: a.log, Private: a.data.private,
 		Resync: a.data.resync, SearchEvery: a.data.searchEvery, Linger: a.data.linger,
 		Tunnels: a.setTunnels, Known: a.claimants, LeakGrace: a.data.policies.LeakGrace,
+		Links: a.podLinks, BackupDir: filepath.Join(a.o.runDir, "endpoints"), Identify: a.identify,
+		Recovered: func(eps []model.Endpoint) { a.felix.Recovered(eps) },
 	})
 	return err
 }
@@ -150,11 +155,8 @@ func (a *agent) newDataplane() (err error) {
 	if err != nil {
 		return err
 	}
-	known, err := knownEndpoints(a.log, a.o.procSys, a.ipam.Endpoints())
-	if err != nil {
-		return err
-	}
-	if err := a.enforcement(known); err != nil {
+	known, lost := a.ipam.Endpoints(), a.ipam.Lost()
+	if err := a.enforcement(slices.Concat(known, lost)); err != nil {
 		return err
 	}
 	a.sources = peering.NewSources(a.log, filepath.Join(a.o.runDir, "pod-routes"), a.policy.Grant)
@@ -177,7 +179,7 @@ func (a *agent) newDataplane() (err error) {
 	}
 	a.felix = felix.New(felix.Config{
 		Node: a.o.nodeName, Routes: a.routes, Rules: []felix.Rules{a.filter}, Policy: a.policy, Outside: a.intent.SetOutside, NAT: a.filter.SetNAT,
-	}, known)
+	}, known, lost...)
 	return nil
 }
 

@@ -62,8 +62,11 @@ type Config struct {
 	// Moved is called when pods of this node came or went, or may have other labels. It must not wait for the
 	// Enforcer, and may ask it. Optional.
 	Moved func()
-	Flows Flows        // optional: the connections of this network namespace
-	Marks policy.Marks // required: the backend's
+	// Unidentified reports whether an endpoint without a pod name is a pod's. All its traffic is dropped, because
+	// the policies that select it are unknown. Optional: such an endpoint is a container outside Kubernetes.
+	Unidentified func(model.Endpoint) bool
+	Flows        Flows        // optional: the connections of this network namespace
+	Marks        policy.Marks // required: the backend's
 	// Routed returns when the kernel has the routes of blocks that SetBlocks told, so that nothing leads
 	// to their addresses which pods do not have. Optional: it has them before.
 	Routed func(ctx context.Context, blocks ...netip.Prefix) error
@@ -122,6 +125,7 @@ func New(cfg Config) (*Enforcer, error) {
 		start: make(chan struct{}), wake: make(chan struct{}, 1), dirty: make(chan struct{}, 1), news: make(chan struct{}), addrs: newClearance(),
 		gate: newGate(),
 	}
+	e.pods.unidentified = cfg.Unidentified
 	var err error
 	e.cutter, err = conntrack.New(conntrack.Config{Log: cfg.Log, Bit: cfg.Marks.Forbidden, Verdict: e.judge.Verdict, Kernel: cfg.Flows})
 	if err != nil {
@@ -235,6 +239,7 @@ func (e *Enforcer) Restore(eps ...model.Endpoint) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, ep := range eps {
+		e.gate.inherit(ep.HostInterface)
 		if err := e.pods.attach(ep); err != nil {
 			e.cfg.Log.Error("a running pod has no policy: nothing passes by its interface", "attachment", ep.Key.String(), "error", err)
 		}
@@ -243,15 +248,31 @@ func (e *Enforcer) Restore(eps ...model.Endpoint) {
 	}
 }
 
+// Recovering says whether the identity of some running pods is still being restored. The kernel keeps its rules meanwhile.
+func (e *Enforcer) Recovering(now bool) {
+	e.mu.Lock()
+	ended := e.gate.inputs.recovering && !now
+	e.gate.inputs.recovering = now
+	if ended {
+		e.began = time.Now()
+		e.flush()
+	}
+	e.mu.Unlock()
+	if ended {
+		e.moved()
+	}
+}
+
 // Attach returns when the pod's rules are in the kernel. Where they cannot be made because
 // the datastore was not read, it returns too: nothing passes by an interface without rules, in neither
-// direction, and they come when it is.
+// direction, and they come when it is. It fails instead if the interface name still has another pod's rules.
 func (e *Enforcer) Attach(ctx context.Context, ep model.Endpoint) error {
 	if e.cfg.Flush != nil {
 		e.cfg.Flush()
 	}
 	e.mu.Lock()
 	e.began = time.Now()
+	_, repeated := e.pods.attached[ep.Key]
 	err := e.pods.attach(ep)
 	e.flush()
 	flushed := e.flushed
@@ -267,10 +288,13 @@ func (e *Enforcer) Attach(ctx context.Context, ep model.Endpoint) error {
 	for late := false; ; {
 		e.mu.Lock()
 		b, applied, news, missing := e.backend, e.applied, e.news, e.missing
+		stale := !repeated && e.gate.hasRules(ep.HostInterface)
 		e.mu.Unlock()
 		switch {
 		case b != nil && applied >= flushed:
 			return b.Wait(ctx, ep.HostInterface)
+		case b != nil && late && stale:
+			return fmt.Errorf("policy of %s: the interface name has outdated rules, which cannot be replaced before the datastore was read: %w", ep.HostInterface, context.DeadlineExceeded)
 		case b != nil && late:
 			e.cfg.Log.Warn("a pod starts without its policy, which is not known yet: nothing passes until it is",
 				"attachment", ep.Key.String(), "interface", ep.HostInterface, "missing", missing)

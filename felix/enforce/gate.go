@@ -9,9 +9,12 @@ type inputs struct {
 	policies   bool // every kind of policy object was read
 	references bool // the pods, nodes and Services that the policies select were read
 	recalled   bool // the previous agent's complete copy of both is in use
+	recovering bool // the identity of some running pods is still being restored
 }
 
-func (in inputs) complete() bool { return in.policies && in.references || in.recalled }
+func (in inputs) complete() bool {
+	return !in.recovering && (in.policies && in.references || in.recalled)
+}
 
 // gate is the only path from the engine to the backend (I2). The engine allows all traffic of a pod that no known
 // policy selects, so its output is valid only while its inputs are complete. The gate holds the output until then.
@@ -22,9 +25,22 @@ type gate struct {
 	// The objects that the backend has after all released deltas.
 	chains    map[policy.ChainID]bool
 	endpoints map[string]bool // by interface
+	inherited map[string]bool // interfaces with the previous agent's rules; nil after the first release
 }
 
-func newGate() *gate { return &gate{chains: map[policy.ChainID]bool{}, endpoints: map[string]bool{}} }
+func newGate() *gate {
+	return &gate{chains: map[policy.ChainID]bool{}, endpoints: map[string]bool{}, inherited: map[string]bool{}}
+}
+
+// inherit records that the previous agent left rules for an interface.
+func (g *gate) inherit(iface string) {
+	if g.inherited != nil {
+		g.inherited[iface] = true
+	}
+}
+
+// hasRules reports whether the kernel may have rules for an interface name.
+func (g *gate) hasRules(iface string) bool { return g.endpoints[iface] || g.inherited[iface] }
 
 // hold takes the engine's next delta.
 func (g *gate) hold(d *policy.Delta) {
@@ -38,7 +54,7 @@ func (g *gate) release() (deltas []*policy.Delta, open bool) {
 	if !g.inputs.complete() {
 		return nil, false
 	}
-	deltas, g.held = g.held, nil
+	deltas, g.held, g.inherited = g.held, nil, nil
 	if len(deltas) > 1 {
 		deltas = []*policy.Delta{g.merge(deltas)}
 	}

@@ -104,3 +104,48 @@ func TestMergeWalk(t *testing.T) {
 		}
 	}
 }
+
+// TestLostEndpoints: no rule changes before the lost pods are restored, and a pod that stays unidentified is closed.
+func TestLostEndpoints(t *testing.T) {
+	w := newWorld(t)
+	w.pods.unidentified = func(ep model.Endpoint) bool { return ep.Pod == "" }
+	db, object := pod("db", "10.0.0.1")
+	stranger, _ := pod("stranger", "10.0.0.2")
+	lost := db
+	lost.Namespace, lost.Pod, stranger.Namespace, stranger.Pod = "", "", "", ""
+	w.Recovering(true)
+	w.Restore(lost, stranger)
+	w.use()
+	w.policies.SetNamespace(model.Namespace{Name: "default"})
+	w.policies.SetPod(object)
+	w.policies.Set(only("db", "web"))
+	w.policies.SetPending(nil)
+	w.policies.Flush()
+	if st := w.Status(); st.Synced || !st.Waiting || len(st.Missing) != 1 {
+		t.Errorf("before the recovery: %+v", st)
+	}
+	w.Restore(db)
+	w.Recovering(false)
+	if ep, _ := w.kernel.endpoint("calidb"); len(ep.Ingress.Tiers) != 1 || w.kernel.wasOpen("calidb") {
+		t.Errorf("restored pod: %+v", ep.Ingress)
+	}
+	if ep, _ := w.kernel.endpoint("calistranger"); ep.Ingress.Default != policy.Deny || ep.Egress.Default != policy.Deny {
+		t.Errorf("unidentified pod: %+v", ep)
+	}
+}
+
+// TestNoRulesOfAPredecessor: a new pod must not start with the rules that its interface name had.
+func TestNoRulesOfAPredecessor(t *testing.T) {
+	w := newWorld(t)
+	web, _ := pod("web", "10.0.0.1")
+	w.Restore(web)
+	w.use()
+	if err := w.attach(web); err != nil {
+		t.Errorf("repeated ADD: %v", err)
+	}
+	w.Detach(web)
+	web.Key.ContainerID, web.PodUID = "c-2", "u-2"
+	if err := w.attach(web); err == nil {
+		t.Error("a pod was attached to the rules of its predecessor")
+	}
+}

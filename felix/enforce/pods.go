@@ -26,6 +26,8 @@ type pods struct {
 	namespaces map[string]int // attached pods by namespace, where there are no objects
 	// granted are networks that a pod may send from because it is the way to them, by interface.
 	granted map[string][]netip.Prefix
+	// unidentified is Config.Unidentified.
+	unidentified func(model.Endpoint) bool
 }
 
 // localPod is a pod of this node.
@@ -194,7 +196,7 @@ func (p *pods) endpoints(id model.PolicyEndpointID, x *localPod) []model.PolicyE
 		}
 		ep := *x.object
 		ep.AllowedSources = nil
-		if len(ep.Addresses) > 0 && !x.left { // another plugin attached it, or an agent whose journal is lost
+		if len(ep.Addresses) > 0 && !x.left { // another plugin attached it, or its link is unidentified
 			ep.Interface = ""
 			return []model.PolicyEndpoint{ep}
 		}
@@ -210,6 +212,7 @@ func (p *pods) endpoints(id model.PolicyEndpointID, x *localPod) []model.PolicyE
 			ep = *x.object
 		} else {
 			ep.Unknown = p.objects && id.Namespace != "" // what is no pod has no object to wait for
+			ep.Unknown = ep.Unknown || p.unidentified != nil && p.unidentified(a)
 		}
 		if i > 0 {
 			ep.ID.Name += "/" + a.Key.IfName

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
@@ -48,6 +49,9 @@ func (e *Enforcer) took(d time.Duration) {
 func (e *Enforcer) Status() Status {
 	e.mu.Lock()
 	st := Status{Synced: e.synced, Waiting: len(e.gate.held) > 0, Missing: e.missing, Flows: e.cutter.Stats(), Size: e.engine.Size(), Changes: e.changes}
+	if e.gate.inputs.recovering {
+		st.Missing = append(slices.Clone(st.Missing), "the IPAMBlocks of pods that the journal lacks")
+	}
 	b := e.backend
 	e.mu.Unlock()
 	if b != nil {
@@ -94,7 +98,7 @@ func (e *Enforcer) Endpoints() []policy.Endpoint {
 func (e *Enforcer) Workloads() (pods []model.Workload, known bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.engine.Workloads(), e.gate.inputs.policies || e.pods.recalled
+	return e.engine.Workloads(), (e.gate.inputs.policies || e.pods.recalled) && !e.gate.inputs.recovering
 }
 
 // Limits are those of the attached pods that have any, by the host's ends of their links. known: the datastore was read;
@@ -102,7 +106,7 @@ func (e *Enforcer) Workloads() (pods []model.Workload, known bool) {
 func (e *Enforcer) Limits() (limits map[string]model.Limits, known bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.pods.limits(), e.gate.inputs.policies && !e.pods.recalled
+	return e.pods.limits(), e.gate.inputs.policies && !e.pods.recalled && !e.gate.inputs.recovering
 }
 
 // Counters say how much met each rule of the policies in force here; none before Use.

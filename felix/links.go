@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
+	"strings"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -13,26 +13,27 @@ import (
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
-// Orphans fills in the addresses of pods' links that stand in the kernel and are in no
-// journal (it was lost): what the routes of our protocol number lead to them. Their pods
-// may be running, so that their routes must stay (I3) until a DEL or GC names them.
-// Links without such a route are left out.
-func Orphans(links []model.Endpoint, protocol int) ([]model.Endpoint, error) {
-	if len(links) == 0 {
+// linkPrefix begins the name of the host end of every pod's link.
+const linkPrefix = "cali"
+
+// PodLinks returns the host ends of the pods' links in the kernel: name, MTU, and the addresses of the host routes
+// of our protocol number.
+func PodLinks(protocol int) ([]model.Endpoint, error) {
+	links, err := nlmsg.Repeat(netlink.LinkList)
+	if err != nil {
+		return nil, fmt.Errorf("list links: %w", err)
+	}
+	var out []model.Endpoint
+	byIndex := map[int]int{}
+	for _, l := range links {
+		if attrs := l.Attrs(); strings.HasPrefix(attrs.Name, linkPrefix) {
+			byIndex[attrs.Index] = len(out)
+			out = append(out, model.Endpoint{HostInterface: attrs.Name, MTU: attrs.MTU})
+		}
+	}
+	if len(out) == 0 {
 		return nil, nil
 	}
-	byIndex := map[int]int{}
-	for i, ep := range links {
-		l, err := netlink.LinkByName(ep.HostInterface)
-		if errors.As(err, &netlink.LinkNotFoundError{}) {
-			continue // it went away meanwhile, and its routes with it
-		}
-		if err != nil {
-			return nil, fmt.Errorf("link %s: %w", ep.HostInterface, err)
-		}
-		byIndex[l.Attrs().Index] = i
-	}
-	out := slices.Clone(links)
 	for _, family := range families {
 		routes, err := mainRoutes(family, protocol)
 		if err != nil {
@@ -40,7 +41,7 @@ func Orphans(links []model.Endpoint, protocol int) ([]model.Endpoint, error) {
 		}
 		for _, r := range routes {
 			i, ours := byIndex[r.LinkIndex]
-			if !ours || r.Dst == nil {
+			if !ours || r.Dst == nil || r.Gw != nil || r.Via != nil { // a route with a gateway was learned from the pod
 				continue
 			}
 			if a, ok := netip.AddrFromSlice(r.Dst.IP); ok {
@@ -50,7 +51,13 @@ func Orphans(links []model.Endpoint, protocol int) ([]model.Endpoint, error) {
 			}
 		}
 	}
-	return slices.DeleteFunc(out, func(ep model.Endpoint) bool { return len(ep.Addresses) == 0 }), nil
+	return out, nil
+}
+
+// LinkExists reports whether the kernel has a link of that name.
+func LinkExists(name string) bool {
+	_, err := netlink.LinkByName(name)
+	return !errors.As(err, &netlink.LinkNotFoundError{})
 }
 
 var families = []int{netlink.FAMILY_V4, netlink.FAMILY_V6}
