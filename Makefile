@@ -14,7 +14,7 @@ KUBERNETES_PACKAGES := gcc libc6-dev busybox-static runc iproute2 iptables nftab
 PACKAGES := gcc libc6-dev help2man iproute2 iptables nftables ipset conntrack ipvsadm iputils-ping tcpdump procps bird2 frr gobgpd graphviz iperf3 prometheus
 VM_PACKAGES := qemu-system-x86 kmod
 
-.PHONY: test-vm test-containerlab image-lab
+.PHONY: test-vm test-containerlab image-lab campaign test-upgrade
 .PHONY: kubernetes cluster-up cluster-down test-cluster bench-cluster conformance
 .PHONY: all build plugins deps test race bench demo lint clean generate manifests image deb
 
@@ -78,6 +78,14 @@ cluster-down:
 ## test-cluster: everything that needs the Kubernetes API, then Causeway on the whole cluster
 test-cluster: kubernetes image plugins
 	deploy/scripts/test-cluster
+
+## campaign: random, overlapping faults under probes, with both datastores and both backends (test/campaign/README.md); ARGS=-help for the options
+campaign: deps build kubernetes
+	$(GO) run ./test/campaign/cmd/campaign $(ARGS)
+
+## test-upgrade: from each release to this tree and back, under traffic; needs the repository's history
+test-upgrade: deps build kubernetes
+	$(GO) test -count=1 -timeout 20m -parallel 8 -v ./test/upgrade
 
 ## bench-cluster: CNI ADD and the API server's load on the cluster, into docs/benchmarks.md (5 minutes)
 bench-cluster: kubernetes image plugins

@@ -369,3 +369,9 @@ func (n *Node) hostPID(inner int) int {
 	})
 	return found
 }
+
+// NewDaemon describes an additional process of the node, such as `causeway bfd`. The caller starts it.
+// The process is not part of Daemons.
+func (n *Node) NewDaemon(name string, argv ...string) *Daemon {
+	return &Daemon{Name: name, node: n, argv: argv}
+}

@@ -1,0 +1,127 @@
+// Package campaign applies random, overlapping faults to a lab of three nodes and two ToRs while probes run, and
+// checks the invariants of docs/architecture.md after each round. README.md describes its use.
+package campaign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Config selects the faults of a run. Faults is required.
+type Config struct {
+	Setup
+	Seed      uint64
+	Stream    uint64   // labs with one seed and different streams get different faults
+	Faults    int      // how many to apply
+	Kinds     []string // the kinds of fault; empty: all
+	KeepGoing bool     // after unexcused packets, go on with the next round
+}
+
+const (
+	faultsPerRound = 30
+	roundLength    = 12 * time.Second // faults begin within this time
+)
+
+// Kinds returns the names of all kinds of fault.
+func Kinds() (names []string) {
+	for _, k := range faultKinds {
+		names = append(names, k.name)
+	}
+	return names
+}
+
+// Run builds a lab and applies the faults in rounds. The seed determines the faults and their planned times.
+func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
+	kinds := slices.DeleteFunc(slices.Clone(faultKinds), func(k faultKind) bool { return len(cfg.Kinds) > 0 && !slices.Contains(cfg.Kinds, k.name) })
+	if len(kinds) < len(cfg.Kinds) {
+		return totals, fmt.Errorf("kinds %q: choose from %q", cfg.Kinds, Kinds())
+	}
+	err = withTestbed(ctx, cfg.Setup, true, func(ctx context.Context, b *testbed) error {
+		random := rand.New(rand.NewPCG(cfg.Seed, cfg.Stream))
+		var failures []error
+		for round := 1; totals.Faults < cfg.Faults; round++ {
+			began := time.Now()
+			faults := b.plan(random, kinds, min(faultsPerRound, cfg.Faults-totals.Faults))
+			totals.Faults += len(faults)
+			// The agent of the last node runs until the last round, so that leaks add up.
+			fresh := b.hosts[choose(totals.Faults == cfg.Faults, len(b.hosts)-1, round%(len(b.hosts)-1))]
+			err := b.runRound(ctx, faults, fresh)
+			packets, wrong := b.checkPackets(ctx, began)
+			totals.Add(packets)
+			if err != nil || wrong != nil {
+				failure := fmt.Errorf("seed %d, round %d: %w\n  faults of the round:%s", cfg.Seed, round, errors.Join(err, wrong), b.history.describe(began, time.Now()))
+				if err != nil || !cfg.KeepGoing {
+					return errors.Join(append(failures, failure)...)
+				}
+				fmt.Fprintln(b.Out, failure)
+				failures = append(failures, fmt.Errorf("seed %d: round %d failed", cfg.Seed, round))
+			}
+			fmt.Fprintf(b.Out, "round %d took %s; so far %s\n", round, time.Since(began).Round(time.Second), totals)
+		}
+		return errors.Join(failures...)
+	})
+	return totals, err
+}
+
+// plan draws the faults of a round. Each round uses a random subset of the kinds (swarm testing): rare combinations
+// become frequent, and most rounds have no fault that excuses a loss.
+func (b *testbed) plan(random *rand.Rand, kinds []faultKind, count int) []*fault {
+	withExcuses := random.IntN(3) == 0
+	var subset []faultKind
+	for len(subset) == 0 {
+		for _, k := range kinds {
+			x, excused := excuseFor(event{kind: k.name}, nil)
+			if random.IntN(3) == 0 && (withExcuses || !excused || x.scope == switchedScope) {
+				subset = append(subset, k)
+			}
+		}
+		withExcuses = true
+	}
+	faults := make([]*fault, count)
+	for i := range faults {
+		kind := subset[random.IntN(len(subset))]
+		faults[i] = &fault{
+			testbed: b, kind: kind, host: b.hosts[random.IntN(len(b.hosts)-choose(kind.restartsAgent, 1, 0))],
+			delay: time.Duration(random.Int64N(int64(roundLength) * int64(count) / faultsPerRound)), variant: random.IntN(1 << 20), fraction: random.Float64(),
+		}
+	}
+	return faults
+}
+
+// runRound applies the faults, waits for the lab to recover, and checks the state of the nodes.
+func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) error {
+	began := time.Now()
+	var injected, cni sync.WaitGroup
+	for _, f := range faults {
+		f.cni = &cni
+		injected.Go(func() {
+			sleep(ctx, f.delay)
+			if err := f.kind.inject(ctx, f); err != nil {
+				b.failed.add(fmt.Errorf("apply %s: %w", f.kind.name, err))
+			}
+		})
+	}
+	injected.Wait()
+	cni.Wait()
+	for _, check := range []func(context.Context) error{
+		func(context.Context) error { return b.failed.err() },
+		func(ctx context.Context) error { return b.awaitConverged(ctx, repairTime) },
+		b.checkAddresses,
+		b.checkConnections,
+		b.checkGrowth,
+		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
+		func(ctx context.Context) error { return b.checkFreshAgent(ctx, fresh) },
+		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
+		func(context.Context) error { return b.failed.err() },
+	} {
+		if err := check(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+// Command campaign runs the fault campaign of test/campaign, with one lab for each datastore and backend.
+// Run it as root from the root of the repository.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/causeway-net/causeway/test/campaign"
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
+	"github.com/causeway-net/causeway/test/lab"
+)
+
+var allLabs = []string{"folder-iptables", "folder-nftables", "kubernetes-iptables", "kubernetes-nftables"}
+
+var (
+	seed      = flag.Uint64("seed", 0, "seed of the faults; 0: a random one")
+	faults    = flag.Int("faults", 300, "number of faults for each lab")
+	labs      = flag.String("labs", strings.Join(allLabs, ","), "labs to run at the same time: datastore and first backend")
+	kinds     = flag.String("kinds", "", "apply only these kinds of fault, of: "+strings.Join(campaign.Kinds(), ","))
+	keepGoing = flag.Bool("keep-going", false, "go on after a round with unexcused packets")
+	bin       = flag.String("bin", "bin", "directory of the binaries")
+	logs      = flag.String("logs", filepath.Join(os.TempDir(), "causeway-campaign-logs"), "directory for the logs of a failed lab")
+	child     = flag.String("child", "", "internal: run this lab in this process")
+)
+
+func main() {
+	lab.Reexec()
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	run := runAll
+	if *child != "" {
+		run = runOne
+	}
+	err := run(ctx)
+	stop()
+	if err != nil {
+		fmt.Println("FAIL:", err)
+		os.Exit(1)
+	}
+}
+
+// runAll starts one process for each lab. Each has its own network namespace, for its API server.
+func runAll(ctx context.Context) error {
+	names := strings.Split(*labs, ",")
+	for _, name := range names {
+		if !slices.Contains(allLabs, name) {
+			return fmt.Errorf("-labs: unknown lab %q; choose from %s", name, strings.Join(allLabs, ","))
+		}
+	}
+	if *faults < 1 {
+		return fmt.Errorf("-faults %d: want 1 or more", *faults)
+	}
+	if *seed == 0 {
+		*seed = rand.Uint64N(1e9) + 1
+	}
+	fmt.Println("seed", *seed)
+	var running sync.WaitGroup
+	totals, errs := make([]campaign.Totals, len(names)), make([]error, len(names))
+	for i, name := range names {
+		running.Go(func() {
+			if totals[i], errs[i] = startChild(ctx, name); errs[i] != nil {
+				errs[i] = fmt.Errorf("%s: %w; repeat it with -labs %s -seed %d", name, errs[i], name, *seed)
+			}
+		})
+	}
+	running.Wait()
+	var sum campaign.Totals
+	for _, t := range totals {
+		sum.Add(t)
+	}
+	fmt.Println("total:", sum)
+	return errors.Join(errs...)
+}
+
+// totalsPrefix begins the line on which a child prints its totals as JSON.
+const totalsPrefix = "totals "
+
+func startChild(ctx context.Context, name string) (totals campaign.Totals, err error) {
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", append(slices.Clone(os.Args[1:]), "-child", name, "-seed", fmt.Sprint(*seed))...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.Stderr = os.Stderr
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return totals, err
+	}
+	if err := cmd.Start(); err != nil {
+		return totals, fmt.Errorf("%w (the campaign needs root)", err)
+	}
+	lines := bufio.NewScanner(out)
+	lines.Buffer(nil, 1<<24)
+	for lines.Scan() {
+		if text, ok := strings.CutPrefix(lines.Text(), totalsPrefix); ok {
+			err = json.Unmarshal([]byte(text), &totals)
+		} else {
+			fmt.Printf("%s: %s\n", name, lines.Text())
+		}
+	}
+	return totals, errors.Join(err, cmd.Wait())
+}
+
+func runOne(ctx context.Context) error {
+	datastore, backend, _ := strings.Cut(*child, "-")
+	cfg := campaign.Config{
+		Setup: campaign.Setup{
+			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
+			LogDir: filepath.Join(*logs, *child), Out: os.Stdout,
+		},
+		Seed: *seed, Stream: uint64(slices.Index(allLabs, *child)), Faults: *faults, KeepGoing: *keepGoing,
+		Kinds: strings.FieldsFunc(*kinds, func(r rune) bool { return r == ',' }),
+	}
+	if datastore == "kubernetes" {
+		dir, err := os.MkdirTemp("", "causeway-apiserver-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		if cfg.API, err = apiserver.Start(dir); err != nil {
+			return err
+		}
+		defer cfg.API.Stop()
+	}
+	totals, err := campaign.Run(ctx, cfg)
+	fmt.Print(totalsPrefix)
+	return errors.Join(err, json.NewEncoder(os.Stdout).Encode(totals))
+}

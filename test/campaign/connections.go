@@ -1,0 +1,108 @@
+package campaign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/causeway-net/causeway/test/lab"
+)
+
+func dial(from *lab.Pod, network string, to netip.AddrPort) (conn net.Conn, err error) {
+	err = from.Do(func() (err error) {
+		// No keepalives: their loss during an excused fault would close the connection.
+		conn, err = (&net.Dialer{Timeout: recoveryTimeout, KeepAlive: -1}).Dial(network, to.String())
+		return err
+	})
+	return conn, err
+}
+
+// exchange sends one packet and waits for its return.
+func exchange(conn net.Conn, timeout time.Duration) error {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+		return err
+	}
+	if _, err := conn.Write(payload(unrecorded, true)); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(conn, make([]byte, payloadSize))
+	return err
+}
+
+// reach waits until a client gets a reply from each address of a server.
+func reach(ctx context.Context, client, server *lab.Pod) error {
+	for _, address := range server.Addresses {
+		err := await(ctx, fmt.Sprintf("%s reaches %s at %s", client, server, address.Addr()), func() error {
+			conn, err := dial(client, "udp", netip.AddrPortFrom(address.Addr(), portAllowed))
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			return exchange(conn, 500*time.Millisecond)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// serveTCP returns all data that connections to portAllowed send.
+func (ps *probes) serveTCP(pod *lab.Pod) error {
+	return pod.Do(func() error {
+		for _, network := range []string{"tcp4", "tcp6"} {
+			listener, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), network, fmt.Sprint(":", portAllowed))
+			if err != nil {
+				return err
+			}
+			ps.track(pod, listener)
+			go func() {
+				for {
+					conn, err := listener.Accept()
+					if err != nil {
+						return
+					}
+					ps.track(pod, conn)
+					go io.Copy(conn, conn)
+				}
+			}()
+		}
+		return nil
+	})
+}
+
+func (ps *probes) connectTCP(client, server *lab.Pod) error {
+	for _, address := range server.Addresses {
+		conn, err := dial(client, "tcp", netip.AddrPortFrom(address.Addr(), portAllowed))
+		if err != nil {
+			return err
+		}
+		ps.track(client, conn)
+		ps.tcp = append(ps.tcp, conn)
+	}
+	return nil
+}
+
+// checkConnections returns nil if the TCP connections from the start of the run still work, and all short-lived pods are reachable.
+func (b *testbed) checkConnections(ctx context.Context) error {
+	var errs []error
+	for _, conn := range b.probes.tcp {
+		if err := exchange(conn, recoveryTimeout); err != nil {
+			errs = append(errs, fmt.Errorf("established TCP connection: %w", err))
+		}
+	}
+	for _, to := range b.hosts {
+		for _, pod := range to.transient {
+			for _, from := range b.probes.senders(to) {
+				if err := reach(ctx, from.client, pod); err != nil {
+					return errors.Join(append(errs, err)...)
+				}
+			}
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,105 @@
+package campaign
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/causeway-net/causeway/test/lab"
+)
+
+// This file has all rules by which a fault excuses a wrong result. A fault that has no rule here excuses nothing:
+// restarts and stalls of agent and speaker, edits of policies, filters and pools, a change of the backend, a broken
+// state directory and an unavailable datastore must not cost one packet.
+
+// excuse is a period in which some probes may have a wrong result. It starts with the fault. It ends when, after the
+// fault, the nodes have had the level until for grace without interruption: a dead agent cannot repair anything.
+type excuse struct {
+	loss      bool // allowed packets may be lost
+	forbidden bool // forbidden packets may pass
+	scope     scope
+	until     level
+	grace     time.Duration
+}
+
+type scope int
+
+const (
+	nodeScope     scope = iota // packets from or to the pods of the fault's node; the excuse waits for that node
+	fabricScope                // packets between nodes, from or to the fault's node if it has one; it waits for all nodes
+	switchedScope              // packets to portSwitched; it waits for all nodes
+)
+
+const (
+	// repairTime is the time that a healthy agent has to act on a notification.
+	repairTime = 2 * time.Second
+	// bfdTolerance is the absence of the BFD process that no peer may notice: the detection time of 3 s, minus one
+	// interval before and one after it.
+	bfdTolerance = time.Second
+)
+
+// excuseFor returns the excuse of a fault, if it has one. others are the faults from its beginning until the fabric has converged again.
+func excuseFor(e event, others []event) (excuse, bool) {
+	convergence := excuse{loss: true, scope: fabricScope, until: converged, grace: repairTime}
+	switch e.kind {
+	case rulesRemoved:
+		// Without rules nothing filters. With half of the rules, packets are dropped.
+		return excuse{loss: true, forbidden: true, scope: nodeScope, until: ready, grace: repairTime}, true
+	case setsFlushed:
+		// The kernel has no notification for ipsets; the next resync repairs them.
+		return excuse{loss: true, forbidden: true, scope: nodeScope, until: ready, grace: resync + repairTime}, true
+	case routesRemoved:
+		// An agent that starts meanwhile has to receive the routes from its peers first.
+		return excuse{loss: true, scope: nodeScope, until: converged, grace: repairTime}, true
+	case sysctlReset:
+		return excuse{loss: true, scope: nodeScope, until: ready, grace: repairTime}, true
+	case linkFlap:
+		// The other nodes send to the ToR until its withdrawal reaches their kernels.
+		return convergence, true
+	case bfdKill, bfdStop, bfdStall:
+		// A long silence is a dead path by definition. Restarts in quick succession add up.
+		return convergence, bfdAbsence(e, others) > bfdTolerance
+	case torRestart:
+		// RFC 4724 covers the restart of one end of a session, once. The ToR has no routes of a node that is down,
+		// and stale routes do not survive a second restart.
+		return convergence, slices.ContainsFunc(others, func(o event) bool { return o != e && interruptsBGP(o) })
+	case policySwitch:
+		// Either verdict is right until all agents have applied the change.
+		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime}, true
+	case freshAgent:
+		// The check removes all of the agent's objects from the kernel.
+		return excuse{loss: true, forbidden: true, scope: nodeScope, until: converged, grace: time.Second / 2}, true
+	}
+	return excuse{}, false
+}
+
+func interruptsBGP(e event) bool {
+	return slices.Contains([]string{agentKill, agentStop, agentStall, speakerKill, speakerStop, speakerStall, backendSwitch,
+		stateReadOnly, stateLost, torRestart, processExit}, e.kind)
+}
+
+// bfdAbsence returns the length of a fault of the BFD process, joined with the faults that follow it within bfdTolerance.
+func bfdAbsence(e event, others []event) time.Duration {
+	end := e.end
+	for _, o := range others {
+		if o.host == e.host && slices.Contains([]string{bfdKill, bfdStop, bfdStall}, o.kind) && o.overlaps(e.begin, end.Add(bfdTolerance)) {
+			end = latest(end, o.end)
+		}
+	}
+	return end.Sub(e.begin)
+}
+
+// processExit is the kind of an exit that no fault requested.
+const processExit = "exit"
+
+// processExited records the exit of a process. The only excuse: an agent does not start without its directory of
+// manifests, because that may be an unmounted file system.
+func (b *testbed) processExited(h *host, p *process, started time.Time, exit string) {
+	h.health.disturb()()
+	b.history.record(processExit, h, p.daemon.Name+": "+exit)()
+	now := time.Now()
+	away := slices.ContainsFunc(b.history.between(started, now), func(e event) bool { return e.kind == datastoreAway })
+	if p != h.agent || b.API != nil || !away || now.Sub(started) > lab.Slow(5*time.Second) {
+		b.failed.add(fmt.Errorf("%s: %s exited at %s: %s", h, p.daemon.Name, now.Format(clock), exit))
+	}
+}

@@ -1,0 +1,45 @@
+# Every node has one uplink to an FRR ToR and one to a BIRD ToR. Links are 10.TOR.NODE.0/31 and fd00:TOR:NODE::/64.
+# The ToRs have static routes to the nodes' loopbacks.
+name: campaign
+topology:
+  defaults: {kind: linux, network-mode: none}
+  nodes:
+    tor1:
+      image: frr-lab:dev
+      binds: ["daemons:/etc/frr/daemons:ro", "vtysh.conf:/etc/frr/vtysh.conf:ro", "tor1.conf:/etc/frr/frr.conf:ro"]
+    tor2:
+      image: bird-lab:dev
+      cmd: /usr/sbin/bird -f -R -c /etc/bird/bird.conf -s /run/bird/bird.ctl
+      binds: ["tor2.conf:/etc/bird/bird.conf:ro"]
+      exec:
+{{- range .Nodes}}
+        - ip address add 10.2.{{.}}.0/31 dev eth{{.}}
+        - ip address add fd00:2:{{.}}::1/64 dev eth{{.}}
+{{- end}}
+{{- range .Nodes}}
+    n{{.}}:
+      image: causeway-lab:dev
+      binds: ["shared:/etc/causeway/shared"]
+      env:
+        CAUSEWAY_NODE_NAME: n{{.}}
+        CAUSEWAY_RESYNC: {{$.Resync}}
+{{- if $.Kubernetes}}
+        CAUSEWAY_DATASTORE: kubernetes
+        CAUSEWAY_KUBECONFIG: /etc/causeway/shared/n{{.}}.kubeconfig
+{{- else}}
+        CAUSEWAY_DATASTORE: file:///etc/causeway/shared/manifests?shared=true
+{{- end}}
+      exec:
+        - mount -t tmpfs -o size=1m,mode=700 state /var/lib/causeway
+        - ip address add 10.0.0.1{{.}}/32 dev lo
+        - ip address add fd00::1{{.}}/128 dev lo
+        - ip address add 10.1.{{.}}.1/31 dev eth1
+        - ip address add fd00:1:{{.}}::2/64 dev eth1
+        - ip address add 10.2.{{.}}.1/31 dev eth2
+        - ip address add fd00:2:{{.}}::2/64 dev eth2
+{{- end}}
+  links:
+{{- range .Nodes}}
+    - {endpoints: ["tor1:eth{{.}}", "n{{.}}:eth1"], mtu: 1500}
+    - {endpoints: ["tor2:eth{{.}}", "n{{.}}:eth2"], mtu: 1500}
+{{- end}}

@@ -1,0 +1,60 @@
+package campaign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+)
+
+// usage is the resource use of a process.
+type usage struct {
+	descriptors int
+	memoryKiB   int // RssAnon
+}
+
+// A process may exceed its first measurement by these amounts. The Go runtime returns memory slowly.
+const (
+	descriptorAllowance = 12
+	memoryAllowanceKiB  = 48 << 10
+)
+
+func measure(pid int) (usage, error) {
+	descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
+	if err != nil {
+		return usage{}, err
+	}
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return usage{}, err
+	}
+	u := usage{descriptors: len(descriptors)}
+	_, rest, _ := strings.Cut(string(status), "RssAnon:")
+	_, err = fmt.Sscan(rest, &u.memoryKiB)
+	return u, err
+}
+
+// checkGrowth compares agents, speakers and BFD processes with their use at their first quiet period.
+func (b *testbed) checkGrowth(ctx context.Context) error {
+	return await(ctx, "memory and descriptors", func() error {
+		var errs []error
+		for _, h := range b.hosts {
+			current := map[int]usage{}
+			for name, pid := range map[string]int{"agent": h.agent.currentPID(), "speaker": h.speakerPID(), "BFD process": h.bfd.currentPID()} {
+				now, err := measure(pid)
+				if err != nil {
+					return fmt.Errorf("%s of %s: %w", name, h, err)
+				}
+				first, known := h.usage[pid]
+				first = choose(known, first, now)
+				if now.descriptors > first.descriptors+descriptorAllowance || now.memoryKiB > first.memoryKiB+memoryAllowanceKiB {
+					errs = append(errs, fmt.Errorf("%s of %s grew from %+v to %+v", name, h, first, now))
+				}
+				current[pid] = first
+			}
+			h.usage = current
+		}
+		return errors.Join(errs...)
+	})
+}

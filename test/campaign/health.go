@@ -1,0 +1,161 @@
+package campaign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/topology/fabric"
+)
+
+// level is the health of a node. Each level includes the ones before it.
+type level int
+
+const (
+	down      level = iota
+	ready           // the agent is Ready, has its datastore, and has applied all policies
+	converged       // all BGP and BFD sessions are up, and all routes are in the kernel
+)
+
+// sessions is the number of BGP sessions of a node: two ToRs, two families.
+const sessions = 4
+
+// change is the moment at which a node reached a level.
+type change struct {
+	at    time.Time
+	level level
+}
+
+// health is the timeline of a node's level.
+type health struct {
+	node *lab.Node
+	bfd  bool
+
+	mu        sync.Mutex
+	changes   []change
+	sampled   time.Time // start of the last query
+	reason    error     // why the node is not converged
+	disturbed int       // faults that disable the agent right now
+	epoch     int       // counts the beginnings of such faults
+}
+
+// monitor queries the agent's status until ctx ends.
+func (h *health) monitor(ctx context.Context) {
+	for ctx.Err() == nil {
+		h.mu.Lock()
+		epoch, began := h.epoch, time.Now()
+		h.mu.Unlock()
+		query, cancel := context.WithTimeout(ctx, lab.Slow(time.Second))
+		st, err := fabric.Status(query, h.node)
+		cancel()
+		now := down
+		if err == nil {
+			now, err = levelOf(st, h.bfd)
+		}
+		h.mu.Lock()
+		if h.disturbed == 0 && h.epoch == epoch {
+			h.set(now)
+		}
+		h.sampled, h.reason = began, err
+		h.mu.Unlock()
+		sleep(ctx, 250*time.Millisecond)
+	}
+}
+
+func levelOf(st status.Status, bfd bool) (level, error) {
+	switch {
+	case !st.Ready:
+		return down, errors.New(st.NotReady)
+	case st.Source.Error != "":
+		return down, errors.New(st.Source.Error)
+	case !st.Policy.Synced || st.Policy.Waiting || st.Policy.Error != "":
+		return down, fmt.Errorf("policy is not applied: %s %s", st.Policy.Missing, st.Policy.Error)
+	case len(st.Peers) != sessions:
+		return ready, fmt.Errorf("%d peers, want %d", len(st.Peers), sessions)
+	}
+	for _, p := range st.Peers {
+		if p.State != "Established" || bfd && (p.BFD == nil || p.BFD.State != "Up") {
+			return ready, fmt.Errorf("peer %s is %s %s, BFD %v", p.Address, p.State, p.Error, p.BFD)
+		}
+	}
+	if !st.Speaker.Synced || st.Routes.Stale > 0 {
+		return ready, fmt.Errorf("routes are not in sync; %d are stale", st.Routes.Stale)
+	}
+	return converged, nil
+}
+
+// set is called with mu held.
+func (h *health) set(l level) {
+	if len(h.changes) == 0 || h.changes[len(h.changes)-1].level != l {
+		h.changes = append(h.changes, change{time.Now(), l})
+	}
+}
+
+// disturb marks the node as down until end is called. A restart can be shorter than the interval of the queries.
+func (h *health) disturb() (end func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.disturbed++
+	h.epoch++
+	h.set(down)
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.disturbed--
+		h.epoch++
+	}
+}
+
+func (h *health) trouble() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.reason == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", h.node, h.reason)
+}
+
+// stableAt returns the end of the first period of length d after since in which the node has at least that level.
+// The result is false if there is no such period yet.
+func (h *health) stableAt(since time.Time, want level, d time.Duration) (time.Time, bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	start, good := since, false
+	for _, c := range h.changes {
+		if good && c.at.After(start.Add(d)) {
+			break
+		}
+		if !good && c.level >= want {
+			start = latest(since, c.at)
+		}
+		good = c.level >= want
+	}
+	end := start.Add(d)
+	return end, good && h.sampled.After(end)
+}
+
+// stableAt is health.stableAt for a period that all hosts share.
+func stableAt(hosts []*host, since time.Time, want level, d time.Duration) (time.Time, bool) {
+	for {
+		var ends []time.Time
+		for _, h := range hosts {
+			end, ok := h.health.stableAt(since, want, d)
+			if !ok {
+				return time.Time{}, false
+			}
+			ends = append(ends, end)
+		}
+		end := slices.MaxFunc(ends, time.Time.Compare)
+		if end.Equal(since.Add(d)) {
+			return end, true
+		}
+		since = end.Add(-d)
+	}
+}
+
+func latest(a, b time.Time) time.Time { return choose(a.After(b), a, b) }

@@ -1,0 +1,147 @@
+package campaign
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/causeway-net/causeway/test/lab"
+)
+
+// host is a node with its supervised processes and its pods.
+type host struct {
+	node   *lab.Node
+	agent  *process
+	bfd    *process // nil in a lab without BFD
+	health health
+	usage  map[int]usage // the first measurement of each process, by PID
+
+	client, server, open *lab.Pod // the probes' pods
+
+	podsMu    sync.Mutex
+	transient []*lab.Pod // short-lived pods that are attached, oldest first
+
+	stateMu, linkMu sync.Mutex // held by the fault that has broken the state directory or an uplink
+}
+
+func newHost(n *lab.Node, bfd bool) *host {
+	h := &host{node: n, agent: &process{daemon: n.Daemon("agent")}, usage: map[int]usage{}}
+	h.health.node, h.health.bfd = n, bfd
+	if bfd {
+		h.bfd = &process{daemon: n.NewDaemon("bfd", "causeway", "bfd")}
+	}
+	return h
+}
+
+func (h *host) String() string { return h.node.Name() }
+
+func (h *host) start(ctx context.Context, b *testbed) error {
+	// The probes open hundreds of connections a second. Short timeouts keep the conntrack table small.
+	if _, err := h.node.Exec(ctx, "sysctl", "-w", "net.netfilter.nf_conntrack_udp_timeout=3"); err != nil {
+		return err
+	}
+	for _, p := range []*process{h.bfd, h.agent} {
+		if p == nil {
+			continue
+		}
+		if err := p.start(ctx); err != nil {
+			return err
+		}
+		b.background.Go(func() {
+			p.supervise(ctx, func(started time.Time, exit string) { b.processExited(h, p, started, exit) })
+		})
+	}
+	b.background.Go(func() { h.health.monitor(ctx) })
+	return nil
+}
+
+// speakerPID returns the PID of the agent's speaker, or 0.
+func (h *host) speakerPID() int {
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", h.agent.pid.Load()))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list) // the thread may have ended
+		for child := range strings.FieldsSeq(string(children)) {
+			if args, _ := os.ReadFile("/proc/" + child + "/cmdline"); bytes.Contains(args, []byte("\x00speaker")) {
+				pid, _ := strconv.Atoi(child)
+				return pid
+			}
+		}
+	}
+	return 0
+}
+
+// process is a daemon that is started again when it exits, as kubelet or systemd does.
+type process struct {
+	daemon *lab.Daemon
+	pid    atomic.Int64 // 0 while the process is down
+	mu     sync.Mutex   // held while a fault keeps the process down
+}
+
+func (p *process) start(ctx context.Context) error {
+	if err := p.daemon.Start(ctx); err != nil {
+		return err
+	}
+	st, err := p.daemon.Status(ctx)
+	p.pid.Store(int64(st.PID))
+	return err
+}
+
+// supervise restarts the process after each exit that no fault caused, and reports that exit.
+func (p *process) supervise(ctx context.Context, exited func(started time.Time, exit string)) {
+	for ctx.Err() == nil {
+		if p.daemon.Wait(ctx) == nil {
+			p.mu.Lock()
+			if st, err := p.daemon.Status(ctx); err == nil && !st.Running {
+				p.pid.Store(0)
+				exited(st.Started, st.Exit)
+				if err := p.start(ctx); err != nil && ctx.Err() == nil {
+					exited(time.Now(), err.Error())
+				}
+			}
+			p.mu.Unlock()
+		}
+		sleep(ctx, 300*time.Millisecond)
+	}
+}
+
+// restart ends the process with SIGTERM or SIGKILL, calls whileDown, and starts the process again.
+func (p *process) restart(ctx context.Context, signal syscall.Signal, whileDown func() error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pid.Store(0)
+	end := choose(signal == syscall.SIGKILL, p.daemon.Kill, p.daemon.Stop)
+	if err := end(ctx); err != nil {
+		// The process may have exited by itself just now.
+		if st, statusErr := p.daemon.Status(ctx); statusErr != nil || st.Running {
+			return err
+		}
+	}
+	if err := whileDown(); err != nil {
+		return err
+	}
+	return p.start(ctx)
+}
+
+// findProcess waits until pid returns a running process. The handle is a pidfd, so a reused PID gets no signal.
+func findProcess(ctx context.Context, name string, pid func() int) (found *os.Process, err error) {
+	err = await(ctx, name, func() (err error) {
+		id := pid()
+		if id == 0 {
+			return fmt.Errorf("the %s does not run", name)
+		}
+		found, err = os.FindProcess(id)
+		return err
+	})
+	return found, err
+}
+
+// currentPID returns the PID on this machine, or 0.
+func (p *process) currentPID() int { return int(p.pid.Load()) }

@@ -1,0 +1,204 @@
+package campaign
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/topology/fabric"
+)
+
+// freshAgent is the kind of the event that records checkFreshAgent.
+const freshAgent = "fresh-agent"
+
+// removeEverything deletes all of the agent's objects except the pods' links.
+const removeEverything = `nft flush ruleset; ipset destroy; ip route flush proto 82; ip -6 route flush proto 82
+ip link delete vxlan.calico; ip link delete vxlan-v6.calico; true`
+
+// checkFreshAgent compares the node's kernel state with the state that a new agent builds from nothing (I5).
+func (b *testbed) checkFreshAgent(ctx context.Context, h *host) error {
+	if err := b.keepBackend(ctx, h); err != nil {
+		return err
+	}
+	if err := b.awaitSettled(ctx); err != nil {
+		return err
+	}
+	before, err := h.kernelState(ctx)
+	if err != nil {
+		return err
+	}
+	end, healthy := b.history.record(freshAgent, h, ""), h.health.disturb()
+	err = h.agent.restart(ctx, syscall.SIGTERM, func() error {
+		_, err := h.node.Exec(ctx, "sh", "-c", removeEverything)
+		return err
+	})
+	healthy()
+	end()
+	if err != nil {
+		return err
+	}
+	if err := b.awaitConverged(ctx, 0); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lab.Slow(5*resync))
+	defer cancel()
+	return await(ctx, "kernel state of "+h.String(), func() error {
+		after, err := h.kernelState(context.WithoutCancel(ctx)) // the timeout must not hide the difference
+		if err != nil {
+			return err
+		}
+		return compareLines(before, after)
+	})
+}
+
+// keepBackend sets nftablesMode to the backend of the host's running agent, so that the next agent uses the same one.
+func (b *testbed) keepBackend(ctx context.Context, h *host) error {
+	return await(ctx, "backend of "+h.String(), func() error {
+		st, err := fabric.Status(ctx, h.node)
+		if nftables := st.Policy.Backend == "nftables"; err == nil && nftables != b.settings.nftables {
+			b.settings.nftables = nftables
+			return b.store.apply(ctx, b.settings.felix(), 0)
+		}
+		return err
+	})
+}
+
+// awaitSettled waits until no agent has a change of encapsulation in progress. Old devices are removed after a delay.
+func (b *testbed) awaitSettled(ctx context.Context) error {
+	return await(ctx, "encapsulation", func() error {
+		for _, h := range b.hosts {
+			st, err := fabric.Status(ctx, h.node)
+			if err != nil {
+				return err
+			}
+			if e := st.Encapsulation; e.Waiting != "" || e.Error != "" {
+				return fmt.Errorf("%s: %s %s", h, e.Waiting, e.Error)
+			}
+		}
+		return nil
+	})
+}
+
+// compareLines returns the lines that only one of two sorted lists has.
+func compareLines(before, after []string) error {
+	const maxLines = 20
+	var lines []string
+	for _, side := range []struct {
+		label      string
+		has, lacks []string
+	}{{"only before", before, after}, {"only with a fresh agent", after, before}} {
+		for _, line := range side.has {
+			if _, found := slices.BinarySearch(side.lacks, line); !found {
+				lines = append(lines, fmt.Sprintf("%s: %.300s", side.label, line))
+			}
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d lines differ:\n    %s", len(lines), strings.Join(lines[:min(len(lines), maxLines)], "\n    "))
+}
+
+// kernelDumps are the commands that list the agent's objects, each with the function that makes comparable lines of its output.
+var kernelDumps = []struct {
+	script string
+	lines  func(string) ([]string, error)
+}{
+	{"ip -o route show proto 82", routeLines},
+	{"ip -o -6 route show proto 82", routeLines},
+	{"ip -br address | awk '/^(cali|vxlan)/ {print $1, $3}'; bridge fdb | grep vxlan; ip neigh show nud permanent", plainLines},
+	{"cd /proc/sys/net; grep -H . ipv[46]/conf/all/forwarding ipv[46]/conf/cali*/forwarding ipv4/conf/cali*/proxy_arp ipv4/conf/cali*/rp_filter", plainLines},
+	{`ipset save | awk '{print $1, $2, $3}'`, plainLines},
+	{"iptables-save", iptablesLines},
+	{"ip6tables-save", iptablesLines},
+	{`nft list tables | while read -r _ family name; do case $name in causeway*) nft -j -s list table $family $name; esac; done`, nftablesLines},
+}
+
+// kernelState returns the agent's routes, links, sysctls, sets and rules as sorted lines.
+func (h *host) kernelState(ctx context.Context) ([]string, error) {
+	var state []string
+	for i, dump := range kernelDumps {
+		text, err := h.node.Exec(ctx, "sh", "-c", dump.script)
+		if err != nil {
+			return nil, err
+		}
+		lines, err := dump.lines(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", dump.script, err)
+		}
+		for _, line := range lines {
+			state = append(state, fmt.Sprint(i, " ", line))
+		}
+	}
+	slices.Sort(state)
+	return state, nil
+}
+
+func plainLines(text string) ([]string, error) {
+	return strings.Split(strings.TrimSpace(text), "\n"), nil
+}
+
+// routeLines sorts the next hops of each route.
+func routeLines(text string) (out []string, _ error) {
+	for line := range strings.Lines(text) {
+		parts := strings.Split(line, `\`)
+		for i := range parts {
+			parts[i] = strings.TrimSpace(parts[i])
+		}
+		slices.Sort(parts[1:])
+		out = append(out, strings.Join(parts, " "))
+	}
+	return out, nil
+}
+
+// iptablesLines returns the chains of the agent, and all rules with their position in the chain.
+func iptablesLines(text string) (out []string, _ error) {
+	table, position := "", map[string]int{}
+	for line := range strings.Lines(text) {
+		switch fields := strings.Fields(line); {
+		case strings.HasPrefix(line, "*"):
+			table = fields[0]
+		case strings.HasPrefix(line, ":cali"):
+			out = append(out, table+" "+fields[0])
+		case strings.HasPrefix(line, "-A "):
+			position[table+fields[1]]++
+			out = append(out, fmt.Sprint(table, " ", position[table+fields[1]], " ", strings.TrimSpace(line)))
+		}
+	}
+	return out, nil
+}
+
+// nftablesLines returns one line for each object and each set element. A rule has its position instead of its handle.
+func nftablesLines(text string) (out []string, _ error) {
+	position := map[string]int{}
+	for decoder := json.NewDecoder(strings.NewReader(text)); decoder.More(); {
+		var table struct{ Nftables []map[string]map[string]any }
+		if err := decoder.Decode(&table); err != nil {
+			return nil, err
+		}
+		for _, entry := range table.Nftables {
+			for kind, fields := range entry {
+				delete(fields, "handle")
+				if kind == "rule" {
+					chain := fmt.Sprint(fields["table"], fields["chain"])
+					position[chain]++
+					fields["position"] = position[chain]
+				}
+				elements, _ := fields["elem"].([]any)
+				delete(fields, "elem")
+				if fields["name"] == "transaction" {
+					elements = nil // the random mark of the agent's last write
+				}
+				for _, element := range elements {
+					out = append(out, fmt.Sprint("element ", fields["name"], " ", element))
+				}
+				out = append(out, fmt.Sprint(kind, " ", fields))
+			}
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,84 @@
+package campaign
+
+import (
+	"context"
+	"io"
+	"net"
+	"sync"
+
+	"github.com/causeway-net/causeway/test/lab"
+)
+
+// apiAddress is the API server's address in the campaign's network namespace, and the proxy's address in each node.
+const apiAddress = "127.0.0.1:6443"
+
+// proxy forwards the agents' connections to the API server. The lab needs no management network that way.
+type proxy struct {
+	mu     sync.Mutex
+	closed bool
+	conns  map[net.Conn]bool
+}
+
+func newProxy() *proxy { return &proxy{conns: map[net.Conn]bool{}} }
+
+// listen accepts connections inside the node until ctx ends.
+func (p *proxy) listen(ctx context.Context, node *lab.Node, background *sync.WaitGroup) error {
+	var listener net.Listener
+	err := node.Do(func() (err error) {
+		listener, err = net.Listen("tcp", apiAddress)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() {
+		listener.Close()
+		p.setOpen(false)
+	})
+	background.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go p.forward(conn)
+		}
+	})
+	return nil
+}
+
+func (p *proxy) forward(agent net.Conn) {
+	defer agent.Close()
+	p.mu.Lock()
+	closed := p.closed
+	p.conns[agent] = true
+	p.mu.Unlock()
+	defer func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.conns, agent)
+	}()
+	if closed {
+		return
+	}
+	server, err := net.Dial("tcp", apiAddress)
+	if err != nil {
+		return
+	}
+	go func() {
+		defer server.Close()
+		io.Copy(server, agent)
+	}()
+	io.Copy(agent, server)
+}
+
+// setOpen with false closes all connections and refuses new ones.
+func (p *proxy) setOpen(open bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed = !open; p.closed {
+		for conn := range p.conns {
+			conn.Close()
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package campaign
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"text/template"
+	"time"
+
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/topology/fabric"
+)
+
+//go:embed fabric
+var fabricTemplates embed.FS
+
+const (
+	resync = 4 * time.Second // --resync of the agents
+	// recoveryTimeout bounds every wait for the lab. It exceeds a ToR's restart and the longest idle hold time after BFD flaps.
+	recoveryTimeout = 150 * time.Second
+)
+
+// Setup describes a lab. Name, BinDir and Out are required.
+type Setup struct {
+	Name     string
+	BinDir   string            // binaries of `make build plugins`
+	API      *apiserver.Server // an empty API server as the datastore; nil: a directory of manifests
+	Deploy   string            // the repository's directory deploy; required with API
+	NFTables bool              // the first backend is nftables
+	LogDir   string            // optional: receives the logs of all daemons after a failure
+	Out      io.Writer
+}
+
+// testbed is a running lab with its pods, its probes and the history of its faults.
+type testbed struct {
+	Setup
+	lab     *lab.Lab
+	hosts   []*host
+	store   datastore
+	probes  *probes
+	pods    *addressBook
+	history history
+	failed  violations
+
+	kubernetes *kubernetes // nil with a directory
+
+	settingsMu sync.Mutex
+	settings   settings
+
+	torMu, datastoreMu sync.Mutex // held by the fault that has taken down a ToR or the datastore
+	background         sync.WaitGroup
+}
+
+// withTestbed builds the lab, calls f, and removes the lab.
+func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context, *testbed) error) (err error) {
+	dir, err := os.MkdirTemp("", "causeway-campaign-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, nftables: s.NFTables}}
+	topology, err := b.writeTopology(dir)
+	if err != nil {
+		return err
+	}
+	b.lab, err = lab.Up(ctx, topology, lab.Options{Name: s.Name, BinDir: s.BinDir, Ephemeral: true, NoAgents: true})
+	if err != nil {
+		return err
+	}
+	running, stop := context.WithCancel(ctx)
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, b.saveLogs(ctx))
+		}
+		stop()
+		b.background.Wait()
+		err = errors.Join(err, b.lab.Down(context.WithoutCancel(ctx)))
+	}()
+	if err := b.start(running); err != nil {
+		return fmt.Errorf("start the lab: %w", err)
+	}
+	return f(running, b)
+}
+
+var nodeNumbers = []int{1, 2, 3}
+
+func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
+	templates, err := template.ParseFS(fabricTemplates, "fabric/*")
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Kubernetes": b.API != nil, "Resync": resync}
+	for _, t := range templates.Templates() {
+		var text strings.Builder
+		if err := t.Execute(&text, values); err != nil {
+			return nil, err
+		}
+		if err := os.WriteFile(filepath.Join(dir, t.Name()), []byte(text.String()), 0o644); err != nil {
+			return nil, err
+		}
+	}
+	if err := errors.Join(os.Chmod(dir, 0o755), os.MkdirAll(filepath.Join(dir, "shared", "manifests"), 0o755)); err != nil {
+		return nil, err
+	}
+	return lab.Load(filepath.Join(dir, "campaign.clab.yml"))
+}
+
+// start fills the datastore, starts the agents, attaches the probes' pods and starts the probes.
+func (b *testbed) start(ctx context.Context) (err error) {
+	for _, i := range nodeNumbers {
+		b.hosts = append(b.hosts, newHost(b.lab.Node(fmt.Sprint("n", i)), b.settings.bfd))
+	}
+	if b.API == nil {
+		d := &directory{path: filepath.Join(b.lab.Shared("shared"), "manifests")}
+		b.store, err = d, d.writeNodes()
+	} else {
+		b.kubernetes, err = newKubernetes(ctx, b)
+		b.store = b.kubernetes
+	}
+	if err != nil {
+		return err
+	}
+	for _, o := range b.settings.objects() {
+		if err := b.store.apply(ctx, o, 0); err != nil {
+			return err
+		}
+	}
+	for _, h := range b.hosts {
+		if err := h.start(ctx, b); err != nil {
+			return err
+		}
+	}
+	if err := b.awaitConverged(ctx, 0); err != nil {
+		return err
+	}
+	for _, h := range b.hosts {
+		if err := b.addProbePods(ctx, h); err != nil {
+			return err
+		}
+	}
+	b.probes, err = startProbes(ctx, b)
+	return err
+}
+
+// await polls until done returns nil, for recoveryTimeout at most.
+func await(ctx context.Context, name string, done func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, lab.Slow(recoveryTimeout))
+	defer cancel()
+	return fabric.Poll(ctx, name, done)
+}
+
+// awaitConverged returns when all nodes have been converged for d, counted from the call.
+func (b *testbed) awaitConverged(ctx context.Context, d time.Duration) error {
+	since := time.Now()
+	return await(ctx, "convergence", func() error {
+		if _, ok := stableAt(b.hosts, since, converged, d); ok {
+			return nil
+		}
+		errs := []error{errors.New("not stable")}
+		for _, h := range b.hosts {
+			errs = append(errs, h.health.trouble())
+		}
+		return errors.Join(errs...)
+	})
+}
+
+// sleep waits for d or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// saveLogs copies the daemons' logs and the nodes' state to LogDir.
+func (b *testbed) saveLogs(ctx context.Context) error {
+	if b.LogDir == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	var errs []error
+	for _, n := range b.lab.Nodes() {
+		dir := filepath.Join(b.LogDir, n.Name())
+		errs = append(errs, os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(filepath.Join(n.StateDir(), "logs"))))
+		// A ToR lacks some of these commands; their errors are part of the file.
+		state, _ := n.Exec(ctx, "sh", "-c", "exec 2>&1; causewayctl --json status; ip route; ip -6 route; ip -d link; nft list ruleset; ipset save")
+		errs = append(errs, os.WriteFile(filepath.Join(dir, "state.txt"), []byte(state), 0o644))
+	}
+	fmt.Fprintln(b.Out, "logs are in", b.LogDir)
+	return errors.Join(errs...)
+}

@@ -1,0 +1,88 @@
+package campaign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+)
+
+// Upgrade starts a lab with the binaries in oldBin, replaces them node by node with those of s.BinDir, and goes back
+// the same way. The probes run all the time, and no result is excused. Each release deletes pods that the other one added.
+func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err error) {
+	newBin := s.BinDir
+	if s.BinDir, err = os.MkdirTemp("", "causeway-upgrade-"); err != nil {
+		return totals, err
+	}
+	defer os.RemoveAll(s.BinDir)
+	if err := errors.Join(os.Chmod(s.BinDir, 0o755), install(oldBin, s.BinDir)); err != nil {
+		return totals, err
+	}
+	err = withTestbed(ctx, s, false, func(ctx context.Context, b *testbed) error {
+		began := time.Now()
+		for _, h := range b.hosts {
+			if err := errors.Join(b.addTransientPod(ctx, h), b.addTransientPod(ctx, h)); err != nil {
+				return err
+			}
+		}
+		var err error
+		for _, bin := range []string{newBin, oldBin} {
+			if err = b.rollOut(ctx, bin); err != nil {
+				break
+			}
+		}
+		var wrong error
+		totals, wrong = b.checkPackets(ctx, began)
+		if err = errors.Join(err, wrong, b.failed.err()); err != nil {
+			return fmt.Errorf("%w\n  restarts:%s", err, b.history.describe(began, time.Now()))
+		}
+		return nil
+	})
+	return totals, err
+}
+
+// rollOut installs the binaries of a release and restarts one agent after the other.
+func (b *testbed) rollOut(ctx context.Context, bin string) error {
+	if err := install(bin, b.BinDir); err != nil {
+		return err
+	}
+	for _, h := range b.hosts {
+		end, healthy := b.history.record(agentStop, h, "replaced from "+bin), h.health.disturb()
+		err := h.agent.restart(ctx, syscall.SIGTERM, func() error { return nil })
+		healthy()
+		end()
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(b.replacePod(ctx, h), b.awaitConverged(ctx, time.Second)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(b.checkAddresses(ctx), b.checkConnections(ctx))
+}
+
+// install replaces the binaries in to by those in from. A running process keeps its own file.
+func install(from, to string) error {
+	for _, name := range []string{"causeway", "causeway-cni", "causewayctl"} {
+		data, err := os.ReadFile(filepath.Join(from, name))
+		if err != nil {
+			return err
+		}
+		path := filepath.Join(to, name)
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		// A child that is forked while the file is open for writing would make its execution fail with ETXTBSY.
+		syscall.ForkLock.RLock()
+		err = os.WriteFile(path, data, 0o755)
+		syscall.ForkLock.RUnlock()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
