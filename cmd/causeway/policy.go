@@ -30,6 +30,7 @@ func (a *agent) enforcement(known []model.Endpoint) error {
 	a.denied = denied.NewLog(a.policy.Rules)
 	a.listener = denied.NewListener(a.log, a.denied, nil)
 	cfg := packetfilter.Config{Log: a.log, Policy: a.policy, Marks: marks, Resync: a.o.resync, Tells: a.listener.Supported()}
+	cfg.StateDir = a.o.stateDir
 	if a.o.iptablesBackend != "auto" {
 		cfg.IPTables = iptables.Backend(a.o.iptablesBackend)
 	}

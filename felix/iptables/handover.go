@@ -1,7 +1,6 @@
 package iptables
 
 import (
-	"bytes"
 	"context"
 	"errors"
 
@@ -10,12 +9,7 @@ import (
 
 // HasPolicy reports whether a backend has policy rules of ours in either family. It creates no table.
 func HasPolicy(ctx context.Context, b Backend) bool {
-	for _, family := range []Family{IPv4, IPv6} {
-		if text, _ := savedText(ctx, family, b, Filter); bytes.Contains(text, []byte("\n:"+frameChains[frame.Forward].name+" ")) {
-			return true
-		}
-	}
-	return false
+	return HasRules(ctx, b, Filter, frameChains[frame.Forward].name)
 }
 
 // OtherHasPolicy reports whether the backend that r does not use has policy rules of ours.

@@ -120,7 +120,7 @@ func (f *Filter) retireIPTables(ctx context.Context) error {
 		close(f.retiring)
 	}
 	f.mu.Unlock()
-	if iptables.Installed(ctx) {
+	if f.passage() {
 		var errs []error
 		for _, r := range f.Rules {
 			for _, t := range []iptables.Table{iptables.Raw, iptables.Mangle, iptables.Filter} {
@@ -137,6 +137,25 @@ func (f *Filter) retireIPTables(ctx context.Context) error {
 	f.Sets.InSync(policySets)
 	f.Sets.InSync(encapguard.Owner)
 	return nil
+}
+
+// needsPassage reports whether iptables is used beside nftables. It is not on a host without the programs or without
+// xtables modules, which cannot have rules of ours either.
+func (f *Filter) needsPassage() bool {
+	ctx := context.Background()
+	if !iptables.Installed(ctx) {
+		return false
+	}
+	if previousOfNFTables(ctx) {
+		return true
+	}
+	for _, r := range f.Rules {
+		if err := r.CheckPassage(ctx); err != nil {
+			f.cfg.Log.Info("iptables is not usable; a firewall in iptables must accept the pods' packets itself", "error", err)
+			return false
+		}
+	}
+	return true
 }
 
 // setPassage makes the host's firewall let pass what nftables decides on. It is called with mu held.

@@ -6,6 +6,7 @@ package packetfilter
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -38,6 +39,8 @@ type Config struct {
 	Resync   time.Duration // of iptables, ipsets and nftables; 0: their own
 	Known    []string      // interfaces of pods that an earlier agent attached
 	Tells    bool          // felix/denied hears what policy denies
+	// StateDir holds StateFile. Optional: kube-proxy's mode is then not remembered.
+	StateDir string
 }
 
 // Filter is the node's packet filter. Its methods may be called from anywhere; its Tasks do the work.
@@ -50,7 +53,10 @@ type Filter struct {
 	chosen   chan struct{}    // closed by the first Set
 	iptables iptables.Backend // chosen then, as nftables
 	nftables bool
+	enabled  bool // nftablesMode was Enabled then
+	auto     *auto
 	retiring chan struct{} // closed when nftables enforces: what iptables has of ours goes
+	passage  func() bool   // needsPassage, evaluated once
 	// With iptables, the Reconcilers start when one of these is closed: no other backend has rules, or the complete
 	// policy is declared. Set before chosen is closed.
 	writable [2]<-chan struct{}
@@ -76,6 +82,11 @@ func New(cfg Config) (f *Filter, err error) {
 		}
 		f.Rules[i].Set(iptables.Raw, iptables.ReversePath(iptables.Prefix))
 	}
+	f.auto = &auto{log: cfg.Log, host: kernelHost{&f.Rules}}
+	if cfg.StateDir != "" {
+		f.auto.path = filepath.Join(cfg.StateDir, StateFile)
+	}
+	f.passage = sync.OnceValue(f.needsPassage)
 	f.Sets, err = ipset.New(ipset.Config{Log: cfg.Log, Owners: []string{encapguard.Owner, policySets}, Resync: cfg.Resync, Healed: f.healed})
 	if err != nil {
 		return nil, err
@@ -103,11 +114,15 @@ func (f *Filter) Set(snap *model.Snapshot) {
 		return
 	default:
 	}
-	f.iptables, f.nftables = f.wanted(&snap.Felix), snap.Felix.NFTables
+	f.iptables, f.enabled = f.wanted(&snap.Felix), snap.Felix.NFTables
 	for _, r := range f.Rules {
 		r.Force(f.iptables)
 	}
-	if f.nftables {
+	nftables, reason := f.auto.choose(context.Background(), !f.enabled && !snap.Felix.NFTablesDisabled)
+	if reason != "" {
+		f.cfg.Log.Info("nftablesMode Auto chose the packet filter", "nftables", nftables, "reason", reason)
+	}
+	if f.nftables = f.enabled || nftables; f.nftables {
 		f.useNFTables()
 	} else {
 		f.useIPTables()
@@ -188,11 +203,21 @@ func (f *Filter) usesNFTables(ctx context.Context) bool {
 
 // Tasks returns what must run.
 func (f *Filter) Tasks() []task.Task {
-	out := []task.Task{f.Sets, f.Guard}
+	out := []task.Task{f.Sets, f.Guard, task.Func("kube-proxy mode", f.recordProxyMode)}
 	for _, r := range f.Rules {
 		out = append(out, task.Func(r.String(), func(ctx context.Context) error { return f.run(ctx, r) }))
 	}
 	return out
+}
+
+// recordProxyMode keeps StateFile up to date from the first snapshot on.
+func (f *Filter) recordProxyMode(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+	case <-f.chosen:
+		f.auto.run(ctx)
+	}
+	return nil
 }
 
 // run runs a reconciler of iptables as soon as its backend was chosen. With nftables it is needed where the host has
@@ -210,7 +235,7 @@ func (f *Filter) run(ctx context.Context, r *iptables.Reconciler) error {
 			return nil
 		case <-f.retiring:
 		}
-		if !iptables.Installed(ctx) {
+		if !f.passage() {
 			<-ctx.Done()
 			return nil
 		}

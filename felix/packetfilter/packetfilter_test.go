@@ -49,6 +49,7 @@ func TestChoice(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			f.auto.host = fakeHost{}
 			if got := f.Backend(); got != "" || e.backend != nil {
 				t.Errorf("before the first snapshot: %q, %T", got, e.backend)
 			}

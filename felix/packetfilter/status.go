@@ -59,7 +59,8 @@ func (f *Filter) Warnings() []string {
 		if b := f.wanted(&felix); b != f.iptables {
 			out = append(out, fmt.Sprintf("FelixConfiguration: iptablesBackend asks for %q now: restart the agent to bring that into force; no flow is lost", cmp.Or(string(b), "auto")))
 		}
-		if felix.NFTables != f.nftables {
+		// A change to Auto may or may not change the backend. It is reported if it ends Enabled.
+		if felix.NFTables && !f.nftables || felix.NFTablesDisabled && f.nftables || f.enabled && !felix.NFTables {
 			out = append(out, "FelixConfiguration: nftablesMode asks for another backend now: restart the agent to bring that into force")
 		}
 	default:

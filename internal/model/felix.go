@@ -46,6 +46,8 @@ type Felix struct {
 	IPTables string
 	// NFTables has policy, NAT and the guard of encapsulation done by nftables (nftablesMode Enabled) and not by iptables.
 	NFTables bool
+	// NFTablesDisabled is nftablesMode Disabled. If neither is set the mode is Auto, and felix/packetfilter chooses.
+	NFTablesDisabled bool
 	// Source4 and Source6 are the addresses that the host's own packets to pods start from; the
 	// zero Addr leaves the choice to the kernel.
 	Source4, Source6 netip.Addr

@@ -45,11 +45,15 @@ var felixFields = map[string]func(to, from *model.Felix){
 	"externalNodesList":                  func(to, from *model.Felix) { to.ExternalNodes = from.ExternalNodes },
 	"featureDetectOverride":              func(to, from *model.Felix) { to.ChecksumOffload = from.ChecksumOffload },
 	"iptablesBackend":                    func(to, from *model.Felix) { to.IPTables = from.IPTables },
-	"nftablesMode":                       func(to, from *model.Felix) { to.NFTables = from.NFTables },
+	"nftablesMode":                       mergeNFTablesMode,
 	"deviceRouteSourceAddress":           func(to, from *model.Felix) { to.Source4 = from.Source4 },
 	"deviceRouteSourceAddressIPv6":       func(to, from *model.Felix) { to.Source6 = from.Source6 },
 	"routeRefreshInterval":               func(to, from *model.Felix) { to.RoutesResync = from.RoutesResync },
 	"iptablesRefreshInterval":            func(to, from *model.Felix) { to.RulesResync = from.RulesResync },
+}
+
+func mergeNFTablesMode(to, from *model.Felix) {
+	to.NFTables, to.NFTablesDisabled = from.NFTables, from.NFTablesDisabled
 }
 
 func mergeMTU(t model.Tunnel) func(to, from *model.Felix) {

@@ -71,6 +71,7 @@ func TestFelix(t *testing.T) {
 		{"interface", []metav1.Object{felix("default", func(s spec) { s.IptablesNATOutgoingInterfaceFilter = "! eth0" })}, model.Felix{}, []string{"bad .spec.iptablesNATOutgoingInterfaceFilter"}},
 		{"plus in the middle", []metav1.Object{felix("default", func(s spec) { s.IptablesNATOutgoingInterfaceFilter = "e+0" })}, model.Felix{}, []string{"bad .spec.iptablesNATOutgoingInterfaceFilter"}},
 		{"long interface", []metav1.Object{felix("default", func(s spec) { s.IptablesNATOutgoingInterfaceFilter = strings.Repeat("x", 16) })}, model.Felix{}, []string{"bad .spec.iptablesNATOutgoingInterfaceFilter"}},
+		{"nftables disabled", []metav1.Object{felix("default", func(s spec) { s.NftablesMode = ptr("Disabled") })}, model.Felix{NFTablesDisabled: true}, nil},
 		{"what is so anyway", []metav1.Object{felix("default", func(s spec) {
 			s.NftablesMode, s.NftablesFlowTableOffload, s.LogSeverityScreen, s.BPFEnabled = ptr("Auto"), ptr("Disabled"), "Info", ptr(false)
 			s.ReportingInterval, s.FloatingIPs = &metav1.Duration{}, ptr("Disabled")

@@ -91,7 +91,7 @@ func (c *checker) felixRest(s *v3.FelixConfigurationSpec, out *felixConfiguratio
 	}
 	if m := s.NftablesMode; m != nil && *m != "" {
 		enum(c, ".spec.nftablesMode", string(*m), "Auto", "Disabled", "Enabled")
-		v.NFTables = *m == "Enabled"
+		v.NFTables, v.NFTablesDisabled = *m == "Enabled", *m == "Disabled"
 		out.give("nftablesMode")
 	}
 	interval := func(field string, from *metav1.Duration, to *time.Duration) {

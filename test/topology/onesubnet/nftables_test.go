@@ -12,14 +12,13 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-// TestNFTablesAlone runs nodes that have no program of iptables. With nftablesMode Enabled policy, tunnels and natOutgoing
+// TestNFTablesAlone runs nodes that have no program of iptables. nftablesMode Auto chooses nftables; policy, tunnels and natOutgoing
 // work, also when the agent starts again, and nothing is reported.
 func TestNFTablesAlone(t *testing.T) {
 	t.Parallel()
 	f := scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents, o.Name = true, o.Name+"-nft" })
 	ctx := scenario.Context(t, 3*time.Minute)
 	m := operator.ManifestsOf(f)
-	m.Write(t, "felix.yaml", "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {nftablesMode: Enabled}\n")
 	pools := m.Read(t, "pools.yaml")
 	m.Write(t, "pools.yaml", strings.NewReplacer("vxlanMode: Never", "vxlanMode: Always", "natOutgoing: false", "natOutgoing: true").Replace(pools))
 	for _, n := range f.Agents() {

@@ -1,0 +1,68 @@
+package iptables
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
+)
+
+// HasRules reports whether a chain has rules in either family of a backend. It creates no table.
+func HasRules(ctx context.Context, b Backend, t Table, chain string) (found bool) {
+	if b == NFT { // netlink also reads tables that iptables-save cannot parse
+		_ = nft.With(func(conn *nft.Conn) error {
+			for _, family := range []nft.Family{nft.IP, nft.IP6} {
+				_ = conn.Rules(nft.Table{Family: family, Name: string(t)}, chain, func(nft.Rule) { found = true })
+			}
+			return nil
+		})
+		return found
+	}
+	for _, family := range []Family{IPv4, IPv6} {
+		if text, _ := savedText(ctx, family, b, t); bytes.Contains(text, []byte("\n-A "+chain+" ")) {
+			return true
+		}
+	}
+	return false
+}
+
+// CheckPolicy returns why iptables cannot enforce policy on this host, or nil. The programs or the xtables modules may
+// be missing, or a table may have rules that this version of iptables cannot parse. It must not run beside Run.
+func (r *Reconciler) CheckPolicy(ctx context.Context) error {
+	text, err := r.kernel.Save(ctx, "")
+	if err != nil {
+		return err
+	}
+	for _, t := range []Table{Raw, NAT, Filter} {
+		if bytes.Contains(text, []byte("Table `"+string(t)+"' is incompatible")) {
+			return fmt.Errorf("%s: table %s: %w", r, t, ErrForeign)
+		}
+	}
+	return r.probe(ctx, Raw, "-m comment --comment probe -m rpfilter -m conntrack --ctstate NEW -m connmark --mark 1 -m addrtype --dst-type LOCAL -j MARK --set-mark 1")
+}
+
+// CheckPassage returns why the kernel would refuse the rules of Passage, or nil. It must not run beside Run.
+func (r *Reconciler) CheckPassage(ctx context.Context) error {
+	text, err := r.kernel.Save(ctx, "")
+	if err != nil || !bytes.Contains(text, []byte("*"+string(Filter)+"\n")) {
+		return nil // Run reports the error; without the table there is nothing to write
+	}
+	return r.probe(ctx, Filter, "-m comment --comment probe -j ACCEPT")
+}
+
+// probe adds a chain with a rule, and deletes it again. A temporary failure is no error. Run prunes a chain that is left.
+func (r *Reconciler) probe(ctx context.Context, t Table, rule string) error {
+	const chain = Prefix + "-probe"
+	restore := func(command string) error {
+		return r.kernel.Restore(ctx, fmt.Appendf(nil, "*%s\n:%s - [0:0]\n%s\nCOMMIT\n", t, chain, command))
+	}
+	err := restore("-A " + chain + " " + rule)
+	var refused *RestoreError
+	if errors.As(err, &refused) && !refused.Temporary() {
+		return fmt.Errorf("%s: %w", r, err)
+	}
+	_ = restore("-X " + chain)
+	return nil
+}

@@ -1,0 +1,52 @@
+package packetfilter
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/causeway-net/causeway/felix/ipset"
+	"github.com/causeway-net/causeway/felix/iptables"
+	"github.com/causeway-net/causeway/felix/nftables/nft"
+)
+
+// kernelHost is the host of the calling thread's network namespace.
+type kernelHost struct{ rules *[2]*iptables.Reconciler }
+
+func (kernelHost) proxyMode(ctx context.Context) proxyMode {
+	tables, _ := nft.Tables() // without nf_tables there are none
+	if slices.ContainsFunc(tables, func(t nft.Table) bool { return t.Name == "kube-proxy" }) {
+		return proxyNFTables
+	}
+	// KUBE-POSTROUTING is short in the modes iptables and IPVS, however many Services there are.
+	for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {
+		if iptables.HasRules(ctx, b, iptables.NAT, "KUBE-POSTROUTING") {
+			return proxyIPTables
+		}
+	}
+	return proxyUnknown
+}
+
+func (kernelHost) hasIPTablesPolicy(ctx context.Context) bool { return previousOfNFTables(ctx) }
+
+func (h kernelHost) checkIPTables(ctx context.Context) error {
+	sets := ipset.NewHost()
+	defer sets.Close()
+	if _, err := sets.Headers(ctx); errors.Is(err, ipset.ErrUnsupported) {
+		return err
+	}
+	if iptables.Installed(ctx) && h.hasIPTablesPolicy(ctx) {
+		return nil
+	}
+	for _, r := range h.rules {
+		if err := r.CheckPolicy(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (kernelHost) supportsNFTables() bool {
+	_, err := nft.Tables()
+	return !nft.Unsupported(err)
+}
