@@ -109,7 +109,7 @@ func (b *testbed) awaitRecovery(ctx context.Context, since time.Time) error {
 // checkPackets evaluates all packets up to now, with the excuses of the faults since a time.
 func (b *testbed) checkPackets(ctx context.Context, since time.Time) (Totals, error) {
 	end := time.Now()
-	windows, _ := b.windows(since) // awaitRecovery reports an excuse that has not ended
+	windows, _ := b.windows(since)    // awaitRecovery reports an excuse that has not ended
 	sleep(ctx, lab.Slow(time.Second)) // for packets that wait for a neighbour entry or in a socket
 	var switches []event
 	for _, e := range b.history.between(time.Time{}, end) {
