@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -64,6 +65,50 @@ func TestPeerOnLinkUsesMultihopPort(t *testing.T) {
 	_ = first.Process.Signal(syscall.SIGTERM)
 	_ = first.Wait()
 	a.requireUndisturbed(b, before)
+}
+
+// TestSameAddressOnTwoLinks has one link-local address on two links. The sessions stay apart, and a session
+// recovers when its link is deleted and created again.
+func TestSameAddressOnTwoLinks(t *testing.T) {
+	a, b := newEnds(t)
+	address := func(link string) {
+		ip(t, "addr add fe80::1/64 nodad dev "+link)
+		ip(t, "link set "+link+" up")
+		for _, args := range []string{"addr add fe80::2/64 nodad dev " + link, "link set " + link + " up"} {
+			if out, err := exec.Command("nsenter", append([]string{"-t", b.netns, "-n", "ip"}, strings.Fields(args)...)...).CombinedOutput(); err != nil {
+				t.Fatalf("ip %s: %v: %s", args, err, out)
+			}
+		}
+	}
+	create := func() {
+		ip(t, "link add bfd1 type veth peer name bfd1 netns "+b.netns)
+		address("bfd1")
+	}
+	address("bfd0")
+	create()
+	sessions := func(local, peer string) (out []control.Wanted) {
+		timers := usual
+		for _, link := range []string{"bfd1", "bfd0"} {
+			out = append(out, control.Wanted{Peer: netip.MustParseAddr(peer).WithZone(link), Local: netip.MustParseAddr(local).WithZone(link), Link: link, Timers: timers})
+			timers.Mult = 50 // the session on bfd0 must survive a busy machine
+		}
+		return out
+	}
+	a.start()
+	b.start()
+	a.agent.Set(sessions("fe80::1", "fe80::2"), false)
+	b.agent.Set(sessions("fe80::2", "fe80::1"), false)
+	stable, recreated := netip.MustParseAddr("fe80::2%bfd0"), netip.MustParseAddr("fe80::2%bfd1")
+	a.await("up", stable, up)
+	a.await("up", recreated, up)
+
+	ip(t, "link del bfd1")
+	a.await("lost", recreated, func(s control.Session) bool { return s.Failed })
+	create()
+	a.await("up again", recreated, up)
+	if s := a.agent.Sessions()[stable]; s.State != bfd.Up || s.Losses != 0 {
+		t.Errorf("the session on the other link: %+v", s)
+	}
 }
 
 // TestTTLFilterFollowsSessions checks that port 4784 accepts routed packets only while a multihop session exists.

@@ -206,7 +206,9 @@ type outlet struct {
 // openOutlet makes the socket. port is the one to have, if it can be: a session keeps its source
 // port (RFC 5881, section 4), also from one process to the next.
 func openOutlet(w control.Wanted, port uint16) (*outlet, error) {
-	out := &outlet{to: w.Peer}
+	// The socket is bound to the link, so addresses need no zone. Package net caches the index of a zone's
+	// link for a minute, which breaks the session if the link is created again.
+	out := &outlet{to: w.Peer.WithZone("")}
 	if w.Link != "" {
 		i, err := net.InterfaceByName(w.Link)
 		if err != nil {
@@ -214,7 +216,7 @@ func openOutlet(w control.Wanted, port uint16) (*outlet, error) {
 		}
 		out.link = i.Index
 	}
-	network, local := "udp4", w.Local
+	network, local := "udp4", w.Local.WithZone("")
 	if w.Peer.Is6() {
 		network = "udp6"
 	}
