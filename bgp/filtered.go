@@ -99,24 +99,8 @@ func (s *Speaker) Behind(pattern string) []netip.Prefix {
 	var out []netip.Prefix
 	for _, n := range in {
 		// Of subnets that lie in each other the kernel takes the longest.
-		out = append(out, without(n, slices.DeleteFunc(slices.Clone(all), func(x netip.Prefix) bool { return x.Bits() <= n.Bits() }))...)
+		out = append(out, model.Without(n, slices.DeleteFunc(slices.Clone(all), func(x netip.Prefix) bool { return x.Bits() <= n.Bits() }))...)
 	}
 	slices.SortFunc(out, ComparePrefix)
 	return slices.Compact(out)
-}
-
-// without splits p into what none of the holes covers.
-func without(p netip.Prefix, holes []netip.Prefix) []netip.Prefix {
-	holes = slices.DeleteFunc(slices.Clone(holes), func(h netip.Prefix) bool { return !h.Overlaps(p) })
-	if len(holes) == 0 {
-		return []netip.Prefix{p}
-	}
-	if slices.ContainsFunc(holes, func(h netip.Prefix) bool { return h.Bits() <= p.Bits() }) {
-		return nil
-	}
-	low := netip.PrefixFrom(p.Addr(), p.Bits()+1)
-	bytes := p.Addr().AsSlice()
-	bytes[p.Bits()/8] |= 0x80 >> (p.Bits() % 8)
-	high, _ := netip.AddrFromSlice(bytes)
-	return append(without(low, holes), without(netip.PrefixFrom(high, p.Bits()+1), holes)...)
 }

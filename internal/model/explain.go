@@ -37,8 +37,10 @@ type ReceivedRoute struct {
 	ASPath      []uint32   `json:"asPath,omitempty"`
 	Communities []string   `json:"communities,omitempty"`
 	Accepted    bool       `json:"accepted"`
-	Best        bool       `json:"best"` // it is in use, perhaps beside others
+	Best        bool       `json:"best"` // BGP selected it, perhaps beside others
 	Why         string     `json:"why"`  // it was accepted or refused
+	// NotInstalled marks a best path whose next hop the kernel's route does not use.
+	NotInstalled bool `json:"notInstalled,omitempty"`
 }
 
 // ToldRoute says which BGP peers are told the route, or are not, for one reason.

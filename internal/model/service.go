@@ -12,6 +12,8 @@ type ServiceRanges struct {
 	// Single: LoadBalancerIPs are not announced as ranges, but each address that a Service has
 	// (serviceLoadBalancerAggregation Disabled).
 	Single bool
+	// ProxyNames are the values of the label service.kubernetes.io/service-proxy-name whose Services are advertised.
+	ProxyNames []string `json:",omitempty"`
 }
 
 // All lists the ranges, sorted, each once.
@@ -21,6 +23,28 @@ func (r *ServiceRanges) All() []netip.Prefix {
 		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
 	})
 	return slices.Compact(out)
+}
+
+// Aggregates lists the ranges that are advertised as a whole, sorted, each once.
+func (r *ServiceRanges) Aggregates() []netip.Prefix {
+	wide := func(in []netip.Prefix) []netip.Prefix {
+		return slices.DeleteFunc(slices.Clone(in), netip.Prefix.IsSingleIP)
+	}
+	out := ServiceRanges{ClusterIPs: r.ClusterIPs, ExternalIPs: wide(r.ExternalIPs)}
+	if !r.Single {
+		out.LoadBalancerIPs = wide(r.LoadBalancerIPs)
+	}
+	return out.All()
+}
+
+// HasPods reports whether pods or tunnels may have addresses of the pool within a Service range. A disabled pool that
+// covers the range only exempts it from NAT, unless a block overlaps the range.
+func (s *Snapshot) HasPods(pool *Pool, services netip.Prefix) bool {
+	if !pool.CIDR.Overlaps(services) || pool.Allows(UseLoadBalancer) {
+		return false
+	}
+	return !pool.Disabled || pool.CIDR.Bits() > services.Bits() ||
+		slices.ContainsFunc(s.Blocks, func(b Block) bool { return b.Node != "" && b.CIDR.Overlaps(services) })
 }
 
 // Empty reports whether nothing of Services is announced.
@@ -52,6 +76,10 @@ type Service struct {
 	ClusterIPs, ExternalIPs, LoadBalancerIPs []netip.Addr
 	// Local: externalTrafficPolicy Local. Only nodes with an endpoint of their own take what comes from outside.
 	Local bool
+	// InternalLocal is internalTrafficPolicy Local. Only nodes with an endpoint accept packets for the cluster IPs.
+	InternalLocal bool
+	// ProxyName is the label service.kubernetes.io/service-proxy-name, or nil. kube-proxy ignores a Service that has it.
+	ProxyName *string
 	// HealthPort is where the service proxy says whether this node has endpoints (healthCheckNodePort); 0: nowhere.
 	HealthPort uint16
 	RouteAttributes
@@ -80,4 +108,8 @@ type ServiceRoute struct {
 	Announced bool       `json:"announced"`
 	Nodes     []string   `json:"nodes"` // sorted
 	Why       string     `json:"why"`
+	// Peers are the BGP peers to which the route was sent. They are known only for the reporting node.
+	Peers []netip.Addr `json:"peers,omitempty"`
+	// Expected marks a result for other nodes. It follows from the datastore and was not observed.
+	Expected bool `json:"expected,omitempty"`
 }

@@ -60,7 +60,7 @@ func (c *checker) bgpConfiguration(b *v3.BGPConfiguration) bgpConfiguration {
 		out.config.ListenPort = uint16(*p)
 	}
 	c.bgpUnused(s)
-	out.config.Services = c.serviceRanges(s)
+	out.config.Services = c.serviceRanges(b)
 	out.config.PassOn = c.passOn(b)
 	out.config.OwnLinks = c.ownLinks(b)
 	out.config.OtherLinks = c.otherLinks(s)

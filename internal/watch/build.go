@@ -339,6 +339,7 @@ func (b *builder) bgp() {
 		v := o.value.(bgpConfiguration)
 		*cfg = v.config
 		cfg.PrefixCommunities = v.prefixes
+		b.serviceOverlaps(o)
 		if v.password != nil {
 			password, err := b.password(o, v.password)
 			if err != nil {

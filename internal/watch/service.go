@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
@@ -22,8 +23,15 @@ const (
 	AnnotationLocalPref   = "causeway-net.github.io/local-preference"
 )
 
+// LabelProxyName assigns a Service to another service proxy than kube-proxy.
+const LabelProxyName = "service.kubernetes.io/service-proxy-name"
+
+// AnnotationProxyNames, of the BGPConfiguration default, lists the values of LabelProxyName whose Services are advertised.
+const AnnotationProxyNames = "causeway-net.github.io/service-proxy-names"
+
 // serviceRanges reads which addresses of Services are announced.
-func (c *checker) serviceRanges(s *v3.BGPConfigurationSpec) model.ServiceRanges {
+func (c *checker) serviceRanges(b *v3.BGPConfiguration) model.ServiceRanges {
+	s := &b.Spec
 	out := model.ServiceRanges{
 		Single: enum(c, ".spec.serviceLoadBalancerAggregation", s.ServiceLoadBalancerAggregation,
 			v3.ServiceLoadBalancerAggregationEnabled, v3.ServiceLoadBalancerAggregationDisabled) == v3.ServiceLoadBalancerAggregationDisabled,
@@ -36,6 +44,19 @@ func (c *checker) serviceRanges(s *v3.BGPConfigurationSpec) model.ServiceRanges 
 	}
 	for i, x := range s.ServiceLoadBalancerIPs {
 		out.LoadBalancerIPs = append(out.LoadBalancerIPs, c.cidr(fmt.Sprintf(".spec.serviceLoadBalancerIPs[%d].cidr", i), x.CIDR))
+	}
+	names := b.Annotations[AnnotationProxyNames]
+	if names != "" && b.Name != defaultConfiguration {
+		c.ignored(annotation(AnnotationProxyNames), `is read from the BGPConfiguration "default" only`)
+		return out
+	}
+	for name := range strings.SplitSeq(names, ",") {
+		name = strings.TrimSpace(name)
+		if len(validation.IsValidLabelValue(name)) > 0 {
+			c.ignored(annotation(AnnotationProxyNames), "has %q; must be values of the label %s, separated by commas", name, LabelProxyName)
+		} else if name != "" {
+			out.ProxyNames = append(out.ProxyNames, name)
+		}
 	}
 	return out
 }
@@ -75,7 +96,11 @@ func (c *checker) service(s *corev1.Service) any {
 	out := model.Service{
 		ID:              model.ServiceID{Namespace: s.Namespace, Name: s.Name},
 		Local:           s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
+		InternalLocal:   s.Spec.InternalTrafficPolicy != nil && *s.Spec.InternalTrafficPolicy == corev1.ServiceInternalTrafficPolicyLocal,
 		RouteAttributes: c.routeAttributes(s),
+	}
+	if name, ok := s.Labels[LabelProxyName]; ok {
+		out.ProxyName = &name
 	}
 	if p := s.Spec.HealthCheckNodePort; p > 0 && p <= 65535 {
 		out.HealthPort = uint16(p)

@@ -105,9 +105,12 @@ func stripService(obj any) (any, error) {
 			out.Annotations[name] = v
 		}
 	}
+	if name, ok := x.Labels[watch.LabelProxyName]; ok {
+		out.Labels = map[string]string{watch.LabelProxyName: name}
+	}
 	out.Spec = corev1.ServiceSpec{
 		Type: x.Spec.Type, ClusterIP: x.Spec.ClusterIP, ClusterIPs: x.Spec.ClusterIPs, ExternalIPs: x.Spec.ExternalIPs,
-		ExternalTrafficPolicy: x.Spec.ExternalTrafficPolicy, HealthCheckNodePort: x.Spec.HealthCheckNodePort,
+		ExternalTrafficPolicy: x.Spec.ExternalTrafficPolicy, InternalTrafficPolicy: x.Spec.InternalTrafficPolicy, HealthCheckNodePort: x.Spec.HealthCheckNodePort,
 	}
 	return out, nil
 }

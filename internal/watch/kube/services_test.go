@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // TestServicesEnd: a watch that was stopped brings no Service back with what it still had in hand.
@@ -47,5 +48,22 @@ func TestServicesEnd(t *testing.T) {
 	}
 	if len(known) != 0 {
 		t.Errorf("still known: %v", known)
+	}
+}
+
+// TestServiceFields: the fields that decide about a Service's routes survive stripService.
+func TestServiceFields(t *testing.T) {
+	local := corev1.ServiceInternalTrafficPolicyLocal
+	stripped, err := stripService(&corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: map[string]string{watch.LabelProxyName: ""}},
+		Spec:       corev1.ServiceSpec{ClusterIP: "10.96.0.9", InternalTrafficPolicy: &local},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got *model.Service
+	watch.NewServices(func(_ model.ServiceID, s *model.Service) { got = s }).Set(watch.Check(stripped.(*corev1.Service), watch.Options{}))
+	if got == nil || !got.InternalLocal || got.Local || got.ProxyName == nil {
+		t.Errorf("got %+v, want InternalLocal and ProxyName", got)
 	}
 }
