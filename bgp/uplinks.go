@@ -55,9 +55,18 @@ func (b *builder) linkAddresses() []Advert {
 		if !slices.ContainsFunc(cfg.OwnLinks, matches) || slices.ContainsFunc(cfg.OtherLinks, matches) {
 			continue
 		}
+		if ProxyLink(link) && !slices.Contains(cfg.OwnLinks, link) {
+			continue
+		}
 		for _, a := range addrs {
 			out = append(out, Advert{Prefix: netip.PrefixFrom(a, a.BitLen())})
 		}
 	}
 	return out
+}
+
+// ProxyLink reports whether the interface holds addresses of Services on every node, with or without an endpoint.
+// These are the dummy devices of kube-proxy in mode IPVS, of kube-router and of NodeLocal DNSCache.
+func ProxyLink(name string) bool {
+	return name == "kube-ipvs0" || name == "kube-dummy-if" || name == "nodelocaldns"
 }

@@ -63,6 +63,18 @@ func TestLinkAddresses(t *testing.T) {
 	if want := []string{"10.0.0.11/32", "198.51.100.7/32", "fd00::11/128"}; !slices.Equal(got, want) || len(problems) > 0 {
 		t.Errorf("announced %v, want %v; %v", got, want, problems)
 	}
+	in.Addresses = map[string][]netip.Addr{"lo": {a("10.0.0.11")}, "kube-ipvs0": {a("203.0.113.7")}, "nodelocaldns": {a("10.96.0.10")}}
+	for pattern, want := range map[string]string{"*": "[10.0.0.11/32]", "kube-*": "[]", "nodelocaldns": "[10.96.0.10/32]"} {
+		in.Snapshot.BGP.OwnLinks = []string{pattern}
+		s, _ := Desired(in)
+		var got []string
+		for _, ad := range s.Adverts {
+			got = append(got, ad.Prefix.String())
+		}
+		if "["+strings.Join(got, " ")+"]" != want {
+			t.Errorf("announce-interfaces %q advertises %v, want %s", pattern, got, want)
+		}
+	}
 	in.Snapshot.BGP.OwnLinks = nil
 	if s, _ := Desired(in); len(s.Adverts) > 0 {
 		t.Errorf("announced unasked: %v", s.Adverts)
