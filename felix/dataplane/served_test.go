@@ -30,3 +30,31 @@ func TestServiceRoutes(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// TestReserved: a Service range never blackholes pods, or the addresses of another cluster in a range that is not advertised.
+func TestReserved(t *testing.T) {
+	p := netip.MustParsePrefix
+	snap := &model.Snapshot{
+		Pools: []model.Pool{
+			{CIDR: p("10.97.64.0/18")}, {CIDR: p("fd00::/48")}, {CIDR: p("198.51.100.0/24"), Disabled: true},
+			{CIDR: p("203.0.113.0/25"), AllowedUses: []model.Use{model.UseLoadBalancer}},
+		},
+		BGP: model.BGPConfig{Services: model.ServiceRanges{
+			ClusterIPs: []netip.Prefix{p("10.97.0.0/16"), p("fd00::/108")}, ExternalIPs: []netip.Prefix{p("198.51.100.0/24")},
+			LoadBalancerIPs: []netip.Prefix{p("203.0.113.0/24")}, Single: true,
+		}},
+	}
+	for _, c := range []struct {
+		name string
+		got  []netip.Prefix
+		want string
+	}{
+		{"Reserved", Reserved(snap), "[10.97.0.0/18 10.97.128.0/17 198.51.100.0/24 203.0.113.0/24]"},
+		{"Blackholed", Blackholed(snap), "[10.97.0.0/18 10.97.128.0/17 198.51.100.0/24]"},
+		{"ServedAggregates", ServedAggregates(snap), "[198.51.100.0/24]"},
+	} {
+		if fmt.Sprint(c.got) != c.want {
+			t.Errorf("%s = %v, want %s", c.name, c.got, c.want)
+		}
+	}
+}

@@ -41,6 +41,7 @@ type core struct {
 	targets    bart.Table[*target]
 	guard      guard
 	served     []netip.Prefix
+	serviceIPs map[netip.Addr]struct{}
 	avoided    map[netip.Addr]struct{} // neighbours that are dead
 	sources    sources
 	linkDeps   map[int32]map[*nextHop]struct{}

@@ -51,7 +51,7 @@ func (w *world) lists() {
 var explainScenarios = []scenario{
 	{"routes are explained", 2, func(w *world) {
 		w.table.Guard(nil, addrs("10.0.0.7"))
-		w.table.Serve([]netip.Prefix{netip.MustParsePrefix("10.96.0.0/12")})
+		w.table.ServeAddress(netip.MustParseAddr("10.96.0.7"), true)
 		w.set(model.OwnerBlock, model.Route{Prefix: netip.MustParsePrefix("10.9.0.0/24"), Type: model.RouteBlackhole})
 		w.set(model.OwnerBGP, via("10.9.0.0/24", "10.0.0.2"), via("10.8.0.0/24", "10.0.0.2"), via("fd08::/64", "fd00:0::2"),
 			via("10.0.0.7/32", "10.0.1.2"), via("10.96.0.7/32", "10.0.0.2"), via("10.7.0.0/24", "198.51.100.1"))

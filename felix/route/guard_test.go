@@ -40,11 +40,14 @@ func (w *world) leftOut(prefixes ...string) {
 var guardScenarios = []scenario{
 	{"what this node serves itself is learned from nobody", 2, func(w *world) {
 		w.table.Serve([]netip.Prefix{netip.MustParsePrefix("10.96.0.0/12"), netip.MustParsePrefix("fd00:96::/108")})
+		w.table.ServeAddress(netip.MustParseAddr("fd00:96::7"), true)
 		w.set(model.OwnerBGP, via("10.96.0.0/12", "10.0.0.2"), via("10.96.0.7/32", "10.0.0.2"), via("fd00:96::7/128", "fd00:0::2"), via("10.0.0.0/8", "10.0.1.2"))
-		w.settled("10.0.0.0/8")
-		w.want("10.0.0.0/8 via 10.0.1.2 dev e1 proto 82 metric 1024")
+		w.settled("10.0.0.0/8", "10.96.0.7/32")
+		w.want("10.0.0.0/8 via 10.0.1.2 dev e1 proto 82 metric 1024", "10.96.0.7/32 via 10.0.0.2 dev e0 proto 82 metric 1024") // another cluster's
 		w.leftOut()
-		w.table.Serve([]netip.Prefix{netip.MustParsePrefix("10.96.0.7/32")})
+		w.table.ServeAddress(netip.MustParseAddr("10.96.0.7"), true)
+		w.table.ServeAddress(netip.MustParseAddr("fd00:96::7"), false)
+		w.table.Serve(nil)
 		w.settled("10.96.0.0/12", "fd00:96::7/128")
 		w.want("10.0.0.0/8 via 10.0.1.2 dev e1 proto 82 metric 1024", "10.96.0.0/12 via 10.0.0.2 dev e0 proto 82 metric 1024",
 			"fd00:96::7/128 via fd00::2 dev e0 proto 82 metric 1024")

@@ -89,6 +89,7 @@ const (
 	reqGuard
 	reqDivert
 	reqServe
+	reqServeAddress
 	reqAvoid
 	reqSource
 )
@@ -210,6 +211,8 @@ func (t *Table) take() bool {
 			t.core.setSources(r.own[0], r.own[1])
 		case reqServe:
 			t.core.setServed(r.ranges)
+		case reqServeAddress:
+			t.core.setServedAddresses(r.own, r.others)
 		}
 	}
 	return len(in) > 0

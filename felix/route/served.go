@@ -7,10 +7,20 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// Serve names ranges whose addresses every node serves itself, as kube-proxy does those of Services: learned routes
-// within them are left out, since they only lead to other nodes that serve the same. It does not wait.
+// Serve sets the Service ranges that every node advertises. A learned route to exactly such a range is not installed,
+// because it only leads to other nodes with the same service proxy. It does not wait.
 func (t *Table) Serve(ranges []netip.Prefix) {
 	t.ask(request{kind: reqServe, ranges: slices.Clone(ranges)})
+}
+
+// ServeAddress adds or removes the address of one of this cluster's Services. A learned host route to it is not
+// installed. Routes to other addresses in the same range are, because another cluster may use them. It does not wait.
+func (t *Table) ServeAddress(addr netip.Addr, served bool) {
+	r := request{kind: reqServeAddress, others: []netip.Addr{addr}}
+	if served {
+		r.own, r.others = r.others, nil
+	}
+	t.ask(r)
 }
 
 // setServed makes these the ranges, and judges the learned candidates anew.
@@ -20,18 +30,45 @@ func (c *core) setServed(ranges []netip.Prefix) {
 	}
 	c.served = ranges
 	for _, k := range c.owners[c.index(model.OwnerBGP)].cands {
-		if now := c.serves(k); now != k.served {
-			k.served = now
-			delete(c.failed, k.entry)
-			c.enqueue(k.entry)
-			c.changed(k.entry.prefix)
+		c.updateServed(k)
+	}
+}
+
+// setServedAddresses adds and removes addresses of Services.
+func (c *core) setServedAddresses(added, removed []netip.Addr) {
+	if c.serviceIPs == nil {
+		c.serviceIPs = map[netip.Addr]struct{}{}
+	}
+	for _, a := range added {
+		c.serviceIPs[a] = struct{}{}
+	}
+	for _, a := range removed {
+		delete(c.serviceIPs, a)
+	}
+	for _, a := range slices.Concat(added, removed) {
+		if e, ok := c.entries.Get(single(a)); ok {
+			for k := e.cands; k != nil; k = k.next {
+				c.updateServed(k)
+			}
 		}
 	}
 }
 
-// serves reports whether the candidate is a learned route into a served range.
+func (c *core) updateServed(k *cand) {
+	if now := c.serves(k); now != k.served {
+		k.served = now
+		delete(c.failed, k.entry)
+		c.enqueue(k.entry)
+		c.changed(k.entry.prefix)
+	}
+}
+
+// serves reports whether the candidate is a learned route to a served range or address.
 func (c *core) serves(k *cand) bool {
+	if c.owners[k.owner].owner != model.OwnerBGP {
+		return false
+	}
 	p := k.entry.prefix
-	return len(c.served) > 0 && c.owners[k.owner].owner == model.OwnerBGP &&
-		slices.ContainsFunc(c.served, func(r netip.Prefix) bool { return r.Bits() <= p.Bits() && r.Contains(p.Addr()) })
+	_, service := c.serviceIPs[p.Addr()]
+	return service && p.IsSingleIP() || slices.Contains(c.served, p)
 }
