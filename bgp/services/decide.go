@@ -1,7 +1,9 @@
 package services
 
 import (
+	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -14,68 +16,81 @@ type Decision struct {
 	Addr      netip.Addr
 	Announced bool
 	ByRange   bool // it is not, since a range that holds it is
-	Why       string
-}
-
-// Ranges are announced by every node that announces Services, whatever Services there are.
-func Ranges(r *model.ServiceRanges) []netip.Prefix {
-	out := model.ServiceRanges{ClusterIPs: r.ClusterIPs, ExternalIPs: wide(r.ExternalIPs)}
-	if !r.Single {
-		out.LoadBalancerIPs = wide(r.LoadBalancerIPs)
-	}
-	return out.All()
-}
-
-func wide(in []netip.Prefix) []netip.Prefix {
-	var out []netip.Prefix
-	for _, p := range in {
-		if !p.IsSingleIP() {
-			out = append(out, p)
-		}
-	}
-	return out
+	// Range is the widest listed range that contains Addr. It is zero if the address is never advertised.
+	Range netip.Prefix
+	// Local is set if the service proxy drops packets for Addr on nodes without an endpoint.
+	Local bool
+	Why   string
 }
 
 // Decide judges the addresses of a Service for a node that may announce Services.
 func Decide(r *model.ServiceRanges, s *model.Service, node string) []Decision {
+	external, internal := "", ""
+	if s.Local {
+		external = "externalTrafficPolicy"
+	}
+	if s.InternalLocal { // kube-proxy applies it to a cluster IP whatever the packet's source
+		internal = "internalTrafficPolicy"
+	}
 	var out []Decision
-	judge := func(addrs []netip.Addr, ranges []netip.Prefix, field string, single bool) {
-		for _, a := range addrs {
-			d := Decision{Addr: a}
-			d.Announced, d.ByRange, d.Why = decide(ranges, s, a, node, field, single)
-			if !s.Local && !single && len(s.Ready[model.FamilyIndex(a.Is6())]) == 0 {
+	for _, k := range []addressKind{
+		{s.ClusterIPs, r.ClusterIPs, "serviceClusterIPs", internal, false},
+		{s.ExternalIPs, r.ExternalIPs, "serviceExternalIPs", external, false},
+		{s.LoadBalancerIPs, r.LoadBalancerIPs, "serviceLoadBalancerIPs", external, r.Single},
+	} {
+		for _, a := range k.addrs {
+			if s.ProxyName != nil && !slices.Contains(r.ProxyNames, *s.ProxyName) {
+				out = append(out, Decision{Addr: a, Why: fmt.Sprintf(otherProxy, *s.ProxyName)})
+				continue
+			}
+			d := k.decide(s, a, node)
+			if k.localPolicy == "" && !k.single && len(s.Ready[family(a)]) == 0 {
 				d.Why += "; nobody answers there: no node has a ready endpoint"
 			}
 			out = append(out, d)
 		}
 	}
-	judge(s.ClusterIPs, r.ClusterIPs, "serviceClusterIPs", false)
-	judge(s.ExternalIPs, r.ExternalIPs, "serviceExternalIPs", false)
-	judge(s.LoadBalancerIPs, r.LoadBalancerIPs, "serviceLoadBalancerIPs", r.Single)
 	return out
 }
 
-// decide judges one address; single: its ranges are not announced.
-func decide(ranges []netip.Prefix, s *model.Service, a netip.Addr, node, field string, single bool) (announced, byRange bool, why string) {
-	var in netip.Prefix // the widest
-	for _, p := range ranges {
-		if p.Contains(a) && (!in.IsValid() || p.Bits() < in.Bits()) {
-			in = p
+const otherProxy = "kube-proxy ignores the Service because of its label service.kubernetes.io/service-proxy-name=%s; " +
+	"if that proxy runs on the nodes, name it in the annotation causeway-net.github.io/service-proxy-names of the BGPConfiguration"
+
+// addressKind is the cluster IPs, the external IPs or the load balancer IPs of a Service.
+type addressKind struct {
+	addrs       []netip.Addr
+	ranges      []netip.Prefix
+	field       string // of the BGPConfiguration that lists ranges
+	localPolicy string // field of the Service that restricts the addresses to nodes with an endpoint, or empty
+	single      bool   // ranges are not advertised
+}
+
+func (k *addressKind) decide(s *model.Service, a netip.Addr, node string) Decision {
+	d := Decision{Addr: a, Local: k.localPolicy != ""}
+	for _, p := range k.ranges {
+		if p.Contains(a) && (!d.Range.IsValid() || p.Bits() < d.Range.Bits()) {
+			d.Range = p
 		}
 	}
-	switch {
-	case !in.IsValid():
-		return false, false, "no range of " + field + " holds it"
-	case s.Local && s.ReadyOn(node, a.Is6()):
-		return true, false, "externalTrafficPolicy is Local, and the node has a ready endpoint"
-	case s.Local:
-		return false, false, "externalTrafficPolicy is Local, and the node has no ready endpoint"
-	case single && len(s.Ready[model.FamilyIndex(a.Is6())]) == 0:
-		return false, false, "no node has a ready endpoint"
-	case single:
-		return true, false, "a node has a ready endpoint"
-	case in.IsSingleIP():
-		return true, false, field + " names it"
+	switch ready := s.ReadyOn(node, a.Is6()); {
+	case !d.Range.IsValid():
+		d.Why = "no range of " + k.field + " holds it"
+	case d.Local && ready:
+		d.Announced, d.Why = true, k.localPolicy+" is Local, and the node has a ready endpoint"
+	case d.Local:
+		d.Why = k.localPolicy + " is Local, and the node has no ready endpoint"
+	case s.Local && ready: // Calico advertises this cluster IP too, although every node serves it
+		d.Announced, d.Why = true, "externalTrafficPolicy is Local, and the node has a ready endpoint"
+	case k.single && len(s.Ready[family(a)]) == 0:
+		d.Why = "no node has a ready endpoint"
+	case k.single:
+		d.Announced, d.Why = true, "a node has a ready endpoint"
+	case d.Range.IsSingleIP():
+		d.Announced, d.Why = true, k.field+" names it"
+	default:
+		d.ByRange, d.Why = true, "it is announced with its range "+d.Range.String()
 	}
-	return false, true, "it is announced with its range " + in.String()
+	return d
 }
+
+func family(a netip.Addr) int { return model.FamilyIndex(a.Is6()) }

@@ -3,33 +3,48 @@ package services
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 
+	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // Status is the Announcer in short.
 type Status struct {
 	Routes int // announced: ranges and single addresses
-	// Problem says why this node announces nothing of Services although it should; empty: it does, or should not.
-	Problem string
+	// Warnings describe the addresses that this node should advertise and does not, and those that lose connections.
+	Warnings []string
 }
+
+const markedForDeletion = "kube-proxy reports that the node is marked for deletion"
 
 // Status says what is announced.
 func (a *Announcer) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	st := Status{Routes: len(a.adverts)}
-	if !a.ranges.Empty() && !a.excluded && len(a.held) == 0 && a.snap.Revision != 0 {
+	st := Status{Routes: len(a.adverts), Warnings: a.conflicts()}
+	if a.ranges.Empty() || a.excluded || len(a.held) > 0 || a.snap.Revision == 0 {
+		return st
+	}
+	if !a.synced {
+		st.Warnings = append(st.Warnings, "no Service is announced: the Services were not read yet")
+		return st
+	}
+	serves := a.proxy.serves()
+	for i, needed := range a.families {
+		which := "no Service"
+		if other := serves[1-i]; a.families[1-i] && other != servesNothing {
+			which = "no " + familyNames[i] + " address of a Service"
+		}
 		switch {
-		case !a.synced:
-			st.Problem = "the Services were not read yet"
-		case !a.proxy.serves():
-			st.Problem = "the service proxy does not say that it works: " + a.proxy.problem()
+		case needed && serves[i] == servesNothing:
+			st.Warnings = append(st.Warnings, which+" is announced: "+a.proxy.problem(i))
+		case needed && serves[i] == servesLocal:
+			st.Warnings = append(st.Warnings, "only Services with traffic policy Local are announced: "+markedForDeletion)
 		}
 	}
+	st.Warnings = slices.Compact(st.Warnings)
 	return st
 }
 
@@ -39,17 +54,26 @@ func (a *Announcer) Announced() map[netip.Prefix][]model.ServiceID {
 	defer a.mu.Unlock()
 	out := make(map[netip.Prefix][]model.ServiceID, len(a.adverts))
 	for _, x := range a.adverts {
-		out[x.Prefix] = nil
+		var ids []model.ServiceID
 		if x.Prefix.IsSingleIP() {
-			out[x.Prefix] = slices.Collect(maps.Keys(a.users[x.Prefix.Addr()]))
+			for _, s := range a.users[x.Prefix.Addr()] {
+				ids = append(ids, s.ID)
+			}
 		}
+		out[x.Prefix] = ids
 	}
 	return out
 }
 
-// Explain says of each address of a Service which nodes announce it by itself, and why the others do not. What other
-// nodes' service proxies say is not known here. Where no address is known one route without says why.
-func (a *Announcer) Explain(id model.ServiceID) (routes []model.ServiceRoute) {
+// Explain returns, for each address of a Service, the nodes that should advertise it by itself and the reasons of the
+// others. Without a known address it returns one route with the reason. Report adds the speaker's results.
+func (a *Announcer) Explain(id model.ServiceID) []model.ServiceRoute {
+	routes, _ := a.explain(id)
+	return routes
+}
+
+// explain also returns the range that this node advertises in place of an address.
+func (a *Announcer) explain(id model.ServiceID) (routes []model.ServiceRoute, ranges map[netip.Addr]netip.Prefix) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.services[id]
@@ -64,33 +88,39 @@ func (a *Announcer) Explain(id model.ServiceID) (routes []model.ServiceRoute) {
 		for i := range a.snap.Nodes {
 			r.Nodes = append(r.Nodes, a.snap.Nodes[i].Name)
 		}
-		return []model.ServiceRoute{r}
+		return []model.ServiceRoute{r}, nil
 	}
-	add := func(node string, d Decision) {
-		i := slices.IndexFunc(routes, func(r model.ServiceRoute) bool {
-			return r.Address == d.Addr && r.Announced == d.Announced && r.Why == d.Why
-		})
-		if i < 0 {
-			i = len(routes)
-			routes = append(routes, model.ServiceRoute{Address: d.Addr, Announced: d.Announced, Why: d.Why})
-		}
-		routes[i].Nodes = append(routes[i].Nodes, node) // snap.Nodes is sorted
-	}
+	ranges = map[netip.Addr]netip.Prefix{}
 	for i := range a.snap.Nodes {
 		n := &a.snap.Nodes[i]
+		here := n.Name == a.cfg.Node
 		for _, d := range Decide(&a.ranges, &s.Service, n.Name) {
-			_, waits := a.waiting[id]
-			switch here := n.Name == a.cfg.Node; {
+			d = a.withSharers(s, d, n.Name)
+			switch {
 			case excluded(n):
-				d.Announced, d.Why = false, "the node has the label "+excludeLabel+"=true"
-			case (d.Announced || d.ByRange) && here && !a.proxy.serves():
-				d.Announced, d.Why = false, "the service proxy does not say that it works: "+a.proxy.problem()
-			case d.Announced && here && waits:
-				d.Announced, d.Why = false, "the service proxy does not say yet, at healthCheckNodePort, that it has endpoints on the node"
+				d.Announced, d.ByRange, d.Why = false, false, "the node has the label "+excludeLabel+"=true"
+			case here:
+				d = a.withProxy(d)
 			}
-			add(n.Name, d)
+			if here && d.ByRange {
+				ranges[d.Addr] = d.Range
+			}
+			r := model.ServiceRoute{Address: d.Addr, Announced: d.Announced, Why: d.Why, Expected: !here}
+			j := slices.IndexFunc(routes, func(x model.ServiceRoute) bool {
+				return x.Address == r.Address && x.Announced == r.Announced && x.Why == r.Why && x.Expected == r.Expected
+			})
+			if j < 0 {
+				j, routes = len(routes), append(routes, r)
+			}
+			routes[j].Nodes = append(routes[j].Nodes, n.Name) // snap.Nodes is sorted
 		}
 	}
+	sortRoutes(routes)
+	return routes, ranges
+}
+
+// sortRoutes orders by address, with the advertising nodes first.
+func sortRoutes(routes []model.ServiceRoute) {
 	slices.SortStableFunc(routes, func(x, y model.ServiceRoute) int {
 		first := 0
 		if x.Announced != y.Announced {
@@ -100,5 +130,57 @@ func (a *Announcer) Explain(id model.ServiceID) (routes []model.ServiceRoute) {
 		}
 		return cmp.Or(x.Address.Compare(y.Address), first)
 	})
-	return routes
+}
+
+// withSharers corrects a decision of s for the other Services that have the address. mu is held.
+func (a *Announcer) withSharers(s *service, d Decision, node string) Decision {
+	if other := a.blockedBy(d.Addr, node); other != nil {
+		if d.Announced {
+			d.Announced, d.Why = false, fmt.Sprintf("%s shares the address with traffic policy Local, and has no ready endpoint on the node", other.ID)
+		}
+		return d
+	}
+	if d.Announced {
+		return d
+	}
+	for _, other := range a.users[d.Addr] {
+		for _, x := range Decide(&a.ranges, &other.Service, node) {
+			if x.Addr != d.Addr || !x.Announced {
+				continue
+			}
+			if other != s {
+				x.Why = fmt.Sprintf("it is announced for %s, which shares the address", other.ID)
+				if d.Local || !d.Range.IsValid() {
+					x.Why += "; connections to this Service are lost there: " + d.Why
+				}
+			}
+			return x
+		}
+	}
+	return d
+}
+
+// withProxy corrects a decision of this node for the state of its service proxy. mu is held.
+func (a *Announcer) withProxy(d Decision) Decision {
+	p := single(d.Addr)
+	if d.ByRange {
+		p = d.Range
+	}
+	if _, advertised := bgp.FindAdvert(a.adverts, p); advertised || !d.Announced && !d.ByRange {
+		return d
+	}
+	switch serves := a.proxy.serves()[family(d.Addr)]; {
+	case !a.synced:
+		d.Why = "the Services were not read yet"
+	case serves == servesNothing:
+		d.Why = a.proxy.problem(family(d.Addr))
+	case serves == servesLocal && !d.Local:
+		d.Why = markedForDeletion
+	case d.Announced && slices.ContainsFunc(a.users[d.Addr], func(s *service) bool { return s.waitsFor(d.Addr) }):
+		d.Why = "the service proxy does not say yet, at healthCheckNodePort, that it has endpoints on the node"
+	default:
+		return d // the change is not applied yet
+	}
+	d.Announced, d.ByRange = false, false
+	return d
 }

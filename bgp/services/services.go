@@ -38,6 +38,13 @@ type Config struct {
 	File string
 	// Changed is called from Run when Adverts answers otherwise now; required.
 	Changed func()
+	// HasRules reports whether the kernel has kube-proxy's rules of one family; optional.
+	HasRules func(ctx context.Context, v6 bool) (bool, error)
+	// Addresses returns the addresses of this node's interfaces, by name; optional.
+	Addresses func() map[string][]netip.Addr
+	// InUse is called when an address in a listed range gets its first Service or loses its last one; optional. It must
+	// neither block nor call the Announcer.
+	InUse func(addr netip.Addr, inUse bool)
 }
 
 // Announcer knows all Services and what of them is announced. It is safe for concurrent use.
@@ -51,16 +58,18 @@ type Announcer struct {
 	mu       sync.Mutex
 	snap     *model.Snapshot
 	ranges   model.ServiceRanges
-	whole    []netip.Prefix // Ranges of ranges
+	whole    []netip.Prefix // Aggregates of ranges
+	families [2]bool        // of ranges
 	excluded bool
 	services map[model.ServiceID]*service
-	users    map[netip.Addr]map[model.ServiceID]struct{} // of the addresses that are announced one by one
-	waiting  map[model.ServiceID]struct{}                // Services that the proxy has not said to serve yet
+	users    map[netip.Addr][]*service    // of each address in ranges, sorted by ID
+	shared   map[netip.Addr]struct{}      // addresses with several users
+	waiting  map[model.ServiceID]struct{} // Services that the proxy has not said to serve yet
 	synced   bool
 	// held is what an earlier agent announced. It stays until all is known that could prove it wrong (I3, I4).
 	held    []bgp.Advert
 	adverts []bgp.Advert
-	on      bool                      // something may be announced
+	on      [2]serving                // by family
 	touched map[netip.Prefix]struct{} // what may be announced otherwise than adverts say
 	record  record
 }
@@ -68,15 +77,23 @@ type Announcer struct {
 // service is a Service and what this node announces of it.
 type service struct {
 	model.Service
-	addrs     []netip.Addr
-	confirmed bool // the proxy has said that it serves it here
+	decisions []Decision // for this node
+	confirmed bool       // the proxy has said that it serves it here
+}
+
+// waitsFor reports whether the proxy has yet to confirm an endpoint that addr needs on this node.
+func (s *service) waitsFor(addr netip.Addr) bool {
+	return !s.confirmed && slices.ContainsFunc(s.decisions, func(d Decision) bool { return d.Addr == addr && d.Announced && d.Local })
 }
 
 // New makes an Announcer that knows what an earlier agent announced.
 func New(cfg Config) (*Announcer, error) {
+	if cfg.InUse == nil {
+		cfg.InUse = func(netip.Addr, bool) {}
+	}
 	a := &Announcer{
 		cfg: cfg, log: cfg.Log.With("component", "services"), proxy: newProxy(cfg.Health), dirty: make(chan struct{}, 1), wake: make(chan struct{}, 1),
-		snap: &model.Snapshot{}, services: map[model.ServiceID]*service{}, users: map[netip.Addr]map[model.ServiceID]struct{}{},
+		snap: &model.Snapshot{}, services: map[model.ServiceID]*service{}, users: map[netip.Addr][]*service{}, shared: map[netip.Addr]struct{}{},
 		waiting: map[model.ServiceID]struct{}{}, touched: map[netip.Prefix]struct{}{}, record: record{path: cfg.File},
 	}
 	data, err := os.ReadFile(cfg.File)
@@ -90,6 +107,10 @@ func New(cfg Config) (*Announcer, error) {
 		}
 	}
 	a.adverts = a.held
+	a.proxy.hasRules = cfg.HasRules
+	for _, x := range a.held { // kube-proxy has written its rules since the node booted
+		a.proxy.families[family(x.Prefix.Addr())].synced = true
+	}
 	return a, nil
 }
 
@@ -112,11 +133,17 @@ func (a *Announcer) SetSnapshot(snap *model.Snapshot) {
 	if !reflect.DeepEqual(a.ranges, snap.BGP.Services) {
 		a.touch(a.whole...)
 		a.ranges = snap.BGP.Services
-		a.whole = Ranges(&a.ranges)
+		a.whole, a.families = a.ranges.Aggregates(), [2]bool{}
+		for _, p := range a.ranges.All() {
+			a.families[family(p.Addr())] = true
+		}
 		a.touch(a.whole...)
 		for _, s := range a.services {
 			a.judge(s)
 		}
+	}
+	for addr := range a.shared { // they depend on the labels of other nodes
+		a.touch(single(addr))
 	}
 	a.settle()
 	signal(a.wake)
@@ -139,7 +166,7 @@ func (a *Announcer) Set(id model.ServiceID, now *model.Service) {
 		s.Service = *now
 		a.judge(s)
 	case s != nil:
-		a.use(s, nil)
+		a.index(s, nil)
 		delete(a.services, id)
 		delete(a.waiting, id)
 	}
@@ -155,55 +182,14 @@ func (a *Announcer) InSync() {
 
 // judge decides which addresses of s this node announces. mu is held.
 func (a *Announcer) judge(s *service) {
-	var addrs []netip.Addr
-	here := false // the proxy must have an endpoint of this node
-	for _, d := range Decide(&a.ranges, &s.Service, a.cfg.Node) {
-		if d.Announced {
-			addrs = append(addrs, d.Addr)
-			here = here || s.Local
-		}
-	}
+	a.index(s, Decide(&a.ranges, &s.Service, a.cfg.Node))
+	local := slices.ContainsFunc(s.decisions, func(d Decision) bool { return d.Announced && d.Local })
+	s.confirmed = local && (s.confirmed || !a.proxy.confirms(s.HealthPort))
 	delete(a.waiting, s.ID)
-	if !here {
-		s.confirmed = false
-	} else if !s.confirmed && !a.proxy.confirms(s.HealthPort) {
-		s.confirmed = true
-	} else if !s.confirmed {
-		s.confirmed = a.served(s, addrs)
-	}
-	if here && !s.confirmed {
+	if local && !s.confirmed {
 		a.waiting[s.ID] = struct{}{}
-		addrs = nil
 		signal(a.wake)
 	}
-	a.use(s, addrs)
-}
-
-// served reports whether one of the addresses is announced already: by an earlier agent, or because the Service's
-// externalTrafficPolicy was Cluster. To withdraw it until the proxy has said so again would cut off who uses it. mu is held.
-func (a *Announcer) served(s *service, addrs []netip.Addr) bool {
-	return slices.ContainsFunc(addrs, func(x netip.Addr) bool {
-		_, held := bgp.FindAdvert(a.held, single(x))
-		return held || slices.Contains(s.addrs, x)
-	})
-}
-
-// use makes addrs those that s has announced. mu is held.
-func (a *Announcer) use(s *service, addrs []netip.Addr) {
-	for _, x := range s.addrs {
-		a.touch(single(x))
-		if delete(a.users[x], s.ID); len(a.users[x]) == 0 {
-			delete(a.users, x)
-		}
-	}
-	for _, x := range addrs {
-		a.touch(single(x))
-		if a.users[x] == nil {
-			a.users[x] = map[model.ServiceID]struct{}{}
-		}
-		a.users[x][s.ID] = struct{}{}
-	}
-	s.addrs = addrs
 }
 
 func single(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
@@ -229,20 +215,24 @@ func (a *Announcer) touchAll() {
 // settle works out what of the touched is announced, and reports whether that has changed. mu is held.
 func (a *Announcer) settle() bool {
 	if len(a.held) > 0 {
-		if a.snap.Revision == 0 || a.snap.BGP.Unknown && a.ranges.Empty() || !a.ranges.Empty() && !(a.synced && a.proxy.judged()) {
+		if a.snap.Revision == 0 || a.snap.BGP.Unknown && a.ranges.Empty() || !a.ranges.Empty() && !(a.synced && a.proxy.judged(a.families)) {
 			return false
 		}
 		a.held = nil
 		a.touchAll()
 	}
-	if on := !a.excluded && !a.ranges.Empty() && a.synced && a.proxy.serves(); on != a.on {
+	var on [2]serving
+	if !a.excluded && !a.ranges.Empty() && a.synced {
+		on = a.proxy.serves()
+	}
+	if on != a.on {
 		a.on = on
 		a.touchAll()
 	}
 	var changes []bgp.Change
 	for p := range a.touched {
-		now, wanted := a.advert(p)
 		i, there := bgp.FindAdvert(a.adverts, p)
+		now, wanted := a.advert(p, there)
 		if wanted != there || wanted && !now.Equal(a.adverts[i]) {
 			changes = append(changes, bgp.Change{Advert: now, Gone: !wanted})
 		}
@@ -259,24 +249,34 @@ func (a *Announcer) settle() bool {
 	return true
 }
 
-// advert is what to announce of a prefix; false: nothing. mu is held.
-func (a *Announcer) advert(p netip.Prefix) (bgp.Advert, bool) {
-	out := bgp.Advert{Prefix: p}
-	if !a.on {
+// advert returns the route for a prefix, and whether to advertise it. advertised is its present state. mu is held.
+func (a *Announcer) advert(p netip.Prefix, advertised bool) (out bgp.Advert, wanted bool) {
+	out.Prefix = p
+	addr, on := p.Addr(), a.on[family(p.Addr())]
+	switch {
+	case on == servesNothing:
+		return out, false
+	case !p.IsSingleIP() || len(a.users[addr]) == 0:
+		return out, on == servesAll && slices.Contains(a.whole, p)
+	case a.blockedBy(addr, a.cfg.Node) != nil:
 		return out, false
 	}
-	var ids map[model.ServiceID]struct{}
-	if p.IsSingleIP() {
-		ids = a.users[p.Addr()]
-	}
 	var attributes model.RouteAttributes
-	for id := range ids {
-		s := a.services[id]
-		attributes = attributes.Merge(s.RouteAttributes)
-		out.Here = out.Here || s.Local
+	for _, s := range a.users[addr] {
+		// An advertised address stays while the proxy catches up. A withdrawal would cut off its present users.
+		if !advertised && s.waitsFor(addr) {
+			return out, false
+		}
+		for _, d := range s.decisions {
+			if d.Addr == addr && d.Announced {
+				attributes = attributes.Merge(s.RouteAttributes)
+				out.Here = out.Here || d.Local
+				wanted = wanted || d.Local || on == servesAll
+			}
+		}
 	}
 	out.Communities, out.LocalPref = attributes.Communities, attributes.LocalPref
-	return out, len(ids) > 0 || slices.Contains(a.whole, p)
+	return out, wanted
 }
 
 func signal(c chan struct{}) {
@@ -315,6 +315,7 @@ func (a *Announcer) Run(ctx context.Context) error {
 
 // askProxy asks the service proxy as long as something depends on the answer.
 func (a *Announcer) askProxy(ctx context.Context) {
+	defer a.proxy.client.CloseIdleConnections()
 	for {
 		var next <-chan time.Time
 		if wait := a.askOnce(ctx); wait > 0 {
@@ -332,22 +333,31 @@ func (a *Announcer) askProxy(ctx context.Context) {
 // askOnce returns when to ask again; 0: when woken.
 func (a *Announcer) askOnce(ctx context.Context) time.Duration {
 	a.mu.Lock()
-	needed := !a.ranges.Empty()
+	needed, starting := a.families, a.snap.Revision == 0 || a.snap.BGP.Unknown
 	ports := map[model.ServiceID]uint16{}
 	for id := range a.waiting {
 		ports[id] = a.services[id].HealthPort
 	}
 	var addrs []netip.Addr
 	if n := a.snap.Node(a.cfg.Node); n != nil {
-		addrs = []netip.Addr{n.IPv4.Addr(), n.IPv6.Addr()}
+		addrs = slices.Concat(n.InternalIPs, []netip.Addr{n.IPv4.Addr(), n.IPv6.Addr()})
 	}
 	a.mu.Unlock()
-	if !needed {
-		a.proxy.forget()
+	if needed == [2]bool{} {
+		if !starting {
+			a.proxy.forget()
+		}
 		return 0
 	}
 	defer signal(a.dirty)
-	a.proxy.look(ctx)
+	a.proxy.probe(ctx, needed)
+	if len(ports) > 0 && a.cfg.Addresses != nil {
+		for link, more := range a.cfg.Addresses() {
+			if !bgp.ProxyLink(link) {
+				addrs = append(addrs, more...)
+			}
+		}
+	}
 	for id, port := range ports {
 		if a.proxy.hasEndpoints(ctx, port, addrs) {
 			a.confirm(id, port)

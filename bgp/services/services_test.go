@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net"
@@ -73,10 +74,10 @@ func TestDecide(t *testing.T) {
 			t.Errorf("%s: announced %q, want %q", c.name, s, c.announced)
 		}
 	}
-	if got := fmt.Sprint(Ranges(&ranges)); got != "[10.96.0.0/12 192.0.2.0/24 198.51.100.0/24 fd00:96::/108]" {
+	if got := fmt.Sprint(ranges.Aggregates()); got != "[10.96.0.0/12 192.0.2.0/24 198.51.100.0/24 fd00:96::/108]" {
 		t.Errorf("ranges %s", got)
 	}
-	if got := fmt.Sprint(Ranges(&alone)); got != "[10.96.0.0/12 198.51.100.0/24 fd00:96::/108]" {
+	if got := fmt.Sprint(alone.Aggregates()); got != "[10.96.0.0/12 198.51.100.0/24 fd00:96::/108]" {
 		t.Errorf("ranges without aggregation %s", got)
 	}
 }
@@ -113,8 +114,15 @@ type node struct {
 
 func start(t *testing.T, file, health string) *node {
 	t.Helper()
+	return startWith(t, Config{Health: health, File: file})
+}
+
+func startWith(t *testing.T, cfg Config) *node {
+	t.Helper()
 	n := &node{t: t, changes: make(chan struct{}, 100)}
-	a, err := New(Config{Node: "n", Log: slog.New(slog.DiscardHandler), Health: health, File: file, Changed: func() { n.changes <- struct{}{} }})
+	cfg.Node, cfg.Log, cfg.Changed = "n", slog.New(slog.DiscardHandler), func() { n.changes <- struct{}{} }
+	cfg.File = cmp.Or(cfg.File, filepath.Join(t.TempDir(), "services.json"))
+	a, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +192,7 @@ func TestOnlyWhatIsServed(t *testing.T) {
 	// Two Services share the address: it stays as long as one of them is served.
 	other := local("other", 0, "n")
 	n.Set(other.ID, other)
-	gone := local("web", k.port, "m")
+	gone := local("web", k.port)
 	n.Set(gone.ID, gone)
 	n.announces("10.96.0.0/12", "192.0.2.0/24", "192.0.2.7/32")
 	n.Set(other.ID, nil)

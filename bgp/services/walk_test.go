@@ -23,20 +23,33 @@ func wanted(snap *model.Snapshot, services map[model.ServiceID]*model.Service) [
 		return nil
 	}
 	out := map[netip.Prefix]bgp.Advert{}
-	for _, p := range Ranges(ranges) {
+	for _, p := range ranges.Aggregates() {
 		out[p] = bgp.Advert{Prefix: p}
 	}
 	for _, s := range services {
 		for _, d := range Decide(ranges, s, "n") {
-			if !d.Announced {
+			if !d.Announced || betterNode(ranges, services, d.Addr) {
 				continue
 			}
 			a := out[single(d.Addr)]
 			attributes := model.RouteAttributes{Communities: a.Communities, LocalPref: a.LocalPref}.Merge(s.RouteAttributes)
-			out[single(d.Addr)] = bgp.Advert{Prefix: single(d.Addr), Communities: attributes.Communities, LocalPref: attributes.LocalPref, Here: a.Here || s.Local}
+			out[single(d.Addr)] = bgp.Advert{Prefix: single(d.Addr), Communities: attributes.Communities, LocalPref: attributes.LocalPref, Here: a.Here || d.Local}
 		}
 	}
 	return slices.SortedFunc(maps.Values(out), func(x, y bgp.Advert) int { return bgp.ComparePrefix(x.Prefix, y.Prefix) })
+}
+
+// betterNode reports whether m, unlike n, serves all Local Services of the address that have endpoints.
+func betterNode(ranges *model.ServiceRanges, services map[model.ServiceID]*model.Service, addr netip.Addr) bool {
+	m, n := true, true
+	for _, s := range services {
+		for _, d := range Decide(ranges, s, "n") {
+			if d.Addr == addr && d.Local && d.Range.IsValid() && len(s.Ready[family(addr)]) > 0 {
+				m, n = m && s.ReadyOn("m", addr.Is6()), n && s.ReadyOn("n", addr.Is6())
+			}
+		}
+	}
+	return m && !n
 }
 
 // TestWalk compares what is announced with the whole computation after each of many changes: Services that share
@@ -46,7 +59,11 @@ func TestWalk(t *testing.T) {
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	file := filepath.Join(t.TempDir(), "services.json")
-	a, err := New(Config{Node: "n", Log: slog.New(slog.DiscardHandler), Health: "http://127.0.0.1:1/", File: file, Changed: func() {}})
+	inUse := map[netip.Addr]bool{}
+	a, err := New(Config{
+		Node: "n", Log: slog.New(slog.DiscardHandler), Health: "http://127.0.0.1:1/", File: file, Changed: func() {},
+		InUse: func(addr netip.Addr, now bool) { inUse[addr] = now },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,13 +91,13 @@ func TestWalk(t *testing.T) {
 			case 2:
 				serves = r.IntN(4) > 0
 				a.proxy.mu.Lock()
-				a.proxy.good = time.Time{}
+				a.proxy.families = [2]familyHealth{}
 				if serves {
-					a.proxy.good = time.Now()
+					a.proxy.families = [2]familyHealth{{good: time.Now()}, {good: time.Now()}}
 				}
 				a.proxy.mu.Unlock()
 			default:
-				id := model.ServiceID{Name: fmt.Sprint(r.IntN(30))}
+				id := model.ServiceID{Name: fmt.Sprint(r.IntN(4 + step/100))}
 				if r.IntN(4) == 0 {
 					delete(services, id)
 					a.Set(id, nil)
@@ -88,7 +105,7 @@ func TestWalk(t *testing.T) {
 				}
 				s := &model.Service{
 					ID: id, ClusterIPs: addrs(some("10.96.0." + id.Name)...), ExternalIPs: addrs(some("192.0.2.1", "192.0.2.2", "198.51.100.1")...),
-					LoadBalancerIPs: addrs(some("192.0.2.2", "192.0.2.3", "2001:db8::1")...), Local: r.IntN(2) == 0,
+					LoadBalancerIPs: addrs(some("192.0.2.2", "192.0.2.3", "2001:db8::1")...), Local: r.IntN(2) == 0, InternalLocal: r.IntN(2) == 0,
 					Ready:           [2][]string{some("m", "n"), some("n")},
 					RouteAttributes: model.RouteAttributes{Communities: some("65000:1", "65000:2"), LocalPref: uint32(r.IntN(3))},
 				}
@@ -108,6 +125,17 @@ func TestWalk(t *testing.T) {
 		}
 		if changed == slices.EqualFunc(before, got, bgp.Advert.Equal) {
 			t.Fatalf("seed %d, step %d: changed %t from\n%v to\n%v", seed, step, changed, before, got)
+		}
+		listed := map[netip.Addr]bool{}
+		for _, s := range services {
+			for _, d := range Decide(&snap.BGP.Services, s, "n") {
+				if d.Range.IsValid() {
+					listed[d.Addr] = true
+				}
+			}
+		}
+		if maps.DeleteFunc(inUse, func(_ netip.Addr, now bool) bool { return !now }); !maps.Equal(inUse, listed) {
+			t.Fatalf("seed %d, step %d: addresses in use %v, want %v", seed, step, inUse, listed)
 		}
 		data, err := os.ReadFile(file)
 		if err != nil && len(got) > 0 {

@@ -55,9 +55,7 @@ func (a *agent) warnings() []string {
 	out = append(out, a.links.ForeignSources(a.snapshot().Felix)...)
 	out = append(out, a.filter.Warnings()...)
 	warn("", a.policyTrouble())
-	if why := a.services.Status().Problem; why != "" {
-		out = append(out, "no Service is announced: "+why)
-	}
+	out = append(out, a.services.Status().Warnings...)
 	if err := a.unserved.Err(); err != nil {
 		warn("", reconcile.Named(a.unserved, err))
 	}

@@ -2,11 +2,13 @@ package main
 
 import (
 	"fmt"
+	"net/netip"
 	"net/url"
 	"path/filepath"
 
 	"github.com/causeway-net/causeway/bgp/services"
 	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/firewall"
 	"github.com/causeway-net/causeway/felix/unserved"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -42,6 +44,8 @@ func (a *agent) announceServices() error {
 	a.unserved = unserved.New(a.log)
 	a.services, err = services.New(services.Config{
 		Node: a.o.nodeName, Log: a.log, Health: health, File: filepath.Join(a.o.runDir, "services.json"), Changed: a.intent.Announce,
+		HasRules: firewall.HasKubeProxyRules, Addresses: func() map[string][]netip.Addr { return a.links.Addresses() },
+		InUse: func(addr netip.Addr, inUse bool) { a.routes.ServeAddress(addr, inUse && a.proxied) },
 	})
 	return err
 }
@@ -49,13 +53,15 @@ func (a *agent) announceServices() error {
 // setServices hands on which ranges of Services are announced.
 func (a *agent) setServices(snap *model.Snapshot) {
 	a.services.SetSnapshot(snap)
-	served := dataplane.Served(snap)
 	var routes []model.Route
-	if !a.proxied {
-		routes, served = dataplane.ServiceRoutes(served), nil
+	var served, reserved []netip.Prefix
+	if a.proxied {
+		served, reserved = dataplane.ServedAggregates(snap), dataplane.Reserved(snap)
+	} else {
+		routes = dataplane.ServiceRoutes(dataplane.Blackholed(snap))
 	}
 	a.routes.Replace(model.OwnerService, routes)
 	a.routes.InSync(model.OwnerService)
 	a.routes.Serve(served)
-	a.unserved.Set(served)
+	a.unserved.Set(reserved)
 }
