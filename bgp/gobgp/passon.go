@@ -25,24 +25,31 @@ const (
 	// hereMark marks what only its originator serves. It travels between nodes.
 	hereMark = markAS + ":1:0"
 	// directMarks are those of the routers that the originator tells itself.
-	directMarks = "^" + markAS + ":2:"
+	directMarks = "^" + markAS + ":6:"
+	// downMarks are the values of bgp.SessionDownCommunity. They travel between nodes.
+	downMarks = "^" + markAS + ":2:"
 	// transitMark, one of them, marks what another node has from a router: passed on to ours it would lead one rack by
 	// way of the hosts of another.
-	transitMark = markAS + ":2:0"
+	transitMark = markAS + ":6:0"
 )
 
 // directMark stands for an external router.
 func directMark(router string) string {
 	h := fnv.New32a()
 	h.Write([]byte(router))
-	return fmt.Sprintf("%s:2:%d", markAS, h.Sum32())
+	return fmt.Sprintf("%s:6:%d", markAS, h.Sum32())
 }
+
+// subnetMark, one of directMarks, marks a route whose next hop is on that subnet of this node.
+func subnetMark(subnet string) string { return directMark("subnet " + subnet) }
 
 // passOn is what the policies need to know of external peers.
 type passOn struct {
 	external []string            // all of them
 	direct   map[string][]string // by router: the nodes that tell it themselves
 	subnets  map[string][]string // by this node's subnets: the routers on them
+	// unchanged are the peers that receive another node's route with that node as next hop, on whichever subnet.
+	unchanged []string
 }
 
 func passOnOf(s *bgp.Speaker) passOn {
@@ -54,6 +61,10 @@ func passOnOf(s *bgp.Speaker) passOn {
 	}
 	for i := range s.Peers {
 		x := &s.Peers[i]
+		internal := x.IBGP() && !sharedWithExternal(s, x.Addr)
+		if x.NextHopMode == model.NextHopKeep || internal && (x.NextHopMode != model.NextHopSelf || x.Node != "") {
+			p.unchanged = append(p.unchanged, host(x.Addr))
+		}
 		if !x.External() {
 			continue
 		}
@@ -70,7 +81,7 @@ func passOnOf(s *bgp.Speaker) passOn {
 }
 
 func (p passOn) equal(o passOn) bool {
-	return slices.Equal(p.external, o.external) && sameLists(p.direct, o.direct) && sameLists(p.subnets, o.subnets)
+	return slices.Equal(p.external, o.external) && sameLists(p.direct, o.direct) && sameLists(p.subnets, o.subnets) && slices.Equal(p.unchanged, o.unchanged)
 }
 
 func sameLists(a, b map[string][]string) bool {
@@ -96,9 +107,9 @@ func (p passOn) onSubnet(router string) bool {
 }
 
 // importStatements mark what comes from nodes; fromNodes is their neighbor set.
-func (p passOn) importStatements(name, fromNodes string) []*api.Statement {
+func (p passOn) importStatements(name, fromNodes string) (sets []*api.DefinedSet, out []*api.Statement) {
 	nodes := func() *api.MatchSet { return &api.MatchSet{Type: api.MatchSet_ANY, Name: fromNodes} }
-	out := []*api.Statement{{
+	out = []*api.Statement{{
 		Name: name + "-unmarked", Conditions: &api.Conditions{NeighborSet: nodes()},
 		Actions: &api.Actions{LargeCommunity: &api.CommunityAction{Type: api.CommunityAction_REMOVE, Communities: []string{directMarks}}},
 	}}
@@ -114,11 +125,29 @@ func (p passOn) importStatements(name, fromNodes string) []*api.Statement {
 			Actions: &api.Actions{LargeCommunity: &api.CommunityAction{Type: api.CommunityAction_ADD, Communities: []string{directMark(router)}}},
 		})
 	}
-	return out
+	for _, subnet := range slices.Sorted(maps.Keys(p.subnets)) {
+		out = append(out, &api.Statement{
+			Name: name + "-subnet-" + subnet, Conditions: &api.Conditions{NeighborSet: nodes(), NextHopInList: []string{subnet}},
+			Actions: &api.Actions{LargeCommunity: &api.CommunityAction{Type: api.CommunityAction_ADD, Communities: []string{subnetMark(subnet)}}},
+		})
+		for _, router := range p.subnets[subnet] {
+			if len(p.direct[router]) == 0 {
+				continue
+			}
+			down := name + "-session-down-" + router
+			community := bgp.SessionDownCommunity(netip.MustParsePrefix(router).Addr())
+			sets = append(sets, &api.DefinedSet{DefinedType: api.DefinedType_LARGE_COMMUNITY, Name: down, List: []string{community}})
+			out = append(out, &api.Statement{
+				Name: down, Conditions: &api.Conditions{NeighborSet: nodes(), NextHopInList: []string{subnet}, LargeCommunitySet: matchAny(down)},
+				Actions: &api.Actions{LargeCommunity: &api.CommunityAction{Type: api.CommunityAction_REMOVE, Communities: []string{directMark(router)}}},
+			})
+		}
+	}
+	return sets, out
 }
 
 // exportStatements keep back what external peers are told by others, and give what is passed on its next hop.
-func (p passOn) exportStatements(name, internal, nodes string, set func(kind api.DefinedType, what string, list []string) string) []*api.Statement {
+func (p passOn) exportStatements(name, nodes string, set func(kind api.DefinedType, what string, list []string) string) []*api.Statement {
 	match := func(t api.MatchSet_Type, set string) *api.MatchSet { return &api.MatchSet{Type: t, Name: set} }
 	neighbors := func(what string, list []string) *api.MatchSet {
 		return match(api.MatchSet_ANY, set(api.DefinedType_NEIGHBOR, what, append([]string{nobody}, list...)))
@@ -135,6 +164,17 @@ func (p passOn) exportStatements(name, internal, nodes string, set func(kind api
 		},
 		Actions: &api.Actions{RouteAction: api.RouteAction_REJECT},
 	}}
+	// A mark and not the next hop decides: GoBGP evaluates a replaced path with the next hop of its successor.
+	for _, subnet := range slices.Sorted(maps.Keys(p.subnets)) {
+		out = append(out, &api.Statement{
+			Name: name + "-here-on-subnet-" + subnet,
+			Conditions: &api.Conditions{
+				NeighborSet:       neighbors("here-on-subnet-"+subnet, p.subnets[subnet]),
+				LargeCommunitySet: match(api.MatchSet_ANY, set(api.DefinedType_LARGE_COMMUNITY, "subnet-"+subnet, []string{subnetMark(subnet)})),
+			},
+			Actions: remove("^" + hereMark + "$"),
+		})
+	}
 	for _, router := range slices.Sorted(maps.Keys(p.direct)) {
 		out = append(out, &api.Statement{
 			Name: name + "-direct-" + router,
@@ -147,6 +187,12 @@ func (p passOn) exportStatements(name, internal, nodes string, set func(kind api
 	}
 	out = append(out, &api.Statement{
 		Name: name + "-unmarked", Conditions: &api.Conditions{LargeCommunitySet: match(api.MatchSet_ANY, marked)}, Actions: remove(directMarks),
+	}, &api.Statement{
+		Name: name + "-down-unmarked",
+		Conditions: &api.Conditions{
+			NeighborSet: match(api.MatchSet_INVERT, nodes), LargeCommunitySet: match(api.MatchSet_ANY, set(api.DefinedType_LARGE_COMMUNITY, "down", []string{downMarks})),
+		},
+		Actions: remove(downMarks),
 	})
 	for _, subnet := range slices.Sorted(maps.Keys(p.subnets)) {
 		out = append(out, &api.Statement{
@@ -154,13 +200,13 @@ func (p passOn) exportStatements(name, internal, nodes string, set func(kind api
 			Conditions: &api.Conditions{
 				NeighborSet: neighbors("on-subnet-"+subnet, p.subnets[subnet]), RouteType: api.Conditions_ROUTE_TYPE_INTERNAL, NextHopInList: []string{subnet},
 			},
-			Actions: &api.Actions{Nexthop: &api.NexthopAction{Unchanged: true}, LargeCommunity: remove("^" + hereMark + "$").LargeCommunity},
+			Actions: &api.Actions{Nexthop: &api.NexthopAction{Unchanged: true}},
 		})
 	}
 	return append(out, &api.Statement{
 		Name: name + "-here-only",
 		Conditions: &api.Conditions{
-			NeighborSet: match(api.MatchSet_INVERT, internal), RouteType: api.Conditions_ROUTE_TYPE_INTERNAL, LargeCommunitySet: match(api.MatchSet_ANY, here),
+			NeighborSet: match(api.MatchSet_INVERT, neighbors("unchanged", p.unchanged).Name), RouteType: api.Conditions_ROUTE_TYPE_INTERNAL, LargeCommunitySet: match(api.MatchSet_ANY, here),
 		},
 		Actions: &api.Actions{RouteAction: api.RouteAction_REJECT},
 	}, &api.Statement{

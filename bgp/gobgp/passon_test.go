@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 // TestPassOn holds what external routers hear of other nodes: of those that have no session with them, by way of this
@@ -59,5 +60,58 @@ func TestPassOn(t *testing.T) {
 	})
 	if d := near.details(here); strings.Contains(d, "4294967295") {
 		t.Errorf("our mark left the cluster:\n%s", d)
+	}
+}
+
+// TestLocalServiceNextHop: the address of a Local Service is re-advertised only with the serving node as next hop.
+func TestLocalServiceNextHop(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	keep := l.router(65001, func(p *bgp.Peer) { p.NextHopMode = model.NextHopKeep })
+	client := func(p *bgp.Peer) { p.RRClient, p.ClusterID = true, netip.MustParseAddr("10.255.0.1") }
+	self := l.router(ownASN, client, func(p *bgp.Peer) { p.NextHopMode = model.NextHopSelf })
+	node := l.router(ownASN, client, func(p *bgp.Peer) { p.Node = "other" })
+	const block, local = "10.244.7.0/26", "192.0.2.7/32"
+	l.start()
+	keep.bird(nil, "")
+	self.bird(nil, "")
+	node.birdFilter([]string{block, local}, "if net = "+local+" then bgp_large_community.add((4294967295, 1, 0));")
+	l.up(keep, self, node)
+	l.eventually("both routers have the block, and one has the Service", func() bool { return keep.has(block) && self.has(block) && keep.has(local) })
+	if d := keep.details(local); !strings.Contains(d, "BGP.next_hop: "+node.addr.String()) || strings.Contains(d, "4294967295") {
+		t.Errorf("with nextHopMode Keep:\n%s", d)
+	}
+	if self.has(local) {
+		t.Errorf("with nextHopMode Self:\n%s", self.details(local))
+	}
+}
+
+// TestSessionDown: routes of a node that reports its session with a router as down are re-advertised to that router,
+// if it is on the same subnet. The community does not leave the cluster.
+func TestSessionDown(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	down, up := l.router(65001), l.router(65002)
+	node := l.router(ownASN, func(p *bgp.Peer) { p.Node, p.Mesh = "other", true })
+	const marked, plain, own = "10.244.7.0/26", "10.244.8.0/26", "10.244.1.0/26"
+	l.advertise(own)
+	l.want.Adverts = bgp.WithSessionsDown(l.want.Adverts, []netip.Addr{netip.MustParseAddr("192.0.2.1")})
+	l.want.Subnets = []netip.Prefix{netip.PrefixFrom(down.addr, 16).Masked()}
+	l.want.Direct = []bgp.Direct{{Peer: down.addr, Nodes: []netip.Addr{node.addr}}, {Peer: up.addr, Nodes: []netip.Addr{node.addr}}}
+	l.start()
+	down.bird(nil, "")
+	up.bird(nil, "")
+	community := strings.ReplaceAll(bgp.SessionDownCommunity(down.addr), ":", ", ")
+	node.birdFilter([]string{marked, plain}, "if net = "+marked+" then bgp_large_community.add(("+community+"));")
+	l.up(down, up, node)
+	l.eventually("the router without a session has the block", func() bool { return down.has(marked) && up.has(own) && node.has(own) })
+	if d := down.details(marked) + up.details(own); !strings.Contains(d, "BGP.next_hop: "+node.addr.String()) || strings.Contains(d, "4294967295") {
+		t.Errorf("at the routers:\n%s", d)
+	}
+	if d := node.details(own); !strings.Contains(d, "(4294967295, 2, ") {
+		t.Errorf("at the other node:\n%s", d)
+	}
+	if down.has(plain) || up.has(plain) || up.has(marked) {
+		t.Error("a route was re-advertised although its node has a session with the router")
 	}
 }

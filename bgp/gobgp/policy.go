@@ -197,7 +197,8 @@ func importPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 		state(name+"-share", external, share)
 	}
 	within("near", hosts(c.near), external, keep)
-	policy.Statements = append(policy.Statements, c.passOn.importStatements(name, nodes)...)
+	markSets, marking := c.passOn.importStatements(name, nodes)
+	sets, policy.Statements = append(sets, markSets...), append(policy.Statements, marking...)
 	if !c.limited {
 		return sets, policy
 	}
@@ -283,7 +284,7 @@ func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 	}}
 	// After what must not leave, and before what the peer's next hop mode says.
 	const refusals = 4
-	policy.Statements = slices.Insert(policy.Statements, refusals, c.passOn.exportStatements(name, internal, set("nodes", c.nodes), setOf)...)
+	policy.Statements = slices.Insert(policy.Statements, refusals, c.passOn.exportStatements(name, set("nodes", c.nodes), setOf)...)
 	if c.shutdown { // first: what follows may accept
 		policy.Statements = append([]*api.Statement{markLeaving(name)}, policy.Statements...)
 	}
@@ -457,6 +458,7 @@ func (l *life) reconsider(ctx context.Context, old, now classes) error {
 	again := map[netip.Addr]struct{}{}
 	all := !slices.Equal(old.own, now.own) || !slices.Equal(old.inside, now.inside)
 	nodes := !slices.Equal(old.toward, now.toward) || !slices.Equal(old.routers, now.routers) || !sameLists(old.passOn.direct, now.passOn.direct) || len(old.passOn.external) == 0 != (len(now.passOn.external) == 0)
+	nodes = nodes || !sameLists(old.passOn.subnets, now.passOn.subnets)
 	moved := symmetricDifference(old.nodes, now.nodes)
 	for a, p := range l.peers {
 		if all || nodes && p.Node != "" || slices.Contains(moved, host(a)) {

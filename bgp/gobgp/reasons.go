@@ -21,8 +21,8 @@ var reasons = map[bool][]struct{ statement, why string }{
 		{"kept", "it leads neither to pods nor to nodes: other nodes are not told what a router tells"},
 		{"no-reflection-within-the-cluster", "the peer reflects routes for the same cluster, and has it from the client"},
 		{"nodes-no-transit", "the other node has it from a router: a node is no transit, unless a BGPFilter accepts the route"},
-		{"direct-", "the node that it leads to has a session of its own with the peer"},
-		{"here-only", "only the node that announces it serves it, and must tell it itself"},
+		{"direct-", "a BGPPeer gives the originating node its own session with the peer; causewayctl peers on that node shows its state"},
+		{"here-only", "only the originating node serves the address, and this session would replace the next hop; nextHopMode Keep preserves it"},
 	},
 }
 

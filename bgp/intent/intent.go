@@ -52,6 +52,7 @@ type Intent struct {
 	outside  []netip.Addr    // addresses of this node's pods that none of its blocks covers
 	peering  []model.Workload
 	pools    pastPools
+	down     downSessions
 	problems []model.Problem
 	speaker  *bgp.Speaker // as it was last worked out, without routes to Services; nil: it cannot be
 	adverts  []bgp.Advert // with them
@@ -65,6 +66,7 @@ type Intent struct {
 func New(cfg Config) (*Intent, error) {
 	i := &Intent{cfg: cfg}
 	i.pools.load(filepath.Join(cfg.RunDir, "pools"))
+	i.down.load(filepath.Join(cfg.RunDir, "sessions-down"))
 	_, err := os.Stat(i.startedFile())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -196,6 +198,7 @@ func (i *Intent) update() {
 func (i *Intent) apply() {
 	s := *i.speaker
 	s.Adverts = bgp.WithServices(i.snap, s.Adverts, i.cfg.Services())
+	s.Adverts = bgp.WithSessionsDown(s.Adverts, i.down.routers)
 	i.adverts = s.Adverts
 	i.cfg.Apply(&s, i.snap)
 }

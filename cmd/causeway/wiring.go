@@ -272,6 +272,7 @@ func (a *agent) tasks() []task.Task {
 			Hop: hops.Ask, Find: hops.Find, Drain: a.drain.Ask, Ready: a.ready, Live: a.pulse.live,
 		}),
 	}
+	ts = append(ts, task.Func("sessions", func(ctx context.Context) error { return a.intent.WatchSessions(ctx, a.bgp.Established) }))
 	ts = append(ts, a.data.tasks...)
 	ts = append(ts, a.filter.Tasks()...)
 	if a.node != nil {
