@@ -81,7 +81,7 @@ func openFolder(o options, log *slog.Logger, to published) (*datastore, error) {
 		return nil, err
 	}
 	source, err := file.New(file.Config{Dir: dir, Node: o.nodeName, SecretNamespace: o.secretNamespace, Log: log, Publish: to.snapshot, Policy: to.policy,
-		Service: to.service, ServicesRead: to.servicesRead})
+		Service: to.service, ServicesRead: to.servicesRead, LastValidDir: filepath.Join(o.runDir, "last-valid")})
 	if err != nil {
 		return nil, err
 	}

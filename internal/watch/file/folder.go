@@ -36,6 +36,7 @@ type folder struct {
 	files   map[string]*file // by slash-separated name relative to the folder
 	pending map[string]*file // those with a due time
 	joined  *joined
+	edited  map[string]bool // names of files whose objects changed since saveLastValid
 	// moving: a file is being read to which an object may have moved from another one, so that
 	// none is removed.
 	moving bool
@@ -43,7 +44,7 @@ type folder struct {
 
 func newFolder(opt watch.Options) *folder {
 	files := map[string]*file{}
-	return &folder{opt: opt, files: files, pending: map[string]*file{}, joined: newJoined(files)}
+	return &folder{opt: opt, files: files, pending: map[string]*file{}, joined: newJoined(files), edited: map[string]bool{}}
 }
 
 func (d *folder) file(name string) *file {
@@ -104,6 +105,9 @@ func (d *folder) next() time.Time {
 func (d *folder) put(f *file) {
 	if before := d.files[f.name]; before != f {
 		d.files[f.name] = f
+		if len(f.changes) > 0 {
+			d.edited[f.name] = true
+		}
 		d.joined.take(f, before)
 	}
 	if f.due.IsZero() {

@@ -59,6 +59,8 @@ type Config struct {
 	// ServicesRead when all that there are were told. Both must neither wait nor call back.
 	Service      func(model.ServiceID, *model.Service)
 	ServicesRead func()
+	// LastValidDir, if set, is a directory in which the applied policy documents are kept for the next agent.
+	LastValidDir string
 }
 
 // Source watches a folder of manifests.
@@ -78,6 +80,8 @@ type Source struct {
 	scanned   time.Time // when the last scan was
 	readAt    map[string]time.Time
 	later     background
+	startup   startup
+	pruned    bool // Config.LastValidDir has no copy of a deleted manifest
 
 	policies *watch.Policies                // nil without Config.Policy
 	inForce  map[model.Object]*watch.Object // as policies and services were told
@@ -270,7 +274,7 @@ func (s *Source) rest(name string) time.Duration {
 }
 
 func (s *Source) pollTime() time.Duration {
-	if s.watcher == nil || len(s.deaf) > 0 || s.dirs[""].problem != "" || s.dirs[blockFolder].problem != "" {
+	if !s.startup.done || s.watcher == nil || len(s.deaf) > 0 || s.dirs[""].problem != "" || s.dirs[blockFolder].problem != "" {
 		return pollFast
 	}
 	return pollTime
@@ -413,6 +417,9 @@ func (s *Source) read(name string, age time.Duration) {
 	if s.later.has(name) {
 		return
 	}
+	if !s.startup.done && s.folder.files[name] == nil {
+		s.loadLastValid(name)
+	}
 	if s.large(name) {
 		s.postpone(name, age)
 		return
@@ -458,6 +465,7 @@ func (s *Source) dirOf(name string) *dir {
 
 // publish tells what has changed, and makes a snapshot if that concerns it.
 func (s *Source) publish() {
+	s.checkStartup(time.Now())
 	s.stale = s.stale || s.folder.joined.stale
 	if !s.stale && len(s.folder.joined.changed) == 0 {
 		return
@@ -467,11 +475,12 @@ func (s *Source) publish() {
 			s.publisher.Report(s.input().Problems)
 			return // nothing is known yet
 		}
-		if s.later.busy() || !s.folder.next().IsZero() && time.Since(s.started) < settleTime {
+		if s.later.busy() || s.startup.writing || !s.folder.next().IsZero() && time.Since(s.started) < settleTime {
 			return // a file is perhaps being written
 		}
 		s.stale = true
 	}
+	s.saveLastValid()
 	s.tellObjects()
 	if !s.stale {
 		return
@@ -538,7 +547,7 @@ func (s *Source) tellObjects() {
 	}
 	s.inForce = shrunk(s.inForce, len(changed))
 	if s.policies != nil {
-		s.policies.SetPending(nil)
+		s.policies.SetPending(s.startup.pending)
 	}
 	if s.services != nil {
 		s.cfg.ServicesRead()

@@ -9,7 +9,7 @@ import (
 )
 
 // writerTime is how long an unchanged file that is still open for writing removes nothing. `command > file` truncates
-// the file long before the command prints.
+// the file long before the command prints. There is no limit while the file has no document.
 const writerTime = time.Minute
 
 // openForWriting reports whether a process has the file open for writing: the kernel refuses a read lease then
@@ -41,7 +41,7 @@ func openForWriting(path string) bool {
 // is read: afterwards the writer may just have closed it.
 func (f *file) awaitsWriter(path string, now time.Time) bool {
 	quiet := now.Sub(f.since)
-	return f.state == present && !f.due.IsZero() && quiet >= settleTime && quiet < writerTime && openForWriting(path)
+	return f.state == present && !f.due.IsZero() && quiet >= settleTime && (quiet < writerTime || len(f.raw) == 0) && openForWriting(path)
 }
 
 // markDirty records an event. fsnotify reports IN_MOVED_TO as Create: for a name that exists it can be nothing else.
