@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/causeway-net/causeway/internal/reconcile"
 	"github.com/causeway-net/causeway/ipam"
@@ -13,6 +14,37 @@ import (
 // that only what keeps the node from doing its work at all counts: not a lack of free
 // addresses, and not rules that were in force and are contested now.
 func (a *agent) ready() error {
+	if err := a.readyForPods(); err != nil {
+		return err
+	}
+	// The pods of the previous agent run with its rules. They stay in their Services if ours cannot be written.
+	if len(a.startLinks) > 0 && time.Since(a.started) > firstRulesTimeout {
+		return nil
+	}
+	return a.filter.Ready()
+}
+
+// firstRulesTimeout is how long the first ADDs after a restart wait for the packet filter. It is well below wire.Away,
+// after which a failing STATUS makes the node NotReady.
+const firstRulesTimeout = 20 * time.Second
+
+// healthy is the Ready of causewayctl status, /readyz and causeway_ready. Unlike ready it fails while policy cannot be
+// written. It has no effect on the Node.
+func (a *agent) healthy() error {
+	if err := a.readyForPods(); err != nil {
+		return err
+	}
+	if err := a.filter.Ready(); err != nil {
+		return err
+	}
+	if err := a.policy.Status().Err; err != nil {
+		return fmt.Errorf("policy cannot be written, and running pods keep their last rules: %w", err)
+	}
+	return nil
+}
+
+// readyForPods checks everything that ADD needs except the packet filter.
+func (a *agent) readyForPods() error {
 	switch snap := a.snapshot(); {
 	case snap.Revision == 0:
 		return fmt.Errorf("datastore %s was not read yet", a.o.datastore)
@@ -25,10 +57,7 @@ func (a *agent) ready() error {
 	if !a.routes.Ready() {
 		return errors.New("the kernel's routes were not read yet")
 	}
-	if err := a.links.Ready(); err != nil {
-		return err // the MTU of a pod is for life
-	}
-	return a.filter.Ready()
+	return a.links.Ready() // the MTU of a pod is for life
 }
 
 // warnings are what keeps ADD from succeeding, or rules from being as they should, on a

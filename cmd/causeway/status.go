@@ -40,7 +40,7 @@ func (a *agent) glance(speaker gobgp.Status, warnings []string) status.Status {
 		network := a.node.Status()
 		st.Network = &network
 	}
-	if err := a.ready(); err != nil {
+	if err := a.healthy(); err != nil {
 		st.NotReady = err.Error()
 	} else {
 		st.Ready = true

@@ -269,7 +269,7 @@ func (a *agent) tasks() []task.Task {
 		status.NewServer(status.Config{
 			Socket: filepath.Join(a.o.runDir, "agent.sock"), Health: a.o.healthAddress, Metrics: a.o.metricsAddress,
 			Read: a.status, Outline: a.outline, Policy: a.policyDetail, Denied: a.deniedStatus, Explain: a.explain, Service: a.services.Explain, Routes: a.explainRoutes,
-			Hop: hops.Ask, Find: hops.Find, Drain: a.drain.Ask, Ready: a.ready, Live: a.pulse.live,
+			Hop: hops.Ask, Find: hops.Find, Drain: a.drain.Ask, Ready: a.healthy, Live: a.pulse.live,
 		}),
 	}
 	ts = append(ts, task.Func("sessions", func(ctx context.Context) error { return a.intent.WatchSessions(ctx, a.bgp.Established) }))

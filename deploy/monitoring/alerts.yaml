@@ -7,7 +7,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "No pod can be attached on {{ $labels.instance }}."
+          summary: "{{ $labels.instance }} cannot attach pods or cannot write policy."
           description: "The line Ready of causewayctl status says why."
       - alert: CausewayNetworkUnavailable
         expr: "causeway_node_network_available == 0"

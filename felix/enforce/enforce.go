@@ -102,6 +102,8 @@ type Enforcer struct {
 	began    time.Time // of the last change of engine
 	since    time.Time // that of the first change in standing
 	changes  Changes
+	failure  error     // the backend's last result
+	writing  time.Time // when the backend began the change that it has not finished; zero: none
 
 	// forgetting is held while connections are forgotten, and taken before mu: by any number of
 	// Attach, which share a walk (conntrack.Table.Forget), or by one walk that nobody waits for.
@@ -367,7 +369,7 @@ func (e *Enforcer) follow(ctx context.Context, backend Backend, retire func(cont
 		if len(deltas) > 0 || synced && !begun {
 			// Rules that the kernel refuses are reported by the backend and tried again; flows are
 			// judged by what is wanted.
-			if err := backend.Wait(ctx); ctx.Err() != nil {
+			if err := e.awaitBackend(ctx, backend); ctx.Err() != nil {
 				return nil
 			} else if err != nil {
 				e.cfg.Log.Debug("rules are not all in force", "error", err)

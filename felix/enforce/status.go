@@ -3,6 +3,7 @@ package enforce
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -57,11 +58,39 @@ func (e *Enforcer) Status() Status {
 	if b != nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		if err := b.Wait(ctx); !errors.Is(err, context.Canceled) { // what is on its way is no trouble
-			st.Err = err
-		}
+		st.Err = e.backendError(b.Wait(ctx))
 	}
 	return st
+}
+
+// writeTimeout is how long the backend may work on one change before that counts as an error.
+const writeTimeout = time.Minute
+
+// awaitBackend waits until the backend has written all deltas, and records the result for Status.
+func (e *Enforcer) awaitBackend(ctx context.Context, b Backend) error {
+	e.mu.Lock()
+	e.writing = time.Now()
+	e.mu.Unlock()
+	err := b.Wait(ctx)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.writing = (time.Time{}); ctx.Err() == nil {
+		e.failure = err
+	}
+	return err
+}
+
+// backendError interprets the result of a Wait that did not block. A change in progress does not hide the last error.
+func (e *Enforcer) backendError(err error) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case !errors.Is(err, context.Canceled):
+		e.failure = err
+	case e.failure == nil && !e.writing.IsZero() && time.Since(e.writing) > writeTimeout:
+		return fmt.Errorf("a change of rules has not finished within %s", writeTimeout)
+	}
+	return e.failure
 }
 
 // Problems are what is wrong with policies as only the engine sees it, such as a tier that

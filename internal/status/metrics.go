@@ -18,7 +18,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	descReady      = desc("ready", "1 when the agent can attach pods.")
+	descReady      = desc("ready", "1 when the agent can attach pods and write policy.")
 	descWarnings   = desc("warnings", "Things that need somebody while the node is ready: no free address, contested rules.")
 	descProblems   = desc("problems", "Objects or fields of the datastore that are not in force.", "kind", "namespace", "name", "field", "effect")
 	descEndpoints  = desc("endpoints", "Pod interfaces attached on this node.")
