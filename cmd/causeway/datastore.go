@@ -76,7 +76,7 @@ func openFolder(o options, log *slog.Logger, to published) (*datastore, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("--datastore %s: %w; make the folder or mount it first", o.datastore, err)
 	}
-	store, err := ipamfile.New(ipamfile.Config{Dir: dir, Log: log, Shared: shared})
+	store, err := ipamfile.New(ipamfile.Config{Dir: dir, Log: log, NeedsManifest: true})
 	if err != nil {
 		return nil, err
 	}

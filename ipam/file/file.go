@@ -38,9 +38,9 @@ const (
 type Config struct {
 	Dir string       // required: the datastore's folder; ipam/blocks is made in it
 	Log *slog.Logger // required
-	// Shared says that several nodes see the folder. One without a manifest is then taken
-	// for a mount point that nothing is mounted on: what is claimed there nobody else sees.
-	Shared bool
+	// NeedsManifest makes a directory without a manifest count as a mount point without its file system.
+	// Nothing is claimed there, and its lack of a block does not mean that the block was deleted.
+	NeedsManifest bool
 }
 
 // Store keeps blocks as files. It implements ipam.Store.
@@ -62,7 +62,7 @@ func New(cfg Config) (*Store, error) {
 	}
 	dir := filepath.Join(cfg.Dir, "ipam")
 	s := &Store{blocks: filepath.Join(dir, "blocks"), lockPath: filepath.Join(dir, "lock"), log: cfg.Log.With("component", "ipam/file")}
-	if cfg.Shared {
+	if cfg.NeedsManifest {
 		s.dir = cfg.Dir
 	}
 	if err := os.MkdirAll(s.blocks, 0o755); err != nil {
@@ -168,7 +168,7 @@ func (s *Store) locked(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// mounted returns an error when the folder is one of Config.Shared and holds no manifest.
+// mounted returns an error when Config.NeedsManifest is set and the folder holds no manifest.
 func (s *Store) mounted() error {
 	if s.dir == "" {
 		return nil
@@ -178,7 +178,7 @@ func (s *Store) mounted() error {
 		return err
 	}
 	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); (ext == ".yaml" || ext == ".yml") && !strings.HasPrefix(e.Name(), ".") {
+		if ext := strings.ToLower(filepath.Ext(e.Name())); (ext == ".yaml" || ext == ".yml" || ext == ".json") && !strings.HasPrefix(e.Name(), ".") {
 			return nil
 		}
 	}
@@ -187,6 +187,26 @@ func (s *Store) mounted() error {
 
 func (s *Store) path(cidr netip.Prefix) string {
 	return filepath.Join(s.blocks, v3.BlockName(cidr)+blockExt)
+}
+
+// errUnavailable means that the directory of blocks was moved or unmounted.
+var errUnavailable = errors.New("the directory of blocks is unavailable")
+
+// missing returns the error for a block whose file was not found. It is ipam.ErrNotFound only if the directory exists
+// and lacks the file. The file is looked up relative to the open directory, which may be moved at any time.
+func (s *Store) missing(cidr netip.Prefix) error {
+	dir, err := os.OpenRoot(s.blocks)
+	if err == nil {
+		defer dir.Close()
+		err = s.mounted()
+	}
+	if err != nil {
+		return fmt.Errorf("block %s: %w: %w", cidr, errUnavailable, err)
+	}
+	if _, err := dir.Lstat(filepath.Base(s.path(cidr))); !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("block %s: %w", cidr, errUnavailable)
+	}
+	return fmt.Errorf("block %s: %w", cidr, ipam.ErrNotFound)
 }
 
 // A revision is the sequence number and a checksum of the whole file, so that an edit by
@@ -240,7 +260,7 @@ func (s *Store) Create(ctx context.Context, b *ipam.Block) error {
 func (s *Store) current(b *ipam.Block) (uint64, error) {
 	data, err := os.ReadFile(s.path(b.CIDR))
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("block %s: %w", b.CIDR, ipam.ErrNotFound)
+		return 0, s.missing(b.CIDR)
 	}
 	if err != nil {
 		return 0, err
@@ -304,7 +324,7 @@ func (s *Store) read(cidr netip.Prefix) (*ipam.Block, error) {
 		data, err = os.ReadFile(s.path(cidr))
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("block %s: %w", cidr, ipam.ErrNotFound)
+		return nil, s.missing(cidr)
 	}
 	if err != nil {
 		return nil, err
@@ -381,6 +401,9 @@ func (s *Store) list(ctx context.Context) ([]*ipam.Block, error) {
 				continue
 			}
 			b, err := s.read(p)
+			if errors.Is(err, errUnavailable) {
+				return err
+			}
 			if err != nil {
 				s.log.Error("block cannot be read and is left alone", "file", e.Name(), "error", err)
 				continue

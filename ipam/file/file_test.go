@@ -319,7 +319,7 @@ func TestFolderReplaced(t *testing.T) {
 // TestNotMounted: several nodes that all see an empty mount point each have one of their own.
 func TestNotMounted(t *testing.T) {
 	dir := t.TempDir()
-	s, err := New(Config{Dir: dir, Log: slog.New(slog.DiscardHandler), Shared: true})
+	s, err := New(Config{Dir: dir, Log: slog.New(slog.DiscardHandler), NeedsManifest: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -338,5 +338,48 @@ func TestNotMounted(t *testing.T) {
 	}
 	if list, err := ipam.Collect(s.List(ctx, ipam.Query{})); err != nil || len(list) != 1 {
 		t.Errorf("List: %v %v", list, err)
+	}
+}
+
+// TestDirectoryAway: a directory that was moved or unmounted does not mean that its blocks were deleted.
+func TestDirectoryAway(t *testing.T) {
+	for name, c := range map[string]struct{ moved, left string }{
+		"datastore moved":   {moved: "."},
+		"blocks moved":      {moved: "ipam/blocks"},
+		"empty mount point": {moved: ".", left: "ipam/blocks"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			dir, away := t.TempDir(), filepath.Join(t.TempDir(), "away")
+			must(os.WriteFile(filepath.Join(dir, "pools.json"), nil, 0o644))
+			s, err := New(Config{Dir: dir, Log: slog.New(slog.DiscardHandler), NeedsManifest: true})
+			must(err)
+			defer s.Close()
+			b := block("10.0.0.0/26")
+			must(s.Create(ctx, b))
+			moved := filepath.Join(dir, c.moved)
+			must(os.Rename(moved, away))
+			if c.left != "" {
+				must(os.MkdirAll(filepath.Join(dir, c.left), 0o755))
+			}
+			_, getErr := s.Get(ctx, b.CIDR)
+			_, listErr := ipam.Collect(s.List(ctx, ipam.Query{}))
+			for call, err := range map[string]error{"Get": getErr, "List": listErr, "Update": s.Update(ctx, b), "Delete": s.Delete(ctx, b)} {
+				if err == nil || errors.Is(err, ipam.ErrNotFound) {
+					t.Errorf("%s: %v", call, err)
+				}
+			}
+			must(os.RemoveAll(moved))
+			must(os.Rename(away, moved))
+			must(s.Delete(ctx, b))
+			if _, err := s.Get(ctx, b.CIDR); !errors.Is(err, ipam.ErrNotFound) {
+				t.Errorf("Get of a deleted block: %v", err)
+			}
+		})
 	}
 }
