@@ -324,7 +324,9 @@ func (s *Store) page(ctx context.Context, q ipam.Query, next string) ([]*ipam.Bl
 		}
 		objects = append(objects, o)
 	}
-	sound, err := s.sound(ctx, objects, list.Metadata.ResourceVersion)
+	// Not the list's version: it can be etcd's global revision, which the watch cache of IPAMBlocks does not reach
+	// without progress notifications (etcd before 3.4.31 and 3.5.13).
+	sound, err := s.sound(ctx, objects, "")
 	if err != nil {
 		return nil, "", err
 	}

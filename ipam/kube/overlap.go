@@ -49,14 +49,18 @@ func (s *Store) pass(o *object) {
 }
 
 // otherSizes returns the blocks of a block's family that are not, or not known to be, of
-// its size.
+// its size. The result is at least as new as version, which must be that of a block. An empty version means a consistent read.
 func (s *Store) otherSizes(ctx context.Context, block netip.Prefix, version string) ([]netip.Prefix, error) {
 	other := map[string]string{"4": "6", "6": "4"}[familyOf(block)]
-	return s.names(ctx, metav1.ListOptions{
-		LabelSelector:        fmt.Sprintf("%s!=%s,%s!=%s", labelFamily, other, labelSize, strconv.Itoa(block.Bits())),
-		ResourceVersion:      version,
-		ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan,
-	})
+	o := metav1.ListOptions{LabelSelector: fmt.Sprintf("%s!=%s,%s!=%s", labelFamily, other, labelSize, strconv.Itoa(block.Bits()))}
+	if version != "" {
+		o.ResourceVersion, o.ResourceVersionMatch = version, metav1.ResourceVersionMatchNotOlderThan
+	}
+	list, err := s.names(ctx, o)
+	if err != nil {
+		return nil, fmt.Errorf("list the blocks that may overlap %s (resourceVersion %q): %w", block, version, err)
+	}
+	return list, nil
 }
 
 // mayMark returns an error when b takes addresses that old has free, and a block of another
