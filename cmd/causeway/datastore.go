@@ -52,6 +52,8 @@ type datastore struct {
 type published struct {
 	snapshot func(*model.Snapshot)
 	policy   func(*watch.PolicyUpdate)
+	// referencesRead reports whether the objects that policies select were read.
+	referencesRead func() bool
 	// announceKey hears the key that agents share; nil where nobody asks.
 	announceKey func([]byte)
 	// service and servicesRead are watch/kube.Config's.
@@ -101,6 +103,7 @@ func openKubernetes(o options, log *slog.Logger, to published) (*datastore, erro
 	}
 	keeper := last.NewKeeper(filepath.Join(o.runDir, "snapshot.json"), o.nodeName, log, to.snapshot)
 	policy := last.NewPolicyKeeper(filepath.Join(o.runDir, "policy.json"), o.nodeName, log, to.policy)
+	policy.Complete = to.referencesRead
 	source, err := watchkube.New(watchkube.Config{
 		Clients: clients, Node: o.nodeName, SecretNamespace: o.secretNamespace, Log: log, Publish: keeper.Publish, Policy: policy.Publish, AnnounceKey: to.announceKey,
 		Service: to.service, ServicesRead: to.servicesRead,

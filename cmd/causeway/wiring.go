@@ -126,6 +126,7 @@ func (a *agent) newIntent() (err error) {
 // newSource makes the datastore, and what hands out addresses.
 func (a *agent) newSource() (err error) {
 	to := published{snapshot: a.setSnapshot, policy: a.setPolicy, service: a.services.Set, servicesRead: a.services.InSync}
+	to.referencesRead = func() bool { return a.policy.ReferencesRead() }
 	if a.o.datastore == kubernetes { // a folder tells of no other node's pods
 		a.announce, err = announce.New(announce.Config{Node: a.o.nodeName, Port: a.o.announcePort, Log: a.log, Deliver: a.hears})
 		if err != nil {

@@ -93,6 +93,13 @@ func (e *Enforcer) backendError(err error) error {
 	return e.failure
 }
 
+// ReferencesRead reports whether the pods, nodes and Services that the applied policies select were read.
+func (e *Enforcer) ReferencesRead() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.gate.inputs.references
+}
+
 // Problems are what is wrong with policies as only the engine sees it, such as a tier that
 // is not there. They are sorted.
 func (e *Enforcer) Problems() []model.Problem {

@@ -32,7 +32,13 @@ type policyHead struct {
 // PolicyKeeper does for policy what Keeper does for snapshots: it stands between a source and
 // who enforces, keeps on disk what the source told, and when the source does not tell soon,
 // passes on what an earlier agent kept (I4).
+//
+// The file is never older than the rules in the kernel, or the next agent could open a pod again that was closed since
+// (I2). It is removed before a change is published, and written again afterwards.
 type PolicyKeeper struct {
+	// Complete, if set before Run, reports whether the objects that the published policies select were read.
+	Complete func() bool
+
 	path, node string
 	log        *slog.Logger
 	publish    func(*watch.PolicyUpdate)
@@ -44,12 +50,15 @@ type PolicyKeeper struct {
 	whole    bool                // the source told everything once
 	recalled *watch.PolicyMemory // what was passed on of an earlier agent, until the source told everything
 	held     watch.HeldPods      // until then, and while the source is behind
+	version  uint64              // counts the removals of the file
+	saved    bool                // the file may exist
+	due      bool                // told is complete and not in the file
 }
 
 // NewPolicyKeeper makes a PolicyKeeper of the file at path, which must not survive the node's
 // going down. Nothing is read or written yet.
 func NewPolicyKeeper(path, node string, log *slog.Logger, publish func(*watch.PolicyUpdate)) *PolicyKeeper {
-	return &PolicyKeeper{path: path, node: node, log: log, publish: publish, wake: make(chan struct{}, 1), after: after, told: watch.NewPolicyMemory()}
+	return &PolicyKeeper{path: path, node: node, log: log, publish: publish, wake: make(chan struct{}, 1), after: after, told: watch.NewPolicyMemory(), saved: true}
 }
 
 func (k *PolicyKeeper) String() string { return "last policy" }
@@ -72,6 +81,9 @@ func (k *PolicyKeeper) Publish(u *watch.PolicyUpdate) {
 	if len(u.Pending) == 0 {
 		k.whole = true
 	}
+	if k.whole && (u.Len() > 0 || len(u.Pending) > 0 || k.version == 0) {
+		k.invalidate()
+	}
 	switch {
 	case k.whole && k.recalled != nil:
 		k.replace(u)
@@ -82,13 +94,28 @@ func (k *PolicyKeeper) Publish(u *watch.PolicyUpdate) {
 	default:
 		u = k.recalled.WithoutDefaults(k.held.Hold(u))
 		u.Pending, u.Recalled = nil, true // what is recalled replaces what is pending
+		if u.Len() > 0 {
+			k.invalidate()
+		}
 		k.publish(u)
 	}
-	if k.whole {
+	if k.due = k.whole && !k.saved && len(u.Pending) == 0 && (k.Complete == nil || k.Complete()); k.due {
 		select {
 		case k.wake <- struct{}{}:
 		default:
 		}
+	}
+}
+
+// invalidate removes the file. It is called with mu held.
+func (k *PolicyKeeper) invalidate() {
+	k.version++
+	if !k.saved {
+		return
+	}
+	k.saved = false
+	if err := os.Remove(k.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		k.log.Warn("cannot remove the outdated copy of policy", "error", err)
 	}
 }
 
@@ -109,6 +136,7 @@ func (k *PolicyKeeper) replace(u *watch.PolicyUpdate) {
 func (k *PolicyKeeper) Run(ctx context.Context) error {
 	late := time.NewTimer(k.after)
 	defer late.Stop()
+	defer func() { _ = k.save() }() // without the file the next agent keeps the kernel's rules
 	failing := false
 	for {
 		select {
@@ -120,10 +148,7 @@ func (k *PolicyKeeper) Run(ctx context.Context) error {
 		case <-k.wake:
 		}
 		began := time.Now()
-		k.mu.Lock()
-		lines := k.told.Lines()
-		k.mu.Unlock()
-		err := k.write(lines)
+		err := k.save()
 		if err != nil && !failing {
 			k.log.Warn("the next agent will not know policy until the datastore answers", "error", err)
 		}
@@ -172,6 +197,9 @@ func (k *PolicyKeeper) recall() {
 	k.recalled = kept
 	now = kept.WithoutDefaults(k.held.Hold(now))
 	u.Recalled, now.Recalled = true, true
+	if now.Len() > 0 {
+		k.invalidate()
+	}
 	k.publish(u)
 	k.publish(now) // what this agent was told is newer
 }
@@ -200,9 +228,15 @@ func LoadPolicy(path, node string) (*watch.PolicyMemory, error) {
 	return m, nil
 }
 
-// write replaces the file whole. It need not survive the node's going down: nothing that it
-// speaks of would.
-func (k *PolicyKeeper) write(lines [][]byte) error {
+// save writes the file if that is due, unless another change is published meanwhile. The file need not survive a reboot.
+func (k *PolicyKeeper) save() error {
+	k.mu.Lock()
+	if !k.due {
+		k.mu.Unlock()
+		return nil
+	}
+	lines, version := k.told.Lines(), k.version
+	k.mu.Unlock()
 	head, err := json.Marshal(policyHead{form, k.node})
 	if err != nil {
 		return err
@@ -217,11 +251,18 @@ func (k *PolicyKeeper) write(lines [][]byte) error {
 		w.WriteByte('\n')
 	}
 	err = w.Flush()
-	if err = errors.Join(err, temp.Close()); err == nil {
-		err = os.Rename(temp.Name(), k.path)
+	defer os.Remove(temp.Name())
+	if err := errors.Join(err, temp.Close()); err != nil {
+		return err
 	}
-	if err != nil {
-		os.Remove(temp.Name())
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.version != version {
+		return nil
 	}
-	return err
+	if err := os.Rename(temp.Name(), k.path); err != nil {
+		return err
+	}
+	k.saved, k.due = true, false
+	return nil
 }

@@ -318,3 +318,28 @@ func TestLoadPolicyErrors(t *testing.T) {
 		}
 	}
 }
+
+// TestPolicyFileIsNeverOlder: the file is gone when a change is published, and returns only with complete input.
+func TestPolicyFileIsNeverOlder(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "policy.json")
+	exists := func() bool { _, err := os.Stat(path); return err == nil }
+	keeper := NewPolicyKeeper(path, "n1", slog.New(slog.DiscardHandler), func(u *watch.PolicyUpdate) {
+		if u.Len() > 0 && exists() {
+			t.Error("a change is published while the file lacks it")
+		}
+	})
+	policies := watch.NewPolicies(policyOptions, keeper.Publish, func() {})
+	policies.SetPending(nil)
+	for i, complete := range []bool{true, true, false, true} {
+		keeper.Complete = func() bool { return complete }
+		policies.SetNamespace(model.Namespace{Name: fmt.Sprint("n", i)})
+		policies.Flush()
+		if err := keeper.save(); err != nil || exists() != complete {
+			t.Errorf("change %d: file exists: %t, %v", i, exists(), err)
+		}
+	}
+	policies.SetBehind(true)
+	if policies.Flush(); !exists() {
+		t.Error("an outage without changes removed the file")
+	}
+}
