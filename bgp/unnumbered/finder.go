@@ -38,6 +38,7 @@ type Finder struct {
 	links    map[string]*link
 	conn     *ipv6.PacketConn
 	messages chan message
+	due      time.Time // of the next step, at the latest
 }
 
 // message is one that arrived.
@@ -45,6 +46,7 @@ type message struct {
 	index     int
 	from      netip.Addr
 	solicited bool // it is a solicitation, and no advertisement
+	neighbor  bool // it is a neighbour advertisement, and from is its target
 }
 
 // New makes a Finder. changed is called after Routers or Searching say something else; it may call
@@ -120,13 +122,21 @@ func (f *Finder) Run(ctx context.Context) error {
 				links = ch
 			}
 		}
-		timer.Reset(f.step(ctx, wanted, time.Now()))
+		now := time.Now()
+		next := f.step(ctx, wanted, now)
+		f.due = now.Add(next)
+		timer.Reset(next)
 	}
 }
 
 // step looks at every link, sends what is due, and says after which time to come back.
 func (f *Finder) step(ctx context.Context, wanted []string, now time.Time) time.Duration {
 	maps.DeleteFunc(f.links, func(name string, _ *link) bool { return !slices.Contains(wanted, name) })
+	if late := now.Sub(f.due); !f.due.IsZero() && late > time.Second {
+		for _, l := range f.links {
+			l.postpone(late)
+		}
+	}
 	next := time.Hour
 	var noSocket error
 	if len(wanted) == 0 {
@@ -163,8 +173,10 @@ func (f *Finder) step(ctx context.Context, wanted []string, now time.Time) time.
 		if l.unsure(now) || l.trouble != "" {
 			next = min(next, time.Second)
 		}
-		if wait := l.advertiseAt.Sub(now); wait > 0 {
-			next = min(next, wait)
+		for _, at := range []time.Time{l.advertiseAt, l.probeAt} {
+			if wait := at.Sub(now); wait > 0 {
+				next = min(next, wait)
+			}
 		}
 	}
 	f.mu.Lock()
@@ -211,6 +223,12 @@ func (f *Finder) take(m message, now time.Time) {
 		if l.index != m.index {
 			continue
 		}
+		if m.neighbor {
+			if m.from == l.router {
+				l.stopProbing()
+			}
+			continue
+		}
 		if !m.solicited {
 			_, known := l.heard[m.from]
 			l.hear(m.from, now)
@@ -226,7 +244,7 @@ func (f *Finder) take(m message, now time.Time) {
 // send sends what is due on a link.
 func (f *Finder) send(l *link, at netlink.LinkAttrs, now time.Time) error {
 	advertise, ask := !now.Before(l.advertiseAt), l.asks(now)
-	if f.conn == nil || !advertise && !ask {
+	if f.conn == nil || !advertise && !ask && !l.probeDue(now) {
 		return nil
 	}
 	addrs, err := netlink.AddrList(&netlink.Device{LinkAttrs: at}, netlink.FAMILY_V6)
@@ -257,6 +275,12 @@ func (f *Finder) send(l *link, at netlink.LinkAttrs, now time.Time) error {
 			return err
 		}
 		l.asked, l.times = now, l.times+1
+	}
+	if l.probeDue(now) {
+		if err := write(probe(at.HardwareAddr, l.router), l.router); err != nil {
+			return err
+		}
+		l.probeAt, l.probes = now.Add(probeInterval), l.probes+1
 	}
 	return nil
 }
@@ -300,6 +324,7 @@ func (f *Finder) open(ctx context.Context) error {
 	filter.SetAll(true)
 	filter.Accept(ipv6.ICMPType(routerSolicitation))
 	filter.Accept(ipv6.ICMPType(routerAdvertisement))
+	filter.Accept(ipv6.ICMPType(neighborAdvertisement))
 	err = errors.Join(
 		conn.SetICMPFilter(&filter),
 		conn.SetControlMessage(ipv6.FlagInterface|ipv6.FlagHopLimit, true),
@@ -334,8 +359,14 @@ func (f *Finder) read(conn *ipv6.PacketConn) {
 		if !valid(b[:n], from, cm.HopLimit) {
 			continue
 		}
+		m := message{index: cm.IfIndex, from: from, solicited: b[0] == routerSolicitation}
+		if b[0] == neighborAdvertisement {
+			if m.from, m.neighbor = targetOf(b), true; !m.from.IsLinkLocalUnicast() {
+				continue
+			}
+		}
 		select {
-		case f.messages <- message{index: cm.IfIndex, from: from, solicited: b[0] == routerSolicitation}:
+		case f.messages <- m:
 		default:
 		}
 	}

@@ -122,6 +122,11 @@ func TestFinder(t *testing.T) {
 		if f.Searching() {
 			t.Error("it still looks for the router")
 		}
+		if address == "fe80::2" { // a new address without a loss of carrier
+			inRouter("address add fe80::3/64 dev there nodad")
+			inRouter("address del fe80::2/64 dev there")
+			until("fe80::3", func(a netip.Addr, why string) bool { return a.WithZone("").String() == "fe80::3" && why == "" })
+		}
 		inRouter("link set there down") // takes the address away
 	}
 	f.Set(nil)

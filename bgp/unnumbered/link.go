@@ -24,6 +24,10 @@ const (
 	// patience is how long a router may take to answer before that is a problem. FRR answers a
 	// solicitation at once.
 	patience = 10 * time.Second
+	// maxProbes neighbour solicitations, one each probeInterval, must stay unanswered before another router replaces the
+	// current one (MAX_UNICAST_SOLICIT and RETRANS_TIMER of RFC 4861, section 10).
+	maxProbes     = 3
+	probeInterval = time.Second
 	// remembered bounds the routers that are kept in mind of a link.
 	remembered = 8
 )
@@ -42,6 +46,10 @@ type link struct {
 	asked       time.Time // when it last sent a solicitation
 	times       int       // that it asked since the link is up
 	trouble     string    // why nothing can be sent
+
+	// The current router is probed after each advertisement of another one.
+	probeAt time.Time // when the next probe is due; zero: none
+	probes  int       // sent without an answer
 }
 
 // is notes how the link is now. A router that was found stays while the link is down: it is most
@@ -53,6 +61,7 @@ func (l *link) is(index int, up bool, now time.Time) {
 	if up && (!l.up || index != l.index) {
 		l.since, l.advertiseAt, l.asked, l.times = now, now.Add(holdOff), time.Time{}, 0
 		l.heard = map[netip.Addr]time.Time{}
+		l.stopProbing()
 	}
 	l.index, l.up = index, up
 }
@@ -66,6 +75,25 @@ func (l *link) hear(from netip.Addr, now time.Time) {
 		return
 	}
 	l.heard[from] = now
+	if from == l.router {
+		l.stopProbing()
+	} else if l.router.IsValid() && l.probeAt.IsZero() {
+		l.probeAt = now
+	}
+}
+
+func (l *link) stopProbing() { l.probeAt, l.probes = time.Time{}, 0 }
+
+// probeDue reports whether the current router is to be probed now.
+func (l *link) probeDue(now time.Time) bool { return !l.probeAt.IsZero() && !now.Before(l.probeAt) }
+
+// postpone moves the link's waits by a time in which the agent did not run and so could not receive an answer.
+func (l *link) postpone(d time.Duration) {
+	l.since = l.since.Add(d)
+	for a, at := range l.heard {
+		l.heard[a] = at.Add(d)
+	}
+	l.probes = 0
 }
 
 // advertiseSoon brings the next advertisement forward, for a router that does not know this node yet.
@@ -83,9 +111,13 @@ func (l *link) choose(now time.Time, neighbours func() []netip.Addr) {
 			delete(l.heard, a)
 		}
 	}
+	if l.probeDue(now) && l.probes >= maxProbes {
+		delete(l.heard, l.router)
+	}
 	if _, there := l.heard[l.router]; there {
 		return
 	}
+	l.stopProbing()
 	if others := l.others(); len(others) > 0 {
 		l.router = others[0]
 		return

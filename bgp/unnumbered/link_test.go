@@ -155,6 +155,34 @@ func TestShortFlap(t *testing.T) {
 	}
 }
 
+// TestProbe: another router replaces the current one only if that leaves all probes unanswered.
+func TestProbe(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile func(*Finder, *link)
+		want      netip.Addr
+	}{
+		"no answer":                 {func(*Finder, *link) {}, two},
+		"another neighbour's":       {func(f *Finder, _ *link) { f.take(message{index: 7, from: two, neighbor: true}, begin) }, two},
+		"a neighbour advertisement": {func(f *Finder, _ *link) { f.take(message{index: 7, from: one, neighbor: true}, begin) }, one},
+		"a router advertisement":    {func(f *Finder, _ *link) { f.take(message{index: 7, from: one}, begin) }, one},
+		"the agent stalled":         {func(_ *Finder, l *link) { l.postpone(time.Minute) }, one},
+	} {
+		l := &link{name: "eth1"}
+		l.is(7, true, begin)
+		l.hear(one, begin)
+		l.choose(begin, known())
+		l.hear(two, begin)
+		if l.choose(begin, known()); l.router != one || !l.probeDue(begin) {
+			t.Fatalf("router %s, probe due: %t", l.router, l.probeDue(begin))
+		}
+		l.probes = maxProbes
+		c.meanwhile(&Finder{links: map[string]*link{"eth1": l}}, l)
+		if l.choose(begin, known()); l.router != c.want {
+			t.Errorf("%s: the router is %s, want %s", name, l.router, c.want)
+		}
+	}
+}
+
 // TestManyRouters bounds what a link full of them costs.
 func TestManyRouters(t *testing.T) {
 	l := &link{name: "eth1"}

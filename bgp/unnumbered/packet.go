@@ -5,10 +5,12 @@ import (
 	"net/netip"
 )
 
-// Types of ICMPv6 messages (RFC 4861, sections 4.1 and 4.2).
+// Types of ICMPv6 messages (RFC 4861, sections 4.1 to 4.4).
 const (
-	routerSolicitation  = 133
-	routerAdvertisement = 134
+	routerSolicitation    = 133
+	routerAdvertisement   = 134
+	neighborSolicitation  = 135
+	neighborAdvertisement = 136
 )
 
 // The fixed parts of the messages, and the option that holds the sender's link-layer address
@@ -16,6 +18,7 @@ const (
 const (
 	solicitationLen     = 8
 	advertisementLen    = 16
+	neighborLen         = 24 // of both messages; the target address is the last 16 bytes
 	sourceLinkLayerAddr = 1
 )
 
@@ -38,6 +41,16 @@ func solicitation(mac net.HardwareAddr) []byte {
 	m[0] = routerSolicitation
 	return withSource(m, mac)
 }
+
+// probe is a neighbour solicitation for target, which must answer it (RFC 4861, section 7.2.4).
+func probe(mac net.HardwareAddr, target netip.Addr) []byte {
+	m := make([]byte, neighborLen-net.IPv6len, neighborLen)
+	m[0] = neighborSolicitation
+	return withSource(append(m, target.AsSlice()...), mac)
+}
+
+// targetOf returns the target address of a valid neighbour advertisement.
+func targetOf(m []byte) netip.Addr { return netip.AddrFrom16([16]byte(m[neighborLen-net.IPv6len:])) }
 
 func withSource(m []byte, mac net.HardwareAddr) []byte {
 	if len(mac) != 6 { // other links have options of other lengths, and do without this one
@@ -62,6 +75,11 @@ func valid(m []byte, from netip.Addr, hopLimit int) bool {
 			return false
 		}
 		options = m[advertisementLen:]
+	case neighborAdvertisement:
+		if len(m) < neighborLen {
+			return false
+		}
+		options = m[neighborLen:]
 	default:
 		return false
 	}

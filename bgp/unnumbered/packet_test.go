@@ -49,7 +49,8 @@ func TestValid(t *testing.T) {
 		{"an option that is cut off", advert + "0102 020000aabbcc", "fe80::1", 255, false},
 		{"half an option", advert + "01", "fe80::1", 255, false},
 		{"a solicitation", "8500 0000 00000000", "::", 255, true},
-		{"a neighbour advertisement", "8800 0000 00000000 fe800000000000000000000000000001", "fe80::1", 255, false},
+		{"a neighbour advertisement", "8800 0000 00000000 fe800000000000000000000000000001", "fe80::1", 255, true},
+		{"a neighbour advertisement that is cut off", "8800 0000 00000000 fe80", "fe80::1", 255, false},
 		{"nothing", "", "fe80::1", 255, false},
 	} {
 		if got := valid(bytes(t, c.message), netip.MustParseAddr(c.from), c.hops); got != c.valid {
