@@ -11,8 +11,8 @@ import (
 type Refusal struct {
 	At   time.Time
 	Sent bool   // by this node; otherwise by the peer
-	Text string // why this node sent it
-	// Code and Subcode are those of the one that the peer sent.
+	Text string // this node's reason, or the shutdown communication (RFC 9003)
+	// Code and Subcode are 0 if this node rejected a connection without a NOTIFICATION.
 	Code, Subcode uint8
 }
 
@@ -25,21 +25,21 @@ type refusals struct {
 // mostRefusals bounds how many peers have one: any address may try.
 const mostRefusals = 10_000
 
-// note takes a line of the log (fsm.go and server.go of GoBGP's pkg/server).
+// note takes a line of the log (fsm.go and server.go of GoBGP's pkg/server, and bgp/gobgp/erratum).
 func (r *refusals) note(rec slog.Record) {
-	if rec.Message != "sent notification" && rec.Message != "received notification" {
+	switch rec.Message {
+	case "sent notification", "received notification", "connection rejected":
+	default:
 		return
 	}
-	out, peer := Refusal{At: rec.Time, Sent: rec.Message == "sent notification"}, ""
+	out, peer := Refusal{At: rec.Time, Sent: rec.Message != "received notification"}, ""
 	rec.Attrs(func(a slog.Attr) bool {
 		number, _ := a.Value.Any().(int64)
 		switch a.Key {
 		case "peer":
 			peer = a.Value.String()
-		case "data":
-			if out.Sent {
-				out.Text = a.Value.String()
-			}
+		case "reason", "communicated-reason":
+			out.Text = a.Value.String()
 		case "code":
 			out.Code = uint8(number)
 		case "subcode":

@@ -51,7 +51,8 @@ func (l *life) apply(ctx context.Context, resync bool) error {
 		}
 	}
 	var errs []error
-	errs = append(errs, l.applyPolicy(ctx, want), l.stopFloods(ctx, time.Now()), l.hasten(ctx, time.Now()))
+	errs = append(errs, l.applyPolicy(ctx, want), l.stopFloods(ctx, time.Now()))
+	errs = append(errs, l.dropOnCarrierLoss(ctx, want), l.dropOnHoldTimer(ctx), l.hasten(ctx, time.Now()))
 	if errs[0] == nil {
 		// Without its policy a peer could become a transit: sessions wait for that.
 		l.choreo.want = want
@@ -182,8 +183,7 @@ func (l *life) observePeers(ctx context.Context) error {
 	for _, p := range foreign {
 		a := p.State.NeighborAddress
 		l.log.Warn("peer was changed or added behind the agent's back; mending that", "peer", a)
-		// Whether it has a password is not told: answers come with passwords blanked.
-		errs = append(errs, l.deletePeer(ctx, a, p.GetConf().GetPeerAsn(), true))
+		errs = append(errs, l.deletePeer(ctx, a))
 		if b, err := netip.ParseAddr(a); err == nil {
 			delete(l.peers, b.Unmap())
 		}
@@ -228,9 +228,8 @@ func (l *life) applyPeers(ctx context.Context, want *bgp.Speaker) error {
 	}
 	due, turn := l.turns(waiting, now)
 	for _, a := range append(out, due...) {
-		have := l.peers[a]
 		_, ok := wanted[a]
-		if err := l.deletePeer(ctx, a.String(), have.ASN, have.Password != ""); err != nil {
+		if err := l.deletePeer(ctx, a.String()); err != nil {
 			errs = append(errs, fmt.Errorf("peer %s: delete: %w", a, err))
 			delete(l.replacing, a)
 			continue
@@ -311,20 +310,10 @@ func (l *life) addPeer(ctx context.Context, p bgp.Peer, now time.Time) error {
 	return nil
 }
 
-// deletePeer removes a peer. Where it may have had a password, it is first replaced by one
-// without: DeletePeer alone leaves the key with the listener, and the peer could not come back
-// without a password.
-func (l *life) deletePeer(ctx context.Context, addr string, asn uint32, password bool) error {
+// deletePeer removes a peer. The speaker also removes its TCP MD5 key from the listeners (erratum/md5.go).
+func (l *life) deletePeer(ctx context.Context, addr string) error {
 	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout)
 	defer cancel()
-	if password {
-		if _, err := l.client.UpdatePeer(ctx, &api.UpdatePeerRequest{Peer: &api.Peer{
-			Conf:      &api.PeerConf{NeighborAddress: addr, PeerAsn: asn, AdminDown: true},
-			Transport: &api.Transport{PassiveMode: true},
-		}}); err != nil {
-			return fmt.Errorf("UpdatePeer: %w", err)
-		}
-	}
 	if _, err := l.client.DeletePeer(ctx, &api.DeletePeerRequest{Address: addr}); err != nil {
 		return fmt.Errorf("DeletePeer: %w", err)
 	}

@@ -68,6 +68,7 @@ func (l *life) choreograph(ctx context.Context, now time.Time, want *bgp.Speaker
 		return slices.ContainsFunc(want.Peers, func(p bgp.Peer) bool { return p.Addr == a })
 	})
 	for _, p := range want.Peers {
+		l.r.suspects.limitChanged(p.Addr, p.MaxPrefixes)
 		restarting = restarting || l.r.restartingFor(p, now)
 		if _, there := l.peers[p.Addr]; there {
 			continue
@@ -187,7 +188,7 @@ func (l *life) openGate(ctx context.Context, want *bgp.Speaker) error {
 	}
 	g, err := openGate(ctx, addr, netip.AddrPortFrom(listener, want.ListenPort), want.ASN, want.RouterID)
 	if err != nil {
-		_ = l.deletePeer(ctx, addr.String(), want.ASN, false)
+		_ = l.deletePeer(ctx, addr.String())
 		return err
 	}
 	l.choreo.gate = g
@@ -212,7 +213,7 @@ func (l *life) closeGate(ctx context.Context, now time.Time) error {
 		l.shut(ctx, now)
 	}
 	for _, p := range missing {
-		switch err := l.deletePeer(erratum.IfDown(ctx, p.Addr.String()), p.Addr.String(), p.ASN, p.Password != ""); {
+		switch err := l.deletePeer(erratum.IfDown(ctx, p.Addr.String()), p.Addr.String()); {
 		case err == nil:
 			delete(l.peers, p.Addr)
 		case !erratum.IsUp(err): // a peer that is up has received the restart bits
@@ -222,7 +223,7 @@ func (l *life) closeGate(ctx context.Context, now time.Time) error {
 	wait, cancel := l.stalls.withTimeout(ctx, releaseTime)
 	err := g.release(wait)
 	cancel()
-	if derr := l.deletePeer(ctx, g.addr.String(), l.choreo.global.ASN, false); derr != nil && err == nil {
+	if derr := l.deletePeer(ctx, g.addr.String()); derr != nil && err == nil {
 		err = derr
 	}
 	l.choreo.abandon()
@@ -362,6 +363,9 @@ func (l *life) learnCapabilities(ctx context.Context) error {
 				s.graceful, s.stale = known, x.Peer.GetGracefulRestart().GetPeerRestarting()
 				s.restartTime = time.Duration(x.Peer.GetGracefulRestart().GetPeerRestartTime()) * time.Second
 				s.families &= offered
+				if x.Peer.GetState().GetSessionState() == api.PeerState_ESTABLISHED {
+					s.notifications = erratum.SentNotifications(x.Peer)
+				}
 			}
 			l.mu.Unlock()
 		})

@@ -11,6 +11,6 @@
 // Traps of GoBGP v3.37.0 that shape this code: a policy keeps pointing at the defined sets it
 // was made with; an empty neighbor set matches everybody; UpdatePeer silently ignores a changed
 // route reflector client and forgets, where it does not bounce the session, that the peer can
-// restart gracefully; DeletePeer leaves the listener's MD5 key behind; any change of a
+// restart gracefully; any change of a
 // description bounces the session.
 package gobgp

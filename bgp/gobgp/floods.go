@@ -35,12 +35,21 @@ func turnedInternal(p *api.Peer) bool {
 func flooded(p *api.Peer) bool { return p.GetState().GetAdminState() == api.PeerState_PFX_CT }
 
 // flood records it, and returns until when the peer is held back.
-func (s suspects) flood(a netip.Addr, at time.Time, reason string) time.Time {
+func (s suspects) flood(a netip.Addr, at time.Time, limit uint32) time.Time {
 	x := s.of(a, at)
 	x.floods++
+	x.limit = limit
+	reason := fmt.Sprintf("it advertised more than %d routes; filter them at the peer, or raise the BGPPeer's annotation max-prefixes", limit)
 	hold := reconcile.Backoff(x.floods, firstFlood, maxHold)
 	x.died, x.returned, x.until, x.reason = at, time.Time{}, at.Add(hold), reason
 	return x.until
+}
+
+// limitChanged releases a peer that is held back for a prefix limit, if limit is higher or 0 (none).
+func (s suspects) limitChanged(a netip.Addr, limit uint32) {
+	if x := s[a]; x != nil && x.limit != 0 && (limit == 0 || limit > x.limit) {
+		x.limit, x.floods, x.until = 0, 0, time.Time{}
+	}
 }
 
 // of returns what is known of the peer.
@@ -58,6 +67,7 @@ func (s suspects) of(a netip.Addr, at time.Time) *suspect {
 func (s suspects) internal(a netip.Addr, at time.Time, asn uint32) time.Time {
 	x := s.of(a, at)
 	x.died, x.returned, x.until = at, time.Time{}, at.Add(internalHold)
+	x.limit = 0
 	x.reason = fmt.Sprintf("it is of this node's own AS %d, and asNumber of its BGPPeer does not say so", asn)
 	return x.until
 }
@@ -77,7 +87,7 @@ func (l *life) stopFloods(ctx context.Context, now time.Time) error {
 	var errs []error
 	for _, a := range who {
 		p := l.peers[a]
-		if err := l.deletePeer(ctx, a.String(), p.ASN, p.Password != ""); err != nil {
+		if err := l.deletePeer(ctx, a.String()); err != nil {
 			errs = append(errs, fmt.Errorf("peer %s: delete: %w", a, err))
 			continue
 		}
@@ -91,7 +101,7 @@ func (l *life) stopFloods(ctx context.Context, now time.Time) error {
 			l.r.changed()
 			continue
 		}
-		until := l.r.suspects.flood(a, now, fmt.Sprintf("it told more than %d routes, which is its limit; filter them at the peer", p.MaxPrefixes))
+		until := l.r.suspects.flood(a, now, p.MaxPrefixes)
 		l.r.mu.Unlock()
 		l.log.Error("a peer told more routes than it may; it is held back, and what it told is dropped", "peer", a.String(), "limit", p.MaxPrefixes, "heldBackUntil", until.Format(time.RFC3339))
 		l.r.changed()

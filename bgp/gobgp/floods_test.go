@@ -1,10 +1,13 @@
 package gobgp
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/causeway-net/causeway/bgp"
 )
 
 // TestFlood: a peer that tells more than it may is taken off, with what it told, and everybody
@@ -46,10 +49,26 @@ func TestFlood(t *testing.T) {
 	l.eventually("both tables", func() bool { return l.routes.len() == 2*limit })
 }
 
+func TestRaisedLimitReleasesPeer(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	r := l.router(65001, func(p *bgp.Peer) { p.MaxPrefixes = 1 })
+	l.start()
+	r.bird([]string{keptRoute, staleRoute, "203.0.113.0/24"}, "")
+	for _, limit := range []uint32{1, 2} {
+		l.peer(r.addr).MaxPrefixes = limit
+		l.set()
+		l.eventually("held back", func() bool { return strings.Contains(l.status(r.addr).HeldReason, fmt.Sprint("more than ", limit)) })
+	}
+	l.peer(r.addr).MaxPrefixes = 0
+	l.set()
+	l.eventually("routes", func() bool { return l.status(r.addr).State == "Established" && l.routes.len() == 3 })
+}
+
 func TestFloodsLast(t *testing.T) {
 	s, a, now := suspects{}, netip.MustParseAddr("192.0.2.1"), time.Now()
 	for _, want := range []time.Duration{5 * time.Minute, 10 * time.Minute, 20 * time.Minute, 40 * time.Minute, time.Hour, time.Hour} {
-		until := s.flood(a, now, "r")
+		until := s.flood(a, now, 1)
 		if until.Sub(now) != want {
 			t.Errorf("held back for %v, want %v", until.Sub(now), want)
 		}

@@ -91,17 +91,9 @@ func (l *life) hasten(ctx context.Context, now time.Time) error {
 func (l *life) wakePeer(ctx context.Context, addr string, idled time.Time) error {
 	ctx, cancel := l.stalls.withTimeout(ctx, callTimeout) // giving up halfway leaves the peer disabled until the next resync
 	defer cancel()
-	look := func() (p *api.Peer, err error) {
-		s, err := l.client.ListPeer(ctx, &api.ListPeerRequest{Address: addr})
-		err = list(s, err, func(x *api.ListPeerResponse) { p = x.Peer })
-		if err == nil && p == nil {
-			err = errors.New("it is gone")
-		}
-		return p, err
-	}
-	p, err := look()
+	p, err := l.getPeer(ctx, addr)
 	if err != nil {
-		return fmt.Errorf("ListPeer: %w", err)
+		return err
 	}
 	if p.State.SessionState != api.PeerState_IDLE || p.State.AdminState != api.PeerState_UP || time.Since(idled) > restLeft {
 		return nil
@@ -114,8 +106,8 @@ func (l *life) wakePeer(ctx context.Context, addr string, idled time.Time) error
 	}
 	// A request that comes while another is on its way is dropped in silence.
 	for {
-		if p, err = look(); err != nil {
-			return fmt.Errorf("ListPeer: %w", err)
+		if p, err = l.getPeer(ctx, addr); err != nil {
+			return err
 		}
 		if p.State.AdminState == api.PeerState_DOWN {
 			break
@@ -125,8 +117,8 @@ func (l *life) wakePeer(ctx context.Context, addr string, idled time.Time) error
 		if _, err := l.client.EnablePeer(ctx, &api.EnablePeerRequest{Address: addr}); err != nil {
 			return fmt.Errorf("EnablePeer: %w", err)
 		}
-		if p, err = look(); err != nil {
-			return fmt.Errorf("ListPeer: %w", err)
+		if p, err = l.getPeer(ctx, addr); err != nil {
+			return err
 		}
 		if p.State.AdminState == api.PeerState_UP {
 			return nil

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/carrier"
 	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
@@ -46,6 +47,8 @@ type life struct {
 	policy    appliedPolicy
 	choreo    choreography
 	wake      *time.Timer
+	links     map[netip.Addr]*peerLink
+	carrier   *carrier.Monitor
 
 	martianAt time.Time                    // when a martian route was last logged; emit's alone
 	linkLocal map[netip.Addr]link          // link-local peers, with their links; emit's alone
@@ -94,6 +97,13 @@ type session struct {
 	internal       bool // it is of this node's AS, and must not be
 	idled          time.Time
 	ends, refusals allowance
+
+	established   time.Time // the start of the last session
+	linkLookup    time.Time // the start of the session whose link was looked up
+	downLink      string    // the peer's link, while it is down
+	notifications uint64    // sent to the peer before the end of the last session
+	examined      int       // flaps when the end of a session was last examined
+	dead          bool      // the last session did not end in a graceful restart (deadpeer.go)
 }
 
 func (s *session) up() bool { return s != nil && s.state == api.PeerState_ESTABLISHED }
@@ -133,6 +143,7 @@ func (r *Reconciler) live(ctx context.Context, inst Instance, hold bool) (*life,
 		peers:     map[netip.Addr]bgp.Peer{},
 		returning: map[netip.Addr]bool{},
 		replacing: map[netip.Addr]*replacement{},
+		links:     map[netip.Addr]*peerLink{},
 		sessions:  map[netip.Addr]*session{},
 		locals:    map[netip.Prefix]bool{},
 		counts:    map[netip.Addr]counts{},
@@ -177,6 +188,8 @@ func (r *Reconciler) live(ctx context.Context, inst Instance, hold bool) (*life,
 	}).Init()
 	l.wake = time.AfterFunc(time.Hour, l.loop.Poke)
 	defer l.wake.Stop()
+	l.carrier = carrier.NewMonitor(l.loop.Poke)
+	wg.Go(func() { l.carrier.Run(ctx) })
 	r.mu.Lock()
 	r.life = l
 	r.mu.Unlock()
@@ -405,9 +418,12 @@ func (l *life) takePeer(p *api.Peer) {
 			s.families, s.eors = setOf(families(a)...), 0
 			s.greeted, s.graceful, s.restartTime, s.stale = false, unknown, 0, false
 			s.refusals = allowance{}
+			s.established, s.dead = now, false
 		} else if was == api.PeerState_ESTABLISHED {
 			s.flaps++
-			s.staleUntil = now.Add(s.restartTime)
+			if !s.dead {
+				s.staleUntil = now.Add(s.restartTime)
+			}
 		}
 	}
 	restartTime, flaps := s.restartTime, s.flaps

@@ -62,6 +62,14 @@ func (l *life) takeLinkLocal(ctx context.Context) []change {
 	for _, p := range peers {
 		l.takePeer(p)
 	}
+	for a := range was {
+		if _, there := known[a]; !there && l.sessionOf(a).state == api.PeerState_ESTABLISHED { // the peer was deleted
+			l.takePeer(&api.Peer{
+				State:           &api.PeerState{NeighborAddress: a.String(), SessionState: api.PeerState_IDLE},
+				GracefulRestart: &api.GracefulRestart{},
+			})
+		}
+	}
 	return l.relink(ctx, was)
 }
 

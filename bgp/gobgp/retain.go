@@ -175,7 +175,7 @@ func (l *life) restartOver(x *peerRestart, now time.Time) bool {
 	if s.up() {
 		return l.peerSettled(x.peer.Addr, now) || !now.Before(l.stalls.deadline(s.since, l.r.pace.stale))
 	}
-	return s.flaps > x.flaps || !now.Before(l.stalls.deadline(x.began, x.limit))
+	return s.dead || s.flaps > x.flaps || !now.Before(l.stalls.deadline(x.began, x.limit))
 }
 
 // sessionOf returns a copy of the peer's session, which is zero before the first event.

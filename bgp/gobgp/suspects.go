@@ -26,6 +26,7 @@ type suspects map[netip.Addr]*suspect
 type suspect struct {
 	deaths   int       // attributed so far
 	floods   int       // of routes, see floods.go
+	limit    uint32    // the prefix limit that it is held back for; 0: none
 	died     time.Time // the last of them
 	until    time.Time // held back until then; zero: not held back
 	returned time.Time // when it was last added again; zero: not since the last death
@@ -76,6 +77,7 @@ func (s suspects) blame(e evidence, configured func(netip.Addr) bool) netip.Addr
 func (s suspects) convict(a netip.Addr, at time.Time, reason string) time.Time {
 	x := s.of(a, at)
 	x.deaths++
+	x.limit = 0
 	x.died, x.returned, x.reason = at, time.Time{}, reason
 	if x.deaths > 1 {
 		x.until = at.Add(reconcile.Backoff(x.deaths-1, firstHold, maxHold))

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 // Timers of the speaker, seconds. GoBGP waits once to twice connectRetry between two attempts
@@ -35,7 +36,7 @@ func apiPeer(p bgp.Peer, restarting bool) *api.Peer {
 			Description:     description(p),
 		},
 		Timers: &api.Timers{Config: &api.TimersConfig{
-			ConnectRetry:           connectRetry,
+			ConnectRetry:           erratum.ConnectRetry(p.Addr, p.Password, connectRetry),
 			HoldTime:               seconds(p.HoldTime),
 			KeepaliveInterval:      seconds(p.Keepalive),
 			IdleHoldTimeAfterReset: idleAfterReset,

@@ -18,33 +18,66 @@ const unanswered = 20 * time.Second
 // repeated is how many attempts in a row that the peer ended are no accident of a restart.
 const repeated = 3
 
-// whyDown says what keeps a session from coming up; empty: nothing is known yet.
+// whyDown explains why a session is not up: first the facts (link, last NOTIFICATION), then a guess. It is empty if
+// nothing is known yet.
 func whyDown(inst Instance, p *bgp.Peer, s *session, now time.Time) string {
+	if s.downLink != "" {
+		return fmt.Sprintf("link %s is down", s.downLink)
+	}
+	var last child.Refusal
 	if x, ok := inst.(interface {
 		Refusal(peer string) child.Refusal
 	}); ok {
-		switch r := x.Refusal(p.Addr.String()); {
-		case r.At.IsZero() || now.Sub(r.At) > time.Minute: // what it says may be mended
-		case !r.Sent && r.Code == packet.BGP_ERROR_CEASE && (s.refusals.n >= repeated || now.Sub(r.At) > unanswered): // it ended the last session, not this one
-		case r.Sent && strings.Contains(r.Text, "as number mismatch"):
-			return fmt.Sprintf("this node refuses the peer: %s. The BGPPeer's asNumber must be the peer's AS", r.Text)
-		case r.Sent:
-			return "this node refuses the peer: " + r.Text
-		case r.Code == packet.BGP_ERROR_OPEN_MESSAGE_ERROR && r.Subcode == packet.BGP_ERROR_SUB_BAD_PEER_AS:
-			return fmt.Sprintf("the peer refuses this node: it expects another AS of it than %d", p.LocalASN)
-		default:
-			return fmt.Sprintf("the peer refuses this node: %s", packet.NewNotificationErrorCode(r.Code, r.Subcode))
-		}
+		last = x.Refusal(p.Addr.String())
 	}
+	var notes []string
+	if !last.At.IsZero() {
+		notes = append(notes, describeRefusal(last, p, now))
+	}
+	// These explain closed connections too: a router refuses connections for a while after an error.
+	explained := !last.At.IsZero() && last.At.After(s.established) &&
+		last.Code != packet.BGP_ERROR_CEASE && last.Code != packet.BGP_ERROR_HOLD_TIMER_EXPIRED
 	switch {
 	case s.refusals.n >= repeated && now.Sub(s.refusals.since) < 2*hastenPer:
-		// GoBGP does not tell what a peer says instead of its OPEN.
-		return fmt.Sprintf("the peer answers and ends the session: does it expect AS %d of this node? Its log says why", p.LocalASN)
+		if !explained && now.Sub(last.At) > unanswered {
+			notes = append(notes, fmt.Sprintf("the peer answers and ends the session: does it expect AS %d of this node? Its log says why", p.LocalASN))
+		}
 	case s.since.IsZero() || now.Sub(s.since) < unanswered:
-		return ""
+	case p.Password != "":
+		notes = append(notes, fmt.Sprintf("no answer at TCP port %d: has the peer the same password?", p.Port))
+	default:
+		notes = append(notes, fmt.Sprintf("no answer at TCP port %d: does the peer run, know this node, and want no password?", p.Port))
 	}
-	if p.Password != "" {
-		return fmt.Sprintf("no answer at TCP port %d: has the peer the same password?", p.Port)
+	return strings.Join(notes, "; ")
+}
+
+// describeRefusal names a NOTIFICATION or a rejected connection, with the setting to check.
+func describeRefusal(r child.Refusal, p *bgp.Peer, now time.Time) string {
+	age := ""
+	if d := now.Sub(r.At); d >= time.Minute {
+		age = fmt.Sprintf(" %d min ago", int(d.Minutes()))
 	}
-	return fmt.Sprintf("no answer at TCP port %d: does the peer run, know this node, and want no password?", p.Port)
+	if r.Code == 0 && r.Sent {
+		return fmt.Sprintf("connection rejected%s: %s", age, r.Text)
+	}
+	direction := "received"
+	if r.Sent {
+		direction = "sent"
+	}
+	text := fmt.Sprintf("%s NOTIFICATION%s: %s", direction, age, notificationName(r.Code, r.Subcode))
+	if r.Text != "" {
+		text += fmt.Sprintf(", %q", r.Text) // it can come from the peer (RFC 9003)
+	}
+	if r.Code != packet.BGP_ERROR_OPEN_MESSAGE_ERROR {
+		return text
+	}
+	switch {
+	case r.Subcode == packet.BGP_ERROR_SUB_BAD_PEER_AS && r.Sent:
+		text += "; the BGPPeer's asNumber must be the peer's AS"
+	case r.Subcode == packet.BGP_ERROR_SUB_BAD_PEER_AS:
+		text += fmt.Sprintf("; check the peer: does it expect AS %d of this node?", p.LocalASN)
+	case r.Subcode == packet.BGP_ERROR_SUB_UNACCEPTABLE_HOLD_TIME && !r.Sent:
+		text += fmt.Sprintf("; this node offers %d s: raise the BGPPeer's keepaliveTime to a third of the peer's minimum", seconds(p.HoldTime))
+	}
+	return text
 }

@@ -26,13 +26,14 @@ func TestWhyDown(t *testing.T) {
 		want     string
 		ended    int // attempts
 	}{
-		{child.Refusal{At: now, Sent: true, Text: "as number mismatch expected 1, received 2"}, now, "", "this node refuses the peer: as number mismatch expected 1, received 2. The BGPPeer's asNumber must be the peer's AS", 0},
-		{child.Refusal{At: now, Sent: true, Text: "hold time"}, now, "", "this node refuses the peer: hold time", 0},
-		{child.Refusal{At: now, Code: 2, Subcode: 2}, now, "", "the peer refuses this node: it expects another AS of it than 64512", 0},
-		{child.Refusal{At: now, Code: 6, Subcode: 2}, now, "", "the peer refuses this node: code 6(cease) subcode 2(administrative shutdown)", 0},
-		{child.Refusal{At: now.Add(-30 * time.Second), Code: 6, Subcode: 6}, long, "secret", "no answer at TCP port 179: has the peer the same password?", 0},
-		{child.Refusal{At: now, Code: 6, Subcode: 6}, now, "", "the peer answers and ends the session: does it expect AS 64512 of this node? Its log says why", 3},
-		{child.Refusal{At: long, Code: 2, Subcode: 2}, long, "", "no answer at TCP port 179: does the peer run, know this node, and want no password?", 0},
+		{child.Refusal{At: now, Sent: true, Code: 2, Subcode: 2, Text: "mismatch"}, now, "", `sent NOTIFICATION: OPEN Message Error, Bad Peer AS (2/2), "mismatch"; the BGPPeer's asNumber must be the peer's AS`, 0},
+		{child.Refusal{At: now, Sent: true, Text: "low TTL"}, now, "", "connection rejected: low TTL", 3},
+		{child.Refusal{At: now, Code: 2, Subcode: 2}, now, "", "received NOTIFICATION: OPEN Message Error, Bad Peer AS (2/2); check the peer: does it expect AS 64512 of this node?", 0},
+		{child.Refusal{At: now, Code: 6, Subcode: 2, Text: "a\x1b"}, now, "", `received NOTIFICATION: Cease, Administrative Shutdown (6/2), "a\x1b"`, 3},
+		{child.Refusal{At: now, Code: 2, Subcode: 5}, now, "", "received NOTIFICATION: OPEN Message Error (2/5)", 0},
+		{child.Refusal{At: now, Code: 99, Subcode: 1}, now, "", "received NOTIFICATION: unknown error (99/1)", 0},
+		{child.Refusal{At: long, Code: 2, Subcode: 7}, now, "", "received NOTIFICATION 60 min ago: OPEN Message Error, Unsupported Capability (2/7)", 3},
+		{child.Refusal{At: long, Sent: true, Code: 4}, long, "secret", "sent NOTIFICATION 60 min ago: Hold Timer Expired (4/0); no answer at TCP port 179: has the peer the same password?", 0},
 		{child.Refusal{}, long, "secret", "no answer at TCP port 179: has the peer the same password?", 0},
 		{child.Refusal{}, now, "secret", "", 0},
 		{child.Refusal{}, time.Time{}, "", "", 0},

@@ -72,9 +72,9 @@ func Run(ctx context.Context, opts Options) error {
 	log := newLog(opts.Stderr, in.LogLevel)
 	limits := newPrefixLimits()
 	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, feed: newFeed(), log: log.slog}
-	sessions := erratum.NewSessions()
+	sessions := erratum.NewSessions(log)
 	srv := server.NewBgpServer(
-		server.LoggerOption(log),
+		server.LoggerOption(sessions.Logger(log)),
 		server.TimingHookOption(afterwards{log, limits}),
 		server.GrpcListenAddress(listen),
 		server.GrpcOption([]grpc.ServerOption{

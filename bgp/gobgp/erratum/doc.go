@@ -9,6 +9,11 @@
 // # Corrections in this package
 //
 // Sessions:
+//   - md5.go: TCP MD5 for link-local peers, and keys that a listener refuses.
+//   - gtsm.go: TTL security for the first segments of an incoming connection.
+//   - holdtimer.go: an expired hold timer is not a graceful restart.
+//   - notification.go: NOTIFICATIONs before Established are logged with their codes.
+//   - zonecache.go: a link-local peer on a link that was created again.
 //   - ifdown.go: calls that must not end a session that has just come up.
 //
 // Routes:

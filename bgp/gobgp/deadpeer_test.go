@@ -1,0 +1,169 @@
+package gobgp
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/bgp"
+)
+
+// silence makes the router drop all packets. Its link stays up.
+func (r *router) silence() {
+	r.run("nft", "table inet dead { chain i { type filter hook prerouting priority 0; policy drop; }; chain o { type filter hook postrouting priority 0; policy drop; }; }")
+}
+
+const longRestart = "graceful restart time 3600;"
+
+// TestHoldTimerExpires: the routes of a silent peer go when the hold timer expires, and not after its restart time.
+func TestHoldTimerExpires(t *testing.T) {
+	t.Parallel()
+	setUp := func(t *testing.T, form string) (*lab, directRouter) {
+		t.Parallel()
+		l := newLab(t)
+		r := l.directRouter(form, func(p *bgp.Peer) { p.HoldTime, p.Keepalive = 6*time.Second, time.Second })
+		r.configure(longRestart + "keepalive time 1;")
+		r.startBird()
+		return l, r
+	}
+	t.Run("plain GoBGP", func(t *testing.T) {
+		l, r := setUp(t, "IPv4")
+		s := l.startPlain()
+		l.eventually("the route", func() bool { return s.routes(r.addr) == 1 })
+		r.silence()
+		l.eventually("a graceful restart", func() bool { return s.peer(r.addr).GetGracefulRestart().GetPeerRestarting() && s.routes(r.addr) == 1 })
+	})
+	for _, form := range []string{"IPv4", "link-local"} {
+		t.Run(form, func(t *testing.T) {
+			l, r := setUp(t, form)
+			l.start()
+			l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+			r.silence()
+			l.eventually("no route", func() bool { return l.routes.len() == 0 })
+			l.eventually("the reason", func() bool { return strings.Contains(l.status(r.addr).Why, "sent NOTIFICATION: Hold Timer Expired") })
+			r.run("nft", "delete table inet dead")
+			l.eventually("the route again", func() bool { return l.routes.len() == 1 && l.status(r.addr).EndOfRIB })
+
+			// The next end of the session is a graceful restart again.
+			r.crashAndRefuse()
+			if lost := l.routes.lost(); len(lost) != 1 {
+				t.Errorf("removed %v", lost)
+			}
+		})
+	}
+}
+
+// TestCarrierLoss: the routes of a directly connected peer go with its link, and stay away until there is a new session.
+func TestCarrierLoss(t *testing.T) {
+	t.Parallel()
+	for _, x := range []struct {
+		name, form, password string
+		before               func(directRouter)
+	}{
+		{"established", "IPv4", "", func(directRouter) {}},
+		{"link-local with a password", "link-local", "lab-only", func(directRouter) {}},
+		{"in graceful restart", "IPv6", "", func(r directRouter) { r.crashAndRefuse() }},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t)
+			r := l.directRouter(x.form, func(p *bgp.Peer) { p.Password, p.HoldTime = x.password, time.Hour })
+			extra := longRestart + "hold time 3600;"
+			if x.password != "" {
+				extra += withPassword
+			}
+			r.configure(extra)
+			r.run("sysctl", "-qw", "net.ipv6.conf.eth0.keep_addr_on_down=1")
+			r.startBird()
+			l.start()
+			l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+			x.before(r)
+			r.silence()
+			r.run("ip", "link", "set", "eth0", "down")
+			l.eventually("no route", func() bool { return l.routes.len() == 0 })
+			l.eventually("the reason", func() bool { return l.status(r.addr).Why == "link v"+r.name+" is down" })
+			r.run("ip", "link", "set", "eth0", "up")
+			l.eventually("the link is back", func() bool { return !strings.Contains(l.status(r.addr).Why, "is down") })
+			if s := l.status(r.addr); l.routes.len() != 0 || s.State == "Established" || s.Flaps != 1 {
+				t.Errorf("routes %v, status %+v", l.routes, s)
+			}
+		})
+	}
+}
+
+// TestSpareRouterAfterCarrierLoss: a worse path is used while the best one's link is down.
+func TestSpareRouterAfterCarrierLoss(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	best, spare := l.router(65001), l.router(65002)
+	best.bird([]string{keptRoute}, longRestart)
+	spare.birdFilter([]string{keptRoute}, "bgp_path.prepend(65002);")
+	l.start()
+	via := func(r *router) {
+		t.Helper()
+		l.eventually("the route via "+r.name, func() bool { return slices.Equal(l.routes.via(keptRoute), []netip.Addr{r.addr}) })
+	}
+	l.up(best, spare)
+	for range 2 {
+		via(best)
+		l.eventually("sync", func() bool { return l.routes.syncs() == 1 })
+		must(t, "ip", "link", "set", "v"+best.name, "down")
+		via(spare)
+		must(t, "ip", "link", "set", "v"+best.name, "up")
+	}
+	via(best)
+}
+
+// TestLinkIsCreatedAgain: a link-local peer is reached over a new link of the same name.
+func TestLinkIsCreatedAgain(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	r := l.directRouter("link-local", func(*bgp.Peer) {})
+	r.configure("passive on;")
+	r.startBird()
+	l.start()
+	l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+	link := "v" + r.name
+	must(t, "ip", "link", "del", link)
+	l.eventually("no route", func() bool { return l.routes.len() == 0 })
+	must(t, "ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", r.name)
+	must(t, "ip", "link", "set", link, "addrgenmode", "none")
+	must(t, "ip", "link", "set", link, "up")
+	must(t, "ip", "addr", "add", "fe80::11/64", "dev", link, "nodad")
+	r.run("ip", "link", "set", "eth0", "up")
+	r.run("ip", "addr", "add", "fe80::1/64", "dev", "eth0", "nodad")
+	l.eventually("the route again", func() bool { return l.routes.len() == 1 })
+}
+
+// TestNotificationBeforeEstablished: the status names the NOTIFICATION with which either side refuses an OPEN.
+func TestNotificationBeforeEstablished(t *testing.T) {
+	t.Parallel()
+	setUp := func(t *testing.T, change func(*bgp.Peer)) (*lab, *router) {
+		t.Parallel()
+		l := newLab(t)
+		r := l.router(65001, change)
+		r.bird(nil, "")
+		return l, r
+	}
+	wrongLocalAS := func(p *bgp.Peer) { p.LocalASN = 64999 }
+	t.Run("plain GoBGP", func(t *testing.T) {
+		l, r := setUp(t, wrongLocalAS)
+		s := l.startPlain()
+		l.eventually("a NOTIFICATION", func() bool { return s.peer(r.addr).GetState().GetMessages().GetReceived().GetNotification() > 0 })
+		if strings.Contains(s.log.String(), "received notification") {
+			t.Error("GoBGP logs the NOTIFICATION itself")
+		}
+	})
+	for want, change := range map[string]func(*bgp.Peer){
+		"received NOTIFICATION: OPEN Message Error, Bad Peer AS (2/2)": wrongLocalAS,
+		"sent NOTIFICATION: OPEN Message Error, Bad Peer AS (2/2)":     func(p *bgp.Peer) { p.ASN = 65009 },
+	} {
+		t.Run(strings.Fields(want)[0], func(t *testing.T) {
+			l, r := setUp(t, change)
+			l.start()
+			l.eventually(want, func() bool { return strings.HasPrefix(l.status(r.addr).Why, want) })
+		})
+	}
+}

@@ -1,0 +1,80 @@
+package gobgp
+
+import (
+	"log/slog"
+	"net/netip"
+	"sync"
+	"testing"
+
+	api "github.com/osrg/gobgp/v3/api"
+	"github.com/osrg/gobgp/v3/pkg/log"
+	"github.com/osrg/gobgp/v3/pkg/server"
+)
+
+// plainServer is GoBGP without the corrections of package erratum. Tests run it to show that a defect still exists.
+type plainServer struct {
+	*server.BgpServer
+	t   *testing.T
+	log *testLog // the messages of its warnings
+	// accepting is locked by GoBGP between accept(2) and the use of the connection.
+	accepting *sync.Mutex
+}
+
+var onePlain sync.Mutex
+
+type plainLogger struct {
+	log.Logger
+	out       *testLog
+	accepting *sync.Mutex
+}
+
+func (l plainLogger) Debug(msg string, _ log.Fields) {
+	if msg == "Accepted a new passive connection" {
+		l.accepting.Lock()
+		defer l.accepting.Unlock()
+	}
+}
+
+func (plainLogger) Info(string, log.Fields)         {}
+func (l plainLogger) Warn(msg string, _ log.Fields) { _, _ = l.out.Write([]byte(msg + "\n")) }
+
+// startPlain runs plain GoBGP with the lab's peers, in place of the agent. Its StartBgp writes package
+// variables, so only one runs at a time.
+func (l *lab) startPlain() (s plainServer) {
+	l.t.Helper()
+	onePlain.Lock()
+	l.t.Cleanup(onePlain.Unlock)
+	s = plainServer{t: l.t, log: &testLog{}, accepting: &sync.Mutex{}}
+	s.BgpServer = server.NewBgpServer(server.LoggerOption(plainLogger{log.NewDefaultLogger(), s.log, s.accepting}))
+	go s.Serve()
+	global := &api.Global{Asn: ownASN, RouterId: l.want.RouterID.String(), ListenPort: int32(l.want.ListenPort)}
+	for _, a := range l.want.ListenAddrs {
+		global.ListenAddresses = append(global.ListenAddresses, a.String())
+	}
+	if err := s.StartBgp(l.t.Context(), &api.StartBgpRequest{Global: global}); err != nil {
+		l.t.Fatal(err)
+	}
+	for _, p := range l.want.Peers {
+		if err := s.AddPeer(l.t.Context(), &api.AddPeerRequest{Peer: apiPeer(p, false)}); err != nil {
+			l.t.Fatal(err)
+		}
+	}
+	l.node = New(Config{Log: slog.New(slog.DiscardHandler)}) // for the message of a failed wait
+	l.t.Cleanup(s.Stop)
+	return s
+}
+
+func (s plainServer) peer(a netip.Addr) (p *api.Peer) {
+	if err := s.ListPeer(s.t.Context(), &api.ListPeerRequest{Address: a.String()}, func(x *api.Peer) { p = x }); err != nil {
+		s.t.Fatal(err)
+	}
+	return p
+}
+
+// routes returns the number of routes that the server holds from a peer.
+func (s plainServer) routes(a netip.Addr) (n uint64) {
+	for _, f := range s.peer(a).GetAfiSafis() {
+		n += f.GetState().GetAccepted()
+	}
+	return n
+}
