@@ -261,7 +261,7 @@ func (f *Finder) send(l *link, at netlink.LinkAttrs, now time.Time) error {
 	}
 	write := func(m []byte, to netip.Addr) error {
 		cm := &ipv6.ControlMessage{HopLimit: 255, Src: addrs[i].IP, IfIndex: at.Index}
-		_, err := f.conn.WriteTo(m, cm, &net.IPAddr{IP: to.AsSlice(), Zone: at.Name})
+		_, err := f.conn.WriteTo(m, cm, &net.IPAddr{IP: to.AsSlice()}) // no zone: package net caches its index
 		return err
 	}
 	if advertise {
