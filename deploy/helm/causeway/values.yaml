@@ -1,5 +1,6 @@
 # Values of the chart; values.schema.json refuses what is not here. Install it into
 # kube-system: helm install causeway deploy/helm/causeway --namespace kube-system
+# A template must render without any value that is newer than the first release (--reuse-values).
 
 image:
   repository: docker.io/causeway-net/causeway
@@ -21,6 +22,7 @@ agent:
   # interface=REGEX, skip-interface=REGEX, cidr=CIDR or none; empty: kubernetes-internal-ip.
   ipAutodetectionMethod: ""
   ip6AutodetectionMethod: ""
+  allowIPForwarding: false # pods may forward packets, as with Calico's allow_ip_forwarding
   healthAddress: 127.0.0.1:9099 # on the host's loopback
   metricsAddress: "" # host:port for Prometheus; empty: no listener
   serviceProxyHealth: "" # URL of the service proxy's health, or none; empty: kube-proxy's own

@@ -78,6 +78,9 @@ spec:
             {{- with .Values.agent.ip6AutodetectionMethod }}
             - {{ printf "--ip6-autodetection-method=%s" . | quote }}
             {{- end }}
+            {{- if .Values.agent.allowIPForwarding }}
+            - --allow-ip-forwarding
+            {{- end }}
             {{- with .Values.agent.resync }}
             - --resync={{ . }}
             {{- end }}

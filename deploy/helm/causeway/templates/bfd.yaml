@@ -1,4 +1,6 @@
-{{- if .Values.bfd.enabled }}
+{{- /* `helm upgrade --reuse-values` replaces values.yaml with that of the installed release, which may have no "bfd". */ -}}
+{{- $bfd := .Values.bfd | default dict }}
+{{- if $bfd.enabled }}
 # It has no API token, and agents come and go without it. A new release starts beside the old one and takes its
 # sessions over.
 apiVersion: apps/v1
@@ -27,7 +29,7 @@ spec:
       {{- end }}
       nodeSelector:
         kubernetes.io/os: linux
-        {{- with .Values.bfd.nodeSelector }}
+        {{- with $bfd.nodeSelector }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       tolerations:
@@ -40,9 +42,9 @@ spec:
         - name: bfd
           image: {{ include "causeway.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [bfd, --log-level={{ .Values.bfd.logLevel }}]
+          args: [bfd, --log-level={{ $bfd.logLevel | default "info" }}]
           resources:
-            {{- toYaml .Values.bfd.resources | nindent 12 }}
+            {{- dig "resources" (dict "requests" (dict "cpu" "10m" "memory" "16Mi")) $bfd | toYaml | nindent 12 }}
           securityContext: # all of it is for becoming an ordinary user with real-time scheduling
             runAsUser: 0
             allowPrivilegeEscalation: false
