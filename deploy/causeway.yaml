@@ -7499,7 +7499,7 @@ metadata:
   name: causeway-controller
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 rules:
-  - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
+  - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # patch: the autodetection methods
   - {apiGroups: [""], resources: [pods], verbs: [list]}
   - {apiGroups: [""], resources: [services], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services/status], verbs: [patch]}
@@ -7575,6 +7575,7 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [causeway-controller], verbs: [get, update]}
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [causeway-announce], verbs: [get]}
+  - {apiGroups: [apps], resources: [daemonsets], resourceNames: [causeway-agent], verbs: [list, watch]}
 ---
 # Where the cluster's pod network stands, for the first pools.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -7853,10 +7854,13 @@ spec:
           == variables.oldStatus.?conditions.orValue([]).filter(c, c.type != 'NetworkUnavailable')
       message: an agent may change the condition NetworkUnavailable of its Node's status and nothing else
 ---
-# The addresses that other nodes peer with and encapsulate to. Kubelet, or the cloud, says which
-# a node has. Where the operator lets the agent look for its address, the flags of the DaemonSet
-# say so, or the same as environment variables; the policy follows cidr=, and cannot check what
-# the other methods find.
+# The addresses that other nodes peer with and encapsulate to. An address must be in the Node's
+# status, unless the agents have an autodetection method: with cidr= it must be in those networks,
+# and the results of other methods cannot be checked. The controller copies the methods from the
+# DaemonSet to annotations of the Node, which agents cannot write.
+#
+# The DaemonSet cannot be a parameter: after the last binding of a built-in parameter kind is
+# deleted, the API server never reads that kind again (kubernetes/kubernetes#130887).
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -7864,7 +7868,6 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
 spec:
   failurePolicy: Fail
-  paramKind: {apiVersion: apps/v1, kind: DaemonSet}
   matchConstraints:
     resourceRules:
       - {apiGroups: [""], apiVersions: ["*"], resources: [nodes, nodes/*], operations: ["*"]}
@@ -7874,24 +7877,23 @@ spec:
   variables:
     - name: families
       expression: |-
-        [{'annotation': 'projectcalico.org/IPv4Address', 'flag': '--ip-autodetection-method', 'env': 'IP_AUTODETECTION_METHOD'},
-         {'annotation': 'projectcalico.org/IPv6Address', 'flag': '--ip6-autodetection-method', 'env': 'IP6_AUTODETECTION_METHOD'}]
+        [{'annotation': 'projectcalico.org/IPv4Address', 'method': 'causeway-net.github.io/ip-autodetection-method'},
+         {'annotation': 'projectcalico.org/IPv6Address', 'method': 'causeway-net.github.io/ip6-autodetection-method'}]
     # For each family the addresses that change; none, and "none", take the node out of the mesh and need no proof.
     - name: addresses
       expression: |-
         variables.families.map(f, [object.metadata.?annotations[?f.annotation].orValue('none')].filter(a,
           a != 'none' && a != oldObject.metadata.?annotations[?f.annotation].orValue('none')))
+    # Helm puts the methods of its values into the first list, so that a new node does not wait for the controller.
     - name: methods
       expression: |-
-        variables.families.map(f, params.spec.template.spec.containers.map(c,
-          c.?args.orValue([]).filter(a, a.startsWith(f.flag)).map(a, a.replace(f.flag + '=', ''))
-          + c.?env.orValue([]).filter(e, e.name in [f.env, 'CAUSEWAY_' + f.env]).map(e, e.?value.orValue('a reference'))))
+        ["",""].transformList(i, m, [m, oldObject.metadata.?annotations[?variables.families[i].method].orValue('')])
   validations:
     - expression: |-
         request.operation != 'UPDATE' || [0, 1].all(i, variables.addresses[i].all(a, isCIDR(a) && (
           oldObject.?status.?addresses.orValue([]).exists(own, isIP(own.address) && ip(own.address) == cidr(a).ip())
-          || variables.methods[i].exists(c, c.exists(m, !(m in ['', 'kubernetes-internal-ip', 'none', 'off']) && (!m.startsWith('cidr=')
-            || m.substring(5).split(',').exists(n, isCIDR(n.trim()) && cidr(n.trim()).containsIP(cidr(a).ip()))))))))
+          || variables.methods[i].exists(m, !(m in ['', 'kubernetes-internal-ip', 'none', 'off']) && (!m.startsWith('cidr=')
+            || m.substring(5).split(',').exists(n, isCIDR(n.trim()) && cidr(n.trim()).containsIP(cidr(a).ip())))))))
       message: an agent may write an address of its Node that is in .status.addresses, or that the autodetection method of the DaemonSet causeway-agent can find
 ---
 # Blocks. An address is free, or rests after its release (an attribute without a handle that
@@ -8168,6 +8170,37 @@ spec:
             && isIP(i.?ip.orValue('')) && ip(i.ip).isGlobalUnicast())
       message: the controller may show addresses, and no names, in the status of Services of type LoadBalancer
 ---
+# Nodes. The controller copies the agents' autodetection methods to two annotations.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-controller-nodes
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: ["*"], resources: [nodes, nodes/*], operations: ["*"]}
+  matchConditions:
+    - name: controller
+      expression: request.userInfo.username == 'system:serviceaccount:kube-system:causeway-controller'
+  variables:
+    - name: annotations
+      expression: object.metadata.?annotations.orValue({})
+    - name: oldAnnotations
+      expression: oldObject.metadata.?annotations.orValue({})
+    - name: changed
+      expression: |-
+        variables.annotations.filter(k, variables.oldAnnotations[?k] != variables.annotations[?k])
+        + variables.oldAnnotations.filter(k, !(k in variables.annotations))
+  validations:
+    - expression: |-
+        request.operation == 'UPDATE' && request.?subResource.orValue('') == '' && object.?spec == oldObject.?spec
+        && object.metadata.?labels == oldObject.metadata.?labels && object.metadata.?finalizers == oldObject.metadata.?finalizers
+        && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
+        && variables.changed.all(k, k in ['causeway-net.github.io/ip-autodetection-method', 'causeway-net.github.io/ip6-autodetection-method'])
+      message: the controller may change the annotations of a Node that hold the autodetection methods, and nothing else
+---
 # Who may write policies into which tier, by Calico's "Configure RBAC for tiered policies": beside
 # the right to the kind, `get` of the Tier, and the verb (create, update, delete) on tier.KIND of
 # projectcalico.org, such as tier.networkpolicies, for the name TIER.*, TIER.POLICY or, as Calico has it
@@ -8177,6 +8210,10 @@ spec:
 # It holds in a cluster in which some ClusterRole has rules for tier.KIND; without any, the right to
 # the kind is enough for every tier. CEL cannot list, but a policy is evaluated once for each of
 # its parameters, which are all ClusterRoles, and one refusal is enough.
+#
+# ClusterRole is the only built-in kind that is safe as a parameter here. The RBAC authorizer starts its
+# informer, so deleting the binding does not stop it (kubernetes/kubernetes#130887). Every cluster has
+# ClusterRoles, so the binding denies if it finds none.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -8272,7 +8309,7 @@ metadata:
   name: causeway-policy-ports
   labels: {app.kubernetes.io/name: causeway}
 spec:
-  failurePolicy: Ignore
+  failurePolicy: Fail
   matchConstraints:
     resourceRules:
       - apiGroups: [projectcalico.org]
@@ -8837,10 +8874,6 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
 spec:
   policyName: causeway-agent-addresses
-  paramRef: # without the DaemonSet there are no agents but deploy/cleanup.yaml's, which remove
-    name: causeway-agent
-    namespace: kube-system
-    parameterNotFoundAction: Allow
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -8891,13 +8924,22 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: causeway-controller-nodes
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-controller-nodes
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: causeway-tiered-policies
   labels: {app.kubernetes.io/name: causeway}
 spec:
   policyName: causeway-tiered-policies
   paramRef:
     selector: {}
-    parameterNotFoundAction: Allow
+    parameterNotFoundAction: Deny
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

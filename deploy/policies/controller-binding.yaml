@@ -80,3 +80,43 @@ metadata:
 spec:
   policyName: causeway-controller-services
   validationActions: [Deny]
+---
+# Nodes. The controller copies the agents' autodetection methods to two annotations.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-controller-nodes
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: ["*"], resources: [nodes, nodes/*], operations: ["*"]}
+  matchConditions:
+    - name: controller
+      expression: request.userInfo.username == 'system:serviceaccount:kube-system:causeway-controller'
+  variables:
+    - name: annotations
+      expression: object.metadata.?annotations.orValue({})
+    - name: oldAnnotations
+      expression: oldObject.metadata.?annotations.orValue({})
+    - name: changed
+      expression: |-
+        variables.annotations.filter(k, variables.oldAnnotations[?k] != variables.annotations[?k])
+        + variables.oldAnnotations.filter(k, !(k in variables.annotations))
+  validations:
+    - expression: |-
+        request.operation == 'UPDATE' && request.?subResource.orValue('') == '' && object.?spec == oldObject.?spec
+        && object.metadata.?labels == oldObject.metadata.?labels && object.metadata.?finalizers == oldObject.metadata.?finalizers
+        && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
+        && variables.changed.all(k, k in ['causeway-net.github.io/ip-autodetection-method', 'causeway-net.github.io/ip6-autodetection-method'])
+      message: the controller may change the annotations of a Node that hold the autodetection methods, and nothing else
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-controller-nodes
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-controller-nodes
+  validationActions: [Deny]

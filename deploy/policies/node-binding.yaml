@@ -75,10 +75,13 @@ spec:
   policyName: causeway-agent-nodes
   validationActions: [Deny]
 ---
-# The addresses that other nodes peer with and encapsulate to. Kubelet, or the cloud, says which
-# a node has. Where the operator lets the agent look for its address, the flags of the DaemonSet
-# say so, or the same as environment variables; the policy follows cidr=, and cannot check what
-# the other methods find.
+# The addresses that other nodes peer with and encapsulate to. An address must be in the Node's
+# status, unless the agents have an autodetection method: with cidr= it must be in those networks,
+# and the results of other methods cannot be checked. The controller copies the methods from the
+# DaemonSet to annotations of the Node, which agents cannot write.
+#
+# The DaemonSet cannot be a parameter: after the last binding of a built-in parameter kind is
+# deleted, the API server never reads that kind again (kubernetes/kubernetes#130887).
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -86,7 +89,6 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
 spec:
   failurePolicy: Fail
-  paramKind: {apiVersion: apps/v1, kind: DaemonSet}
   matchConstraints:
     resourceRules:
       - {apiGroups: [""], apiVersions: ["*"], resources: [nodes, nodes/*], operations: ["*"]}
@@ -96,24 +98,23 @@ spec:
   variables:
     - name: families
       expression: |-
-        [{'annotation': 'projectcalico.org/IPv4Address', 'flag': '--ip-autodetection-method', 'env': 'IP_AUTODETECTION_METHOD'},
-         {'annotation': 'projectcalico.org/IPv6Address', 'flag': '--ip6-autodetection-method', 'env': 'IP6_AUTODETECTION_METHOD'}]
+        [{'annotation': 'projectcalico.org/IPv4Address', 'method': 'causeway-net.github.io/ip-autodetection-method'},
+         {'annotation': 'projectcalico.org/IPv6Address', 'method': 'causeway-net.github.io/ip6-autodetection-method'}]
     # For each family the addresses that change; none, and "none", take the node out of the mesh and need no proof.
     - name: addresses
       expression: |-
         variables.families.map(f, [object.metadata.?annotations[?f.annotation].orValue('none')].filter(a,
           a != 'none' && a != oldObject.metadata.?annotations[?f.annotation].orValue('none')))
+    # Helm puts the methods of its values into the first list, so that a new node does not wait for the controller.
     - name: methods
       expression: |-
-        variables.families.map(f, params.spec.template.spec.containers.map(c,
-          c.?args.orValue([]).filter(a, a.startsWith(f.flag)).map(a, a.replace(f.flag + '=', ''))
-          + c.?env.orValue([]).filter(e, e.name in [f.env, 'CAUSEWAY_' + f.env]).map(e, e.?value.orValue('a reference'))))
+        ["",""].transformList(i, m, [m, oldObject.metadata.?annotations[?variables.families[i].method].orValue('')])
   validations:
     - expression: |-
         request.operation != 'UPDATE' || [0, 1].all(i, variables.addresses[i].all(a, isCIDR(a) && (
           oldObject.?status.?addresses.orValue([]).exists(own, isIP(own.address) && ip(own.address) == cidr(a).ip())
-          || variables.methods[i].exists(c, c.exists(m, !(m in ['', 'kubernetes-internal-ip', 'none', 'off']) && (!m.startsWith('cidr=')
-            || m.substring(5).split(',').exists(n, isCIDR(n.trim()) && cidr(n.trim()).containsIP(cidr(a).ip()))))))))
+          || variables.methods[i].exists(m, !(m in ['', 'kubernetes-internal-ip', 'none', 'off']) && (!m.startsWith('cidr=')
+            || m.substring(5).split(',').exists(n, isCIDR(n.trim()) && cidr(n.trim()).containsIP(cidr(a).ip())))))))
       message: an agent may write an address of its Node that is in .status.addresses, or that the autodetection method of the DaemonSet causeway-agent can find
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -123,10 +124,6 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
 spec:
   policyName: causeway-agent-addresses
-  paramRef: # without the DaemonSet there are no agents but deploy/cleanup.yaml's, which remove
-    name: causeway-agent
-    namespace: kube-system
-    parameterNotFoundAction: Allow
   validationActions: [Deny]
 ---
 # Blocks. An address is free, or rests after its release (an attribute without a handle that

@@ -7,6 +7,10 @@
 # It holds in a cluster in which some ClusterRole has rules for tier.KIND; without any, the right to
 # the kind is enough for every tier. CEL cannot list, but a policy is evaluated once for each of
 # its parameters, which are all ClusterRoles, and one refusal is enough.
+#
+# ClusterRole is the only built-in kind that is safe as a parameter here. The RBAC authorizer starts its
+# informer, so deleting the binding does not stop it (kubernetes/kubernetes#130887). Every cluster has
+# ClusterRoles, so the binding denies if it finds none.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -86,7 +90,7 @@ spec:
   policyName: causeway-tiered-policies
   paramRef:
     selector: {}
-    parameterNotFoundAction: Allow
+    parameterNotFoundAction: Deny
   validationActions: [Deny]
 ---
 # The tiers that every cluster has, in Calico's names of today and of before. Others can be

@@ -7,7 +7,7 @@ metadata:
   name: causeway-policy-ports
   labels: {app.kubernetes.io/name: causeway}
 spec:
-  failurePolicy: Ignore
+  failurePolicy: Fail
   matchConstraints:
     resourceRules:
       - apiGroups: [projectcalico.org]

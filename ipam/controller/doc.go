@@ -13,10 +13,11 @@
 //	  coordination.k8s.io  leases causeway-controller         get, update
 //	  core                 secrets                            create
 //	  core                 secrets causeway-announce          get
+//	  apps                 daemonsets causeway-agent          list, watch
 //	in kube-system (Role):
 //	  core                 configmaps kubeadm-config, kube-proxy   get
 //	in the cluster (ClusterRole):
-//	  core                 nodes                              get, list, watch
+//	  core                 nodes                              get, list, watch, patch
 //	  core                 pods                               list
 //	  core                 services                           list, watch
 //	  core                 services/status                    patch

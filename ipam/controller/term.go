@@ -46,6 +46,7 @@ type term struct {
 	configurer *configurer
 	keymaker   *keymaker
 	examiner   *examiner
+	annotator  *methodAnnotator
 
 	mu     sync.Mutex
 	v      *view
@@ -86,6 +87,9 @@ func newTerm(cfg Config, counts *counters) (*term, error) {
 	if t.examiner, err = newExaminer(t); err != nil {
 		return nil, err
 	}
+	if t.annotator, err = newMethodAnnotator(cfg, t.nodes); err != nil {
+		return nil, err
+	}
 	return t, t.handle()
 }
 
@@ -113,6 +117,7 @@ func trimNode(obj any) (any, error) {
 	}
 	out := &corev1.Node{}
 	out.Name, out.UID, out.ResourceVersion, out.CreationTimestamp = n.Name, n.UID, n.ResourceVersion, n.CreationTimestamp
+	out.Annotations = onlyMethodAnnotations(n.Annotations)
 	out.Spec.PodCIDRs = n.Spec.PodCIDRs
 	out.Status.Addresses = n.Status.Addresses
 	return out, nil
@@ -281,7 +286,7 @@ func (t *term) run(ctx context.Context) error {
 	for name, i := range t.informers() {
 		tasks = append(tasks, task.Func("watch "+name, func(ctx context.Context) error { i.RunWithContext(ctx); return nil }))
 	}
-	tasks = append(tasks, task.Func("loops", t.loops), t.examiner)
+	tasks = append(tasks, task.Func("loops", t.loops), t.examiner, t.annotator)
 	return task.Run(ctx, t.log, tasks...)
 }
 

@@ -1,7 +1,6 @@
 package admission_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -110,7 +109,8 @@ func TestDetectedAddresses(t *testing.T) {
 		return err
 	}
 	const address = "in .status.addresses"
-	refused(t, write("IPv4Address", "198.51.100.9/24"), address)
+	c.runController(t)
+	c.until(t, address, func() error { return write("IPv4Address", "198.51.100.9/24") })
 	c.args(t, "--ip-autodetection-method=cidr=203.0.113.0/24,198.51.100.0/24")
 	comes(t, "an address in the method's networks", func() error { return write("IPv4Address", "198.51.100.9/24") })
 	refused(t, write("IPv4Address", "198.51.101.9/24"), address)
@@ -118,6 +118,13 @@ func TestDetectedAddresses(t *testing.T) {
 	c.args(t, "--ip6-autodetection-method=first-found")
 	comes(t, "any address of the family", func() error { return write("IPv6Address", "2001:db8::9/64") })
 	refused(t, write("IPv4Address", "198.51.101.9/24"), address)
+
+	_, err := c.agent.Core.CoreV1().Nodes().Patch(t.Context(), own, mergePatch, []byte(`{"metadata":{"annotations":{"causeway-net.github.io/ip-autodetection-method":"first-found"}}}`), metav1.PatchOptions{})
+	refused(t, err, "and no others")
+
+	must(t, c.admin.Core.AppsV1().DaemonSets("kube-system").Delete(t.Context(), "causeway-agent", metav1.DeleteOptions{}))
+	c.until(t, "causeway-agent-addresses", func() error { return write("IPv4Address", "198.51.100.9/24") })
+	c.until(t, "causeway-agent-addresses", func() error { return write("IPv6Address", "2001:db8::9/64") })
 }
 
 // TestCleanupJob: deploy/cleanup.yaml takes the annotations back when the DaemonSet is gone.
@@ -133,21 +140,17 @@ func TestCleanupJob(t *testing.T) {
 	}
 }
 
-// args adds flags to the agents' DaemonSet until the end of the test.
+// args adds flags to the agents' DaemonSet. The next setUp removes them.
 func (c *cluster) args(t *testing.T, flags ...string) {
 	t.Helper()
 	sets := c.admin.Core.AppsV1().DaemonSets("kube-system")
 	ds, err := sets.Get(t.Context(), "causeway-agent", metav1.GetOptions{})
 	must(t, err)
-	before := ds.Spec.Template.Spec.Containers[0].Args
-	set := func(ctx context.Context, args []string) {
-		patch, err := json.Marshal([]any{map[string]any{"op": "replace", "path": "/spec/template/spec/containers/0/args", "value": args}})
-		must(t, err)
-		_, err = sets.Patch(ctx, ds.Name, types.JSONPatchType, patch, metav1.PatchOptions{})
-		must(t, err)
-	}
-	set(t.Context(), slices.Concat(before, flags))
-	t.Cleanup(func() { set(context.Background(), before) })
+	args := slices.Concat(ds.Spec.Template.Spec.Containers[0].Args, flags)
+	patch, err := json.Marshal([]any{map[string]any{"op": "replace", "path": "/spec/template/spec/containers/0/args", "value": args}})
+	must(t, err)
+	_, err = sets.Patch(t.Context(), ds.Name, types.JSONPatchType, patch, metav1.PatchOptions{})
+	must(t, err)
 }
 
 // TestEvents tries to write Events with node1's token.

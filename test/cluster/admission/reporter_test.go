@@ -35,6 +35,7 @@ func TestReporter(t *testing.T) {
 	admin(`{"metadata":{"annotations":{"projectcalico.org/IPv4Address":"198.51.100.7/24","projectcalico.org/IPv6Address":"2001:db8::7/64","projectcalico.org/ASNumber":"64512","projectcalico.org/IPv4IPIPTunnelAddr":"10.1.1.1"}}}`)
 	admin(`{"status":{"addresses":[{"type":"InternalIP","address":"192.0.2.1"},{"type":"InternalIP","address":"2001:db8::1"}]}}`, "status")
 
+	c.runController(t)
 	c.args(t, "--ip6-autodetection-method=first-found")
 	firstFound, err := nodeaddr.Parse("first-found", true)
 	must(t, err)
