@@ -72,7 +72,7 @@ type agent struct {
 // agents finds the agent of each node; those that are not ready come last, so that they keep nobody
 // waiting.
 func (f *Fleet) agents(ctx context.Context, node string) ([]agent, error) {
-	opts := metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=agent"}
+	opts := metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=causeway,app.kubernetes.io/component=agent"}
 	nodes := metav1.ListOptions{LabelSelector: "kubernetes.io/os!=windows"}
 	if node != "" {
 		opts.FieldSelector, nodes.FieldSelector = "spec.nodeName="+node, "metadata.name="+node

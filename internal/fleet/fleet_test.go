@@ -51,6 +51,8 @@ func TestThousandNodes(t *testing.T) {
 				p.Status.ContainerStatuses[0].State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 			case "n0004":
 				p.Status.ContainerStatuses[0].Ready = false // and answers all the same
+			case "n0005":
+				p.Labels["app.kubernetes.io/name"] = "another-product"
 			}
 			return true
 		},
@@ -67,7 +69,7 @@ func TestThousandNodes(t *testing.T) {
 	t.Logf("1,000 nodes took %v", time.Since(start))
 	want := map[string]string{
 		"n0001": "no agent's pod is on it", "n0002": "its agent's pod is Pending", "n0003": "its agent does not run: CrashLoopBackOff",
-		"n0007": "no agent answers at /run/causeway/agent.sock", "n0008": "its answer cannot be read",
+		"n0007": "no agent answers at /run/causeway/agent.sock", "n0008": "its answer cannot be read", "n0005": "no agent's pod is on it",
 	}
 	if len(got)+len(want) != 1000 || len(silent) != len(want) {
 		t.Errorf("%d nodes answer, silent are %v", len(got), silent)

@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 )
@@ -147,6 +148,11 @@ func (c *Cluster) nodes(w http.ResponseWriter, r *http.Request) {
 
 func (c *Cluster) pods(w http.ResponseWriter, r *http.Request) {
 	list := corev1.PodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}}
+	selector, err := labels.Parse(r.URL.Query().Get("labelSelector"))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
 	for _, n := range c.Nodes {
 		p := corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: "agent-" + n, Namespace: "kube-system"}, Spec: corev1.PodSpec{NodeName: n, Containers: []corev1.Container{{Name: "agent"}}},
@@ -154,7 +160,8 @@ func (c *Cluster) pods(w http.ResponseWriter, r *http.Request) {
 				Name: "agent", Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 			}}},
 		}
-		if selected(r, "spec.nodeName", n) && (c.Pod == nil || c.Pod(n, &p)) {
+		p.Labels = map[string]string{"app.kubernetes.io/name": "causeway", "app.kubernetes.io/component": "agent"}
+		if selected(r, "spec.nodeName", n) && (c.Pod == nil || c.Pod(n, &p)) && selector.Matches(labels.Set(p.Labels)) {
 			list.Items = append(list.Items, p)
 		}
 	}
