@@ -79,15 +79,13 @@ func nodeParts(socket string) []bundle.Part {
 		{"kernel/routes4.txt", "ip", "-4", "route", "show", "table", "all"},
 		{"kernel/routes6.txt", "ip", "-6", "route", "show", "table", "all"},
 		{"kernel/neighbours.txt", "ip", "neighbour", "show", "nud", "all"},
-		{"kernel/nftables.txt", "nft", "list", "ruleset"},
-		{"kernel/iptables.txt", "iptables-save", "-c"},
-		{"kernel/ip6tables.txt", "ip6tables-save", "-c"},
 		{"kernel/ipsets.txt", "ipset", "list"},
 		{"kernel/connections.txt", "conntrack", "-S"},
 		{"bgp/neighbours.txt", "gobgp", "--target", "unix://" + filepath.Join(filepath.Dir(socket), "gobgp.sock"), "neighbor"},
 	} {
 		parts = append(parts, bundle.Command(c[0], c[1:]...))
 	}
+	parts = append(parts, bundle.Rules("kernel")...)
 	parts = append(parts, bundle.Part{Name: "kernel/sysctls.txt", Read: sysctls})
 	if _, err := exec.LookPath("journalctl"); err == nil { // a container's log is the API server's to give
 		parts = append(parts, bundle.Command("log.txt", "journalctl", "--no-pager", "--lines=5000", "--unit=causeway", "--unit=causeway-bfd"))
