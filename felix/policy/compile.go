@@ -29,6 +29,7 @@ type compiled struct {
 	subject          *selector.Selector
 	holds            [2]bool // by Direction
 	rules            [2][]ruleForm
+	verdicts         [2]verdicts
 	layer            Layer
 	forward, needed  bool
 	hostsToo, staged bool
@@ -100,6 +101,7 @@ func compile(p *model.Policy) (*compiled, error) {
 	for d, rules := range [2][]model.Rule{p.Ingress, p.Egress} {
 		if out.holds[d] {
 			out.rules[d] = c.rules(Direction(d), rules, out.staged)
+			out.verdicts[d] = verdictsOf(out.rules[d])
 		}
 	}
 	if len(c.problems) > 0 {

@@ -179,6 +179,7 @@ func (e *Engine) flushInterface(d *Delta, iface string) {
 	have := e.shown[iface]
 	of := e.byInterface[iface]
 	if len(of) == 0 {
+		e.ties.set(iface, nil)
 		if have != nil {
 			delete(e.shown, iface)
 			d.GoneEndpoints = append(d.GoneEndpoints, iface)
@@ -186,6 +187,11 @@ func (e *Engine) flushInterface(d *Delta, iface string) {
 		return
 	}
 	now := e.endpoint(of[0])
+	var ties []tie
+	if g := of[0].here.group; g != nil && g.asked == e.flushes {
+		ties = g.paths.ties
+	}
+	e.ties.set(iface, ties)
 	if have != nil && have.Equal(now) {
 		return
 	}

@@ -60,6 +60,8 @@ type Engine struct {
 	dirtyInterfaces map[string]struct{}
 	dirtySets       map[*set]struct{}
 	flushes         uint64
+
+	ties tieIndex
 }
 
 type tier struct {
@@ -123,6 +125,7 @@ func New(cfg Config) *Engine {
 		netsets: map[model.NetworkSetID]*item{}, nodeItems: map[string]*item{}, services: map[model.ServiceID]*service{},
 		byInterface: map[string][]*endpoint{}, shown: map[string]*Endpoint{}, sets: map[definition]*set{},
 		dirtyPolicies: map[*policy]struct{}{}, dirtyInterfaces: map[string]struct{}{}, dirtySets: map[*set]struct{}{},
+		ties: tieIndex{byInterface: map[string][]tie{}, interfaces: map[tie]int{}},
 	}
 	e.peers = newIndex(&e.parents, e.peerMoved)
 	e.nodes = newIndex(&e.parents, e.peerMoved)
@@ -326,7 +329,7 @@ func (e *Engine) release(name string) {
 // placedLike reports whether endpoints ask both in the same place.
 func (c *compiled) placedLike(o *compiled) bool {
 	return c.tier == o.tier && c.order == o.order && c.holds == o.holds && c.layer == o.layer && c.forward == o.forward &&
-		c.staged == o.staged && c.hostsToo == o.hostsToo && c.subject.String() == o.subject.String()
+		c.staged == o.staged && c.hostsToo == o.hostsToo && c.verdicts == o.verdicts && c.subject.String() == o.subject.String()
 }
 
 // SetHost sets what holds for every host endpoint of the node, and for every rule that logs.
@@ -356,7 +359,7 @@ func (e *Engine) NeedsRemotePods() bool {
 
 // Problems lists what is not in force and what is not acted on, by object and field.
 func (e *Engine) Problems() []model.Problem {
-	var out []model.Problem
+	out := e.ties.problems()
 	for id, p := range e.policies {
 		out = append(out, p.problems...)
 		if p.now == nil {

@@ -103,6 +103,7 @@ func (e *Engine) ends(f *peerForm, fam int) []Peer {
 // paths are those of all endpoints of a group.
 type paths struct {
 	filter, forward, untracked, preDNAT [2]Path
+	ties                                []tie
 }
 
 // endpoint makes a local endpoint's dispatch.
@@ -155,7 +156,7 @@ func (e *Engine) groupPaths(g *group) *paths {
 		}
 	}
 	slices.SortFunc(of, e.comparePolicies)
-	out := &paths{}
+	out := &paths{ties: findTies(of)}
 	least := e.fanLeast
 	if host {
 		least = math.MaxInt // hosts are few, and seldom have many policies
