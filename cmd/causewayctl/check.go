@@ -14,32 +14,43 @@ import (
 
 // checked is what `causewayctl check` says as JSON.
 type checked struct {
-	InForce  []checkedObject `json:"inForce"`
-	Problems []model.Problem `json:"problems"`
+	InForce   []checkedObject  `json:"inForce"`
+	Problems  []model.Problem  `json:"problems"`
+	Converted []file.Converted `json:"converted,omitempty"`
 }
 
 type checkedObject struct {
 	model.Object
-	Source string `json:"source"`
+	Source  string         `json:"source"`
+	Content map[string]any `json:"content,omitempty"` // with --print
 }
 
 func checkCommand(asJSON *bool) *cobra.Command {
-	var node string
+	var (
+		node        string
+		withContent bool
+	)
 	c := &cobra.Command{
 		Use: "check FILE|FOLDER...", Short: "What manifests would put in force, and what is wrong with them; needs no agent",
 		Long: `Reads manifests as an agent with --datastore file:///FOLDER does, several files and folders as one, and lists the
-objects that would be in force and all problems. It ends with status 1 if an object, or a file, would not be.`,
+objects that would be in force and all problems. It ends with status 1 if an object, or a file, would not be,
+or if an object exceeds a limit of its CRD. For an Installation of Calico's operator it prints the equivalent
+objects, flags and Helm values.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := file.Check(args, watch.Options{Node: node, Policy: true})
 			if err != nil {
 				return err
 			}
-			out := checked{InForce: []checkedObject{}, Problems: append([]model.Problem{}, r.Problems...)}
+			out := checked{InForce: []checkedObject{}, Problems: append([]model.Problem{}, r.Problems...), Converted: r.Converted}
 			for _, o := range r.InForce {
-				out.InForce = append(out.InForce, checkedObject{o.Key, o.Source})
+				object := checkedObject{Object: o.Key, Source: o.Source}
+				if withContent {
+					object.Content = r.Content[o.Key]
+				}
+				out.InForce = append(out.InForce, object)
 			}
-			if err := show(cmd.OutOrStdout(), *asJSON, out, func(w io.Writer) { printChecked(w, out) }); err != nil {
+			if err := writeChecked(cmd, out, *asJSON, withContent); err != nil {
 				return err
 			}
 			wrong := 0
@@ -55,7 +66,28 @@ objects that would be in force and all problems. It ends with status 1 if an obj
 		},
 	}
 	c.Flags().StringVar(&node, "node", "", "node whose own configurations (node.NAME) count")
+	c.Flags().BoolVar(&withContent, "print", false, "print the objects as they were read, as YAML; problems go to standard error")
 	return c
+}
+
+func writeChecked(cmd *cobra.Command, c checked, asJSON, withContent bool) error {
+	stdout := cmd.OutOrStdout()
+	if withContent && !asJSON {
+		if err := printManifests(stdout, c); err != nil {
+			return err
+		}
+		return show(cmd.ErrOrStderr(), false, nil, func(w io.Writer) { printProblems(w, status.Status{Problems: c.Problems}) })
+	}
+	if err := show(stdout, asJSON, c, func(w io.Writer) { printChecked(w, c) }); err != nil || asJSON {
+		return err
+	}
+	for _, converted := range c.Converted {
+		fmt.Fprintln(stdout)
+		if err := printEquivalent(stdout, converted, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func printChecked(w io.Writer, c checked) {

@@ -56,6 +56,8 @@ type Options struct {
 	OwnBlocks bool
 	// Policy: what concerns policy is acted on.
 	Policy bool
+	// KeepContent makes a source of manifests keep each object as it was read, for `causewayctl check`.
+	KeepContent bool
 	// Interface says which interface the host will have for a pod of this node, so that its rules can be made before it
 	// is attached; nil: that is not known.
 	Interface func(namespace, pod string) string

@@ -26,6 +26,9 @@ const storedMetadata = "projectcalico.org/metadata"
 // fromStored makes an object of apiStored the object of apiV3 that it stands for.
 func fromStored(m map[string]any) {
 	m["apiVersion"] = apiV3
+	if m["kind"] == "IPAMConfig" { // the only kind that is stored under another name
+		m["kind"] = v3.KindIPAMConfiguration
+	}
 	meta, _ := m["metadata"].(map[string]any)
 	annotations, _ := meta["annotations"].(map[string]any)
 	text, _ := annotations[storedMetadata].(string)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,12 +17,17 @@ import (
 // Result is what files say, read once.
 type Result struct {
 	InForce  []watch.Sourced // sorted by kind, namespace and name
-	Problems []model.Problem
+	Problems []model.Problem // truncated in length and number
+	// Content has the objects of InForce as they were read, except Secrets (I7).
+	Content   map[model.Object]map[string]any
+	Converted []Converted
 }
 
 // Check reads files and folders as a Source reads its folder, all as one, and says what would be
-// in force on the node that opt names, or, without a name, on any.
+// in force on the node that opt names, or, without a name, on any. Unlike a Source it refuses
+// objects that exceed a limit of their CRD or have an ambiguous number, and it converts Installations.
 func Check(paths []string, opt watch.Options) (Result, error) {
+	opt.KeepContent = true
 	d := newFolder(opt)
 	now := time.Now()
 	var left []model.Problem
@@ -61,8 +67,9 @@ func Check(paths []string, opt watch.Options) (Result, error) {
 		}
 	}
 	in := d.joined.input()
-	in.Problems = append(in.Problems, left...)
-	out := Result{Problems: watch.Build(in, opt).Problems}
+	reviewed := newReview(d)
+	in.Problems = slices.Concat(in.Problems, reviewed.problems, left)
+	out := Result{Problems: watch.Build(in, opt).Problems, Content: map[model.Object]map[string]any{}, Converted: reviewed.converted}
 	type version struct {
 		object model.Object
 		source string
@@ -76,14 +83,19 @@ func Check(paths []string, opt watch.Options) (Result, error) {
 	for _, o := range d.joined.all() {
 		if o.Valid() && !refused[version{o.Key, o.Source}] {
 			out.InForce = append(out.InForce, o)
+			if o.Key.Kind != watch.KindSecret {
+				out.Content[o.Key] = reviewed.content[o.Object]
+			}
 		}
 	}
+	out.Problems = truncateList(out.Problems)
+	truncateTexts(out.Problems)
 	return out, nil
 }
 
 // blank reports whether a file has nothing but comments, as a failed export leaves it.
 func blank(text string) bool {
-	for line := range strings.Lines(text) {
+	for line := range yamlLines(text) {
 		if line = strings.TrimSpace(line); line != "" && line != "---" && line[0] != '#' {
 			return false
 		}

@@ -113,6 +113,8 @@ type document struct {
 	// newest version of anything that the file held.
 	broken   bool
 	problems []model.Problem // of the document as a whole; without Object and Source
+	// ambiguous is the result of ambiguousNumbers.
+	ambiguous map[string][]model.Problem
 }
 
 // version is one object in a document.
@@ -125,6 +127,9 @@ type version struct {
 	// foreign: a kind that is not read; mistyped: one that is nearly the name of one
 	// that is.
 	foreign, mistyped bool
+	// content and ambiguous are set with Options.KeepContent only.
+	content   map[string]any
+	ambiguous []model.Problem
 }
 
 func (v *version) valid() bool { return v.object != nil && v.object.Valid() }
@@ -141,23 +146,26 @@ type rawDocument struct {
 func split(data string) (docs []rawDocument, open bool) {
 	from, start := 0, 1 // where the document begins, and its line
 	end := func(to int) bool {
-		d := trimmed(data[from:to], start)
+		d := trimmed(withoutDirectives(data[from:to]), start)
 		if !hasContent(d.text) {
 			return false
 		}
 		docs = append(docs, values(d)...)
 		return true
 	}
-	at, line := 0, 0
-	for l := range strings.Lines(data) {
-		line++
+	at, line := 0, 1 // only line feeds count, as in an editor
+	for l := range yamlLines(data) {
+		rest, isMark := mark(l, "---")
+		if !isMark {
+			rest, isMark = mark(l, "...")
+		}
+		if isMark {
+			end(at)
+			from, start = at+len(l)-len(strings.TrimLeft(rest, " \t")), line
+		}
 		at += len(l)
-		if rest, begins := mark(l, "---"); begins {
-			end(at - len(l))
-			from, start = at-len(strings.TrimLeft(rest, " \t")), line
-		} else if _, ends := mark(l, "..."); ends {
-			end(at - len(l))
-			from, start = at, line+1
+		if strings.HasSuffix(l, "\n") {
+			line++
 		}
 	}
 	return docs, end(len(data))
@@ -166,6 +174,7 @@ func split(data string) (docs []rawDocument, open bool) {
 // trimmed is a text without the blank lines around it. The first line keeps its indentation, which the others may share.
 func trimmed(text string, line int) rawDocument {
 	for {
+		text = strings.TrimLeft(text, unicodeBreaks)
 		first, rest, more := strings.Cut(text, "\n")
 		if !more || strings.TrimSpace(first) != "" {
 			break
@@ -182,12 +191,13 @@ func trimmed(text string, line int) rawDocument {
 // mark reports whether line is the mark, and what follows it on the line.
 func mark(line, m string) (rest string, ok bool) {
 	rest, ok = strings.CutPrefix(line, m)
-	return rest, ok && (rest == "" || strings.ContainsRune(" \t\r\n", rune(rest[0])))
+	next, _ := utf8.DecodeRuneInString(rest)
+	return rest, ok && (rest == "" || strings.ContainsRune(" \t\r\n"+unicodeBreaks, next))
 }
 
 // hasContent reports whether a text has more than comments and directives.
 func hasContent(text string) bool {
-	for l := range strings.Lines(text) {
+	for l := range yamlLines(text) {
 		if l = strings.TrimSpace(l); l != "" && l[0] != '#' && l[0] != '%' {
 			return true
 		}
@@ -199,17 +209,12 @@ func hasContent(text string) bool {
 func parse(raw rawDocument, opt watch.Options, asJSON bool) *document {
 	d := &document{}
 	var content any
-	data := []byte(raw.text)
-	if !asJSON || raw.text[0] != '{' || decode(data, &content) != nil {
-		err := checkAliases(raw.text)
-		if err == nil {
-			data, err = yaml.YAMLToJSONStrict(data)
-		}
-		if err == nil {
-			err = decode(data, &content)
-		}
-		if err == nil {
-			err = checkEnd(raw.text)
+	if !asJSON || raw.text[0] != '{' || decode([]byte(raw.text), &content) != nil {
+		var err error
+		if text, isJSON := jsonText(raw.text); isJSON {
+			content, err = decodeJSON(text, 1+strings.Count(raw.text[:len(raw.text)-len(text)], "\n"))
+		} else if content, err = decodeYAML(raw.text); err == nil {
+			d.ambiguous = ambiguousNumbers(raw.text)
 		}
 		if err != nil {
 			d.broken = true
@@ -232,6 +237,20 @@ func parse(raw rawDocument, opt watch.Options, asJSON bool) *document {
 		}
 	}
 	return d
+}
+
+func decodeYAML(text string) (content any, err error) {
+	if err := checkAliases(text); err != nil {
+		return nil, err
+	}
+	data, err := yaml.YAMLToJSONStrict([]byte(text))
+	if err != nil {
+		return nil, err
+	}
+	if err := decode(data, &content); err != nil {
+		return nil, err
+	}
+	return content, checkEnd(text)
 }
 
 func decode(data []byte, into *any) error {
@@ -282,14 +301,15 @@ func (d *document) read(m map[string]any, prefix, item string, listOf typeMeta, 
 	}
 	if elem, isList := strings.CutSuffix(kind, "List"); isList {
 		_, want, make := kindOf(elem, apiVersion, opt)
-		calicos := apiVersion == apiStored || apiVersion == apiV3 && elem == watch.KindNode
-		if kind == "List" && apiVersion == "v1" || make != nil && (apiVersion == want || calicos) {
+		calicos := apiVersion == apiStored || isOperatorAPI(apiVersion) || apiVersion == apiV3 && elem == watch.KindNode
+		if kind == "List" && apiVersion == "v1" || calicos || make != nil && apiVersion == want {
 			d.list(m, prefix, item, typeMeta{elem, apiVersion}, opt)
 			return
 		}
 	}
 	if apiVersion == apiStored && kind != v3.KindIPAMBlock {
 		fromStored(m)
+		kind, _ = m["kind"].(string)
 		apiVersion = apiV3
 	}
 	if status, ok := m["status"].(map[string]any); ok && len(status) == 0 || m["status"] == nil {
@@ -308,6 +328,8 @@ func (d *document) read(m map[string]any, prefix, item string, listOf typeMeta, 
 	case kind == "":
 		d.broken = true
 		fail(".kind", "is missing; must be one of %s", strings.Join(kindNames(opt), ", "))
+	case isOperatorAPI(apiVersion):
+		v.foreign, v.problems = true, []model.Problem{operatorProblem(kind, opt)}
 	case make == nil:
 		v.foreign = true
 		p, mistyped := foreign(prefix, apiVersion, kind, opt)
@@ -326,6 +348,14 @@ func (d *document) read(m map[string]any, prefix, item string, listOf typeMeta, 
 	default:
 		v.key = cleanKey(v.key, opt)
 		v.decode(m, prefix, make(), opt)
+	}
+	if opt.KeepContent {
+		v.content, v.ambiguous = m, d.ambiguous[prefix]
+	} else if v.valid() {
+		for _, p := range d.ambiguous[prefix] {
+			p.Object, p.Ignored = v.key, true
+			v.object.Problems = append(v.object.Problems, p)
+		}
 	}
 	d.versions = append(d.versions, v)
 }

@@ -136,6 +136,7 @@ func (j *joined) input() watch.Input {
 			}
 		}
 	}
+	truncateTexts(in.Problems)
 	return in
 }
 

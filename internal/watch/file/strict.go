@@ -207,6 +207,9 @@ func suggest(path, name string, fields map[string]reflect.Type) string {
 
 // nearest is the name that is meant, if one is like it.
 func nearest(name string, names []string) string {
+	if len(name) > maxName {
+		return ""
+	}
 	best, least := "", max(2, len(name)/3)+1
 	for _, n := range names {
 		if d := distance(strings.ToLower(name), strings.ToLower(n)); d < least {

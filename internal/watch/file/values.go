@@ -56,16 +56,20 @@ func sequence(text string) bool {
 	}
 }
 
-// checkEnd returns an error if more stands behind the document. Only behind a value in brackets
-// or quotes can that be: there the YAML parser stops reading without a word.
+// checkEnd returns an error if text continues after its first document. The YAML parser stops without an error
+// after a value in brackets or quotes, before a directive, and before a line with less indentation than the first.
 func checkEnd(text string) error {
-	if !strings.ContainsAny(firstContent(text), `{["'`) {
+	// A mapping that starts in the first column ends only at a directive or a marker, and split has removed the markers.
+	rest := fromFirstContent(text)
+	before := text[:len(text)-len(rest)]
+	if rest != "" && 'a' <= rest[0] && rest[0] <= 'z' && (before == "" || strings.HasSuffix(before, "\n")) &&
+		!strings.Contains(text, "\n%") && !hasUnicodeBreak(text) {
 		return nil
 	}
 	dec := yaml.NewDecoder(strings.NewReader(text))
 	var n yaml.Node
-	if dec.Decode(&n) != nil { // whoever decodes the document says why
-		return nil
+	if err := dec.Decode(&n); err != nil {
+		return err
 	}
 	switch err := dec.Decode(&n); {
 	case errors.Is(err, io.EOF):
@@ -76,21 +80,11 @@ func checkEnd(text string) error {
 	return fmt.Errorf("line %d: another document begins; a line --- must stand before it", n.Line)
 }
 
-// firstContent is the first character that is neither white space nor part of a comment.
-func firstContent(text string) string {
-	for l := range strings.Lines(text) {
-		if l = strings.TrimSpace(l); l != "" && l[0] != '#' {
-			return l[:1]
-		}
-	}
-	return ""
-}
-
 // maxExpanded bounds, in bytes, what a document with aliases says once they are written out.
 const maxExpanded = 8 << 20
 
 // anchor finds "&name" where YAML takes it for an anchor, and not in "a && b".
-var anchor = regexp.MustCompile(`(?:^|[\s,\[{])&[^\s&]`)
+var anchor = regexp.MustCompile(`(?:^|[\s\x{85}\x{2028}\x{2029},\[{:?])&[^\s&]`)
 
 // checkAliases returns an error if the aliases of a document make more of it than maxExpanded:
 // a few kilobytes of them can say gigabytes.
