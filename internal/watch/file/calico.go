@@ -88,6 +88,13 @@ func (v *version) decodeCalicoNode(m map[string]any, prefix string, opt watch.Op
 	s := strict{kind: v.key.Kind, tolerate: func(path string) bool { // has no meaning here
 		return strings.HasPrefix(path, ".status") || strings.HasPrefix(path, ".spec.orchRefs") || strings.HasPrefix(path, ".spec.wireguard")
 	}}
+	meta, _ := m["metadata"].(map[string]any)
+	labels, _ := meta["labels"].(map[string]any)
+	for name, value := range labels { // calicoctl, the only tool for this kind, accepts `route-reflector: true`
+		if b, ok := value.(bool); ok {
+			labels[name] = fmt.Sprint(b)
+		}
+	}
 	s.check("", m, reflect.TypeFor[calicoNode]())
 	for _, e := range s.errs {
 		v.problems = append(v.problems, model.Problem{Field: prefix + e.path, Message: e.message})

@@ -72,7 +72,7 @@ func unreadable(line string) string {
 		if r == 0 {
 			return "NUL characters: a text in UTF-16 was appended, or the file is damaged; save it again as UTF-8"
 		}
-		if r < ' ' && r != '\t' && r != '\n' || r == 0x7f {
+		if r < ' ' && r != '\t' && r != '\n' || 0x7f <= r && r <= 0x9f && r != 0x85 {
 			return fmt.Sprintf("a control character (U+%04X); remove it", r)
 		}
 	}

@@ -186,3 +186,19 @@ func TestProblemsAreTruncated(t *testing.T) {
 		t.Errorf("%d objects, %d problems: %s", len(r.InForce), len(r.Problems), got[len(got)-200:])
 	}
 }
+
+func TestCalicoNodeWithBooleanLabel(t *testing.T) {
+	c := newClock()
+	c.see("x.yaml", calicoObject("Node", "n1, labels: {route-reflector: true}", "{bgp: {ipv4Address: 10.0.0.1/24}}"))
+	c.pass(settleTime)
+	if s := c.build(); len(s.Nodes) != 1 || s.Nodes[0].Labels["route-reflector"] != "true" {
+		t.Errorf("nodes %v, problems %s", s.Nodes, problems(s))
+	}
+}
+
+// TestC1Control reads a typographic quote that was converted from Latin-1 to UTF-8 twice.
+func TestC1Control(t *testing.T) {
+	if _, got := checkText(t, poolManifest("a", "10.1.0.0/16")+"# it\u00e2\u0080\u0099s a pool\n"); !strings.Contains(got, "line 7 has a control character (U+0080)") {
+		t.Error(got)
+	}
+}
