@@ -7,6 +7,10 @@ import (
 	"testing"
 )
 
+type table string
+
+func (t table) String() string { return string(t) }
+
 // TestRules reads a host whose rules are in legacy iptables and whose nft crashes on one table.
 func TestRules(t *testing.T) {
 	dir := t.TempDir()
@@ -16,7 +20,6 @@ func TestRules(t *testing.T) {
 		"iptables-legacy-save": "echo :cali-FORWARD",
 		"ip6tables-save":       "echo only one backend",
 		"nft": `case "$*" in
-			"list tables") echo table inet host; echo table inet causeway;;
 			"list table inet causeway") echo our rules;;
 			*) kill -KILL $$;;
 		esac`,
@@ -27,7 +30,8 @@ func TestRules(t *testing.T) {
 	}
 	t.Setenv("PATH", dir)
 	got := map[string]string{}
-	for _, p := range Rules("kernel") {
+	tables := func() ([]table, error) { return []table{"table inet host", "table inet causeway"}, nil }
+	for _, p := range Rules("kernel", tables) {
 		got[p.Name] = string(p.read(t.Context()))
 	}
 	for _, want := range [][2]string{
