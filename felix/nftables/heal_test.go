@@ -153,6 +153,12 @@ func TestForeign(t *testing.T) {
 	})
 	r.Stop()
 	for _, want := range []bool{true, false} { // twice is no error
+		kerneltest.Must(t, n.Lab.Within(func() error {
+			if got := nftables.HasPolicy(); got != want {
+				return fmt.Errorf("HasPolicy is %t before Remove, want %t", got, want)
+			}
+			return nil
+		}))
 		if gone, err := nftables.Remove(t.Context(), nftables.NewHost().Within(n.Lab.Within)); err != nil || gone != want {
 			t.Errorf("removed %v, %v; want %v", gone, err, want)
 		}

@@ -6,13 +6,16 @@ import (
 
 	"sigs.k8s.io/knftables"
 
+	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
 
-// HasPolicy reports whether the table exists in the calling thread's network namespace.
-func HasPolicy() bool {
-	exists, _ := policyTable.Exists()
-	return exists
+// HasPolicy reports whether the table filters forwarded packets in the calling thread's network namespace.
+func HasPolicy() (found bool) {
+	_ = nft.With(func(conn *nft.Conn) error { // a kernel without nf_tables has no rules
+		return conn.Rules(policyTable, frameChains[frame.Forward].name, func(nft.Rule) { found = true })
+	})
+	return found
 }
 
 // Remove takes the table away, and with it all that is ours. Nothing that

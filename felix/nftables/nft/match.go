@@ -119,7 +119,7 @@ func putExpr(e *nlmsg.Encoder, name string, attrs func(*nlmsg.Encoder)) {
 	nest(e, unix.NFTA_EXPR_DATA, func() { attrs(e) })
 }
 
-// register is the first data register. Each match uses it anew.
+// register is the first data register. Each match overwrites it.
 const register = unix.NFT_REG32_00
 
 // load appends the expression that loads the first size bytes of a field.

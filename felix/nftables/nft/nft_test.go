@@ -117,3 +117,17 @@ func TestLarge(t *testing.T) {
 		}
 	}
 }
+
+// TestBesideNewerSet writes and reads without the binary, beside a set whose user data crashes nft 1.0.6.
+func TestBesideNewerSet(t *testing.T) {
+	isolate(t)
+	t.Setenv("PATH", "")
+	err := errors.Join(nft.Run(t.Context(), "add table inet host"), nft.AddNewerSet(nft.Table{Family: nft.INet, Name: "host"}, "banned"),
+		nft.Run(t.Context(), "add table inet t\nadd chain inet t c\nadd rule inet t c th dport { 1, 2 } drop\nadd element inet host banned { 10.0.0.1 }"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if tables, err := nft.Tables(); err != nil || len(tables) != 2 {
+		t.Errorf("tables %v, %v", tables, err)
+	}
+}
