@@ -353,6 +353,7 @@ func (b *builder) add(p Peer, n *model.Node) {
 			p.RRClient, p.ClusterID = true, own
 		}
 	}
+	p.AddPath = b.self.RouteReflectorClusterID.IsValid() && n == nil && p.Workload == "" && (p.IBGP() || p.NextHopMode == model.NextHopKeep)
 	p.Multihop = !p.IBGP() && p.TTLSecurity == 0
 	p.NextHopMode = cmp.Or(p.NextHopMode, model.NextHopAuto)
 	// RFC 4724 gives the restart time twelve bits.

@@ -119,6 +119,10 @@ type Peer struct {
 	// SameCluster is set where both ends reflect routes for one cluster: the peer would drop
 	// what this node reflects to it (RFC 4456, section 8), and has it from the clients.
 	SameCluster bool
+	// AddPath offers the peer all paths of a prefix (RFC 7911). A route reflector sets it for routers that receive
+	// the original next hops. Nodes get the best path only: every node advertises the Service ranges, so the number
+	// of paths would grow with the square of the cluster's size.
+	AddPath bool
 	// RestartTime is how long the peer shall keep our routes while we restart (RFC 4724,
 	// section 3), whole seconds.
 	RestartTime time.Duration

@@ -16,6 +16,7 @@ import (
 	packet "github.com/osrg/gobgp/v3/pkg/packet/bgp"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -27,10 +28,12 @@ var ErrNoPeer = errors.New("this node has no such BGP peer; causewayctl peers li
 
 // inquiry is what is needed to explain routes: the sessions as they are, and the policies.
 type inquiry struct {
-	client api.GobgpApiClient
-	judge  *judge
-	router netip.Addr
-	peers  []target // by address
+	client    api.GobgpApiClient
+	judge     *judge
+	router    netip.Addr
+	asn       uint32
+	clusterID netip.Addr // zero unless the node reflects routes
+	peers     []target   // by address
 }
 
 // target is a session as the speaker has it.
@@ -58,7 +61,7 @@ func (r *Reconciler) inquire(ctx context.Context) (*inquiry, error) {
 	if rules == nil {
 		return nil, ErrNoSpeaker
 	}
-	q := &inquiry{client: l.client, judge: rules(), router: want.RouterID}
+	q := &inquiry{client: l.client, judge: rules(), router: want.RouterID, asn: want.ASN}
 	known := map[netip.Addr]*api.Peer{}
 	s, err := q.client.ListPeer(ctx, &api.ListPeerRequest{})
 	err = list(s, err, func(x *api.ListPeerResponse) {
@@ -70,6 +73,7 @@ func (r *Reconciler) inquire(ctx context.Context) (*inquiry, error) {
 		return nil, fmt.Errorf("ListPeer: %w", err)
 	}
 	for _, p := range want.Peers {
+		q.clusterID = cmp.Or(q.clusterID, p.ClusterID)
 		t := target{Peer: p, state: "Waiting", families: map[bool]bool{}}
 		if x := known[p.Addr]; x != nil {
 			t.state, t.routerID = stateName(x.State.SessionState), x.State.RouterId
@@ -105,7 +109,7 @@ type path struct {
 	id       string // router that told it
 	best     bool
 	cluster  []string
-	origin   string // ORIGINATOR_ID
+	attrs    []packet.PathAttributeInterface
 }
 
 // paths lists a table: of a peer what it told, or else what is in use. lookups: nil means all.
@@ -138,6 +142,7 @@ func (q *inquiry) paths(ctx context.Context, peer netip.Addr, v6 bool, lookups [
 
 func (p *path) read(from *api.Path) {
 	attrs, _ := apiutil.GetNativePathAttributes(from) // what cannot be read plays no part
+	p.attrs = attrs
 	addr := func(ip net.IP) netip.Addr { a, _ := netip.AddrFromSlice(ip); return a.Unmap() }
 	for _, a := range attrs {
 		switch a := a.(type) {
@@ -161,8 +166,6 @@ func (p *path) read(from *api.Path) {
 			for _, c := range a.Value {
 				p.cluster = append(p.cluster, c.String())
 			}
-		case *packet.PathAttributeOriginatorId:
-			p.origin = a.Value.String()
 		}
 	}
 }
@@ -341,17 +344,9 @@ func (q *inquiry) received(t *target, p *path, used []*path) model.ReceivedRoute
 // accepts runs what the peer told through what GoBGP checks first (pkg/server/peer.go, handleUpdate),
 // and the import policy.
 func (q *inquiry) accepts(t *target, p *path) (bool, string) {
-	own := 0
-	for _, asn := range p.path {
-		if asn == t.LocalASN {
-			own++
-		}
-	}
-	switch {
-	case own > t.AllowOwnAS:
-		return false, fmt.Sprintf("this node's AS number %d stands in its path: a loop", t.LocalASN)
-	case t.IBGP() && p.origin == q.router.String():
-		return false, "it is this node's own, reflected"
+	check := erratum.LoopCheck{ASN: q.asn, LocalASN: t.LocalASN, AllowOwnAS: t.AllowOwnAS, Internal: t.IBGP(), RouterID: q.router, ClusterID: q.clusterID}
+	if why := check.Reason(p.attrs); why != "" {
+		return false, why
 	}
 	s := p.subject
 	s.peer, s.from = t.Addr.WithZone(""), typeOf(&t.Peer)

@@ -102,6 +102,11 @@ func TestReasons(t *testing.T) {
 	refusals := 0
 	for export, build := range map[bool]func(int, classes) ([]*api.DefinedSet, *api.Policy){true: exportPolicy, false: importPolicy} {
 		_, p := c.filters.weave(build(1, c))
+		if export {
+			addExportChecks(p, nil)
+		} else {
+			addImportChecks(p, c.own)
+		}
 		for _, x := range p.Statements {
 			if x.Actions.GetRouteAction() != api.RouteAction_REJECT {
 				continue

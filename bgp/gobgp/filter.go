@@ -31,7 +31,7 @@ import (
 type filtering struct {
 	sessions []filtered
 	speaker  bgp.Speaker // what filters ask of it, and nothing else
-	outside  []string    // links of all link-local peers
+	linkTags []*linkTag
 	shortcut shortcut
 }
 
@@ -54,9 +54,9 @@ func filters(s *bgp.Speaker) filtering {
 	for _, p := range s.Peers {
 		if z := p.Addr.Zone(); z != "" {
 			links[host(p.Addr)] = append(links[host(p.Addr)], z)
-			f.outside = append(f.outside, z)
 		}
 	}
+	f.linkTags = linkTagsOf(s, links)
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		if p.Filters != "" {
@@ -94,6 +94,7 @@ func (f filtering) of(peer string, export bool) any {
 		rules  [][]model.FilterRule
 		there  []bool
 		links  []bgp.Link
+		tags   []string
 		normal [2]int
 	}{filtered: x}
 	effect.names = ""
@@ -109,6 +110,9 @@ func (f filtering) of(peer string, export bool) any {
 			for _, r := range rules {
 				if r.Interface != "" {
 					effect.links = f.speaker.Links
+				}
+				if r.Interface != "" && export {
+					effect.tags = append(effect.tags, matchingTags(f.linkTags, r)...)
 				}
 				if r.Priority != 0 {
 					effect.normal = [2]int{f.speaker.Priority4, f.speaker.Priority6}
@@ -213,11 +217,21 @@ func (w *weaver) rule(x filtered, name string, v6 bool, r model.FilterRule, peer
 		c.LargeCommunitySet = matchAny(w.large(r.Community))
 	}
 	w.undecided(c)
+	var links []string
+	if w.export && r.Interface != "" {
+		if links = matchingTags(w.linkTags, r); len(links) == 0 {
+			return
+		}
+	}
+	removeHalf := &api.Actions{Community: &api.CommunityAction{Type: api.CommunityAction_REMOVE, Communities: []string{tagHalf}}}
 	cases := w.cases(x, v6, r)
-	half := r.Community != "" && slices.ContainsFunc(cases, func(k kind) bool { return k.mark != nil })
+	half := len(links) > 0 || r.Community != "" && slices.ContainsFunc(cases, func(k kind) bool { return k.mark != nil })
 	if half { // the conditions on communities are more than a statement has room for
 		w.state(name, c, &api.Actions{Community: &api.CommunityAction{Type: api.CommunityAction_ADD, Communities: []string{tagHalf}}})
 		c = &api.Conditions{NeighborSet: c.NeighborSet, CommunitySet: matchAny(w.community(tagHalf))}
+	}
+	if len(links) > 0 {
+		w.state(name, &api.Conditions{CommunitySet: c.CommunitySet, LargeCommunitySet: matchNone(w.large(links...))}, removeHalf)
 	}
 	actions, rest := reject(), []*api.AsPrependAction(nil)
 	if r.Accept {
@@ -244,7 +258,7 @@ func (w *weaver) rule(x filtered, name string, v6 bool, r model.FilterRule, peer
 		w.state(name, &api.Conditions{LargeCommunitySet: matchAny(w.large(fmt.Sprint(tagStep, w.steps)))}, &api.Actions{AsPrepend: p})
 	}
 	if half {
-		w.state(name, &api.Conditions{CommunitySet: matchAny(w.community(tagHalf))}, &api.Actions{Community: &api.CommunityAction{Type: api.CommunityAction_REMOVE, Communities: []string{tagHalf}}})
+		w.state(name, &api.Conditions{CommunitySet: matchAny(w.community(tagHalf))}, removeHalf)
 	}
 	w.accepted = w.accepted || r.Accept && len(cases) > 0
 }
@@ -325,7 +339,7 @@ func (w *weaver) cases(x filtered, v6 bool, r model.FilterRule) []kind {
 		if external {
 			k.route = api.Conditions_ROUTE_TYPE_EXTERNAL
 		}
-		if r.Interface != "" {
+		if r.Interface != "" && !w.export {
 			var ok bool
 			if k.hops, ok = w.over(x, external, r); !ok {
 				continue
@@ -339,23 +353,20 @@ func (w *weaver) cases(x filtered, v6 bool, r model.FilterRule) []kind {
 	return out
 }
 
-// over returns the next hops behind the links that the rule names; nil: it is known that all
+// over returns the next hops behind the links that an import rule names; nil: it is known that all
 // are. What a link-local peer tells comes over its link, whatever GoBGP shows as next hop; of
 // several the safe answer is taken.
 func (w *weaver) over(x filtered, external bool, r model.FilterRule) (hops []string, ok bool) {
-	links := w.outside
-	if !w.export {
-		links = nil
-		if x.links != "" {
-			links = strings.Split(x.links, ",")
-		}
+	var links []string
+	if x.links != "" {
+		links = strings.Split(x.links, ",")
 	}
 	other := func(l string) bool { return !bgp.MatchLink(r.Interface, l) }
 	local := len(links) > 0 && !slices.ContainsFunc(links, other)
 	if !r.Accept {
 		local = slices.ContainsFunc(links, func(l string) bool { return !other(l) })
 	}
-	if !w.export && external && x.links != "" {
+	if external && x.links != "" {
 		return nil, local
 	}
 	for _, p := range w.speaker.Behind(r.Interface) {

@@ -92,12 +92,7 @@ func (w *world) routes(n, peer int, asn uint32) (out []told) {
 }
 
 func (w *world) rule(export bool) model.FilterRule {
-	// Of a route whose new path has a peer's AS number GoBGP does not withdraw the old one from
-	// that peer (v3.37.0, server.go, filterpath), whoever changed the path.
-	prepend := []uint32{65003, 4200000001}
-	if export {
-		prepend = append(prepend, w.asns...)
-	}
+	prepend := append([]uint32{65003}, w.asns...)
 	r := model.FilterRule{Accept: w.IntN(2) == 0}
 	if w.IntN(2) == 0 {
 		r.CIDR, r.Match = pick(w, w.nets), pick(w, []model.FilterMatch{model.FilterIn, model.FilterIn, model.FilterNotIn, model.FilterEqual, model.FilterNotEqual})

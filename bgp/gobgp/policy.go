@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -28,8 +29,7 @@ import (
 // (shared), and only that is passed on, unless a filter says so; but no route to the address of
 // another node on the same subnet, since others there would send to the peer what is for the node.
 // The mark stands on the path, and not only in the export policy, since GoBGP withdraws what was
-// passed on before when the path changes, and not when the policy does. What came with NO_ADVERTISE
-// (RFC 1997) is not passed on either.
+// passed on before when the path changes, and not when the policy does.
 //
 // BGPFilters stand before all this in both policies (filter.go). What no other rule concerns, which is
 // most of a large table, is accepted right after them (shortcut.go).
@@ -44,6 +44,7 @@ type classes struct {
 	near     []string // addresses of nodes on its subnets
 	nodes    []string // sessions with nodes of the cluster
 	pods     []string // sessions with pods of this node
+	addPath  []string // sessions that send ADD-PATH
 	// What nodes exchange, if that is limited: prefixes with the lengths that are meant, and
 	// next hops.
 	limited        bool
@@ -52,6 +53,7 @@ type classes struct {
 	passOn         passOn
 	shutdown       bool // what is announced is marked (shutdown.go)
 	filters        filtering
+	localPrefs     []uint32 // of the node's own routes
 }
 
 // span is a prefix and the longest of those within it that are meant.
@@ -64,11 +66,11 @@ func (c classes) equal(o classes) bool {
 	return slices.Equal(c.internal, o.internal) && slices.Equal(c.cluster, o.cluster) && slices.Equal(c.self, o.self) && slices.Equal(c.keep, o.keep) &&
 		slices.Equal(c.own, o.own) && slices.Equal(c.near, o.near) && slices.Equal(c.nodes, o.nodes) && slices.Equal(c.pods, o.pods) && c.limited == o.limited &&
 		slices.Equal(c.inside, o.inside) && slices.Equal(c.toward, o.toward) && slices.Equal(c.routers, o.routers) && c.passOn.equal(o.passOn) &&
-		c.shutdown == o.shutdown && c.filters.equal(o.filters)
+		c.shutdown == o.shutdown && slices.Equal(c.addPath, o.addPath) && slices.Equal(c.localPrefs, o.localPrefs) && c.filters.equal(o.filters)
 }
 
 func classify(s *bgp.Speaker) classes {
-	c := classes{shutdown: s.GracefulShutdown, filters: filters(s)}
+	c := classes{shutdown: s.GracefulShutdown, filters: filters(s), localPrefs: localPrefsOf(s.Adverts)}
 	for _, p := range s.Peers {
 		h := host(p.Addr)
 		if p.IBGP() && !sharedWithExternal(s, p.Addr) {
@@ -79,6 +81,9 @@ func classify(s *bgp.Speaker) classes {
 		}
 		if p.Workload != "" {
 			c.pods = append(c.pods, h)
+		}
+		if p.AddPath {
+			c.addPath = append(c.addPath, h)
 		}
 		if p.SameCluster {
 			c.cluster = append(c.cluster, h)
@@ -127,6 +132,7 @@ func sharedWithExternal(s *bgp.Speaker, a netip.Addr) bool {
 type appliedPolicy struct {
 	generation  int // 0: none yet
 	classes     classes
+	imports     string // name of the import policy that is assigned; empty: none yet
 	fingerprint string // of what the speaker showed right after the switch; empty: not to be trusted
 }
 
@@ -134,9 +140,6 @@ const policyPrefix = "causeway-"
 
 // nobody stands in every neighbor set: an empty one matches everybody.
 const nobody = "0.0.0.0/32"
-
-// noAdvertise is the community NO_ADVERTISE (RFC 1997).
-const noAdvertise = "65535:65282"
 
 // shared is the community, assigned to nobody, that marks what internal peers are told of the routes
 // of eBGP peers.
@@ -221,9 +224,7 @@ func hosts(list []string) []span {
 
 func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *api.Policy) {
 	name := exportName(generation)
-	marked := name + "-no-advertise"
-	sets = append(sets, &api.DefinedSet{DefinedType: api.DefinedType_COMMUNITY, Name: marked, List: []string{noAdvertise}},
-		&api.DefinedSet{DefinedType: api.DefinedType_COMMUNITY, Name: name + "-shared", List: []string{shared}})
+	sets = append(sets, &api.DefinedSet{DefinedType: api.DefinedType_COMMUNITY, Name: name + "-shared", List: []string{shared}})
 	setOf := func(kind api.DefinedType, what string, list []string) string {
 		n := name + "-" + what
 		sets = append(sets, &api.DefinedSet{DefinedType: kind, Name: n, List: list})
@@ -240,13 +241,6 @@ func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 			Conditions: &api.Conditions{
 				NeighborSet: match(api.MatchSet_INVERT, internal),
 				RouteType:   api.Conditions_ROUTE_TYPE_EXTERNAL,
-			},
-			Actions: &api.Actions{RouteAction: api.RouteAction_REJECT},
-		}, {
-			Name: marked,
-			Conditions: &api.Conditions{
-				CommunitySet: &api.MatchSet{Type: api.MatchSet_ANY, Name: marked},
-				RouteType:    api.Conditions_ROUTE_TYPE_EXTERNAL,
 			},
 			Actions: &api.Actions{RouteAction: api.RouteAction_REJECT},
 		}, {
@@ -280,10 +274,14 @@ func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 			Name:       name + "-shared",
 			Conditions: &api.Conditions{CommunitySet: match(api.MatchSet_ANY, name+"-shared")},
 			Actions:    &api.Actions{Community: &api.CommunityAction{Type: api.CommunityAction_REMOVE, Communities: []string{shared}}},
+		}, {
+			Name:       name + "-link-tags",
+			Conditions: &api.Conditions{LargeCommunitySet: matchAny(setOf(api.DefinedType_LARGE_COMMUNITY, "link-tags", []string{"^" + linkTagPrefix}))},
+			Actions:    removeLinkTags(),
 		},
 	}}
 	// After what must not leave, and before what the peer's next hop mode says.
-	const refusals = 4
+	const refusals = 3
 	policy.Statements = slices.Insert(policy.Statements, refusals, c.passOn.exportStatements(name, set("nodes", c.nodes), setOf)...)
 	if c.shutdown { // first: what follows may accept
 		policy.Statements = append([]*api.Statement{markLeaving(name)}, policy.Statements...)
@@ -309,47 +307,71 @@ func (l *life) applyPolicy(ctx context.Context, want *bgp.Speaker) error {
 	p.generation++
 	name := exportName(p.generation)
 	sets, export := c.filters.weave(exportPolicy(p.generation, c))
+	sets = append(sets, addExportChecks(export, c.localPrefs)...)
 	more, imports := c.filters.weave(importPolicy(p.generation, c))
-	sets = append(sets, more...)
+	more = append(more, addImportChecks(imports, c.own)...)
+	linkSets, links := linkPolicy(p.generation, c.filters.linkTags)
+	assigned, addPathSets := erratum.WithdrawRejected(export, sets, c.addPath)
+	sets = slices.Concat(sets, more, linkSets, addPathSets)
 	for _, s := range sets {
 		if _, err := l.client.AddDefinedSet(ctx, &api.AddDefinedSetRequest{DefinedSet: s, Replace: true}); err != nil {
 			return fmt.Errorf("policy %s: AddDefinedSet: %w", name, err)
 		}
 	}
-	for _, x := range []*api.Policy{export, imports} {
+	for _, x := range []*api.Policy{assigned, links, imports} {
 		if _, err := l.client.AddPolicy(ctx, &api.AddPolicyRequest{Policy: x}); err != nil {
 			return fmt.Errorf("policy %s: AddPolicy: %w", x.Name, err)
 		}
+	}
+	// Routes get their link tags before export rules match them, and lose them afterwards.
+	oldTags := p.classes.filters.linkTags
+	var untagged error
+	if len(c.filters.linkTags) > 0 && p.imports != "" && !drift {
+		if err := l.assign(ctx, api.PolicyDirection_IMPORT, links.Name, p.imports); err != nil {
+			return fmt.Errorf("policy %s: %w", name, err)
+		}
+		untagged, oldTags = l.retag(ctx, oldTags, c.filters.linkTags), c.filters.linkTags
 	}
 	missed, err := l.retell(ctx, p.classes.filters, c.filters, export)
 	if err != nil {
 		return fmt.Errorf("policy %s: %w", name, err)
 	}
-	for _, a := range []*api.PolicyAssignment{
-		{Name: "global", Direction: api.PolicyDirection_EXPORT, Policies: []*api.Policy{{Name: name}}, DefaultAction: api.RouteAction_ACCEPT},
-		{Name: "global", Direction: api.PolicyDirection_IMPORT, Policies: []*api.Policy{{Name: imports.Name}}, DefaultAction: api.RouteAction_ACCEPT},
-	} {
-		if _, err := l.client.SetPolicyAssignment(ctx, &api.SetPolicyAssignmentRequest{Assignment: a}); err != nil {
-			return fmt.Errorf("policy %s: SetPolicyAssignment: %w", name, err)
-		}
+	if err := l.assign(ctx, api.PolicyDirection_EXPORT, name); err != nil {
+		return fmt.Errorf("policy %s: %w", name, err)
 	}
+	if err := l.assign(ctx, api.PolicyDirection_IMPORT, links.Name, imports.Name); err != nil {
+		return fmt.Errorf("policy %s: %w", name, err)
+	}
+	p.imports = imports.Name
 	l.mu.Lock()
 	l.judge = sync.OnceValue(func() *judge { return newJudge(sets, export, imports) })
 	l.mu.Unlock()
 	old := p.classes
 	p.classes = c
-	err = errors.Join(missed, l.sweepPolicies(ctx, p.generation))
+	err = errors.Join(untagged, missed, l.sweepPolicies(ctx, p.generation))
 	if p.fingerprint, _ = l.policyFingerprint(ctx); p.fingerprint == "" {
 		err = errors.Join(err, fmt.Errorf("policy %s: it cannot be read back", name))
 	}
 	if drift {
 		return errors.Join(err, l.resendAll(ctx))
 	}
-	err = errors.Join(err, l.resend(ctx, old, c), l.reconsider(ctx, old, c), l.rehear(ctx, old.filters, c.filters))
+	err = errors.Join(err, l.resend(ctx, old, c), l.reconsider(ctx, old, c), l.rehear(ctx, old.filters, c.filters), l.retag(ctx, oldTags, c.filters.linkTags))
 	if ctx.Err() != nil { // some peers' routes were not judged anew: all is to be done again
 		p.classes = old
 	}
 	return err
+}
+
+// assign replaces the policies of one direction.
+func (l *life) assign(ctx context.Context, direction api.PolicyDirection, names ...string) error {
+	a := &api.PolicyAssignment{Name: "global", Direction: direction, DefaultAction: api.RouteAction_ACCEPT}
+	for _, name := range names {
+		a.Policies = append(a.Policies, &api.Policy{Name: name})
+	}
+	if _, err := l.client.SetPolicyAssignment(ctx, &api.SetPolicyAssignmentRequest{Assignment: a}); err != nil {
+		return fmt.Errorf("SetPolicyAssignment: %w", err)
+	}
+	return nil
 }
 
 // sweepPolicies deletes our policies and sets of other generations.

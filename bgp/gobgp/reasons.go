@@ -9,6 +9,8 @@ import (
 // reasons are what the normal rules say, by how their statements' names begin, without the policy's.
 var reasons = map[bool][]struct{ statement, why string }{
 	false: {
+		{"unusable-next-hop", "its next hop is an address of this node, or cannot be a router's"},
+		{"loop", "its AS path is the reserved AS 4294967295"},
 		{"own-", "it is an address of this node, and is learned from nobody"},
 		{"inside-", "it lies in an IPPool, or in what nodes pass on"},
 		{"toward-", "it leads to nodes"},
@@ -17,7 +19,8 @@ var reasons = map[bool][]struct{ statement, why string }{
 	},
 	true: {
 		{"no-transit", "another router told it: a node is no transit, unless a BGPFilter accepts the route"},
-		{"no-advertise", "who told it asks that nobody else is told (NO_ADVERTISE)"},
+		{"no-advertise", "the route has the community NO_ADVERTISE"},
+		{"no-export", "the route has the community NO_EXPORT or NO_EXPORT_SUBCONFED"},
 		{"kept", "it leads neither to pods nor to nodes: other nodes are not told what a router tells"},
 		{"no-reflection-within-the-cluster", "the peer reflects routes for the same cluster, and has it from the client"},
 		{"nodes-no-transit", "the other node has it from a router: a node is no transit, unless a BGPFilter accepts the route"},

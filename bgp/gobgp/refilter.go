@@ -10,34 +10,12 @@ import (
 	"strings"
 
 	api "github.com/osrg/gobgp/v3/api"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 // How a change of filters reaches peers whose sessions are up.
-
-// llgrStale is the community LLGR_STALE (RFC 9494). What leaves the export policy with it GoBGP
-// withdraws from every peer that has not announced long-lived graceful restart, and none has to
-// us (v3.37.0, pkg/server/server.go, postFilterpath). There is no other way to take back one
-// route of one session: a soft reset is silent about what it does not send.
-const llgrStale = "65535:6"
-
-// withdrawing is the policy with withdrawals in place of silence.
-func withdrawing(policy *api.Policy) *api.Policy {
-	out := proto.CloneOf(policy)
-	out.Name = strings.Replace(out.Name, "export", "withdraw", 1) // of no generation, so that it is swept
-	for _, s := range out.Statements {
-		s.Name += "-withdraw"
-		if s.Actions.GetRouteAction() == api.RouteAction_REJECT {
-			s.Actions = &api.Actions{
-				Community:   &api.CommunityAction{Type: api.CommunityAction_ADD, Communities: []string{llgrStale}},
-				RouteAction: api.RouteAction_ACCEPT,
-			}
-		}
-	}
-	return out
-}
 
 // refiltered lists the peers whose filters decide otherwise than before.
 func (l *life) refiltered(old, now filtering, export bool) (out []netip.Addr) {
@@ -57,14 +35,12 @@ func (l *life) retell(ctx context.Context, old, now filtering, export *api.Polic
 	if len(peers) == 0 {
 		return nil, nil
 	}
-	policy := withdrawing(export)
+	policy := erratum.Withdrawing(export, strings.Replace(export.Name, "export", "withdraw", 1)) // of no generation, so that it is swept
 	if _, err := l.client.AddPolicy(ctx, &api.AddPolicyRequest{Policy: policy}); err != nil {
 		return nil, fmt.Errorf("AddPolicy: %w", err)
 	}
-	if _, err := l.client.SetPolicyAssignment(ctx, &api.SetPolicyAssignmentRequest{Assignment: &api.PolicyAssignment{
-		Name: "global", Direction: api.PolicyDirection_EXPORT, Policies: []*api.Policy{{Name: policy.Name}}, DefaultAction: api.RouteAction_ACCEPT,
-	}}); err != nil {
-		return nil, fmt.Errorf("SetPolicyAssignment: %w", err)
+	if err := l.assign(ctx, api.PolicyDirection_EXPORT, policy.Name); err != nil {
+		return nil, err
 	}
 	var errs []error
 	for _, a := range peers {

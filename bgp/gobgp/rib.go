@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -51,7 +52,7 @@ func pathSets(paths []*api.Path) iter.Seq2[netip.Prefix, []*api.Path] {
 					break
 				}
 			}
-			for more := paths[0].NlriBinary; unicast(paths[0].Family); {
+			for more := paths[0].NlriBinary; unicast(paths[0].Family) && !erratum.IsShadow(paths[0]); {
 				if ok && !yield(prefix, paths[:n]) {
 					return
 				}

@@ -28,6 +28,7 @@ const (
 	// Patterns of communities that rules look at: marks and tags, and GRACEFUL_SHUTDOWN.
 	ownCommunities = "^65535:"
 	ownLarge       = "^" + markAS + ":"
+	ownLargeRead   = ownLarge + "[0-8]:" // without link tags, which no import rule reads
 )
 
 func routers(s *bgp.Speaker) (out []string) {
@@ -81,7 +82,7 @@ func (w *weaver) acceptUnconcerned() {
 }
 
 func (w *weaver) unconcerned(c *api.Conditions) *api.Conditions {
-	c.CommunitySet, c.LargeCommunitySet = matchNone(w.community(ownCommunities)), matchNone(w.large(ownLarge))
+	c.CommunitySet, c.LargeCommunitySet = matchNone(w.community(ownCommunities)), matchNone(w.large(ownLargeRead))
 	return c
 }
 

@@ -38,7 +38,7 @@ func TestShortcut(t *testing.T) {
 		with := policy(c)
 		c.filters.shortcut = shortcut{}
 		without := policy(c)
-		communities := []string{"1:1", "1:2", gracefulShutdown, noAdvertise, shared, tagDecided, tagHalf, tagConcerned}
+		communities := []string{"1:1", "1:2", gracefulShutdown, "65535:65282", shared, tagDecided, tagHalf, tagConcerned}
 		large := []string{"1:1:1", hereMark, transitMark, tagAccepted, tagPriority + "512"}
 		for range 200 {
 			bits := w.IntN(33)

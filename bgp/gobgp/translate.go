@@ -2,6 +2,7 @@ package gobgp
 
 import (
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -49,10 +50,15 @@ func apiPeer(p bgp.Peer, restarting bool) *api.Peer {
 			LocalRestarting: restarting,
 		},
 	}
+	sendMax := uint32(0)
+	if p.AddPath {
+		sendMax = math.MaxUint8 // the most that GoBGP supports
+	}
 	for _, f := range families(p.Addr) {
 		out.AfiSafis = append(out.AfiSafis, &api.AfiSafi{
 			PrefixLimits:      &api.PrefixLimit{Family: f, MaxPrefixes: p.MaxPrefixes},
 			Config:            &api.AfiSafiConfig{Family: f, Enabled: true},
+			AddPaths:          &api.AddPaths{Config: &api.AddPathsConfig{Receive: true, SendMax: sendMax}}, // RFC 7911
 			MpGracefulRestart: &api.MpGracefulRestart{Config: &api.MpGracefulRestartConfig{Enabled: true}},
 		})
 	}
@@ -116,7 +122,7 @@ func asApplied(p bgp.Peer, have *api.Peer) bool {
 		cluster = p.ClusterID.String()
 	}
 	families := slices.EqualFunc(have.GetAfiSafis(), want.AfiSafis, func(a, b *api.AfiSafi) bool {
-		return proto.Equal(a.GetConfig().GetFamily(), b.Config.Family)
+		return proto.Equal(a.GetConfig().GetFamily(), b.Config.Family) && proto.Equal(a.GetAddPaths().GetConfig(), b.AddPaths.Config)
 	})
 	return c.GetPeerAsn() == want.Conf.PeerAsn && c.GetLocalAsn() == want.Conf.LocalAsn &&
 		c.GetAllowOwnAsn() == want.Conf.AllowOwnAsn && !c.GetAdminDown() && have.GetState().GetAdminState() == api.PeerState_UP &&
@@ -146,7 +152,7 @@ func localPath(a bgp.Advert) (*api.Path, error) {
 	v6 := a.Prefix.Addr().Is6()
 	nlri := &api.IPAddressPrefix{Prefix: a.Prefix.Addr().String(), PrefixLen: uint32(a.Prefix.Bits())}
 	path := &api.Path{Family: familyOf(v6)}
-	attrs := []proto.Message{&api.OriginAttribute{Origin: 0}}
+	attrs := []proto.Message{&api.OriginAttribute{Origin: 0}, &api.LocalPrefAttribute{LocalPref: erratum.OwnLocalPref}}
 	var err error
 	if path.Nlri, err = anypb.New(nlri); err != nil {
 		return nil, err
@@ -160,12 +166,12 @@ func localPath(a bgp.Advert) (*api.Path, error) {
 	if a.Here {
 		communities = append(slices.Clone(communities), hereMark)
 	}
+	if a.LocalPref != 0 {
+		communities = append(slices.Clone(communities), erratum.LocalPrefTag(a.LocalPref))
+	}
 	plain, large, err := parseCommunities(communities)
 	if err != nil {
 		return nil, err
-	}
-	if a.LocalPref != 0 {
-		attrs = append(attrs, &api.LocalPrefAttribute{LocalPref: a.LocalPref})
 	}
 	if len(plain) > 0 {
 		attrs = append(attrs, &api.CommunitiesAttribute{Communities: plain})
@@ -217,10 +223,10 @@ func advertOf(prefix netip.Prefix, p *api.Path) bgp.Advert {
 	if i := slices.Index(out.Communities, hereMark); i >= 0 {
 		out.Communities, out.Here = slices.Delete(out.Communities, i, i+1), true
 	}
-	for _, attr := range p.Pattrs {
-		var m api.LocalPrefAttribute
-		if is(attr, "LocalPrefAttribute") && attr.UnmarshalTo(&m) == nil {
-			out.LocalPref = m.LocalPref
+	for i, c := range out.Communities {
+		if pref, ok := erratum.ParseLocalPrefTag(c); ok {
+			out.Communities, out.LocalPref = slices.Delete(out.Communities, i, i+1), pref
+			break
 		}
 	}
 	return out

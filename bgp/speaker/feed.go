@@ -23,7 +23,8 @@ const (
 //
 // It tells changes and no state, so that it serves one watch, which must begin before anything happens.
 type feed struct {
-	ready chan struct{} // the queue has something
+	ready   chan struct{}      // the queue has something
+	changed func(netip.Prefix) // called before a prefix is queued; may be nil
 
 	mu    sync.Mutex // guards what follows
 	state feedState
@@ -100,6 +101,9 @@ func (f *feed) serve(ctx context.Context, send func(any) error) error {
 
 // routes takes all best paths of a prefix, or the withdrawal of the last. The caller may use paths again.
 func (f *feed) routes(prefix netip.Prefix, paths []bestPath) {
+	if f.changed != nil {
+		f.changed(prefix)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.wanted() {
@@ -117,7 +121,7 @@ func (f *feed) routes(prefix netip.Prefix, paths []bestPath) {
 	}
 }
 
-// event takes a session's state, or an End-of-RIB.
+// event takes a session's state, an End-of-RIB, or corrected best paths.
 func (f *feed) event(ev *api.WatchEventResponse) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

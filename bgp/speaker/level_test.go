@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,19 +16,16 @@ import (
 	"github.com/osrg/gobgp/v3/pkg/server"
 )
 
-// countingLog counts the debug lines that GoBGP puts together, whether they are written or not.
+// countingLog signals each received UPDATE.
 type countingLog struct {
 	*bgpLog
 	updates chan struct{}
-	paths   atomic.Int64 // lines about single paths
 }
 
 func (c *countingLog) Debug(msg string, f log.Fields) {
 	c.bgpLog.Debug(msg, f)
 	if msg == "received update" {
 		c.updates <- struct{}{}
-	} else if f["Data"] != nil || f["Path"] != nil || f["Topic"] == "Table" && f["Key"] != nil {
-		c.paths.Add(1)
 	}
 }
 
@@ -42,48 +37,6 @@ func routeAttributes() []bgp.PathAttributeInterface {
 	}
 }
 
-// TestLinesOfPaths runs GoBGP with the log: it tells of every update, for the label, and of each path
-// only if that is to be written.
-func TestLinesOfPaths(t *testing.T) {
-	const updates, prefixes = 20, 50
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	l := &countingLog{bgpLog: newLog(io.Discard, slog.LevelInfo), updates: make(chan struct{}, updates)}
-	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{l.bgpLog, newPrefixLimits()}))
-	go srv.Serve()
-	t.Cleanup(srv.Stop)
-	startBGP(ctx, t, srv, true)
-	send := peerOf(ctx, t, srv, 1).send
-	for i := range updates {
-		var nlri []*bgp.IPAddrPrefix
-		for j := range prefixes {
-			nlri = append(nlri, bgp.NewIPAddrPrefix(24, fmt.Sprintf("10.%d.%d.0", i, j)))
-		}
-		send(bgp.NewBGPUpdateMessage(nil, routeAttributes(), nlri))
-	}
-	for i := range updates {
-		select {
-		case <-l.updates:
-		case <-ctx.Done():
-			t.Fatalf("the log heard of %d of %d updates", i, updates)
-		}
-	}
-	afterReset := func() int64 {
-		t.Helper()
-		if err := srv.ResetPeer(ctx, &api.ResetPeerRequest{Address: "127.0.0.1", Soft: true, Direction: api.ResetPeerRequest_IN}); err != nil {
-			t.Fatal(err)
-		}
-		return l.paths.Swap(0)
-	}
-	if n := afterReset(); n > 1 {
-		t.Errorf("%d lines of paths for the updates and a soft reset, want the first of the reset at most", n)
-	}
-	l.SetLevel(log.DebugLevel)
-	if n := afterReset(); n < updates*prefixes {
-		t.Errorf("%d lines for %d paths while debugging", n, updates*prefixes)
-	}
-}
-
 // TestRefusedRouteIsNoWarning: the import policy refuses a peer's route to a prefix that has another path,
 // as when one of two ToRs is filtered.
 func TestRefusedRouteIsNoWarning(t *testing.T) {
@@ -91,7 +44,7 @@ func TestRefusedRouteIsNoWarning(t *testing.T) {
 	defer cancel()
 	var out bytes.Buffer
 	l := &countingLog{bgpLog: newLog(&out, slog.LevelWarn), updates: make(chan struct{}, 1)}
-	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{l.bgpLog, newPrefixLimits()}))
+	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{newPrefixLimits()}))
 	go srv.Serve()
 	t.Cleanup(srv.Stop)
 	startBGP(ctx, t, srv, true)
@@ -125,15 +78,12 @@ func TestLevelCanBeSet(t *testing.T) {
 		api.SetLogLevelRequest_ERROR: slog.LevelError, api.SetLogLevelRequest_WARN: slog.LevelWarn,
 		api.SetLogLevelRequest_INFO: slog.LevelInfo, api.SetLogLevelRequest_DEBUG: slog.LevelDebug,
 	}
-	for _, busy := range []bool{false, true} {
-		for _, from := range levels {
-			for to, want := range levels {
-				l := newLog(io.Discard, from)
-				l.heard.Store(busy)
-				err := server.NewBgpServer(server.LoggerOption(l)).SetLogLevel(t.Context(), &api.SetLogLevelRequest{Level: to})
-				if got := l.level.Level(); err != nil || got != want {
-					t.Errorf("from %s to %s, busy %v: %s, %v", from, to, busy, got, err)
-				}
+	for _, from := range levels {
+		for to, want := range levels {
+			l := newLog(io.Discard, from)
+			err := server.NewBgpServer(server.LoggerOption(l)).SetLogLevel(t.Context(), &api.SetLogLevelRequest{Level: to})
+			if got := l.level.Level(); err != nil || got != want {
+				t.Errorf("from %s to %s: %s, %v", from, to, got, err)
 			}
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/osrg/gobgp/v3/pkg/log"
@@ -25,8 +24,8 @@ type bgpLog struct {
 	handler slog.Handler
 	level   *slog.LevelVar
 	failed  chan string // Fatal of the gRPC listener
-	// heard: what the server goroutine is doing now has no label to come; see GetLevel.
-	heard atomic.Bool
+	// observe is called with each Debug and Info line, in the goroutine that logs it. It may be nil.
+	observe func(msg string, f log.Fields)
 
 	mu     sync.Mutex
 	labels map[string]context.Context // by peer; see label
@@ -78,7 +77,13 @@ func (l *bgpLog) Fatal(msg string, f log.Fields) {
 }
 
 func (l *bgpLog) Error(msg string, f log.Fields) { l.emit(slog.LevelError, msg, f) }
-func (l *bgpLog) Info(msg string, f log.Fields)  { l.emit(slog.LevelInfo, msg, f) }
+
+func (l *bgpLog) Info(msg string, f log.Fields) {
+	if l.observe != nil {
+		l.observe(msg, f)
+	}
+	l.emit(slog.LevelInfo, msg, f)
+}
 
 // nothingToWithdraw is no fault: GoBGP makes a withdrawal of each route that the import policy refuses, and says
 // this where the prefix has another path (v3.37.0, server.propagateUpdate), as from a second ToR.
@@ -94,22 +99,10 @@ func (l *bgpLog) Warn(msg string, f log.Fields) {
 
 func (l *bgpLog) Debug(msg string, f log.Fields) {
 	l.label(msg, f)
-	if endsWaitForLabel(msg) {
-		l.heard.Store(true)
+	if l.observe != nil {
+		l.observe(msg, f)
 	}
 	l.emit(slog.LevelDebug, msg, f)
-}
-
-// endsWaitForLabel reports whether msg tells of an update, or of the work on single paths that follows it or has none
-// before it, as in a soft reset. The server goroutine alone says these (v3.37.0: peer.handleUpdate, filterpath,
-// Destination.Calculate). Should the words for paths change, it is slower and nothing else.
-func endsWaitForLabel(msg string) bool {
-	switch msg {
-	case "received update", "From me, ignore", "From same AS, ignore", "Removing withdrawals",
-		"Implicit withdrawal of old path, since we have learned new path from the same peer":
-		return true
-	}
-	return false
 }
 
 func (l *bgpLog) SetLevel(level log.LogLevel) {
@@ -125,20 +118,9 @@ func (l *bgpLog) SetLevel(level log.LogLevel) {
 	}
 }
 
-// GetLevel answers above every level while a label may come: GoBGP asks before it tells of an update, and label wants
-// to hear of each. After that it says the truth, or GoBGP would put a line together for each path and each peer.
-// (GoBGP's SetLogLevel skips a level that is already set, so that no other real one may be given.)
-func (l *bgpLog) GetLevel() log.LogLevel {
-	switch level := l.level.Level(); {
-	case !l.heard.Load() || level < slog.LevelInfo:
-		return log.TraceLevel + 1
-	case level < slog.LevelWarn:
-		return log.InfoLevel
-	case level < slog.LevelError:
-		return log.WarnLevel
-	}
-	return log.ErrorLevel
-}
+// GetLevel returns a level above all, because label and observe need the Debug lines. It is not a real level, because
+// GoBGP's SetLogLevel skips a level that is already set.
+func (l *bgpLog) GetLevel() log.LogLevel { return log.TraceLevel + 1 }
 
 // label names the peer whose bytes the calling goroutine works on from here. GoBGP tells of two
 // moments on its server goroutine: "state changed", after which it starts the goroutines that
@@ -170,13 +152,11 @@ const maxLabels = 1024
 
 // afterwards takes the label off the server goroutine when it is done with one thing.
 type afterwards struct {
-	log    *bgpLog
 	limits *prefixLimits
 }
 
 func (a afterwards) Observe(op server.FSMOperation, took, waited time.Duration) {
 	pprof.SetGoroutineLabels(context.Background())
-	a.log.heard.Store(false)
 	a.limits.Observe(op, took, waited)
 }
 

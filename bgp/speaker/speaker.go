@@ -73,14 +73,18 @@ func Run(ctx context.Context, opts Options) error {
 	limits := newPrefixLimits()
 	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, feed: newFeed(), log: log.slog}
 	sessions := erratum.NewSessions(log)
+	routes := erratum.NewRoutes()
+	log.observe, g.feed.changed = routes.Log, routes.BestChanged
 	srv := server.NewBgpServer(
 		server.LoggerOption(sessions.Logger(log)),
-		server.TimingHookOption(afterwards{log, limits}),
+		server.TimingHookOption(afterwards{limits}),
 		server.GrpcListenAddress(listen),
 		server.GrpcOption([]grpc.ServerOption{
 			grpc.UnaryInterceptor(g.unary),
 			grpc.ChainUnaryInterceptor(sessions.Unary), // runs after the guard
 			grpc.StreamInterceptor(g.stream),
+			grpc.ChainUnaryInterceptor(routes.Unary),
+			grpc.ChainStreamInterceptor(routes.Stream),
 			grpc.MaxRecvMsgSize(maxMessage),
 			grpc.MaxSendMsgSize(maxMessage),
 		}),
@@ -89,6 +93,7 @@ func Run(ctx context.Context, opts Options) error {
 	tap(srv, g.feed)
 	go srv.Serve() // for as long as the process lives; GoBGP has no way to end it
 	go limits.run(ctx, srv)
+	go routes.Run(ctx, srv, func(paths []*api.Path) { g.feed.event(tableEvent(paths)) }, log.slog)
 
 	if err := awaitListener(ctx, log.failed); err != nil {
 		return err

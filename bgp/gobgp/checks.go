@@ -1,0 +1,51 @@
+package gobgp
+
+import (
+	"slices"
+
+	api "github.com/osrg/gobgp/v3/api"
+
+	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
+)
+
+// The protocol's own checks precede the filters in both policies, so that no filter overrides them.
+
+// addImportChecks prepends the statements that refuse loops and unusable next hops, and returns their sets. own are
+// the node's addresses.
+func addImportChecks(policy *api.Policy, own []string) []*api.DefinedSet {
+	loops, refuseLoops := erratum.RefuseLoops(policy.Name)
+	// The routes of a link-local peer lead over its link, so their next hop does not matter.
+	linkLocal := &api.DefinedSet{DefinedType: api.DefinedType_NEIGHBOR, Name: policy.Name + "-link-local", List: []string{linkLocalHops}}
+	policy.Statements = slices.Insert(policy.Statements, 0, refuseLoops, &api.Statement{
+		// RFC 4271, section 6.3. If such a route were accepted, it would hide a usable route of another peer.
+		Name: policy.Name + "-unusable-next-hop",
+		Conditions: &api.Conditions{
+			NeighborSet:   matchNone(linkLocal.Name),
+			NextHopInList: append([]string{unspecifiedHop, "::1/128", linkLocalHops, "ff00::/8"}, own...),
+		},
+		Actions: reject(),
+	})
+	return []*api.DefinedSet{loops, linkLocal}
+}
+
+// addExportChecks prepends the statements for shadow paths, well-known communities and the LOCAL_PREF of own routes,
+// and returns their sets.
+func addExportChecks(policy *api.Policy, localPrefs []uint32) []*api.DefinedSet {
+	shadows, withdraw := erratum.WithdrawShadow(policy.Name)
+	communities, statements := erratum.WellKnownCommunities(policy.Name, policy.Name+"-internal")
+	tags, restore := erratum.RestoreLocalPref(policy.Name, localPrefs)
+	policy.Statements = slices.Concat([]*api.Statement{withdraw}, statements, restore, policy.Statements)
+	return slices.Concat(communities, tags, []*api.DefinedSet{shadows})
+}
+
+// localPrefsOf returns the sorted LOCAL_PREF values of the node's own routes, without the default.
+func localPrefsOf(adverts []bgp.Advert) (out []uint32) {
+	for i := range adverts {
+		if pref := adverts[i].LocalPref; pref != 0 && !slices.Contains(out, pref) {
+			out = append(out, pref)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
