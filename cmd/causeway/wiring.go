@@ -31,6 +31,7 @@ import (
 	"github.com/causeway-net/causeway/felix/peering"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/tunnel"
+	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/felix/unserved"
 	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/drain"
@@ -174,6 +175,7 @@ func (a *agent) newDataplane() (err error) {
 	a.overlay, err = overlay.New(overlay.Config{
 		Log: a.log, Node: a.o.nodeName, Routes: a.routes, Devices: a.tunnels,
 		Addresses: a.ipam.SetTunnels, Guard: a.filter.SetGuard, Guarded: a.filter.Guard.Wait,
+		Probes: new(probe.Prober), Restarted: a.intent.Restarting(),
 	})
 	if err != nil {
 		return err

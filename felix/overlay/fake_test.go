@@ -24,6 +24,7 @@ type node struct {
 	t  testing.TB
 	mu sync.Mutex
 
+	configure func(*Config) // optional
 	noIPIP    bool
 	devices   map[model.Tunnel][]model.TunnelPeer // of ours, up
 	routes    map[netip.Prefix]model.NextHop      // of ours
@@ -331,7 +332,7 @@ func (n *node) start() *agent {
 	n.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &life{node: n, kill: cancel, via: func(_ netip.Prefix, h model.NextHop) model.NextHop { return h }, tunnel: map[netip.Prefix]model.NextHop{}, synced: make(chan struct{})}
-	o, err := New(Config{
+	cfg := Config{
 		Log: slog.New(slog.DiscardHandler), Node: "a", Routes: l, Devices: l, Addresses: l.setAddresses, Guard: l.setGuard,
 		Guarded: func(context.Context) error {
 			l.mu.Lock()
@@ -342,7 +343,11 @@ func (n *node) start() *agent {
 			return nil
 		},
 		Lead: time.Millisecond, Linger: time.Millisecond,
-	})
+	}
+	if n.configure != nil {
+		n.configure(&cfg)
+	}
+	o, err := New(cfg)
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -60,6 +60,13 @@ type Config struct {
 	// long a device stays after the last route left it, for packets of nodes that have not
 	// heard yet (default 2 s). The nodes hear of a change each in its own time.
 	Lead, Linger time.Duration
+	// Probes makes a change wait for nodes whose agent has not applied it. Optional.
+	Probes Probes
+	// Timeout is how long a change waits for a node that does not reply to probes. The default,
+	// 5 min, is longer than BGP keeps the routes of a restarting node.
+	Timeout time.Duration
+	// Restarted means that an agent has run since the host's boot.
+	Restarted bool
 }
 
 // patience bounds each wait for another part; what is not done by then is tried again.
@@ -113,6 +120,7 @@ type Overlay struct {
 	noNode bool // the last snapshot did not have this node
 	status Status
 	done   *dataplane.Overlay // status is about it
+	inbox  []received
 
 	synced atomic.Bool // stale routes of an earlier life are gone
 
@@ -122,6 +130,7 @@ type Overlay struct {
 // input is what the node should be.
 type input struct {
 	want *dataplane.Overlay // nil: nothing is known yet
+	snap *model.Snapshot    // want was computed from it
 	mtu  int                // the uplink's, in bytes; 0: not known yet
 	own  [model.Tunnels]netip.Addr
 }
@@ -136,6 +145,9 @@ func New(cfg Config) (*Overlay, error) {
 	}
 	if cfg.Linger == 0 {
 		cfg.Linger = 2 * time.Second
+	}
+	if cfg.Timeout == 0 {
+		cfg.Timeout = 5 * time.Minute
 	}
 	o := &Overlay{cfg: cfg, log: cfg.Log.With("reconciler", "overlay")}
 	o.loop = (&reconcile.Loop{Name: "overlay", Log: cfg.Log, Apply: o.apply}).Init()
@@ -163,7 +175,7 @@ func (o *Overlay) Set(snap *model.Snapshot) {
 		o.cfg.Routes.Divert(model.OwnerBGP, next.Via)
 		o.now.hops.want = next // Run is not there yet, or has nothing to do
 	}
-	o.in.want = next
+	o.in.want, o.in.snap = next, snap
 	o.loop.Poke()
 }
 
@@ -204,6 +216,11 @@ func (o *Overlay) Run(ctx context.Context) error {
 	err := o.loop.Run(ctx)
 	cancel()
 	<-done
+	for t := range model.Tunnel(model.Tunnels) {
+		if o.cfg.Probes != nil {
+			o.cfg.Probes.Close(t)
+		}
+	}
 	return err
 }
 
@@ -258,7 +275,10 @@ func (o *Overlay) soon(at time.Time) bool {
 	if left <= 0 {
 		return false
 	}
-	o.wake.Reset(left)
+	if n := &o.now; n.wakeAt.IsZero() || at.Before(n.wakeAt) {
+		n.wakeAt = at
+		o.wake.Reset(left)
+	}
 	return true
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/tunnel"
+	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/exectest"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -203,11 +204,13 @@ func (r *racks) start(i int, snap *model.Snapshot) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+	restarted := c.over != nil
 	devices := tunnel.New(tunnel.Config{Log: log})
 	over, err := New(Config{
 		Log: log, Node: c.name, Routes: table, Devices: devices,
 		Addresses: func([]model.Tunnel) {}, Guard: func(model.EncapGuard, model.EncapGuard) {},
 		Lead: 300 * time.Millisecond, Linger: 300 * time.Millisecond,
+		Probes: new(probe.Prober), Restarted: restarted,
 	})
 	if err != nil {
 		r.t.Fatal(err)
@@ -215,15 +218,15 @@ func (r *racks) start(i int, snap *model.Snapshot) {
 	c.over, c.table = over, table
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	for _, run := range []func(context.Context) error{
-		table.Run, over.Run,
-		func(ctx context.Context) error {
+	inside := func(run func(context.Context) error) func(context.Context) error {
+		return func(ctx context.Context) error {
 			if err := c.inside(); err != nil {
 				return err
 			}
-			return devices.Run(ctx)
-		},
-	} {
+			return run(ctx)
+		}
+	}
+	for _, run := range []func(context.Context) error{table.Run, inside(over.Run), inside(devices.Run)} {
 		running.Go(func() {
 			if err := run(ctx); err != nil {
 				r.t.Errorf("node %s: %v", c.name, err)
@@ -235,6 +238,16 @@ func (r *racks) start(i int, snap *model.Snapshot) {
 	over.SetMTU(1500)
 	over.SetAddrs(tunnelAddrs(i))
 	over.Set(snap)
+	if restarted { // a BGP session takes longer than the first probes
+		r.eventually(func() string {
+			over.mu.Lock()
+			defer over.mu.Unlock()
+			if over.done == nil || over.status.Waiting == "the other nodes' devices" {
+				return "node " + c.name + " has not started"
+			}
+			return ""
+		})
+	}
 	var u model.RouteUpdate
 	for j, other := range r.nodes {
 		if j == i {

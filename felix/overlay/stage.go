@@ -1,9 +1,11 @@
 package overlay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -33,6 +35,11 @@ type stage struct {
 	// leaving are the devices that are not wanted; left is when the last route had left them.
 	leaving tunnels
 	left    time.Time
+
+	handshakes [model.Tunnels]handshake
+	deferred   deferred  // as last diverted
+	moved      bool      // this round has moved all routes off unwanted tunnels, except to deferred nodes
+	wakeAt     time.Time // the earliest time that this round has scheduled
 }
 
 // deviceKey tells one call of Devices.Set from another.
@@ -56,10 +63,12 @@ func (o *Overlay) apply(ctx context.Context, _ bool) error {
 	if in.want == nil {
 		return nil
 	}
+	o.now.wakeAt, o.now.moved = time.Time{}, false
 	waiting, err := o.steps(ctx, in)
 	if ctx.Err() != nil {
 		return nil
 	}
+	o.send(ctx, in.want, o.now.moved)
 	o.publish(in, waiting, err)
 	return err
 }
@@ -72,6 +81,7 @@ func (o *Overlay) steps(ctx context.Context, in input) (waiting string, err erro
 		if err := o.look(ctx); err != nil {
 			return "", err
 		}
+		o.bypassMissing(in, wants)
 	}
 	o.tellGuard(in.want, wants.and(n.have))
 	o.tellAddresses(wants.and(n.have))
@@ -87,6 +97,8 @@ func (o *Overlay) steps(ctx context.Context, in input) (waiting string, err erro
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
+	o.listen(in, wants)
+	o.receive(in.want)
 	if o.soon(n.lead) {
 		return "the other nodes' devices", held
 	}
@@ -97,7 +109,7 @@ func (o *Overlay) steps(ctx context.Context, in input) (waiting string, err erro
 		return "", held // what stood may need every device that stands
 	}
 	waiting, err = o.drop(ctx, in, wants)
-	return waiting, errors.Join(held, err)
+	return cmp.Or(o.waitingForDevices(in.want), waiting), errors.Join(held, err)
 }
 
 // look asks the kernel which devices an earlier life left; it changes none.
@@ -111,6 +123,16 @@ func (o *Overlay) look(ctx context.Context) error {
 	o.now.have = o.there()
 	o.now.looked, o.now.settling = true, true
 	return nil
+}
+
+// bypassMissing keeps learned routes on their previous path after a restart, if a tunnel was
+// switched on while no agent ran. A route through a missing device would be withdrawn.
+func (o *Overlay) bypassMissing(in input, wants tunnels) {
+	n := &o.now
+	if missing := wants.without(n.have); o.cfg.Restarted && missing.any() {
+		n.hops = hopKey{want: in.want, whole: dataplane.PreviousOverlay(in.snap, o.cfg.Node, n.have.without(wants)), held: missing}
+		o.cfg.Routes.Divert(model.OwnerBGP, n.hops.via())
+	}
 }
 
 // there are the devices that stand and are up or were ours before.
@@ -248,12 +270,13 @@ func (o *Overlay) move(ctx context.Context, want *dataplane.Overlay) error {
 	if n.held.any() && n.whole != nil {
 		hops.whole, hops.held = n.whole, n.held
 	}
-	if d := n.hops; d.want == nil || d.whole != hops.whole || d.held != hops.held || !d.want.SameHops(want) {
-		o.cfg.Routes.Divert(model.OwnerBGP, hops.via())
+	deferred, synced := o.deferrals(want), o.synced.Load()
+	if d := n.hops; d.want == nil || d.whole != hops.whole || d.held != hops.held || !d.want.SameHops(want) || !maps.Equal(deferred, n.deferred) {
+		o.cfg.Routes.Divert(model.OwnerBGP, deferred.via(hops.via()))
 		moved = true
 	}
-	n.hops = hops
-	now := o.routesNow(want)
+	n.hops, n.deferred = hops, deferred
+	now := deferred.routes(want, o.routesNow(want, synced))
 	if u := diff(n.routes, now); len(u.Set)+len(u.Delete) > 0 {
 		o.cfg.Routes.Update(model.OwnerTunnel, u)
 		moved = true
@@ -273,7 +296,7 @@ func (o *Overlay) move(ctx context.Context, want *dataplane.Overlay) error {
 		n.settling = false
 	}
 	if !n.held.any() {
-		n.whole = want
+		n.whole, n.moved = want, synced
 	}
 	return nil
 }
@@ -298,8 +321,8 @@ func (k hopKey) via() func(netip.Prefix, model.NextHop) model.NextHop {
 // routesNow are the routes of OwnerTunnel: what want says; for what is held, what stood; and
 // beside those the ones that stand, while not all blocks are known, and while BGP, which is to
 // take their places, has not spoken in this life (I3).
-func (o *Overlay) routesNow(want *dataplane.Overlay) []model.Route {
-	n, synced := &o.now, o.synced.Load()
+func (o *Overlay) routesNow(want *dataplane.Overlay, synced bool) []model.Route {
+	n := &o.now
 	if !n.held.any() && want.Whole() && synced {
 		return want.Routes()
 	}
@@ -363,8 +386,16 @@ func (o *Overlay) drop(ctx context.Context, in input, wants tunnels) (waiting st
 	if !n.leaving.any() {
 		return "", nil
 	}
-	if !o.synced.Load() {
+	if !n.moved {
 		return fmt.Sprintf("the route table, which may hold routes of an earlier life through %v", n.leaving.list()), nil
+	}
+	var senders []model.TunnelPeer
+	for _, t := range n.leaving.list() {
+		senders = append(senders, o.senders(in.want, t)...)
+	}
+	if len(senders) > 0 {
+		n.left = time.Now()
+		return fmt.Sprintf("nodes that may still send through %v: %s", n.leaving.list(), nodeNames(senders)), nil
 	}
 	if o.soon(n.left.Add(o.cfg.Linger)) {
 		return fmt.Sprintf("nodes that may still send through %v", n.leaving.list()), nil
@@ -376,6 +407,7 @@ func (o *Overlay) drop(ctx context.Context, in input, wants tunnels) (waiting st
 		return "", fmt.Errorf("devices of %v cannot be removed: %w", left.list(), errors.Join(err, ctx.Err()))
 	}
 	n.have, n.leaving = wants, tunnels{}
+	o.listen(in, wants)
 	o.tellGuard(in.want, wants)
 	o.tellAddresses(wants)
 	return "", nil

@@ -1,0 +1,360 @@
+package overlay
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/tunnel/probe"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// A node whose agent is down or stalled keeps its devices and routes. The handshake therefore
+// delays two steps of a change until the other node has confirmed them:
+//
+//   - Routes to a node move to a new tunnel when that node reports probe.Active.
+//   - A device is removed when every node reports probe.Drained or probe.Absent.
+//
+// A node that does not reply is given up after Config.Timeout.
+
+// Probes exchanges the state of tunnels with other nodes; felix/tunnel/probe.Prober does.
+type Probes interface {
+	Listen(model.Tunnel, func(probe.Message)) error
+	Send(context.Context, probe.Endpoint, []probe.Message) error
+	Close(model.Tunnel)
+}
+
+const (
+	// queryInterval is the time between two queries to one node. Linux sends one ICMP error per
+	// second to each address (net.ipv4.icmp_ratelimit).
+	queryInterval = time.Second
+	// absentFor is how long an ICMP error counts. An older release creates its device without replying.
+	absentFor = 5 * time.Second
+)
+
+// handshake is the state of one tunnel's handshake with all other nodes.
+type handshake struct {
+	open    bool      // probes are received
+	wanted  bool      // a pool needs the tunnel
+	since   time.Time // when open or wanted changed
+	greeted bool      // every node has been queried since then
+	queried time.Time // the last round of queries
+	failure string    // the last error that was logged
+	peers   map[netip.Addr]report
+	replies map[netip.Addr]bool // nodes with an unanswered query
+
+	// previous is the overlay before the tunnel was wanted. It is nil after the host's boot.
+	previous *dataplane.Overlay
+	// strict means that a node without a reply is taken to have no device. That holds only for a
+	// change that this agent saw. After a restart the node may have used the tunnel for long.
+	strict bool
+}
+
+// report is the last state that a node reported.
+type report struct {
+	state probe.State
+	at    time.Time
+}
+
+// deferred maps the address of each node that cannot receive a new tunnel to the overlay that
+// routes to this node still follow.
+type deferred map[netip.Addr]*dataplane.Overlay
+
+// received is a message that the loop has not processed yet.
+type received struct {
+	tunnel model.Tunnel
+	probe.Message
+}
+
+// maxInbox bounds the messages that wait for the loop. Senders repeat their queries.
+const maxInbox = 1 << 15
+
+// listen receives probes on each existing device, and restarts the handshake of a tunnel that
+// was switched on or off.
+func (o *Overlay) listen(in input, wants tunnels) {
+	if o.cfg.Probes == nil {
+		return
+	}
+	n := &o.now
+	for t := range model.Tunnel(model.Tunnels) {
+		h := &n.handshakes[t]
+		if local, _, _ := in.want.Underlay(t); !n.have[t] || n.held[t] || !local.IsValid() {
+			o.cfg.Probes.Close(t)
+			*h = handshake{}
+			continue
+		}
+		err := o.cfg.Probes.Listen(t, func(m probe.Message) {
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			if len(o.inbox) < maxInbox {
+				o.inbox = append(o.inbox, received{t, m})
+			}
+			o.loop.Poke()
+		})
+		if err != nil {
+			o.probeFailed(h, err)
+			continue
+		}
+		if h.open && h.wanted == wants[t] {
+			continue
+		}
+		*h = handshake{open: true, wanted: wants[t], since: time.Now(), peers: map[netip.Addr]report{}, replies: map[netip.Addr]bool{}}
+		switch {
+		case !wants[t]:
+		case n.whole != nil:
+			h.previous, h.strict = n.whole, !slices.Contains(n.whole.Wants(), t)
+		case o.cfg.Restarted:
+			h.previous = dataplane.PreviousOverlay(in.snap, o.cfg.Node, n.have.without(wants))
+			n.lead = time.Now().Add(o.cfg.Lead) // for the ICMP errors of the first query
+		}
+	}
+}
+
+func (o *Overlay) probeFailed(h *handshake, err error) {
+	if h.failure != err.Error() {
+		h.failure = err.Error()
+		o.log.Warn("cannot probe other nodes; a change of encapsulation may lose packets", "error", err)
+	}
+}
+
+// receive records the messages of known nodes.
+func (o *Overlay) receive(want *dataplane.Overlay) {
+	o.mu.Lock()
+	inbox := o.inbox
+	o.inbox = nil
+	o.mu.Unlock()
+	for _, m := range inbox {
+		if h := &o.now.handshakes[m.tunnel]; h.open && want.IsNode(m.Peer) {
+			h.peers[m.Peer] = report{m.State, time.Now()}
+			if m.Query {
+				h.replies[m.Peer] = true
+			}
+		}
+	}
+}
+
+// deferrals returns the nodes whose routes must not move to a wanted tunnel yet.
+func (o *Overlay) deferrals(want *dataplane.Overlay) deferred {
+	n, out := &o.now, deferred{}
+	for t := range model.Tunnel(model.Tunnels) {
+		h := &n.handshakes[t]
+		if h.previous == nil {
+			continue
+		}
+		for _, p := range want.Remotes(t) {
+			r := h.peers[p.Underlay]
+			absent := r.state == probe.Absent && time.Since(r.at) < absentFor
+			unconfirmed := h.strict && r.state != probe.Active && time.Since(h.since) < o.cfg.Timeout && h.previous.IsNode(p.Underlay)
+			previous := cmp.Or(n.deferred[p.Underlay], h.previous)
+			if (absent || unconfirmed) && !o.oldDeviceGone(previous, t, p.Underlay) {
+				out[p.Underlay] = previous
+			}
+		}
+		// After the handshake an ICMP error is a fault of that node, and moves no route.
+		if !out.hasFamily(t) && time.Since(h.since) > absentFor {
+			h.previous = nil
+		}
+	}
+	return out
+}
+
+// oldDeviceGone reports whether either node has removed the device that t replaces, as an older
+// release does without replying. The previous path then no longer works.
+func (o *Overlay) oldDeviceGone(previous *dataplane.Overlay, t model.Tunnel, peer netip.Addr) bool {
+	return slices.ContainsFunc(previous.Wants(), func(old model.Tunnel) bool {
+		return old != t && old.Is4() == t.Is4() && (!o.now.have[old] || o.now.handshakes[old].peers[peer].state == probe.Absent)
+	})
+}
+
+func (d deferred) hasFamily(t model.Tunnel) bool {
+	for a := range d {
+		if a.Is4() == t.Is4() {
+			return true
+		}
+	}
+	return false
+}
+
+// via keeps the learned routes to deferred nodes on their previous path. A new pool has none.
+func (d deferred) via(next func(netip.Prefix, model.NextHop) model.NextHop) func(netip.Prefix, model.NextHop) model.NextHop {
+	if len(d) == 0 {
+		return next
+	}
+	return func(p netip.Prefix, h model.NextHop) model.NextHop {
+		if previous := d[h.Addr.Unmap()]; previous != nil {
+			if _, _, known := previous.Asks(p); known {
+				return previous.Via(p, h)
+			}
+		}
+		return next(p, h)
+	}
+}
+
+// routes replaces each block route through a tunnel to a deferred node by the previous route. If
+// there was none, it omits the route, and the learned route applies.
+func (d deferred) routes(want *dataplane.Overlay, routes []model.Route) []model.Route {
+	if len(d) == 0 {
+		return routes
+	}
+	byHop := map[model.NextHop]*dataplane.Overlay{}
+	for _, t := range want.Wants() {
+		for _, p := range want.Remotes(t) {
+			byHop[model.NextHop{Addr: p.Addr, Device: t.Device(), OnLink: true}] = d[p.Underlay]
+		}
+	}
+	var out []model.Route
+	for _, r := range routes {
+		previous := byHop[r.NextHops[0]]
+		if previous == nil {
+			out = append(out, r)
+		} else if _, _, known := previous.Asks(r.Prefix); !known {
+			out = append(out, r)
+		}
+	}
+	seen := map[*dataplane.Overlay]bool{}
+	for _, previous := range d {
+		if !seen[previous] {
+			seen[previous] = true
+			out = append(out, d.blockRoutes(previous)...)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b model.Route) int { return dataplane.ComparePrefix(a.Prefix, b.Prefix) })
+	return slices.CompactFunc(out, func(a, b model.Route) bool { return a.Prefix == b.Prefix })
+}
+
+// blockRoutes returns the routes of previous to the nodes that still follow it.
+func (d deferred) blockRoutes(previous *dataplane.Overlay) (out []model.Route) {
+	hops := map[netip.Addr]bool{}
+	for _, t := range previous.Wants() {
+		for _, p := range previous.Remotes(t) {
+			if d[p.Underlay] == previous {
+				hops[p.Addr], hops[p.Underlay] = true, true
+			}
+		}
+	}
+	for _, r := range previous.Routes() {
+		if hops[r.NextHops[0].Addr] {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// senders returns the nodes that may still send through the unwanted tunnel t, or that this
+// node still sends to.
+func (o *Overlay) senders(want *dataplane.Overlay, t model.Tunnel) (out []model.TunnelPeer) {
+	h := &o.now.handshakes[t]
+	if !h.open {
+		return nil
+	}
+	for _, p := range want.Remotes(t) {
+		r, replied := h.peers[p.Underlay]
+		if !replied {
+			r.at = h.since
+		}
+		mayStillSend := r.state != probe.Drained && r.state != probe.Absent && time.Since(r.at) < o.cfg.Timeout
+		if mayStillSend || o.uses(t, p.Underlay) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// uses reports whether routes to a deferred node use the unwanted tunnel t.
+func (o *Overlay) uses(t model.Tunnel, peer netip.Addr) bool {
+	previous := o.now.deferred[peer]
+	return previous != nil && slices.Contains(previous.Wants(), t)
+}
+
+// send replies to queries, and queries the nodes that a step waits for. moved means that the
+// kernel has no route through an unwanted tunnel, except to deferred nodes.
+func (o *Overlay) send(ctx context.Context, want *dataplane.Overlay, moved bool) {
+	for t := range model.Tunnel(model.Tunnels) {
+		h := &o.now.handshakes[t]
+		if !h.open {
+			continue
+		}
+		queries := o.queries(want, t)
+		var messages []probe.Message
+		maps.Copy(h.replies, queries)
+		for peer := range h.replies {
+			m := probe.Message{Peer: peer, State: probe.Draining, Query: queries[peer]}
+			if h.wanted {
+				m.State = probe.Active
+			} else if moved && !o.uses(t, peer) {
+				m.State = probe.Drained
+			}
+			messages = append(messages, m)
+		}
+		clear(h.replies)
+		if len(messages) == 0 {
+			continue
+		}
+		from := probe.Endpoint{Tunnel: t}
+		from.Local, from.VNI, from.Port = want.Underlay(t)
+		if err := o.cfg.Probes.Send(ctx, from, messages); err != nil {
+			o.probeFailed(h, err)
+		}
+	}
+}
+
+// queries returns the nodes to query now, and schedules the next round.
+func (o *Overlay) queries(want *dataplane.Overlay, t model.Tunnel) map[netip.Addr]bool {
+	h, peers := &o.now.handshakes[t], []model.TunnelPeer(nil)
+	switch {
+	case !h.greeted:
+		peers = want.Remotes(t)
+	case !h.wanted:
+		peers = o.senders(want, t)
+	case h.previous != nil:
+		peers = slices.DeleteFunc(want.Remotes(t), func(p model.TunnelPeer) bool {
+			return o.now.deferred[p.Underlay] == nil && h.peers[p.Underlay].state != probe.Absent
+		})
+	}
+	h.greeted = true
+	if len(peers) == 0 || o.soon(h.queried.Add(queryInterval)) {
+		return nil
+	}
+	h.queried = time.Now()
+	o.soon(h.queried.Add(queryInterval))
+	out := map[netip.Addr]bool{}
+	for _, p := range peers {
+		out[p.Underlay] = true
+	}
+	return out
+}
+
+// waitingForDevices names the deferred nodes for Status.Waiting. It is empty if there are none.
+func (o *Overlay) waitingForDevices(want *dataplane.Overlay) string {
+	var peers []model.TunnelPeer
+	for _, t := range want.Wants() {
+		for _, p := range want.Remotes(t) {
+			if o.now.deferred[p.Underlay] != nil {
+				peers = append(peers, p)
+			}
+		}
+	}
+	if len(peers) == 0 {
+		return ""
+	}
+	return "the tunnel device on " + nodeNames(peers) + "; routes there keep their previous path"
+}
+
+// nodeNames lists up to five nodes.
+func nodeNames(peers []model.TunnelPeer) string {
+	var names []string
+	for _, p := range peers {
+		names = append(names, p.Node)
+	}
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > 5 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:5], ", "), len(names)-5)
+	}
+	return strings.Join(names, ", ")
+}

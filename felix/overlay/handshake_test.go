@@ -1,0 +1,201 @@
+package overlay
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/tunnel/probe"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// TestAgentDown changes the encapsulation under traffic while the agent of c is down. The agent
+// of b restarts in the middle of each change. No packet may be lost.
+func TestAgentDown(t *testing.T) {
+	t.Parallel()
+	r := newRacks(t, 0)
+	off, vxlan := r.snapshot(never, never, never), r.snapshot(never, always, always)
+	changes := []*model.Snapshot{vxlan, off}
+	if kernelHasIPIP(t, newNetNS(t)) {
+		ipip := r.snapshot(always, never, never)
+		changes = append(changes, ipip, vxlan, ipip, off)
+	}
+	for i := range r.nodes {
+		r.start(i, off)
+	}
+	r.idle(off)
+	var flows []*flow
+	for family := range 2 {
+		flows = append(flows, r.send(0, 2, family, t.Context()), r.send(2, 0, family, t.Context()), r.send(1, 2, family, t.Context()))
+	}
+	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
+	for step, snap := range changes {
+		for _, f := range flows {
+			r.carries(f, 50)
+			f.reset()
+		}
+		waitsForC := func(n *computer) {
+			r.eventually(func() string {
+				if w := n.over.Status().Waiting; !strings.HasSuffix(w, ": c") && !strings.Contains(w, "device on c;") {
+					return fmt.Sprintf("change %d: %s waits for %q", step, n.name, w)
+				}
+				return ""
+			})
+		}
+		c.stop()
+		a.over.Set(snap)
+		b.over.Set(snap)
+		waitsForC(b)
+		b.stop()
+		r.start(1, snap)
+		waitsForC(a)
+		waitsForC(b)
+		for _, f := range flows {
+			r.carries(f, 1500) // one per millisecond: longer than Lead and Linger
+		}
+		r.start(2, snap)
+		r.idle(snap)
+		for _, f := range flows {
+			_, before, _ := f.reset()
+			r.carries(f, 50) // a loss shows when a later packet arrives
+			if _, after, _ := f.reset(); before+after > 0 {
+				t.Errorf("change %d: %s lost %d packets", step, f.name, before+after)
+			}
+		}
+		if got, direct := a.device(0, 2), snap == off; (got == "up0") != direct {
+			t.Errorf("change %d: a sends to c by %s", step, got)
+		}
+	}
+	for _, n := range r.nodes {
+		if left := n.leftOver(); left != "" {
+			t.Errorf("left over on %s:\n%s", n.name, left)
+		}
+	}
+}
+
+// remotes is the other nodes' side of the handshake. A node without a state does not reply.
+type remotes struct {
+	mu      sync.Mutex
+	states  map[remoteEnd]probe.State
+	sent    map[remoteEnd]probe.State
+	deliver [model.Tunnels]func(probe.Message)
+}
+
+type remoteEnd struct {
+	tunnel model.Tunnel
+	node   netip.Addr
+}
+
+func (r *remotes) Listen(t model.Tunnel, deliver func(probe.Message)) error {
+	r.deliver[t] = deliver
+	return nil
+}
+
+func (r *remotes) Close(t model.Tunnel) { r.deliver[t] = nil }
+
+func (r *remotes) Send(_ context.Context, from probe.Endpoint, messages []probe.Message) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range messages {
+		end := remoteEnd{from.Tunnel, m.Peer}
+		r.sent[end] = m.State
+		if state, replies := r.states[end]; replies && m.Query {
+			r.deliver[from.Tunnel](probe.Message{Peer: m.Peer, State: state})
+		}
+	}
+	return nil
+}
+
+func (r *remotes) set(t model.Tunnel, node netip.Addr, s probe.State) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.states[remoteEnd{t, node}] = s
+}
+
+// TestFromTunnelToTunnel changes between IPIP and VXLAN. Node b confirms at once, and node c is silent.
+func TestFromTunnelToTunnel(t *testing.T) {
+	const ipip, vxlan = model.TunnelIPIP, model.TunnelVXLAN4
+	b, c := addr("192.0.2.2"), addr("198.51.100.3")
+	snapshots := map[model.Tunnel]*model.Snapshot{ipip: cluster(always, never), vxlan: cluster(never, always)}
+	snapshots[vxlan].Pools[1].VXLANMode = never
+	for name, tt := range map[string]struct {
+		from, to  model.Tunnel
+		timeout   time.Duration
+		old, next probe.State // what c reports in the end; 0: nothing
+	}{
+		"to VXLAN, the agent returns":        {ipip, vxlan, time.Hour, probe.Drained, probe.Active},
+		"to IPIP, the agent returns":         {vxlan, ipip, time.Hour, probe.Drained, probe.Active},
+		"an older release removes its tunl0": {ipip, vxlan, time.Hour, probe.Absent, 0},
+		"the node never replies":             {vxlan, ipip, time.Second, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+			n.configure = func(cfg *Config) { cfg.Probes, cfg.Timeout = others, tt.timeout }
+			others.set(tt.from, b, probe.Drained)
+			others.set(tt.to, b, probe.Active)
+			a := n.start()
+			a.tell()
+			a.Overlay.Set(snapshots[tt.from])
+			a.idle(dataplane.NewOverlay(snapshots[tt.from], "a"), "")
+			a.Overlay.Set(snapshots[tt.to])
+			if tt.old != 0 {
+				a.idle(dataplane.NewOverlay(snapshots[tt.to], "a"), "the tunnel device on c;")
+				n.mu.Lock()
+				toB, toC := n.routes[prefix("10.1.1.0/26")], n.routes[prefix("10.1.2.0/26")]
+				n.mu.Unlock()
+				if toB.Device != tt.to.Device() || toC.Device != tt.from.Device() {
+					t.Errorf("route to b %+v, to c %+v", toB, toC)
+				}
+				others.mu.Lock()
+				if s := others.sent[remoteEnd{tt.from, c}]; s != probe.Draining {
+					t.Errorf("state sent to c for the old tunnel: %d, want Draining", s)
+				}
+				others.mu.Unlock()
+				others.set(tt.from, c, tt.old)
+			}
+			if tt.next != 0 {
+				others.set(tt.to, c, tt.next)
+			}
+			a.idle(dataplane.NewOverlay(snapshots[tt.to], "a"), "")
+			n.check("after the change", snapshots[tt.to])
+		})
+	}
+}
+
+// TestIPIPProbes needs no ipip module: both the probe and the ICMP error come from raw sockets
+// and the IP layer.
+func TestIPIPProbes(t *testing.T) {
+	t.Parallel()
+	r := newRacks(t, 0)
+	a, c := prefix(r.own[0][0]).Addr(), prefix(r.own[2][0]).Addr()
+	var probers [3]probe.Prober
+	received := [3]chan probe.Message{0: make(chan probe.Message, 100), 2: make(chan probe.Message, 100)}
+	listen := func(i int) {
+		r.nodes[i].run(func() error { return probers[i].Listen(model.TunnelIPIP, func(m probe.Message) { received[i] <- m }) })
+		t.Cleanup(func() { probers[i].Close(model.TunnelIPIP) })
+	}
+	query := func(at int, want probe.Message) {
+		t.Helper()
+		r.nodes[0].run(func() error {
+			return probers[0].Send(t.Context(), probe.Endpoint{Tunnel: model.TunnelIPIP, Local: a}, []probe.Message{{Peer: c, State: probe.Drained, Query: true}})
+		})
+		select {
+		case got := <-received[at]:
+			if got != want {
+				t.Errorf("received %+v, want %+v", got, want)
+			}
+		case <-time.After(time.Minute):
+			t.Fatalf("did not receive %+v", want)
+		}
+	}
+	listen(0)
+	query(0, probe.Message{Peer: c, State: probe.Absent})
+	listen(2)
+	query(2, probe.Message{Peer: a, State: probe.Drained, Query: true})
+}
