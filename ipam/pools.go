@@ -169,6 +169,9 @@ func (a *Allocator) wants(req model.AddressRequest) ([]want, error) {
 		errs []error
 	)
 	for _, is4 := range []bool{true, false} {
+		if is4 && req.SkipIPv4 || !is4 && req.SkipIPv6 {
+			continue
+		}
 		names := req.IPv6Pools
 		if is4 {
 			names = req.IPv4Pools

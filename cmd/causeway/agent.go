@@ -41,6 +41,7 @@ type options struct {
 	cniConfDir       string
 	ipv4, ipv6       string // autodetection methods
 	proxyHealth      string
+	podForwarding    bool
 
 	yield        bool
 	cleanup      bool // remove everything instead
@@ -116,6 +117,7 @@ func newAgentCommand() (*options, *cobra.Command) {
 	f.StringVar(&o.cniConfDir, "cni-conf-dir", "", "keep the container runtime's network configuration, 10-causeway.conflist, in this folder; it is written once the agent is ready and stays when it ends")
 	f.StringVar(&o.proxyHealth, "service-proxy-health", "auto",
 		"where kube-proxy says that it works: Services are announced only while it does; a URL, none to announce without asking, or auto: "+kubeProxyHealth+", and none with a folder")
+	f.BoolVar(&o.podForwarding, "allow-ip-forwarding", false, "let new pods forward packets, unless container_settings.allow_ip_forwarding of the network configuration is false")
 	f.BoolVar(&o.yield, "yield", false, "end, with status 3, when another agent starts on this host, as Kubernetes' does after a boot")
 	f.BoolVar(&o.cleanup, "cleanup", false, "remove from this host all that Causeway made, pods' links too, and end; drain the node first")
 	f.StringVar(&o.cniBinDir, "cni-bin-dir", "", "with --cleanup: remove the plugins' programs from this folder")

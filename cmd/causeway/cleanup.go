@@ -159,7 +159,11 @@ func removeLinks(procSys string) (done []string, err error) {
 		}
 		done = append(done, fmt.Sprintf("link %s of container %s removed", name, owner.Key))
 	}
-	return done, errors.Join(errs...)
+	removed, err := w.UnrouteGateway()
+	if removed {
+		done = append(done, fmt.Sprintf("route to %s removed", veth.GatewayIPv4))
+	}
+	return done, errors.Join(append(errs, err)...)
 }
 
 func removeRules(ctx context.Context, log *slog.Logger) (done []string, err error) {

@@ -70,6 +70,7 @@ func (a *agent) warnings() []string {
 		}
 	}
 	warn("the datastore does not answer, and what it said last stays in force: ", a.data.trouble())
+	out = append(out, a.cni.Warnings()...)
 	if a.list != nil {
 		out = append(out, a.list.Warnings()...)
 	}

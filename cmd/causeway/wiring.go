@@ -245,7 +245,7 @@ func (a *agent) newCNI() (err error) {
 	socket := filepath.Join(a.o.runDir, "cni.sock")
 	a.cni, err = server.New(server.Config{
 		Socket: socket, Log: a.log, IPAM: addresses, Dataplane: plane, Ready: a.ready,
-		MTU: a.podMTU, Workload: a.data.workload, Resync: a.o.resync, ProcSys: a.o.procSys,
+		MTU: a.podMTU, Workload: a.data.workload, Resync: a.o.resync, ProcSys: a.o.procSys, AllowIPForwarding: a.o.podForwarding,
 	})
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ func (s *Server) add(ctx context.Context, r *request) (_ []byte, err error) {
 	if err := s.wirer.CheckNetNS(r.ns); err != nil {
 		return nil, err
 	}
+	s.noteIgnoredKeys(r)
 	ask, mac, err := s.addressRequest(ctx, r)
 	if err != nil {
 		return nil, err
@@ -54,6 +55,7 @@ func (s *Server) add(ctx context.Context, r *request) (_ []byte, err error) {
 		}
 	}
 	spec := veth.Spec{HostName: r.hostName(), PodName: r.IfName, NetNS: r.ns, Owner: r.owner(), Addresses: ep.Addresses, MTU: r.conf.MTU, MAC: mac}
+	spec.Queues, spec.Forwarding = r.conf.NumQueues, r.conf.forwarding(s.AllowIPForwarding)
 	if spec.MTU == 0 {
 		spec.MTU = s.MTU()
 	}

@@ -63,16 +63,17 @@ func TestLaterPlugins(t *testing.T) {
 	mac := `{"type":"tuning","mac":"02:00:00:00:00:42"}`
 	t.Run("mac, and a host that does not answer for the gateway", func(t *testing.T) {
 		r := newRig(t)
-		r.start()
+		s := r.start()
 		l, rt := r.list("1.1.0", "", mac), runtime("c1", sandbox.Pod(t))
 		r.add(l, rt)
+		if _, err := s.wirer.UnrouteGateway(); err != nil {
+			t.Fatal(err)
+		}
 		if err := r.check(l, rt); code(err) != CodeNeighbour || strings.Contains(err.Error(), "fe80") {
 			t.Errorf("CHECK: %v", err)
 		}
 		r.del(l, rt)
 	})
-	sandbox.Run(t, "sh", "-ec", "ip link add uplink type bridge; ip link set uplink up; ip route add default dev uplink")
-	t.Cleanup(func() { sandbox.Run(t, "ip", "link", "del", "uplink") })
 	for name, tt := range map[string]struct {
 		plugin string
 		damage string // done in the pod

@@ -48,6 +48,10 @@ type conf struct {
 	FeatureControl struct {
 		IPAddrsNoIPAM bool `json:"ip_addrs_no_ipam"` // pods may name addresses of no pool
 	} `json:"feature_control"`
+	NumQueues         int `json:"num_queues"` // of each end of the link
+	ContainerSettings struct {
+		AllowIPForwarding *bool `json:"allow_ip_forwarding"` // nil: Config.AllowIPForwarding
+	} `json:"container_settings"`
 	RuntimeConfig struct {
 		IPs []string `json:"ips"` // capability "ips"
 		MAC string   `json:"mac"` // capability "mac"
@@ -58,7 +62,8 @@ type conf struct {
 	PrevResult       json.RawMessage `json:"prevResult"`
 	ValidAttachments json.RawMessage `json:"cni.dev/valid-attachments"`
 
-	prev *current.Result // PrevResult, converted; nil without one
+	prev       *current.Result // PrevResult, converted; nil without one
+	calicoIPAM *calicoIPAM     // IPAM, parsed by validate; nil without one
 }
 
 // invalid is the error of a configuration that cannot be acted on.
@@ -101,15 +106,22 @@ func parseConf(command string, stdin []byte) (*conf, error) {
 
 // validate checks what ADD and CHECK act on. DEL does without, so that a pod can go
 // whatever the configuration has become.
-func (c *conf) validate() error {
+func (c *conf) validate() (err error) {
 	if len(c.IPAM) > 0 && string(c.IPAM) != "null" {
 		var section map[string]any
 		if err := json.Unmarshal(c.IPAM, &section); err != nil {
 			return invalid("ipam: want an object: %v", err)
 		}
-		if len(section) > 0 {
+		if section["type"] == calicoIPAMType {
+			if c.calicoIPAM, err = parseCalicoIPAM(c.IPAM); err != nil {
+				return err
+			}
+		} else if len(section) > 0 {
 			return invalid("ipam: Causeway assigns addresses from its own IPPools; remove the section, which asks for type %s", wire.Quote(fmt.Sprint(section["type"])))
 		}
+	}
+	if c.NumQueues < 0 || c.NumQueues > veth.MaxQueues {
+		return invalid("num_queues %d: want 1 to %d, or none", c.NumQueues, veth.MaxQueues)
 	}
 	if c.MTU != 0 && (c.MTU < veth.MinMTU || c.MTU > veth.MaxMTU) {
 		return invalid("mtu %d: want %d to %d, or none for the node's", c.MTU, veth.MinMTU, veth.MaxMTU)
@@ -216,6 +228,9 @@ func (c *conf) request(a podArgs, of Workload) (req model.AddressRequest, mac ne
 	}
 	if req.IPv6Pools, _, err = c.list(annotationPools6, of); err != nil {
 		return req, nil, err
+	}
+	if c.calicoIPAM != nil {
+		c.calicoIPAM.restrict(&req)
 	}
 	value, source := c.RuntimeConfig.MAC, "runtimeConfig.mac"
 	if value == "" {

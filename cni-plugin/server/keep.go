@@ -22,6 +22,9 @@ func (s *Server) keepLinks(ctx context.Context) {
 }
 
 func (s *Server) mendLinks(ctx context.Context) {
+	if err := s.wirer.RouteGateway(); err != nil {
+		s.Log.Error("pods without a static neighbour may not reach their gateway", "error", err)
+	}
 	owned, err := s.wirer.Owned()
 	if err != nil {
 		s.Log.Error("links not looked at", "error", err)

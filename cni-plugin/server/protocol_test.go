@@ -424,9 +424,15 @@ func TestRequests(t *testing.T) {
 		"the host's MAC":        {args: "MAC=ee:ee:ee:ee:ee:ee", err: "other than ee:ee:ee:ee:ee:ee"},
 		"a MAC of 8 bytes":      {keys: `"runtimeConfig":{"mac":"02:00:00:00:00:00:00:05"}`, err: "runtimeConfig.mac"},
 		"an ipam section":       {keys: `"ipam":{"type":"host-local"}`, err: `remove the section, which asks for type "host-local"`},
-		"an empty ipam section": {keys: `"ipam":{}`},
-		"mtu":                   {keys: `"mtu":67`, err: "mtu 67: want 68 to 65535"},
-		"mtu of another type":   {keys: `"mtu":"big"`, err: "mtu: is a JSON string, want int"},
+		"calico-ipam":           {keys: `"ipam":{"type":"calico-ipam","ipv4_pools":["a"]}`, want: model.AddressRequest{IPv4Pools: []string{"a"}, SkipIPv6: true}},
+		"calico-ipam, IPv6 only": {keys: `"ipam":{"type":"calico-ipam","assign_ipv4":"false","assign_ipv6":"true","ipv6_pools":["a"]}`, of: pod(annotationPools6, `["b"]`),
+			want: model.AddressRequest{IPv6Pools: []string{"b"}, SkipIPv4: true}},
+		"calico-ipam, no family": {keys: `"ipam":{"type":"calico-ipam","assign_ipv4":"false"}`, err: "a pod would get no address"},
+		"calico-ipam, no string": {keys: `"ipam":{"type":"calico-ipam","assign_ipv4":true}`, err: "want strings in assign_ipv4"},
+		"num_queues":             {keys: `"num_queues":5000`, err: "num_queues 5000: want 1 to 4096"},
+		"an empty ipam section":  {keys: `"ipam":{}`},
+		"mtu":                    {keys: `"mtu":67`, err: "mtu 67: want 68 to 65535"},
+		"mtu of another type":    {keys: `"mtu":"big"`, err: "mtu: is a JSON string, want int"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := `{"cniVersion":"1.1.0","name":"net"`

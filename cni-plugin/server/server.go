@@ -76,6 +76,8 @@ type Config struct {
 	// without Kubernetes. uid is K8S_POD_UID, which is empty where the runtime does not
 	// tell. Its error fails the ADD.
 	Workload func(ctx context.Context, namespace, pod, uid string) (Workload, error)
+	// AllowIPForwarding is the default of the key container_settings.allow_ip_forwarding.
+	AllowIPForwarding bool
 	// ProcSys is the folder of the sysctls; default /proc/sys.
 	ProcSys string
 	// MaxInflight bounds the ADD, DEL, CHECK and GC that are worked on at once; others
@@ -109,6 +111,7 @@ type Server struct {
 	containers keylock.Locks // one request at a time for each container
 	gc         sync.RWMutex  // held for reading by all but GC
 	everReady  atomic.Bool   // Ready was nil once since the start
+	ignored    keyWarnings
 }
 
 // New checks the configuration. The Server works in the network namespace of the thread
@@ -167,7 +170,7 @@ func New(c Config) (*Server, error) {
 		return nil, fmt.Errorf("cni server: %w", err)
 	}
 	c.Log = c.Log.With("task", "cni server")
-	return &Server{Config: c, wirer: w, slots: make(chan struct{}, c.MaxInflight)}, nil
+	return &Server{Config: c, wirer: w, slots: make(chan struct{}, c.MaxInflight), ignored: keyWarnings{byNetwork: map[string]string{}}}, nil
 }
 
 func (s *Server) String() string { return "cni server" }

@@ -48,7 +48,11 @@ func (w *Wirer) setHost(host *socket, s *Spec, l netlink.Link, created bool) err
 		return err
 	}
 	if !s.hasIPv6() {
-		return nil
+		if !w.knowsIPv6(s) {
+			return nil
+		}
+		// The link inherits accept_ra from the host, and a pod needs no address to send an advertisement.
+		return w.setIPv6(host, s.HostName, index, []setting{{"accept_ra", ipv6AcceptRA, 0}})
 	}
 	if err := w.setIPv6(host, s.HostName, index, hostIPv6); err != nil {
 		return err
@@ -78,14 +82,26 @@ func (w *Wirer) setIPv6(s *socket, name string, index int, want []setting) error
 // setPod brings the pod end to what s says.
 func (w *Wirer) setPod(s *Spec, hostEnd netlink.Link, l *Link) error {
 	var (
-		pod *socket
-		end netlink.Link
+		pod       *socket
+		end       netlink.Link
+		secondary = map[netip.Addr]bool{}
 	)
 	err := w.inside(s.NetNS, func() (err error) {
 		if pod, err = openSocket(); err != nil {
 			return fmt.Errorf("netlink: %w", err)
 		}
 		if end, err = pod.LinkByName(s.PodName); err != nil {
+			return err
+		}
+		for _, a := range s.Addresses {
+			if secondary[a], err = isSecondary(pod, end.Attrs().Index, familyOf(a)); err != nil {
+				return err
+			}
+			if err := w.setForwarding(s.Forwarding, a, secondary[a]); err != nil {
+				return err
+			}
+		}
+		if err := w.answerARP(s.PodName); err != nil {
 			return err
 		}
 		if !w.knowsIPv6(s) {
@@ -130,7 +146,13 @@ func (w *Wirer) setPod(s *Spec, hostEnd netlink.Link, l *Link) error {
 		if err := pod.NeighSet(neighbour(index, gw)); err != nil {
 			return fmt.Errorf("neighbour %s: %w", gw, err)
 		}
-		def, err := addRoutes(pod, end, gw)
+		var def []Route
+		if !secondary[a] {
+			def, err = addRoutes(pod, end, gw)
+		}
+		if err == nil && def == nil {
+			err = routeBySource(pod, end, a)
+		}
 		if err != nil {
 			return err
 		}

@@ -41,15 +41,20 @@ const (
 	MaxMTU     = 65535
 )
 
+// MaxQueues is the kernel's limit for the queues of a link (rtnl_create_link, net/core/rtnetlink.c).
+const MaxQueues = 4096
+
 // Spec says what a pod's link should be.
 type Spec struct {
-	HostName  string           // required: the host end's name
-	PodName   string           // required: the pod end's name, CNI_IFNAME
-	NetNS     *os.File         // required: the pod's network namespace
-	Owner     Owner            // required: who the link is for
-	Addresses []netip.Addr     // required: at most one of each family
-	MTU       int              // required: of both ends, bytes
-	MAC       net.HardwareAddr // of the pod end; nil: the one it has, or a random one
+	HostName   string           // required: the host end's name
+	PodName    string           // required: the pod end's name, CNI_IFNAME
+	NetNS      *os.File         // required: the pod's network namespace
+	Owner      Owner            // required: who the link is for
+	Addresses  []netip.Addr     // required: at most one of each family
+	MTU        int              // required: of both ends, bytes
+	MAC        net.HardwareAddr // of the pod end; nil: the one it has, or a random one
+	Queues     int              // transmit and receive queues of each end of a new link; 0: the kernel's default
+	Forwarding Forwarding       // inside the pod
 }
 
 func (s *Spec) hasIPv6() bool { return slices.ContainsFunc(s.Addresses, netip.Addr.Is6) }
@@ -166,6 +171,7 @@ func (w *Wirer) create(host *socket, s *Spec) (netlink.Link, error) {
 	}
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU, attrs.HardwareAddr = s.HostName, s.MTU, HostMAC
+	attrs.NumTxQueues, attrs.NumRxQueues = s.Queues, s.Queues
 	pair := netlink.NewVeth(attrs)
 	pair.PeerName, pair.PeerHardwareAddr, pair.PeerNamespace = s.PodName, mac, netlink.NsFd(s.NetNS.Fd())
 	if err := host.LinkAdd(pair); err != nil {

@@ -28,6 +28,8 @@ type AddressRequest struct {
 	// IPv4Pools and IPv6Pools restrict the choice to these pools, by name or CIDR, in
 	// that order (cni.projectcalico.org/ipv4pools, ipv6pools).
 	IPv4Pools, IPv6Pools []string
+	// SkipIPv4 and SkipIPv6 assign no address of that family, unless Addresses names one.
+	SkipIPv4, SkipIPv6 bool
 }
 
 // Endpoint is one attached pod interface on this node: what was promised to the pod (the
