@@ -152,7 +152,16 @@ func (a *Allocator) unfit(t model.Tunnel, addr netip.Addr, node *model.Node) err
 // choose by now. a.mu is held.
 func (a *Allocator) stays(t model.Tunnel, addr netip.Addr) bool {
 	h, p := a.state.holds[addr], a.poolOf(addr)
-	return h != nil && h.lost == "" && p != nil && carries(p, t) == nil
+	return h != nil && h.lost == "" && p != nil && (carries(p, t) == nil || a.switchedOff(t))
+}
+
+// switchedOff reports whether no pool uses the tunnel. Its device then stays until other nodes
+// have stopped sending to it, and no pod may get the device's address meanwhile. a.mu is held.
+func (a *Allocator) switchedOff(t model.Tunnel) bool {
+	return !slices.ContainsFunc(a.snap.Pools, func(p model.Pool) bool {
+		p.AllowedUses = []model.Use{model.UseTunnel}
+		return carries(&p, t) == nil
+	})
 }
 
 func (a *Allocator) tunnelAttributes(t model.Tunnel) map[string]string {

@@ -281,7 +281,7 @@ func TestTunnelMoves(t *testing.T) {
 		"no tunnels":               {with(uses(model.UseWorkload)), true, z},
 		"no tunnels anywhere":      {with(uses(model.UseWorkload)), false, ""},
 		"another mode":             {with(becomesIPIP), true, z},
-		"another mode, no spare":   {with(becomesIPIP), false, ""},
+		"another mode, no spare":   {with(becomesIPIP), false, a},
 		"disabled":                 {with(func(p *model.Pool) { p.Disabled = true }), true, z},
 		"disabled, no spare":       {with(func(p *model.Pool) { p.Disabled = true }), false, a},
 		"manual":                   {with(func(p *model.Pool) { p.Manual = true }), true, z},
