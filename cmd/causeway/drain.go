@@ -57,6 +57,9 @@ func (a *agent) runBGP(ctx context.Context) error {
 	defer end()
 	defer context.AfterFunc(ctx, func() {
 		defer end()
+		if a.ended() && a.node != nil && a.node.AwaitShutdown(within) {
+			a.drain.Set(drain.Shutdown, true)
+		}
 		if a.ended() && a.drain.Leaves() {
 			bounded, cancel := context.WithTimeout(within, leaveTime)
 			defer cancel()

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,8 +19,8 @@ const (
 
 // shuttingDown is kubelet's word, among others in the message of the condition Ready, from the moment when logind
 // announces a shutdown until that is cancelled (pkg/kubelet/nodeshutdown/nodeshutdown_manager_linux.go,
-// ShutdownStatus; pkg/kubelet/nodestatus/setters.go, ReadyCondition). It says so before it ends any pod, and only
-// if shutdownGracePeriod is set.
+// ShutdownStatus; pkg/kubelet/nodestatus/setters.go, ReadyCondition). It does so only if shutdownGracePeriod is
+// set, and concurrently with stopping the pods: see AwaitShutdown.
 const shuttingDown = "node is shutting down"
 
 // ShutsDown reports whether kubelet says that the node's host shuts down.
@@ -40,18 +41,62 @@ const askTime = 2 * time.Second
 func (r *Reporter) Replaced() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	pods, err := r.cfg.Clients.Core.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{
-		LabelSelector: "app.kubernetes.io/name=causeway,app.kubernetes.io/component=agent",
-		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", r.cfg.Node).String(),
-	})
+	pods, err := r.agentPods(ctx)
 	if err != nil {
 		r.log.Warn("whether the agent is only replaced is not known; the node leaves", "error", err)
 		return false
 	}
-	for i := range pods.Items {
-		if pods.Items[i].DeletionTimestamp != nil {
+	return slices.ContainsFunc(pods.Items, deleted)
+}
+
+func deleted(p corev1.Pod) bool { return p.DeletionTimestamp != nil }
+
+// agentPods lists the agent's pods on this node.
+func (r *Reporter) agentPods(ctx context.Context) (*corev1.PodList, error) {
+	return r.cfg.Clients.Core.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{
+		LabelSelector: "app.kubernetes.io/name=causeway,app.kubernetes.io/component=agent",
+		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", r.cfg.Node).String(),
+	})
+}
+
+// AwaitShutdown reports whether the host's shutdown is the reason for the agent's SIGTERM. kubelet
+// updates the Node and the pod in other goroutines than the one that stops the pod, so the signal
+// can arrive first. AwaitShutdown therefore waits up to 2 s for either update.
+//
+// It does not wait if the agent has no pod, or if its pod is being deleted, as in an upgrade.
+func (r *Reporter) AwaitShutdown(ctx context.Context) bool { return r.awaitShutdown(ctx, askTime) }
+
+func (r *Reporter) awaitShutdown(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for !r.nodeShutsDown() {
+		pods, err := r.agentPods(ctx)
+		if err != nil || len(pods.Items) == 0 || slices.ContainsFunc(pods.Items, deleted) {
+			return r.nodeShutsDown()
+		}
+		if slices.ContainsFunc(pods.Items, stoppedForShutdown) {
 			return true
 		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(200 * time.Millisecond):
+		}
 	}
-	return false
+	return true
+}
+
+func (r *Reporter) nodeShutsDown() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.node != nil && ShutsDown(r.node)
+}
+
+// stoppedForShutdown recognises the condition that kubelet sets on a pod before it stops the pod
+// (killPods in pkg/kubelet/nodeshutdown/nodeshutdown_manager.go). An eviction has the same reason
+// and another message. An old condition is left from an earlier shutdown.
+func stoppedForShutdown(p corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.DisruptionTarget && c.Status == corev1.ConditionTrue && strings.Contains(c.Message, "imminent node shutdown") &&
+			time.Since(c.LastTransitionTime.Time) < time.Minute
+	})
 }
