@@ -46,6 +46,9 @@ func Place(ctx context.Context, source, bin string) (done []string, err error) {
 	var errs []error
 	for _, name := range Programs {
 		what, err := place(ctx, name, source, bin)
+		if errors.Is(err, fs.ErrPermission) {
+			err = fmt.Errorf("%w; if %s belongs to another user, the container needs the capabilities DAC_OVERRIDE and FOWNER", err, bin)
+		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("program %s: %w", name, err))
 			continue

@@ -265,7 +265,7 @@ func TestPods(t *testing.T) {
 			s.ReadOnlyRootFilesystem == nil, !*s.ReadOnlyRootFilesystem, s.Capabilities == nil, len(s.Capabilities.Drop) != 1:
 			t.Errorf("%s: securityContext %+v", x.Name, s)
 		}
-		if x.Name != "agent" && len(s.Capabilities.Add) != 0 {
+		if want := map[string]string{"install": "[DAC_OVERRIDE FOWNER]", "controller": "[]"}[x.Name]; x.Name != "agent" && fmt.Sprint(s.Capabilities.Add) != want {
 			t.Errorf("%s has the capabilities %v", x.Name, s.Capabilities.Add)
 		}
 		if x.Name == "install" {
