@@ -82,6 +82,7 @@ func (a *agent) warnings() []string {
 	}
 	out = append(out, a.linkWarnings()...)
 	warn("", a.links.Trouble())
+	out = append(out, a.tables.Warnings()...)
 	out = append(out, a.links.ForeignSources(a.snapshot().Felix)...)
 	out = append(out, a.filter.Warnings()...)
 	warn("", a.policyTrouble())

@@ -57,7 +57,7 @@ func (a *agent) explainRoutes(ctx context.Context, q model.RouteQuery) (status.R
 
 // newHop makes what says what this node does with a packet.
 func (a *agent) newHop() *hop.Node {
-	return hop.New(hop.Config{Name: a.o.nodeName, Snapshot: a.snapshot, Policy: a.policy, Routes: a.routes, Told: a.told, Guards: a.filter.Guards, Own: notBarring})
+	return hop.New(hop.Config{Name: a.o.nodeName, Snapshot: a.snapshot, Policy: a.policy, Routes: a.routes, Told: a.told, Guards: a.filter.Guards, Own: notBarring, Tables: a.tables.Tables})
 }
 
 // told names the BGP peers whose route to a prefix is in use.

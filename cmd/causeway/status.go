@@ -21,6 +21,9 @@ func (a *agent) status() status.Status {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	st.Encapsulation.Dropped, st.Encapsulation.Strangers = a.filter.Guard.Dropped(ctx)
+	for _, t := range a.tables.Tables() {
+		st.KernelTables = append(st.KernelTables, status.KernelTable{Name: t.Name, Entries: t.Entries, Limit: t.Limit, Full: t.Full})
+	}
 	return st
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-net/causeway/cni-plugin/install"
 	"github.com/causeway-net/causeway/cni-plugin/server"
 	"github.com/causeway-net/causeway/felix"
+	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/denied"
 	"github.com/causeway-net/causeway/felix/enforce"
@@ -59,6 +60,7 @@ type agent struct {
 	links    *link.Uplinks
 	filter   *packetfilter.Filter
 	firewall firewall.Watch // of the host
+	tables   *capacity.Monitor
 	tunnels  *tunnel.Devices
 	overlay  *overlay.Overlay
 	policy   *enforce.Enforcer
@@ -171,6 +173,7 @@ func (a *agent) newDataplane() (err error) {
 		Changed: func(mtu int) { a.overlay.SetMTU(mtu) }, Interfaces: a.data.policies.SetInterfaces,
 		Tunnels: a.filter.Guard.SetHost, Moved: a.reapply,
 	})
+	a.tables = capacity.New(a.log, a.o.procSys)
 	a.tunnels = tunnel.New(tunnel.Config{Log: a.log, Resync: a.o.resync, ProcSys: a.o.procSys})
 	a.overlay, err = overlay.New(overlay.Config{
 		Log: a.log, Node: a.o.nodeName, Routes: a.routes, Devices: a.tunnels,
@@ -276,6 +279,7 @@ func (a *agent) tasks() []task.Task {
 		}),
 	}
 	ts = append(ts, task.Func("sessions", func(ctx context.Context) error { return a.intent.WatchSessions(ctx, a.bgp.Established) }))
+	ts = append(ts, a.tables)
 	ts = append(ts, a.data.tasks...)
 	ts = append(ts, a.filter.Tasks()...)
 	if a.node != nil {

@@ -30,6 +30,19 @@ groups:
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is not in force."
           description: "causewayctl problems names the reason."
+      - alert: CausewayKernelTableFull
+        expr: "max_over_time(causeway_kernel_table_full[5m]) == 1"
+        labels: {severity: critical}
+        annotations:
+          summary: "The table {{ $labels.table }} of {{ $labels.instance }} is full, and the kernel drops packets."
+          description: "causewayctl status names the sysctl to raise."
+      - alert: CausewayConntrackNearlyFull
+        expr: "causeway_kernel_table_entries{table=\"conntrack\"} > 0.9 * (causeway_kernel_table_limit > 0)"
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The conntrack table of {{ $labels.instance }} is more than 90 % full."
+          description: "Raise net.netfilter.nf_conntrack_max, or conntrack.maxPerCore of kube-proxy."
       - alert: CausewayDrainedForLong
         expr: "causeway_node_drained == 1"
         for: 4h

@@ -10,6 +10,9 @@ tests:
       - {series: 'causeway_node_network_available{instance="n1"}', values: '1x360'}
       - {series: 'causeway_datastore_up{instance="n1"}', values: '1x360'}
       - {series: 'causeway_problems{instance="n1",kind="BGPPeer",namespace="",name="tor",field=".spec.x",effect="ignored"}', values: '1x360'}
+      - {series: 'causeway_kernel_table_full{instance="n1",table="conntrack"}', values: '0x360'}
+      - {series: 'causeway_kernel_table_entries{instance="n1",table="conntrack"}', values: '800x360'}
+      - {series: 'causeway_kernel_table_limit{instance="n1",table="conntrack"}', values: '1000x360'}
       - {series: 'causeway_node_drained{instance="n1"}', values: '0x360'}
       - {series: 'causeway_node_address_changes_total{instance="n1"}', values: '0x360'}
       - {series: 'causeway_bgp_peer_established{instance="n1",peer="192.0.2.1"}', values: '1x360'}
@@ -65,6 +68,9 @@ tests:
       - {series: 'causeway_datastore_up{instance="n1"}', values: '0x360'}
       - {series: 'causeway_problems{instance="n1",kind="BGPPeer",namespace="",name="tor",field="",effect="disabled"}', values: '1x360'}
       - {series: 'causeway_problems{instance="n2",kind="BGPPeer",namespace="",name="tor",field="",effect="disabled"}', values: '1x360'}
+      - {series: 'causeway_kernel_table_full{instance="n1",table="neighbour_ipv4"}', values: '0x307 1 0x50'}
+      - {series: 'causeway_kernel_table_entries{instance="n1",table="conntrack"}', values: '950x360'}
+      - {series: 'causeway_kernel_table_limit{instance="n1",table="conntrack"}', values: '1000x360'}
       - {series: 'causeway_node_drained{instance="n2"}', values: '1x360'}
       - {series: 'causeway_node_address_changes_total{instance="n1"}', values: '0x305 1x60'}
       - {series: 'causeway_bgp_peer_established{instance="n1",peer="192.0.2.1"}', values: '0x360'}
@@ -109,6 +115,8 @@ tests:
           - {labels: '{alertname="CausewayNetworkUnavailable"}', value: 1}
           - {labels: '{alertname="CausewayDatastoreDown"}', value: 1}
           - {labels: '{alertname="CausewayObjectNotInForce"}', value: 1}
+          - {labels: '{alertname="CausewayKernelTableFull"}', value: 1}
+          - {labels: '{alertname="CausewayConntrackNearlyFull"}', value: 1}
           - {labels: '{alertname="CausewayDrainedForLong"}', value: 1}
           - {labels: '{alertname="CausewayNodeAddressChanged"}', value: 1}
           - {labels: '{alertname="CausewayBGPPeerDown"}', value: 1}

@@ -21,6 +21,9 @@ func (p *packet) route(ctx context.Context) (err error) {
 	w := &p.way
 	prefix, known := p.cfg.Routes.Match(p.q.To)
 	switch {
+	case w.Sysctl != "":
+		p.stop("route", "set it to 1, and find the program that resets it, such as systemd-sysctl with a file in /etc/sysctl.d", "the host does not forward: %s is 0", w.Sysctl)
+		return nil
 	case w.Refused != "":
 		p.refused(prefix, known)
 		return nil

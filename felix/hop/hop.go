@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/firewall"
 	"github.com/causeway-net/causeway/felix/lookup"
 	"github.com/causeway-net/causeway/felix/policy"
@@ -29,7 +30,7 @@ type Routes interface {
 	Explain(netip.Prefix) *model.KernelRoute
 }
 
-// Config holds what a Node knows. All of it is required.
+// Config holds what a Node knows. All of it is required, unless a field is marked optional.
 type Config struct {
 	Name     string
 	Snapshot func() *model.Snapshot
@@ -41,6 +42,8 @@ type Config struct {
 	Guards func() [2]model.EncapGuard
 	// Own are the tables of nftables that are no firewall of the host.
 	Own []string
+	// Tables returns the state of the conntrack and neighbour tables. Optional.
+	Tables func() []capacity.Table
 }
 
 // Node answers for this node.
@@ -75,7 +78,7 @@ func (n *Node) Ask(ctx context.Context, q explain.Question) (*explain.Hop, error
 	if p.rules, err = firewall.ReadWay(ctx, q.To.Is6(), n.cfg.Own...); err != nil {
 		return nil, fmt.Errorf("the host's firewall: %w", err)
 	}
-	for _, step := range []func(context.Context) error{p.enter, p.routeToService, p.service, p.route, p.guard, p.policy, p.firewall, p.leave} {
+	for _, step := range []func(context.Context) error{p.enter, p.routeToService, p.service, p.route, p.guard, p.policy, p.fullTables, p.firewall, p.leave} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

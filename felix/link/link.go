@@ -233,7 +233,7 @@ func (u *Uplinks) Run(ctx context.Context) error {
 	return u.loop.Run(ctx)
 }
 
-func (u *Uplinks) apply(context.Context, bool) error {
+func (u *Uplinks) apply(_ context.Context, resync bool) error {
 	u.mu.Lock()
 	nodeAddrs, routed, named, pattern := u.addrs, u.routed, u.named, u.pattern
 	u.mu.Unlock()
@@ -261,6 +261,8 @@ func (u *Uplinks) apply(context.Context, bool) error {
 	if u.readSysctl("net/ipv6/conf/all/forwarding") != "" { // IPv6 may be compiled out or disabled at boot
 		errs = append(errs, u.setSysctl("net/ipv6/conf/all/forwarding", "1"))
 	}
+	carriers, _ := uplinks(seen, nodeAddrs, routed, nil) // the pattern selects links for the MTU only
+	errs = append(errs, u.forwardOnLinks(seen, carriers, resync))
 
 	err = errors.Join(errs...)
 	u.mu.Lock()

@@ -27,6 +27,9 @@ func (u *Uplinks) listen(ctx context.Context, running *sync.WaitGroup, routes bo
 	if err != nil {
 		return err
 	}
+	if err := u.watchForwarding(ctx, running); err != nil {
+		return err
+	}
 	err = follow(ctx, running, u, "addresses",
 		func(ch chan netlink.AddrUpdate, stop chan struct{}, lost func(error)) error {
 			return netlink.AddrSubscribeWithOptions(ch, stop, netlink.AddrSubscribeOptions{ErrorCallback: lost})

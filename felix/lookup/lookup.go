@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -24,6 +22,8 @@ const NoRoute = "there is no route"
 type Way struct {
 	// Refused says why there is none; nothing else is said then.
 	Refused string
+	// Sysctl is the forwarding setting that is off, if that is the reason of Refused.
+	Sysctl string
 	// Local: the packet is for the host itself.
 	Local bool
 	// Route is what matched, the zero Prefix where the packet is refused, and Table where it stands; 0: in the main one.
@@ -117,6 +117,9 @@ func (k *Kernel) Ask(from, to netip.Addr, in string) (w Way, err error) {
 	routes, err := k.nl.RouteGetWithOptions(to.AsSlice(), &o)
 	if no := unix.Errno(0); errors.As(err, &no) {
 		w.Refused = refusal(no)
+		if no == unix.EHOSTUNREACH && in != "" {
+			w.Sysctl = forwardingOff(in, to.Is6())
+		}
 		if no == unix.EINVAL && in != "" {
 			// The kernel says the same of blackhole routes and of sources that it does not believe.
 			if _, err := k.nl.RouteGet(to.AsSlice()); !errors.Is(err, no) {
@@ -147,8 +150,10 @@ func (k *Kernel) Ask(from, to netip.Addr, in string) (w Way, err error) {
 	if via, ok := r.Via.(*netlink.Via); ok {
 		w.Neighbour = addr(via.Addr)
 	}
-	if to.Is6() && in != "" && !forwards6() {
-		w.Refused = "the host forwards no IPv6 (net.ipv6.conf.all.forwarding is 0)"
+	if to.Is6() && in != "" { // the kernel's answer does not depend on the setting
+		if w.Sysctl = forwardingOff(in, true); w.Sysctl != "" {
+			w.Refused = "the host forwards no IPv6 (net.ipv6.conf.all.forwarding is 0)"
+		}
 	}
 	if own, err := k.nl.RouteGet(to.AsSlice()); err == nil && len(own) > 0 {
 		w.Source = addr(own[0].Src)
@@ -235,12 +240,6 @@ func (k *Kernel) remote(index int, mac net.HardwareAddr) (netip.Addr, error) {
 		}
 	}
 	return netip.Addr{}, nil
-}
-
-// forwards6 reports whether the host forwards IPv6: the kernel's answer does not depend on it.
-func forwards6() bool {
-	b, err := os.ReadFile("/proc/sys/net/ipv6/conf/all/forwarding")
-	return err != nil || strings.TrimSpace(string(b)) != "0"
 }
 
 func family(a netip.Addr) int {

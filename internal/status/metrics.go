@@ -51,6 +51,9 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 		descBFDUp, descBFDLosses, descBFDDetection} {
 		ch <- d
 	}
+	for _, d := range []*prometheus.Desc{descTableEntries, descTableLimit, descTableFull} {
+		ch <- d
+	}
 	for _, d := range policyDescs {
 		ch <- d
 	}
@@ -117,6 +120,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		gauge(descPeerRoutes, float64(p.Advertised), addr, "advertised")
 	}
 	gauge(descServices, float64(st.ServiceRoutes))
+	collectTables(ch, st.KernelTables)
 	collectPolicy(ch, st.Policy)
 	if c.policy != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), counting)

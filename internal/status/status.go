@@ -41,6 +41,7 @@ type Status struct {
 	Adverts       []netip.Prefix   `json:"adverts,omitempty"`
 	ServiceRoutes int              `json:"serviceRoutes,omitempty"` // of Adverts, those to Services
 	Routes        Routes           `json:"routes"`
+	KernelTables  []KernelTable    `json:"kernelTables,omitempty"`
 
 	Encapsulation Encapsulation `json:"encapsulation,omitzero"`
 	Policy        Policy        `json:"policy,omitzero"`

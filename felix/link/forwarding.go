@@ -1,0 +1,98 @@
+package link
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/nlmsg"
+)
+
+// podLinkPrefix begins the name of the host's end of a pod's link.
+const podLinkPrefix = "cali"
+
+// netconfaForwarding is NETCONFA_FORWARDING of include/uapi/linux/netconf.h.
+const netconfaForwarding = 2
+
+// forwardOnLinks switches forwarding on for the uplinks and, with pods, for the pods' links.
+// An operator may have switched it off for other links on purpose.
+//
+// A link's IPv4 setting decides whether packets that arrive there are forwarded. Its IPv6
+// setting only sets the router flag in neighbour advertisements, which matters to pods.
+func (u *Uplinks) forwardOnLinks(seen []seenLink, uplinks []string, pods bool) error {
+	var errs []error
+	for _, l := range seen {
+		var families []string
+		if slices.Contains(uplinks, l.Name) {
+			families = []string{"ipv4"}
+		} else if pods && l.Kind == "veth" && strings.HasPrefix(l.Name, podLinkPrefix) {
+			families = []string{"ipv4", "ipv6"}
+		}
+		for _, family := range families {
+			name := "net/" + family + "/conf/" + l.Name + "/forwarding"
+			if u.readSysctl(name) != "0" {
+				continue
+			}
+			if err := u.setSysctl(name, "1"); !errors.Is(err, fs.ErrNotExist) { // the link was deleted
+				errs = append(errs, err)
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// watchForwarding starts a resync whenever forwarding is switched off, globally or for a link.
+func (u *Uplinks) watchForwarding(ctx context.Context, running *sync.WaitGroup) error {
+	return follow(ctx, running, u, "sysctls", subscribeNetconf, func(message []byte) bool {
+		if forwardingOff(message) {
+			u.loop.PokeResync()
+		}
+		return false
+	})
+}
+
+// subscribeNetconf sends the body of each RTM_NEWNETCONF to ch. It closes ch when stop is closed
+// or a notification was lost.
+func subscribeNetconf(ch chan []byte, stop chan struct{}, lost func(error)) error {
+	s, err := nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_IPV4_NETCONF, unix.RTNLGRP_IPV6_NETCONF)
+	if err != nil {
+		return err
+	}
+	go func() {
+		<-stop
+		s.Close()
+	}()
+	go func() {
+		defer close(ch)
+		for {
+			messages, _, err := s.Receive()
+			if err != nil {
+				lost(err)
+				return
+			}
+			for _, m := range messages {
+				if m.Header.Type == unix.RTM_NEWNETCONF {
+					ch <- m.Data
+				}
+			}
+		}
+	}()
+	return nil
+}
+
+func forwardingOff(message []byte) bool {
+	const header = 4 // struct netconfmsg, padded
+	for kind, data := range nlmsg.Attributes(message[min(header, len(message)):]) {
+		if kind == netconfaForwarding && len(data) == 4 {
+			return binary.NativeEndian.Uint32(data) == 0
+		}
+	}
+	return false
+}

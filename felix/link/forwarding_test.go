@@ -1,0 +1,50 @@
+package link
+
+import (
+	"net/netip"
+	"os"
+	"testing"
+	"time"
+)
+
+// TestForwardingRepaired switches forwarding off in each place. The rig's resync is an hour, so
+// only the kernel's notification can start the repair.
+func TestForwardingRepaired(t *testing.T) {
+	if !inNamespace(t) {
+		return
+	}
+	r := start(t, "none", "none", time.Second)
+	r.ip("link add up0 type veth peer name other0")
+	r.ip("link add cali0 type veth peer name pod0")
+	r.ip("address add 192.0.2.1/24 dev up0")
+	r.u.SetNodeAddrs(netip.MustParseAddr("192.0.2.1"))
+	switchOff := func(name string) {
+		t.Helper()
+		if err := os.WriteFile("/proc/sys/"+name, []byte("0"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	repaired := func(name string) {
+		t.Helper()
+		switchOff(name)
+		for deadline := time.Now().Add(patience); r.u.readSysctl(name) != "1"; time.Sleep(time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("%s stays 0", name)
+			}
+		}
+	}
+	for range 2 { // the links' own notifications may cause the first repair
+		for _, name := range []string{
+			"net/ipv4/ip_forward", "net/ipv4/conf/all/forwarding", "net/ipv6/conf/all/forwarding",
+			"net/ipv4/conf/cali0/forwarding", "net/ipv6/conf/cali0/forwarding", "net/ipv4/conf/up0/forwarding",
+		} {
+			repaired(name)
+		}
+	}
+	const foreign = "net/ipv4/conf/other0/forwarding"
+	switchOff(foreign)
+	repaired("net/ipv4/conf/cali0/forwarding")
+	if got := r.u.readSysctl(foreign); got != "0" {
+		t.Errorf("%s is %s: the link is neither an uplink nor a pod's", foreign, got)
+	}
+}
