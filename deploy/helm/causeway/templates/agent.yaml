@@ -50,7 +50,9 @@ spec:
             runAsUser: 0
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            capabilities:
+              drop: [ALL]
+              add: [DAC_OVERRIDE, FOWNER] # the host's directory may belong to another user
           volumeMounts:
             - {name: cni-bin, mountPath: /host/opt/cni/bin}
       containers:
