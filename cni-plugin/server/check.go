@@ -54,9 +54,11 @@ func (s *Server) check(ctx context.Context, r *request) error {
 	if len(record) > 0 {
 		return differs(CodeRecord, record...)
 	}
-	mac, err := net.ParseMAC(cmp.Or(prevMAC(r, prev), ep.ContainerMAC))
-	if err != nil {
-		return fmt.Errorf("attachment %s: hardware address: %w", r.key, err)
+	var mac net.HardwareAddr // a restored endpoint has none
+	if text := cmp.Or(prevMAC(r, prev), ep.ContainerMAC); text != "" {
+		if mac, err = net.ParseMAC(text); err != nil {
+			return fmt.Errorf("attachment %s: hardware address: %w", r.key, err)
+		}
 	}
 	found, err := s.wirer.Check(veth.Spec{
 		HostName: ep.HostInterface, PodName: r.IfName, NetNS: r.ns, Owner: r.owner(), Addresses: ep.Addresses, MTU: ep.MTU, MAC: mac,
@@ -86,13 +88,14 @@ func (s *Server) check(ctx context.Context, r *request) error {
 
 // checkRecord compares the record with what this request says of the attachment.
 func checkRecord(r *request, ep model.Endpoint, inode uint64) (what []string) {
-	if ep.NetNSInode != inode {
+	restored := ep.NetNSInode == 0 // from its link, after the journal was lost: it has no inode and no digest
+	if !restored && ep.NetNSInode != inode {
 		what = append(what, fmt.Sprintf("network namespace: is %d, want %d", inode, ep.NetNSInode))
 	}
 	if ep.Network != r.conf.Name {
 		what = append(what, fmt.Sprintf("network: the record says %q, the network configuration %q", ep.Network, r.conf.Name))
 	}
-	if ep.SettingsDigest != r.conf.digest() {
+	if !restored && ep.SettingsDigest != r.conf.digest() {
 		what = append(what, "network configuration: name or mtu has been changed since the pod was attached")
 	}
 	return what

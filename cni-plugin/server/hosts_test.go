@@ -162,3 +162,33 @@ func TestTwoInterfaces(t *testing.T) {
 		})
 	}
 }
+
+// TestLostRecord covers an endpoint that was restored from its link, and an ADD that is repeated
+// after its record was lost.
+func TestLostRecord(t *testing.T) {
+	r := newRig(t)
+	r.start()
+	ns := sandbox.Pod(t)
+	l, rt := r.list("1.1.0", ""), runtime("c1", ns)
+	r.add(l, rt)
+	r.ipam.mu.Lock()
+	for key, ep := range r.ipam.eps {
+		ep.NetNSInode, ep.SettingsDigest, ep.ContainerMAC = 0, "", ""
+		r.ipam.eps[key] = ep
+	}
+	r.ipam.mu.Unlock()
+	if err := r.check(l, rt); err != nil {
+		t.Errorf("CHECK of a restored endpoint: %v", err)
+	}
+	r.ipam.mu.Lock()
+	clear(r.ipam.eps)
+	r.ipam.mu.Unlock()
+	r.add(l, rt)
+	if out := sandbox.In(t, ns, "ip", "-o", "address", "show", "dev", "eth0", "scope", "global"); strings.Count(out, "\n") != 2 || !strings.Contains(out, "10.9.0.2/32") {
+		t.Errorf("want only the new addresses:\n%s", out)
+	}
+	if err := r.check(l, rt); err != nil {
+		t.Errorf("CHECK after the second ADD: %v", err)
+	}
+	r.del(l, rt)
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/vishvananda/netlink"
@@ -138,6 +139,11 @@ func (w *Wirer) setPod(s *Spec, hostEnd netlink.Link, l *Link) error {
 	if err := pod.setLink(index, true, afSpec{}, attrs...); err != nil {
 		return fmt.Errorf("setting it up: %w", err)
 	}
+	if !l.Created {
+		if err := removeOtherAddresses(pod, end, s.Addresses); err != nil {
+			return err
+		}
+	}
 	for _, a := range s.Addresses {
 		if err := addAddress(pod, end, single(a)); err != nil {
 			return err
@@ -184,6 +190,24 @@ func addAddress(s *socket, l netlink.Link, p netip.Prefix) error {
 	}
 	if err := s.AddrReplace(l, a); err != nil {
 		return fmt.Errorf("address %s: %w", p, err)
+	}
+	return nil
+}
+
+// removeOtherAddresses removes the /32 and /128 addresses of an earlier ADD whose record was
+// lost. IPAM may give them to another pod.
+func removeOtherAddresses(s *socket, l netlink.Link, keep []netip.Addr) error {
+	list, err := nlmsg.Repeat(func() ([]netlink.Addr, error) { return s.AddrList(l, netlink.FAMILY_ALL) })
+	if err != nil {
+		return fmt.Errorf("listing addresses: %w", err)
+	}
+	for _, a := range list {
+		if ones, bits := a.Mask.Size(); ones != bits || !a.IP.IsGlobalUnicast() || slices.Contains(keep, addr(a.IP)) {
+			continue
+		}
+		if err := s.AddrDel(l, &a); err != nil {
+			return fmt.Errorf("removing address %s: %w", a.IPNet, err)
+		}
 	}
 	return nil
 }
