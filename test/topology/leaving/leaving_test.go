@@ -70,6 +70,7 @@ router bgp 65001
  neighbor NODES peer-group
  neighbor NODES remote-as 64512
  neighbor NODES advertisement-interval 0
+ neighbor NODES ttl-security hops 1
  neighbor NODES bfd
  bgp listen range 10.30.0.0/16 peer-group NODES
  address-family ipv4 unicast
@@ -104,7 +105,7 @@ spec: {asNumber: 64512, nodeToNodeMeshEnabled: false}
 apiVersion: projectcalico.org/v3
 kind: BGPPeer
 metadata: {name: tor}
-spec: {peerIP: 10.30.N.1, asNumber: 65001, failureDetectionMode: BFDIfDirectlyConnected}
+spec: {peerIP: 10.30.N.1, asNumber: 65001, ttlSecurity: 1, failureDetectionMode: BFDIfDirectlyConnected}
 `
 
 var service = netip.MustParseAddr("198.51.100.7")
@@ -245,6 +246,7 @@ func (f *fixture) boot(node string) {
 }
 
 // watched waits until BFD watches the paths between ToR and nodes.
+// FRR uses the multihop port here, because of ttl-security.
 func (f *fixture) watched() {
 	f.t.Helper()
 	for name := range other {
