@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/causeway-net/causeway/bgp/child"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 // reads are the calls that change nothing. Every other call, known or not, is a write.
@@ -40,7 +41,7 @@ var reads = map[string]bool{
 type guard struct {
 	token  string
 	open   bool // everyone who reaches the socket may write
-	limits *prefixLimits
+	limits *erratum.PrefixLimits
 	feed   *feed
 	log    *slog.Logger
 }
@@ -81,7 +82,7 @@ func (g guard) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, n
 		return nil, err
 	}
 	defer g.survive(info.FullMethod, &err)
-	resp, err = g.limits.call(req, func(req any) (any, error) { return next(ctx, req) })
+	resp, err = g.limits.Call(req, func(req any) (any, error) { return next(ctx, req) })
 	redact(resp)
 	return resp, err
 }

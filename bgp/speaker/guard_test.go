@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/causeway-net/causeway/bgp/child"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 const secret = "s3cr3t"
@@ -39,7 +40,7 @@ func methods() map[string]protoreflect.MethodDescriptor {
 
 // TestEveryCallIsJudged: what is not a read by its name is refused without the token.
 func TestEveryCallIsJudged(t *testing.T) {
-	g := guard{token: "right", limits: newPrefixLimits(), log: slog.New(slog.DiscardHandler)}
+	g := guard{token: "right", limits: erratum.NewPrefixLimits(), log: slog.New(slog.DiscardHandler)}
 	with := func(tokens ...string) context.Context {
 		md := metadata.MD{}
 		md.Append(child.TokenKey, tokens...)
@@ -207,7 +208,7 @@ func TestRoutesCostNothing(t *testing.T) {
 
 // TestPanicOfACall becomes the caller's error.
 func TestPanicOfACall(t *testing.T) {
-	g := guard{open: true, limits: newPrefixLimits(), log: slog.New(slog.DiscardHandler)}
+	g := guard{open: true, limits: erratum.NewPrefixLimits(), log: slog.New(slog.DiscardHandler)}
 	_, err := g.unary(context.Background(), nil, &grpc.UnaryServerInfo{FullMethod: "/apipb.GobgpApi/ListPath"},
 		func(context.Context, any) (any, error) { panic("boom") })
 	if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "boom") {

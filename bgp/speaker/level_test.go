@@ -14,6 +14,8 @@ import (
 	"github.com/osrg/gobgp/v3/pkg/log"
 	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
 	"github.com/osrg/gobgp/v3/pkg/server"
+
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 // countingLog signals each received UPDATE.
@@ -44,7 +46,7 @@ func TestRefusedRouteIsNoWarning(t *testing.T) {
 	defer cancel()
 	var out bytes.Buffer
 	l := &countingLog{bgpLog: newLog(&out, slog.LevelWarn), updates: make(chan struct{}, 1)}
-	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{newPrefixLimits()}))
+	srv := server.NewBgpServer(server.LoggerOption(l), server.TimingHookOption(afterwards{erratum.NewPrefixLimits()}))
 	go srv.Serve()
 	t.Cleanup(srv.Stop)
 	startBGP(ctx, t, srv, true)

@@ -15,6 +15,7 @@ import (
 	"github.com/osrg/gobgp/v3/pkg/server"
 
 	"github.com/causeway-net/causeway/bgp/child"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 // bgpLog is GoBGP's logger: slog lines for the agent, and the place where goroutines that work
@@ -152,7 +153,7 @@ const maxLabels = 1024
 
 // afterwards takes the label off the server goroutine when it is done with one thing.
 type afterwards struct {
-	limits *prefixLimits
+	limits *erratum.PrefixLimits
 }
 
 func (a afterwards) Observe(op server.FSMOperation, took, waited time.Duration) {

@@ -70,7 +70,7 @@ func Run(ctx context.Context, opts Options) error {
 	syscall.Umask(0o177) // the socket becomes 0600
 
 	log := newLog(opts.Stderr, in.LogLevel)
-	limits := newPrefixLimits()
+	limits := erratum.NewPrefixLimits()
 	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, feed: newFeed(), log: log.slog}
 	sessions := erratum.NewSessions(log)
 	routes := erratum.NewRoutes()
@@ -92,7 +92,7 @@ func Run(ctx context.Context, opts Options) error {
 	sessions.Attach(srv)
 	tap(srv, g.feed)
 	go srv.Serve() // for as long as the process lives; GoBGP has no way to end it
-	go limits.run(ctx, srv)
+	go limits.Run(ctx, srv)
 	go routes.Run(ctx, srv, func(paths []*api.Path) { g.feed.event(tableEvent(paths)) }, log.slog)
 
 	if err := awaitListener(ctx, log.failed); err != nil {

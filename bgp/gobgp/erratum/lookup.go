@@ -67,7 +67,7 @@ func (r *Routes) correct(ctx context.Context, rib RIB, multipath func([]*api.Pat
 	for prefix, routes := range table {
 		if _, changed := r.dirty[prefix]; !changed { // else the result may be outdated, and another lookup follows
 			shadows = append(shadows, r.shadows(prefix, routes)...)
-			best = append(best, r.med.correct(prefix, routes, r.asn)...)
+			best = append(best, r.ecmp.correct(prefix, routes, r.asn)...)
 		}
 	}
 	if len(best) > 0 {

@@ -12,22 +12,26 @@ import (
 // ASes when it selects ECMP paths. Best path selection does not (RFC 4271, section 9.1.2.2 c). The ECMP set is then
 // the paths that have the MED of the oldest path, even if that is the highest.
 //
-// The correction computes the ECMP set from the Loc-RIB. It costs a lookup for each changed prefix, so it starts only
-// after a MED and paths of two neighbour ASes have been received.
+// Path.Compare also adds a path with LLGR_STALE to the ECMP set of a path without it (RFC 9494, section 4.4).
 //
-// Test: TestMultipathMED.
+// The correction computes the ECMP set from the Loc-RIB. It costs a lookup for each changed prefix, so it starts only
+// after a MED and paths of two neighbour ASes have been received, or LLGR_STALE.
+//
+// Tests: TestMultipathMED, TestMultipathStale.
 
-type medState struct {
+type multipathState struct {
 	seen      bool   // a MED other than 0 was received
 	firstAS   uint32 // the first neighbour AS that was received
 	otherAS   bool
+	stale     bool                      // LLGR_STALE was received
 	corrected map[netip.Prefix]struct{} // prefixes whose last reported ECMP set differs from GoBGP's
 }
 
-func (m *medState) active() bool { return m.seen && m.otherAS }
+func (m *multipathState) active() bool { return m.seen && m.otherAS || m.stale }
 
-func (m *medState) observe(u update) {
+func (m *multipathState) observe(u update) {
 	m.seen = m.seen || medOf(u.attrs) != 0
+	m.stale = m.stale || isStale(u.attrs)
 	switch asn := neighborAS(u.attrs); {
 	case m.firstAS == 0:
 		m.firstAS = asn
@@ -37,7 +41,7 @@ func (m *medState) observe(u update) {
 }
 
 // correct returns the ECMP set of a prefix, or nil if the last event of GoBGP is right.
-func (m *medState) correct(prefix netip.Prefix, routes []route, ownAS uint32) (set []*api.Path) {
+func (m *multipathState) correct(prefix netip.Prefix, routes []route, ownAS uint32) (set []*api.Path) {
 	_, wasCorrected := m.corrected[prefix]
 	delete(m.corrected, prefix)
 	if !m.active() || len(routes) == 0 || local(routes[0].Path) {
@@ -46,6 +50,8 @@ func (m *medState) correct(prefix netip.Prefix, routes []route, ownAS uint32) (s
 	best := routes[0]
 	rank := rankOf(best, ownAS)
 	equal := slices.DeleteFunc(slices.Clone(routes), func(x route) bool { return local(x.Path) || rankOf(x, ownAS) != rank })
+	all := len(equal)
+	equal = slices.DeleteFunc(equal, func(x route) bool { return isStale(x.attrs) != isStale(best.attrs) })
 	lowest := map[uint32]uint32{} // MED by neighbour AS
 	for _, x := range equal {
 		asn, med := neighborAS(x.attrs), medOf(x.attrs)
@@ -53,7 +59,7 @@ func (m *medState) correct(prefix netip.Prefix, routes []route, ownAS uint32) (s
 			lowest[asn] = med
 		}
 	}
-	differs := false
+	differs := len(equal) < all
 	for _, x := range equal {
 		med := medOf(x.attrs)
 		member := med == lowest[neighborAS(x.attrs)]
@@ -93,6 +99,11 @@ func rankOf(x route, ownAS uint32) rank {
 		}
 	}
 	return out
+}
+
+func isStale(attrs []bgp.PathAttributeInterface) bool {
+	a := find[*bgp.PathAttributeCommunities](attrs)
+	return a != nil && slices.Contains(a.Value, uint32(bgp.COMMUNITY_LLGR_STALE))
 }
 
 // medOf returns the MED. A missing one counts as 0.

@@ -70,8 +70,12 @@ func newRouteLab(t *testing.T, corrected bool) *routeLab {
 	routes := NewRoutes()
 	options := []server.ServerOption{server.GrpcListenAddress(socket), server.LoggerOption(quiet)}
 	if corrected {
+		limits := NewPrefixLimits()
+		limit := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+			return limits.Call(req, func(req any) (any, error) { return next(ctx, req) })
+		}
 		options = append(options, server.LoggerOption(routeLogger{quiet, routes}),
-			server.GrpcOption([]grpc.ServerOption{grpc.UnaryInterceptor(routes.Unary), grpc.StreamInterceptor(routes.Stream)}))
+			server.GrpcOption([]grpc.ServerOption{grpc.ChainUnaryInterceptor(limit, routes.Unary), grpc.StreamInterceptor(routes.Stream)}))
 	}
 	srv := server.NewBgpServer(options...)
 	go srv.Serve()

@@ -35,7 +35,7 @@ type Routes struct {
 	rescan     bool                      // Run must look up all prefixes
 	withdrawn  map[bgp.AddrPrefixInterface]struct{}
 	advertised advertised
-	med        medState
+	ecmp       multipathState
 }
 
 // neighbor is a peer that was added over the API.
@@ -60,7 +60,7 @@ type pathKey struct {
 func NewRoutes() *Routes {
 	return &Routes{
 		wake: make(chan struct{}, 1), peers: map[netip.Addr]*neighbor{}, dirty: map[netip.Prefix]struct{}{},
-		advertised: advertised{}, med: medState{corrected: map[netip.Prefix]struct{}{}},
+		advertised: advertised{}, ecmp: multipathState{corrected: map[netip.Prefix]struct{}{}},
 	}
 }
 
@@ -86,7 +86,7 @@ func (r *Routes) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	case *api.DeletePeerRequest:
 		r.setPeer(q.Address, nil)
 	case *api.ResetPeerRequest:
-		if q.Soft && q.Direction != api.ResetPeerRequest_OUT && r.med.active() {
+		if q.Soft && q.Direction != api.ResetPeerRequest_OUT && r.ecmp.active() {
 			r.rescan = true // GoBGP logs nothing about a path that the import policy accepts for the first time
 			r.wakeUp()
 		}
@@ -203,7 +203,7 @@ func (r *Routes) receivedUpdate(f log.Fields) {
 			return
 		}
 	}
-	if r.med.observe(u); r.med.active() {
+	if r.ecmp.observe(u); r.ecmp.active() {
 		for _, nlri := range u.announced {
 			r.markDirty(prefixOf(nlri))
 		}
@@ -215,7 +215,7 @@ func (r *Routes) pathRemoved(f log.Fields) {
 	setShadowID(f)
 	key, _ := f["Key"].(string)
 	prefix, _ := netip.ParsePrefix(key)
-	if r.med.active() || slices.ContainsFunc(r.advertised[prefix], func(a advertisement) bool { return a.id != 0 }) {
+	if r.ecmp.active() || slices.ContainsFunc(r.advertised[prefix], func(a advertisement) bool { return a.id != 0 }) {
 		r.markDirty(prefix)
 	}
 }
@@ -224,7 +224,7 @@ func (r *Routes) pathRemoved(f log.Fields) {
 func (r *Routes) BestChanged(prefix netip.Prefix) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.med.active() || len(r.advertised[prefix]) > 0 {
+	if r.ecmp.active() || len(r.advertised[prefix]) > 0 {
 		r.markDirty(prefix)
 	}
 }

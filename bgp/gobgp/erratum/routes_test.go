@@ -328,3 +328,20 @@ func TestOwnRouteWins(t *testing.T) {
 		l.expect("the route at the peer that also advertises it", external.pathsOf(prefix4), "[]", "[(64512)]")
 	})
 }
+
+func TestMultipathStale(t *testing.T) {
+	bothWays(t, func(l *routeLab) {
+		fresh, stale := l.peer(65001), l.peer(65001)
+		fresh.announce(prefix4, fresh.ownPath())
+		stale.announce(prefix4, stale.ownPath(), communities(uint32(bgp.COMMUNITY_LLGR_STALE)))
+		l.expect("sources", l.sourcesOf(prefix4), "[127.0.0.2 127.0.0.3]", "[127.0.0.2]")
+	})
+}
+
+// TestPrefixLimitIsDeferred: GoBGP counts at each UPDATE if it has a limit, so it must not have one below the limit.
+func TestPrefixLimitIsDeferred(t *testing.T) {
+	bothWays(t, func(l *routeLab) {
+		p := l.peer(65001, func(p *api.Peer) { p.AfiSafis[0].PrefixLimits = &api.PrefixLimit{Family: unicast[0], MaxPrefixes: 10} })
+		l.expect("the limit in GoBGP", func() any { return p.state().AfiSafis[0].GetPrefixLimits().GetMaxPrefixes() }, "10", "0")
+	})
+}

@@ -1,4 +1,4 @@
-package speaker
+package erratum
 
 import (
 	"context"
@@ -12,13 +12,17 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// prefixLimits enforces the peers' prefix limits. GoBGP counts all routes of a peer at each of its
-// UPDATEs (doPrefixLimit in its pkg/server/peer.go), so that the cost of a table grows with the
-// square of its size. It is therefore told a limit only when that is exceeded, which it checks at
-// once and then ends the session as it always does; until then the routes are counted here, now
-// and then.
-type prefixLimits struct {
-	srv  peerServer
+// Upstream defect: GoBGP v3.37.0, pkg/server/peer.go, doPrefixLimit, counts all routes of a peer at each UPDATE. The
+// time to load a table grows with the square of its size.
+//
+// The correction counts the routes periodically, and gives GoBGP a limit only when it is exceeded. GoBGP then ends
+// the session.
+//
+// Tests: TestPrefixLimitIsDeferred, TestPrefixLimits.
+
+// PrefixLimits enforces the peers' prefix limits in the speaker process.
+type PrefixLimits struct {
+	srv  PeerServer
 	seen atomic.Int32  // messages from peers since the last count
 	wake chan struct{} // at the first of them, and when there are many
 
@@ -26,8 +30,8 @@ type prefixLimits struct {
 	peers map[netip.Addr]*api.Peer
 }
 
-// peerServer is what it needs of GoBGP.
-type peerServer interface {
+// PeerServer is the part of GoBGP's server that PrefixLimits uses.
+type PeerServer interface {
 	ListPeer(ctx context.Context, r *api.ListPeerRequest, fn func(*api.Peer)) error
 	UpdatePeer(ctx context.Context, r *api.UpdatePeerRequest) (*api.UpdatePeerResponse, error)
 }
@@ -40,12 +44,13 @@ const (
 	countShare = 100
 )
 
-func newPrefixLimits() *prefixLimits {
-	return &prefixLimits{wake: make(chan struct{}, 1), peers: map[netip.Addr]*api.Peer{}}
+// NewPrefixLimits returns PrefixLimits without peers.
+func NewPrefixLimits() *PrefixLimits {
+	return &PrefixLimits{wake: make(chan struct{}, 1), peers: map[netip.Addr]*api.Peer{}}
 }
 
 // Observe is called by GoBGP's server goroutine after each thing it did.
-func (l *prefixLimits) Observe(op server.FSMOperation, _, _ time.Duration) {
+func (l *PrefixLimits) Observe(op server.FSMOperation, _, _ time.Duration) {
 	if op != server.FSMMessage {
 		return
 	}
@@ -57,8 +62,8 @@ func (l *prefixLimits) Observe(op server.FSMOperation, _, _ time.Duration) {
 	}
 }
 
-// call makes a gRPC call, and keeps the limits in it from GoBGP.
-func (l *prefixLimits) call(req any, next func(req any) (any, error)) (any, error) {
+// Call makes a gRPC call, and keeps the limits in it from GoBGP.
+func (l *PrefixLimits) Call(req any, next func(req any) (any, error)) (any, error) {
 	var address string
 	var peer *api.Peer // as asked for
 	switch q := req.(type) {
@@ -114,8 +119,8 @@ func unlimited(p *api.Peer) *api.Peer {
 	return out
 }
 
-// run counts until ctx is done.
-func (l *prefixLimits) run(ctx context.Context, srv peerServer) {
+// Run counts until ctx is done.
+func (l *PrefixLimits) Run(ctx context.Context, srv PeerServer) {
 	l.srv = srv
 	for wait(ctx, l.wake, nil) {
 		soon := time.After(countAfter)
@@ -140,7 +145,7 @@ func wait(ctx context.Context, wake <-chan struct{}, timeout <-chan time.Time) b
 }
 
 // enforce tells GoBGP the limits that are exceeded.
-func (l *prefixLimits) enforce(ctx context.Context) {
+func (l *PrefixLimits) enforce(ctx context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.peers) == 0 {

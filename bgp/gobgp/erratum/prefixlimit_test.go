@@ -1,4 +1,4 @@
-package speaker
+package erratum
 
 import (
 	"context"
@@ -46,12 +46,12 @@ func limitedPeer(address string, v4, v6 uint32) *api.Peer {
 // TestPrefixLimits: GoBGP hears of a limit when it is exceeded, and then of the whole peer.
 func TestPrefixLimits(t *testing.T) {
 	srv := &counted{routes: map[string][2]uint64{"192.0.2.1": {10, 5}, "192.0.2.2": {10, 5}, "2001:db8::1": {0, 11}}}
-	l := newPrefixLimits()
+	l := NewPrefixLimits()
 	l.srv = srv
 	var got any
 	call := func(req any, err error) {
 		t.Helper()
-		if _, e := l.call(req, func(req any) (any, error) { got = req; return nil, err }); !errors.Is(e, err) {
+		if _, e := l.Call(req, func(req any) (any, error) { got = req; return nil, err }); !errors.Is(e, err) {
 			t.Fatal(e)
 		}
 	}
