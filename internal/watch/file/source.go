@@ -116,7 +116,7 @@ func New(cfg Config) (*Source, error) {
 		opt:     watch.Options{Node: cfg.Node, SecretNamespace: cfg.SecretNamespace, Policy: cfg.Policy != nil},
 		watched: map[string]identity{}, deaf: map[string]string{}, readAt: map[string]time.Time{},
 		inForce: map[model.Object]*watch.Object{}, noticed: make(chan struct{}, 1),
-		later: background{done: make(chan sight, 1)},
+		later: background{done: make(chan sight, 1)}, startup: startup{complete: map[string]bool{}},
 	}
 	if cfg.Policy != nil {
 		s.policies = watch.NewPolicies(s.opt, cfg.Policy, func() {
@@ -467,7 +467,7 @@ func (s *Source) dirOf(name string) *dir {
 func (s *Source) publish() {
 	s.checkStartup(time.Now())
 	s.stale = s.stale || s.folder.joined.stale
-	if !s.stale && len(s.folder.joined.changed) == 0 {
+	if s.startup.writing || !s.stale && len(s.folder.joined.changed) == 0 {
 		return
 	}
 	if s.publisher.Last() == nil {
@@ -475,7 +475,7 @@ func (s *Source) publish() {
 			s.publisher.Report(s.input().Problems)
 			return // nothing is known yet
 		}
-		if s.later.busy() || s.startup.writing || !s.folder.next().IsZero() && time.Since(s.started) < settleTime {
+		if s.later.busy() || !s.folder.next().IsZero() && time.Since(s.started) < settleTime {
 			return // a file is perhaps being written
 		}
 		s.stale = true

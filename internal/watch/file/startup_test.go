@@ -136,3 +136,22 @@ func TestLastValidSurvivesRestart(t *testing.T) {
 		})
 	}
 }
+
+// TestFirstSnapshotHasLastDocument: the wait for a writer includes the last document, which is applied with a delay.
+func TestFirstSnapshotHasLastDocument(t *testing.T) {
+	dir := t.TempDir()
+	f, err := os.Create(filepath.Join(dir, "pools.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	s := newStarting(t, dir, "")
+	s.started = s.started.Add(-10 * settleTime)
+	if _, err := f.WriteString(poolManifest("a", "10.1.0.0/16") + "---\n" + poolManifest("b", "10.2.0.0/16")); err != nil {
+		t.Fatal(err)
+	}
+	f.Close()
+	if s.until(t, func() bool { return s.snapshots > 0 }); len(s.publisher.Last().Pools) != 2 {
+		t.Errorf("pools %v", s.publisher.Last().Pools)
+	}
+}
