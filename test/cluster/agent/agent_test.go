@@ -224,6 +224,33 @@ func TestAgents(t *testing.T) {
 		}
 	})
 
+	step("the journal and its backup are lost", func(t *testing.T) {
+		fresh := n1.newPod("fresh", nil).add() // its block does not name it yet
+		end := p1.stream(p2.addr)
+		n1.stop(unix.SIGKILL)
+		for _, lost := range []string{"state", "run/endpoints", "run/snapshot.json", "run/policy.json"} {
+			c.must(os.RemoveAll(n1.path(lost)))
+		}
+		n1.start()
+		c.eventually("both pods are identified", func() string {
+			st, err := n1.status()
+			named := 0
+			for _, ep := range st.Endpoints {
+				if ep.PodUID != "" && (ep.Pod == "fresh" || ep.Pod == "p1") {
+					named++
+				}
+			}
+			if err != nil || !st.Ready || !st.Policy.Synced || named != 2 || len(st.Peers) != 1 || st.Peers[0].State != "Established" {
+				return fmt.Sprintf("%v %+v", err, st)
+			}
+			return ""
+		})
+		fresh.reaches(p2.addr)
+		end()
+		_, err := fresh.cni("del")
+		c.must(err)
+	})
+
 	step("the run folder is removed", func(t *testing.T) {
 		end := p1.stream(p2.addr)
 		c.must(os.RemoveAll(n1.path("run")))
