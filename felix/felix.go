@@ -34,7 +34,7 @@ type Rules interface {
 // Policy decides what a pod may send and receive; felix/enforce.Enforcer does.
 type Policy interface {
 	Restore(...model.Endpoint)
-	// Recovering says whether some restored endpoints still lack their identity. No rule changes meanwhile.
+	// Recovering sets whether some restored endpoints still lack their identity. No rule changes meanwhile.
 	Recovering(bool)
 	// Attach returns when the pod's policy is in the kernel, and until then nothing passes.
 	Attach(context.Context, model.Endpoint) error

@@ -1,6 +1,7 @@
 package ipam_test
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -193,5 +194,20 @@ func TestRenamedHost(t *testing.T) {
 	h.flush()
 	if len(h.Endpoints()) > 0 || handle(t, h.store, addr) != "net.a" {
 		t.Errorf("endpoints %v; the original host's address has the handle %q", h.Endpoints(), handle(t, h.store, addr))
+	}
+}
+
+// TestRebootWithoutDel: a runtime may send no DEL for the pods that a reboot ended.
+func TestRebootWithoutDel(t *testing.T) {
+	h := newHost(t)
+	for boot := range 3 { // more pods than the pool has addresses
+		for i := range 8 {
+			h.run(fmt.Sprint(boot, "-", i))
+		}
+		h.check()
+		clear(h.links)
+		h.must(os.RemoveAll(h.cfg.BackupDir))
+		h.reopen(h.snap)
+		h.check()
 	}
 }

@@ -250,7 +250,7 @@ func (e *Enforcer) Restore(eps ...model.Endpoint) {
 	}
 }
 
-// Recovering says whether the identity of some running pods is still being restored. The kernel keeps its rules meanwhile.
+// Recovering sets whether the identity of some running pods is still being restored. The kernel keeps its rules meanwhile.
 func (e *Enforcer) Recovering(now bool) {
 	e.mu.Lock()
 	ended := e.gate.inputs.recovering && !now

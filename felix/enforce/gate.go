@@ -4,7 +4,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy"
 )
 
-// inputs says which of the engine's inputs are complete.
+// inputs records which of the engine's inputs are complete.
 type inputs struct {
 	policies   bool // every kind of policy object was read
 	references bool // the pods, nodes and Services that the policies select were read

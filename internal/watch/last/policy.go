@@ -52,7 +52,7 @@ type PolicyKeeper struct {
 	held     watch.HeldPods      // until then, and while the source is behind
 	version  uint64              // counts the removals of the file
 	saved    bool                // the file may exist
-	due      bool                // told is complete and not in the file
+	due      bool                // the file is missing, and its content is complete
 }
 
 // NewPolicyKeeper makes a PolicyKeeper of the file at path, which must not survive the node's
