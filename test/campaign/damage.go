@@ -60,7 +60,7 @@ func fillState(ctx context.Context, f *fault) error {
 func makeStateReadOnly(ctx context.Context, f *fault) error {
 	f.host.stateMu.Lock()
 	defer f.host.stateMu.Unlock()
-	defer f.history.record(stateReadOnly, f.host, "until the remount")()
+	defer f.history.record(event{kind: stateReadOnly, host: f.host, detail: "until the remount"})()
 	err := f.restartAgent(ctx, syscall.SIGKILL, func() error {
 		// A child that the agent had just forked can hold the journal open for a moment.
 		return await(ctx, "remount", func() error { return f.run(ctx, "mount -o remount,ro "+stateDir) })

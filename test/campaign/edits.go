@@ -2,6 +2,7 @@ package campaign
 
 import (
 	"context"
+	"fmt"
 	"syscall"
 	"time"
 )
@@ -54,7 +55,7 @@ func addPolicy(ctx context.Context, f *fault) error {
 func editFilter(ctx context.Context, f *fault) error {
 	return f.edit(ctx, func(s *settings) (object, string) {
 		s.filter += 1 + f.variant/3%3
-		return s.bgpFilter(), s.bgpFilter().body
+		return s.bgpFilter(), fmt.Sprint("variant ", s.filter%filterVariants)
 	})
 }
 

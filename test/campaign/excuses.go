@@ -9,7 +9,7 @@ import (
 )
 
 // This file has all rules by which a fault excuses a wrong result. A fault that has no rule here excuses nothing:
-// restarts and stalls of agent and speaker, edits of policies, filters and pools, a change of the backend, a broken
+// restarts and stalls of agent and speaker (with the exception in excuseFor), edits of policies, filters and pools, a change of the backend, a broken
 // state directory and an unavailable datastore must not cost one packet.
 
 // excuse is a period in which some probes may have a wrong result. It starts with the fault. It ends when, after the
@@ -36,11 +36,21 @@ const (
 	// bfdTolerance is the absence of the BFD process that no peer may notice: the detection time of 3 s, minus one
 	// interval before and one after it.
 	bfdTolerance = time.Second
+	// firstUpdateTime is the time that a speaker has from the start of a session to its first UPDATE.
+	firstUpdateTime = time.Second / 2
 )
 
 // excuseFor returns the excuse of a fault, if it has one. others are the faults from its beginning until the fabric has converged again.
 func excuseFor(e event, others []event) (excuse, bool) {
 	convergence := excuse{loss: true, scope: fabricScope, until: converged, grace: repairTime}
+	if e.silent > 0 {
+		// A peer deletes its stale routes if a session ends again before they were refreshed (RFC 4724, section 4.2).
+		// No speaker can close that window. It must be short, unless a stall kept it open.
+		stalled := slices.ContainsFunc(others, func(o event) bool {
+			return o.host == e.host && (o.kind == speakerStall || o.kind == agentStall) && o.overlaps(e.begin.Add(-e.silent), e.begin)
+		})
+		return convergence, stalled || e.silent < lab.Slow(firstUpdateTime)
+	}
 	switch e.kind {
 	case rulesRemoved:
 		// Without rules nothing filters. With half of the rules, packets are dropped.
@@ -96,7 +106,7 @@ const processExit = "exit"
 // manifests, because that may be an unmounted file system.
 func (b *testbed) processExited(h *host, p *process, started time.Time, exit string) {
 	h.health.disturb()()
-	b.history.record(processExit, h, p.daemon.Name+": "+exit)()
+	b.history.record(event{kind: processExit, host: h, detail: p.daemon.Name + ": " + exit})()
 	now := time.Now()
 	away := slices.ContainsFunc(b.history.between(started, now), func(e event) bool { return e.kind == datastoreAway })
 	if p != h.agent || b.API != nil || !away || now.Sub(started) > lab.Slow(5*time.Second) {

@@ -45,7 +45,10 @@ var faultKinds = []faultKind{
 		return f.stall(ctx, f.host.speakerPID, f.length(3*time.Second))
 	}},
 	{bfdKill, false, func(ctx context.Context, f *fault) error { return f.restartBFD(ctx, syscall.SIGKILL) }},
-	{bfdStop, false, func(ctx context.Context, f *fault) error { return f.restartBFD(ctx, syscall.SIGTERM) }},
+	{bfdStop, false, func(ctx context.Context, f *fault) error {
+		// systemd restarts the process with SIGHUP. After SIGTERM the process waits for a successor.
+		return f.restartBFD(ctx, choose(f.variant%4 == 1, syscall.SIGTERM, syscall.SIGHUP))
+	}},
 	{bfdStall, false, stallBFD},
 	{linkFlap, false, flapLink},
 	{torRestart, false, restartToR},
@@ -75,7 +78,8 @@ type fault struct {
 	variant  int
 	fraction float64 // from 0 to 1
 
-	cni *sync.WaitGroup // the round's ADDs and DELs
+	cni    *sync.WaitGroup // the round's ADDs and DELs
+	silent time.Duration   // for event.silent
 }
 
 // length returns the duration of the fault, up to limit. Short durations are more frequent.
@@ -86,12 +90,25 @@ func (f *fault) length(limit time.Duration) time.Duration {
 // begin records the fault for a host, or for all with nil, and starts an ADD and a DEL on the fault's host.
 func (f *fault) begin(ctx context.Context, on *host, format string, args ...any) (end func()) {
 	f.cni.Go(func() { f.failed.add(f.replacePod(ctx, f.host)) })
-	return f.history.record(f.kind.name, on, fmt.Sprintf(format, args...))
+	return f.history.record(event{kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent})
 }
 
 // restartAgent ends the agent, calls whileDown if there is one, and starts the agent after a pause.
 func (f *fault) restartAgent(ctx context.Context, signal syscall.Signal, whileDown func() error) error {
+	f.host.agent.mu.Lock()
+	defer f.host.agent.mu.Unlock()
 	defer f.host.health.disturb()()
+	if pid := f.host.speakerPID(); signal == syscall.SIGKILL && pid != 0 {
+		speaker, err := os.FindProcess(pid)
+		if err != nil {
+			return err
+		}
+		defer speaker.Release()
+		// The kernel kills the speaker with its parent.
+		if f.silent, err = freeze(f.host, speaker); err != nil {
+			return err
+		}
+	}
 	pause := f.length(1500 * time.Millisecond)
 	defer f.begin(ctx, f.host, "%s, down for %s", signal, pause)()
 	return f.host.agent.restart(ctx, signal, func() (err error) {
@@ -130,8 +147,11 @@ func (f *fault) signalSpeaker(ctx context.Context, signal syscall.Signal) error 
 	}
 	defer p.Release()
 	defer f.host.health.disturb()()
+	if f.silent, err = freeze(f.host, p); err != nil {
+		return err
+	}
 	defer f.begin(ctx, f.host, "")()
-	return ignoreExited(p.Signal(signal))
+	return errors.Join(ignoreExited(p.Signal(signal)), ignoreExited(p.Signal(syscall.SIGCONT)))
 }
 
 // bfdAbsence is usually well below the detection time of 3 s, and sometimes above it.
@@ -140,7 +160,9 @@ func (f *fault) bfdAbsence() time.Duration {
 }
 
 func (f *fault) restartBFD(ctx context.Context, signal syscall.Signal) error {
-	defer f.begin(ctx, f.host, "down for %s", f.bfdAbsence())()
+	f.host.bfd.mu.Lock()
+	defer f.host.bfd.mu.Unlock()
+	defer f.begin(ctx, f.host, "%s, down for %s", signal, f.bfdAbsence())()
 	return f.host.bfd.restart(ctx, signal, func() error { sleep(ctx, f.bfdAbsence()); return nil })
 }
 

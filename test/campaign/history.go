@@ -15,6 +15,9 @@ type event struct {
 	host       *host // nil: the fault concerns all nodes
 	detail     string
 	begin, end time.Time // end is zero while the fault lasts
+	// silent is set if the fault killed a speaker that had established a session and not yet sent its routes. It is the
+	// age of the oldest such session.
+	silent time.Duration
 }
 
 const clock = "15:04:05.000"
@@ -24,7 +27,8 @@ func (e event) String() string {
 	if e.host != nil {
 		where = e.host.String()
 	}
-	return fmt.Sprintf("%s to %s  %-3s %s %s", e.begin.Format(clock), e.end.Format(clock), where, e.kind, e.detail)
+	return fmt.Sprintf("%s to %s  %-3s %s %s%s", e.begin.Format(clock), e.end.Format(clock), where, e.kind, e.detail,
+		choose(e.silent > 0, fmt.Sprintf(" (a session had no routes for %s)", e.silent), ""))
 }
 
 // overlaps reports whether the fault was active at some time between from and to.
@@ -39,11 +43,12 @@ type history struct {
 }
 
 // record adds a fault that lasts until end is called.
-func (h *history) record(kind string, on *host, detail string) (end func()) {
+func (h *history) record(e event) (end func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	i := len(h.events)
-	h.events = append(h.events, event{kind: kind, host: on, detail: detail, begin: time.Now()})
+	e.begin = time.Now()
+	h.events = append(h.events, e)
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()

@@ -43,9 +43,16 @@ func newHost(n *lab.Node, bfd bool) *host {
 
 func (h *host) String() string { return h.node.Name() }
 
+// keepConntrack holds a table that `nft flush ruleset` cannot remove, as firewalld does. Without any rule that uses it,
+// the kernel stops tracking connections, and a later reply starts a connection in the opposite direction.
+const keepConntrack = `(echo 'table inet keep { flags owner; chain input { type filter hook input priority 500; ct state new; }; }'; sleep infinity) | nft -i`
+
 func (h *host) start(ctx context.Context, b *testbed) error {
 	// The probes open hundreds of connections a second. Short timeouts keep the conntrack table small.
 	if _, err := h.node.Exec(ctx, "sysctl", "-w", "net.netfilter.nf_conntrack_udp_timeout=3"); err != nil {
+		return err
+	}
+	if err := h.node.NewDaemon("conntrack", "sh", "-c", keepConntrack).Start(ctx); err != nil {
 		return err
 	}
 	for _, p := range []*process{h.bfd, h.agent} {
@@ -112,17 +119,19 @@ func (p *process) supervise(ctx context.Context, exited func(started time.Time, 
 	}
 }
 
-// restart ends the process with SIGTERM or SIGKILL, calls whileDown, and starts the process again.
+// restart ends the process with a signal, calls whileDown, and starts the process again. It is called with mu held.
 func (p *process) restart(ctx context.Context, signal syscall.Signal, whileDown func() error) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.pid.Store(0)
-	end := choose(signal == syscall.SIGKILL, p.daemon.Kill, p.daemon.Stop)
-	if err := end(ctx); err != nil {
+	if err := p.daemon.Signal(ctx, signal); err != nil {
 		// The process may have exited by itself just now.
 		if st, statusErr := p.daemon.Status(ctx); statusErr != nil || st.Running {
 			return err
 		}
+	}
+	exit, cancel := context.WithTimeout(ctx, lab.Slow(30*time.Second))
+	defer cancel()
+	if err := p.daemon.Wait(exit); err != nil {
+		return fmt.Errorf("no exit after signal %d: %w", signal, err)
 	}
 	if err := whileDown(); err != nil {
 		return err

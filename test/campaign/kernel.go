@@ -31,14 +31,7 @@ func (b *testbed) checkFreshAgent(ctx context.Context, h *host) error {
 	if err != nil {
 		return err
 	}
-	end, healthy := b.history.record(freshAgent, h, ""), h.health.disturb()
-	err = h.agent.restart(ctx, syscall.SIGTERM, func() error {
-		_, err := h.node.Exec(ctx, "sh", "-c", removeEverything)
-		return err
-	})
-	healthy()
-	end()
-	if err != nil {
+	if err := b.replaceAgent(ctx, h, freshAgent, removeEverything); err != nil {
 		return err
 	}
 	if err := b.awaitConverged(ctx, 0); err != nil {
@@ -52,6 +45,18 @@ func (b *testbed) checkFreshAgent(ctx context.Context, h *host) error {
 			return err
 		}
 		return compareLines(before, after)
+	})
+}
+
+// replaceAgent stops the agent with SIGTERM, runs a script in the node, and starts the agent again.
+func (b *testbed) replaceAgent(ctx context.Context, h *host, kind, script string) error {
+	h.agent.mu.Lock()
+	defer h.agent.mu.Unlock()
+	defer h.health.disturb()()
+	defer b.history.record(event{kind: kind, host: h})()
+	return h.agent.restart(ctx, syscall.SIGTERM, func() error {
+		_, err := h.node.Exec(ctx, "sh", "-c", script)
+		return err
 	})
 }
 

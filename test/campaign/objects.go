@@ -79,10 +79,12 @@ func (s settings) felix() object {
 	return newObject("FelixConfiguration", "default", "", "nftablesMode: %s", choose(s.nftables, "Enabled", "Disabled"))
 }
 
+const filterVariants = 4
+
 // bgpFilter returns a filter that passes the routes of pods and nodes in every variant.
 func (s settings) bgpFilter() object {
 	const in = "matchOperator: In, action"
-	variants := []string{
+	variants := [filterVariants]string{
 		"exportV4: [{cidr: 192.0.2.0/24, " + in + ": Reject}]",
 		`importV4: [{cidr: 10.0.0.0/8, ` + in + `: Accept}, {action: Reject}], importV6: [{cidr: "fd00::/16", ` + in + `: Accept}, {action: Reject}]`,
 		// Accept also re-advertises one ToR's routes to the other, with a longer AS path.

@@ -191,7 +191,7 @@ func (b *testbed) saveLogs(ctx context.Context) error {
 		dir := filepath.Join(b.LogDir, n.Name())
 		errs = append(errs, os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(filepath.Join(n.StateDir(), "logs"))))
 		// A ToR lacks some of these commands; their errors are part of the file.
-		state, _ := n.Exec(ctx, "sh", "-c", "exec 2>&1; causewayctl --json status; ip route; ip -6 route; ip -d link; nft list ruleset; ipset save")
+		state, _ := n.Exec(ctx, "sh", "-c", "exec 2>&1; causewayctl --json status; ip route; ip -6 route; ip -d link; nft list ruleset; conntrack -L; conntrack -L -f ipv6; ipset save")
 		errs = append(errs, os.WriteFile(filepath.Join(dir, "state.txt"), []byte(state), 0o644))
 	}
 	fmt.Fprintln(b.Out, "logs are in", b.LogDir)

@@ -51,11 +51,7 @@ func (b *testbed) rollOut(ctx context.Context, bin string) error {
 		return err
 	}
 	for _, h := range b.hosts {
-		end, healthy := b.history.record(agentStop, h, "replaced from "+bin), h.health.disturb()
-		err := h.agent.restart(ctx, syscall.SIGTERM, func() error { return nil })
-		healthy()
-		end()
-		if err != nil {
+		if err := b.replaceAgent(ctx, h, agentStop, "true"); err != nil {
 			return err
 		}
 		if err := errors.Join(b.replacePod(ctx, h), b.awaitConverged(ctx, time.Second)); err != nil {
