@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,9 +44,12 @@ func linkOf(l netlink.Link, err error) Link {
 	return Link{l.Attrs().Index, l.Attrs().Name}
 }
 
-// Running reports whether the link exists, is up and has carrier.
+// Running reports whether the link exists, is up and has carrier. A new link of the same name replaces a deleted one.
 func (l Link) Running() (bool, error) {
 	found, err := netlink.LinkByIndex(l.Index)
+	if errors.As(err, &netlink.LinkNotFoundError{}) {
+		found, err = netlink.LinkByName(l.Name)
+	}
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
 		return false, nil
 	}
@@ -61,8 +65,8 @@ type Monitor struct {
 	needed  chan struct{} // closed with the first link
 	once    sync.Once
 
-	mu      sync.Mutex
-	indexes map[int]bool
+	mu    sync.Mutex
+	links []Link
 }
 
 // NewMonitor returns a Monitor that calls changed when one of its links may have changed. changed must not block.
@@ -72,14 +76,12 @@ func NewMonitor(changed func()) *Monitor {
 
 // Set replaces the links.
 func (m *Monitor) Set(links []Link) {
-	indexes := map[int]bool{}
-	for _, l := range links {
-		indexes[l.Index] = true
+	if len(links) > 0 {
 		m.once.Do(func() { close(m.needed) })
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.indexes = indexes
+	m.links = links
 }
 
 // Run follows the kernel's link events until ctx is cancelled. Without a subscription it calls changed every second.
@@ -109,7 +111,7 @@ func (m *Monitor) follow(ctx context.Context) {
 	}
 	for e := range events {
 		m.mu.Lock()
-		watched := m.indexes[int(e.Index)]
+		watched := slices.ContainsFunc(m.links, func(l Link) bool { return l.Index == int(e.Index) || l.Name == e.Attrs().Name })
 		m.mu.Unlock()
 		if watched {
 			m.changed()

@@ -126,6 +126,7 @@ func TestLinkIsCreatedAgain(t *testing.T) {
 	l.start()
 	l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
 	link := "v" + r.name
+	r.killBird()
 	must(t, "ip", "link", "del", link)
 	l.eventually("no route", func() bool { return l.routes.len() == 0 })
 	must(t, "ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", r.name)
@@ -134,7 +135,9 @@ func TestLinkIsCreatedAgain(t *testing.T) {
 	must(t, "ip", "addr", "add", "fe80::11/64", "dev", link, "nodad")
 	r.run("ip", "link", "set", "eth0", "up")
 	r.run("ip", "addr", "add", "fe80::1/64", "dev", "eth0", "nodad")
-	l.eventually("the route again", func() bool { return l.routes.len() == 1 })
+	l.eventually("the link is up", func() bool { return !strings.Contains(l.status(r.addr).Why, "is down") })
+	tries, _ := r.refuse("179")
+	l.eventually("a connection over the new link", func() bool { return len(tries) > 0 })
 }
 
 // TestNotificationBeforeEstablished: the status names the NOTIFICATION with which either side refuses an OPEN.

@@ -29,6 +29,7 @@ type Sessions struct {
 	peers        map[netip.Addr]*peerState
 	keys         map[netip.Addr]string // TCP MD5 keys of the listeners, by address without zone
 	signing      bool                  // signDials is running
+	refreshing   bool                  // the zone cache is being refreshed
 	peekTimedOut time.Time
 }
 
@@ -96,7 +97,6 @@ func (s *Sessions) changePeer(address string, want *transport, call func() (any,
 	}
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	refreshZoneCache(a)
 	old := s.transport(a)
 	if want != nil && (want.password != "" || want.minTTL > 0) {
 		err = s.setTransport(a, want)
@@ -181,6 +181,7 @@ func (s *Sessions) stateChanged(a netip.Addr, state string) {
 		p.failed = p.failed || old == bgp.BGP_FSM_OPENSENT.String() || old == bgp.BGP_FSM_OPENCONFIRM.String()
 	case bgp.BGP_FSM_ACTIVE.String():
 		s.startSigning(a, p)
+		s.startZoneRefresh(a)
 	case bgp.BGP_FSM_OPENSENT.String():
 		s.closeUnsigned(a, p)
 		s.closeDistant(a, p)
