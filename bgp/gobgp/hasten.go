@@ -73,6 +73,9 @@ func (l *life) hasten(ctx context.Context, now time.Time) error {
 		if p.Node != "" {
 			ends = hastenRefusals // it runs GoBGP too: refused, it would rest and refuse in turn
 		}
+		if s.collided {
+			ends = hastenRefusals // a restarted router may wait for this node before it selects routes
+		}
 		if why == ended && s.ends.take(ends, now) || why == refused && s.refusals.take(hastenRefusals, now) {
 			due[a] = s.idled
 		}

@@ -99,6 +99,8 @@ type session struct {
 	ends, refusals allowance
 
 	established   time.Time // the start of the last session
+	collided      bool      // the last session may have lost a connection collision (retain.go)
+	lost          int       // flaps without the collisions
 	linkLookup    time.Time // the start of the session whose link was looked up
 	downLink      string    // the peer's link, while it is down
 	notifications uint64    // sent to the peer before the end of the last session
@@ -402,6 +404,9 @@ func (l *life) takePeer(p *api.Peer) {
 	case state != api.PeerState_IDLE:
 	case was == api.PeerState_ESTABLISHED:
 		down = ended
+		if s.collided = l.mayCollide(s, now); !s.collided {
+			s.lost++
+		}
 	// It was refused, as by one that rests, or what it had told was kept for its restart and
 	// that time is over.
 	case was == api.PeerState_OPENSENT, was == api.PeerState_OPENCONFIRM, s.flaps > 0 && (was == api.PeerState_ACTIVE || was == state):
@@ -421,12 +426,12 @@ func (l *life) takePeer(p *api.Peer) {
 			s.established, s.dead = now, false
 		} else if was == api.PeerState_ESTABLISHED {
 			s.flaps++
-			if !s.dead {
-				s.staleUntil = now.Add(s.restartTime)
+			if until := now.Add(s.restartTime); !s.dead && until.After(s.staleUntil) {
+				s.staleUntil = until
 			}
 		}
 	}
-	restartTime, flaps := s.restartTime, s.flaps
+	restartTime, lost, collided := s.restartTime, s.lost, s.collided
 	l.mu.Unlock()
 	switch {
 	case down == refused:
@@ -441,10 +446,11 @@ func (l *life) takePeer(p *api.Peer) {
 		l.r.changed()
 	case was == api.PeerState_ESTABLISHED:
 		l.log.Warn("session is down", "peer", a.String(), "after", lasted.Round(time.Millisecond))
+		continues := collided && l.retention.restarts[a] != nil // the restart before the collision
 		// Events do not say whether the end was graceful. The state of link-local peers does, and must: it is read
 		// ahead of the events.
-		if peer, ok := configOf(l.r.desired(), a); ok && (p.GracefulRestart == nil || p.GracefulRestart.PeerRestarting) {
-			l.retention.begin(peer, now, restartTime, flaps)
+		if peer, ok := configOf(l.r.desired(), a); ok && !continues && (p.GracefulRestart == nil || p.GracefulRestart.PeerRestarting) {
+			l.retention.begin(peer, now, restartTime, lost)
 		}
 		l.loop.Poke()
 		l.r.changed()

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	api "github.com/osrg/gobgp/v3/api"
+	packet "github.com/osrg/gobgp/v3/pkg/packet/bgp"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -17,11 +19,21 @@ import (
 //
 //   - GoBGP takes every return to Idle for the end of the restart time (v3.37.0, server.handleFSMMessage,
 //     nextStateIdle). One failed connection is enough: a daemon that listens before it has read its configuration,
-//     or a collision, which GoBGP does not resolve.
+//     or a collision, which GoBGP does not resolve. A collision can also end a session that was established for a
+//     moment; that counts as a failed connection, too.
 //   - The speaker has restarted itself, and a node of the mesh is not back yet.
 
 // retainPoll is how often restarts are checked, while there are any.
 const retainPoll = 100 * time.Millisecond
+
+// collisionTime is how long a session without End-of-RIB can last and still be the loser of a connection collision
+// (RFC 4271, section 6.8).
+const collisionTime = 3 * time.Second
+
+// mayCollide reports whether the end of the established session at this time would count as a collision.
+func (l *life) mayCollide(s *session, now time.Time) bool {
+	return s.eors == 0 && now.Before(l.stalls.deadline(s.since, collisionTime))
+}
 
 // peerConfig is what a peer's routes were accepted by. The agent cannot filter retained routes again, so a change
 // removes them.
@@ -53,7 +65,7 @@ type peerRestart struct {
 	peer     peerConfig // when the restart began
 	began    time.Time
 	limit    time.Duration // the restart time
-	flaps    int           // of its session at that time
+	lost     int           // session.lost at that time
 	retained map[netip.Prefix]bool
 }
 
@@ -64,13 +76,13 @@ type retention struct {
 	poll     <-chan time.Time // nil without restarts
 }
 
-func (r *retention) begin(p peerConfig, began time.Time, limit time.Duration, flaps int) *peerRestart {
+func (r *retention) begin(p peerConfig, began time.Time, limit time.Duration, lost int) *peerRestart {
 	if len(r.restarts) == 0 {
 		*r = retention{map[netip.Addr]*peerRestart{}, map[netip.Prefix]*peerRestart{}, time.After(retainPoll)}
 	}
 	x := r.restarts[p.Addr]
 	if x == nil || len(x.retained) == 0 {
-		x = &peerRestart{peer: p, began: began, limit: limit, flaps: flaps, retained: map[netip.Prefix]bool{}}
+		x = &peerRestart{peer: p, began: began, limit: limit, lost: lost, retained: map[netip.Prefix]bool{}}
 		r.restarts[p.Addr] = x
 	}
 	return x
@@ -104,15 +116,17 @@ func (l *life) retain(changes []change) []change {
 	})
 }
 
-// restartOf returns the restart of the path's source; nil if that has a session or is not expected back.
+// restartOf returns the restart of the path's source; nil if that is not expected back, or has a session
+// that is too old for a collision.
 func (l *life) restartOf(p *api.Path) (x *peerRestart) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, a := range l.sourcesOf(p) {
-		if l.sessions[a].up() {
+		y := l.retention.restarts[a]
+		if s := l.sessions[a]; s.up() && (y == nil || !l.mayCollide(s, time.Now())) {
 			return nil
 		}
-		if y := l.retention.restarts[a]; y != nil {
+		if y != nil {
 			x = y
 		}
 	}
@@ -135,7 +149,7 @@ func (l *life) retainMesh(table map[netip.Prefix]model.Route, now time.Time) {
 			installed = l.r.cfg.Installed()
 		}
 		config, _ := configOf(want, p.Addr)
-		x := l.retention.begin(config, l.started, p.RestartTime, l.sessionOf(p.Addr).flaps)
+		x := l.retention.begin(config, l.started, p.RestartTime, l.sessionOf(p.Addr).lost)
 		for _, prefix := range installed[p.Addr] {
 			if _, learned := table[prefix]; !learned && !l.isLocal(prefix) {
 				table[prefix] = model.Route{Prefix: prefix, NextHops: []model.NextHop{{Addr: p.Addr}}}
@@ -175,7 +189,14 @@ func (l *life) restartOver(x *peerRestart, now time.Time) bool {
 	if s.up() {
 		return l.peerSettled(x.peer.Addr, now) || !now.Before(l.stalls.deadline(s.since, l.r.pace.stale))
 	}
-	return s.dead || s.flaps > x.flaps || !now.Before(l.stalls.deadline(x.began, x.limit))
+	if r := lastRefusal(l.inst, x.peer.Addr); s.collided && r.At.After(x.began) && !r.Sent && !isCollision(r) {
+		return true // the short session ended for another reason
+	}
+	return s.dead || s.lost > x.lost || !now.Before(l.stalls.deadline(x.began, x.limit))
+}
+
+func isCollision(r child.Refusal) bool {
+	return r.Code == packet.BGP_ERROR_CEASE && r.Subcode == packet.BGP_ERROR_SUB_CONNECTION_COLLISION_RESOLUTION
 }
 
 // sessionOf returns a copy of the peer's session, which is zero before the first event.

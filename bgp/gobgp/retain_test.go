@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,55 @@ func TestFailedConnectionInRestart(t *testing.T) {
 			end(l, r)
 		})
 	}
+}
+
+// shortSession accepts one connection, establishes the session and ends it with a Cease of the given subcode.
+func (r *router) shortSession(subcode byte) {
+	t := r.l.t
+	t.Helper()
+	flaps := r.l.status(r.addr).Flaps
+	ln, err := listenIn(r.name, ":179")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := ln.Accept()
+	ln.Close()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	caps := []byte{1, 4, 0, 1, 0, 1, 64, 6, 0x8f, 0xff, 0, 1, 1, 0x80} // IPv4 unicast, and graceful restart with R and F
+	open := append([]byte{4, byte(r.asn >> 8), byte(r.asn), 0, 90}, r.addr.AsSlice()...)
+	open = append(append(open, byte(len(caps)+2), 2, byte(len(caps))), caps...)
+	if _, err := c.Write(slices.Concat(message(msgOpen, open), message(msgKeepalive, nil), message(3, []byte{6, subcode}))); err != nil {
+		t.Fatal(err)
+	}
+	r.l.eventually("the session ends", func() bool { return r.l.status(r.addr).Flaps > flaps })
+}
+
+// TestCollisionInRestart: a restarting peer's routes outlast a session that loses a connection collision, and are
+// removed when it ends with another NOTIFICATION.
+func TestCollisionInRestart(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	r := l.router(65001)
+	l.start()
+	r.bird([]string{keptRoute}, longRestart)
+	l.eventually("its route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+	r.killBird()
+	l.eventually("the port is free", func() bool { return !strings.Contains(r.run("ss", "-ltn"), ":179") })
+	l.eventually("the session is down", func() bool { return l.status(r.addr).Flaps == 1 })
+	for range 2 { // GoBGP holds the route before the first, and the agent before the second
+		r.shortSession(7)
+	}
+	tries, stop := r.refuse("179")
+	l.eventually("the next connection", func() bool { return len(tries) > 0 })
+	stop()
+	if lost := l.routes.lost(); len(lost) > 0 {
+		t.Fatalf("removed %v", lost)
+	}
+	r.shortSession(2)
+	l.eventually("its route is removed", func() bool { return l.routes.len() == 0 })
 }
 
 func TestRetainedRoutesExpire(t *testing.T) {

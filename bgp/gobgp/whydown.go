@@ -2,6 +2,7 @@ package gobgp
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -24,12 +25,7 @@ func whyDown(inst Instance, p *bgp.Peer, s *session, now time.Time) string {
 	if s.downLink != "" {
 		return fmt.Sprintf("link %s is down", s.downLink)
 	}
-	var last child.Refusal
-	if x, ok := inst.(interface {
-		Refusal(peer string) child.Refusal
-	}); ok {
-		last = x.Refusal(p.Addr.String())
-	}
+	last := lastRefusal(inst, p.Addr)
 	var notes []string
 	if !last.At.IsZero() {
 		notes = append(notes, describeRefusal(last, p, now))
@@ -49,6 +45,16 @@ func whyDown(inst Instance, p *bgp.Peer, s *session, now time.Time) string {
 		notes = append(notes, fmt.Sprintf("no answer at TCP port %d: does the peer run, know this node, and want no password?", p.Port))
 	}
 	return strings.Join(notes, "; ")
+}
+
+// lastRefusal returns the last NOTIFICATION or rejected connection of a peer. Its time is zero if there was none.
+func lastRefusal(inst Instance, peer netip.Addr) child.Refusal {
+	if x, ok := inst.(interface {
+		Refusal(peer string) child.Refusal
+	}); ok {
+		return x.Refusal(peer.String())
+	}
+	return child.Refusal{}
 }
 
 // describeRefusal names a NOTIFICATION or a rejected connection, with the setting to check.
