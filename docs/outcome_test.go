@@ -20,7 +20,6 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/bgp"
-	"github.com/causeway-net/causeway/bgp/services"
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
@@ -95,7 +94,7 @@ func outcome(t *testing.T, kind string, object map[string]any) (out []any, probl
 		problems = append(append(problems, snap.Problems...), more...)
 		snap.Problems = nil
 		if kind == v3.KindBGPConfiguration || kind == v3.KindBGPPeer || kind == v3.KindBGPFilter {
-			out = append(out, speaker, bgp.Ways(snap, node), services.Ranges(&snap.BGP.Services), snap.BGP.RoutePriority4, snap.BGP.RoutePriority6) // the latter for felix/route.Table.SetMetric
+			out = append(out, speaker, bgp.Ways(snap, node), snap.BGP.Services.Aggregates(), snap.BGP.RoutePriority4, snap.BGP.RoutePriority6) // the latter for felix/route.Table.SetMetric
 		} else {
 			out = append(out, show(snap))
 		}

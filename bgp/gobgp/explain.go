@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
 	api "github.com/osrg/gobgp/v3/api"
 	"github.com/osrg/gobgp/v3/pkg/apiutil"
@@ -32,8 +31,9 @@ type inquiry struct {
 	judge     *judge
 	router    netip.Addr
 	asn       uint32
-	clusterID netip.Addr // zero unless the node reflects routes
-	peers     []target   // by address
+	clusterID netip.Addr                                // zero unless the node reflects routes
+	peers     []target                                  // by address
+	kernel    func(netip.Prefix) map[model.NextHop]bool // Config.NextHops
 }
 
 // target is a session as the speaker has it.
@@ -61,7 +61,7 @@ func (r *Reconciler) inquire(ctx context.Context) (*inquiry, error) {
 	if rules == nil {
 		return nil, ErrNoSpeaker
 	}
-	q := &inquiry{client: l.client, judge: rules(), router: want.RouterID, asn: want.ASN}
+	q := &inquiry{client: l.client, judge: rules(), router: want.RouterID, asn: want.ASN, kernel: r.cfg.NextHops}
 	known := map[netip.Addr]*api.Peer{}
 	s, err := q.client.ListPeer(ctx, &api.ListPeerRequest{})
 	err = list(s, err, func(x *api.ListPeerResponse) {
@@ -77,13 +77,14 @@ func (r *Reconciler) inquire(ctx context.Context) (*inquiry, error) {
 		t := target{Peer: p, state: "Waiting", families: map[bool]bool{}}
 		if x := known[p.Addr]; x != nil {
 			t.state, t.routerID = stateName(x.State.SessionState), x.State.RouterId
+			t.ASN = cmp.Or(t.ASN, x.State.PeerAsn) // an unnumbered peer may have any
 			t.local, _ = netip.ParseAddr(x.GetTransport().GetLocalAddress())
 			t.families[p.Addr.Is6()] = true
 			if linkLocal(p.Addr) {
 				t.families = mutual(x)
 			}
 		}
-		t.class = fmt.Sprint(p.IBGP(), p.ASN, p.LocalASN, p.RRClient, t.local, q.judge.groups(p.Addr))
+		t.class = fmt.Sprint(p.IBGP(), t.ASN, p.LocalASN, p.RRClient, t.local, q.judge.groups(p.Addr))
 		q.peers = append(q.peers, t)
 	}
 	return q, nil
@@ -104,12 +105,15 @@ func mutual(p *api.Peer) map[bool]bool {
 // path is a path of the speaker's tables.
 type path struct {
 	subject
-	neighbor string // empty: the node's own
-	asn      uint32
-	id       string // router that told it
-	best     bool
-	cluster  []string
-	attrs    []packet.PathAttributeInterface
+	neighbor     string // empty: the node's own
+	asn          uint32
+	id           string // router that told it
+	best         bool
+	notInstalled bool
+	cluster      []string
+	attrs        []packet.PathAttributeInterface
+	pathID       uint32 // RFC 7911
+	rank         rank
 }
 
 // paths lists a table: of a peer what it told, or else what is in use. lookups: nil means all.
@@ -124,13 +128,17 @@ func (q *inquiry) paths(ctx context.Context, peer netip.Addr, v6 bool, lookups [
 		if err != nil {
 			return
 		}
+		var first *path
 		for _, p := range x.Destination.Paths {
-			out := path{asn: p.SourceAsn, id: p.SourceId, best: p.Best}
+			out := path{asn: p.SourceAsn, id: p.SourceId, pathID: p.Identifier, rank: rank{localPref: defaultLocalPref}}
 			out.prefix = prefix
 			if !isLocal(p) {
 				out.neighbor = p.NeighborIp
 			}
 			out.read(p)
+			if first = cmp.Or(first, &out); !peer.IsValid() {
+				out.best, out.notInstalled = q.selected(&out, first)
+			}
 			f(&out)
 		}
 	})
@@ -153,7 +161,12 @@ func (p *path) read(from *api.Path) {
 		case *packet.PathAttributeAsPath:
 			for _, s := range a.Value {
 				p.path = append(p.path, s.GetAS()...)
+				p.rank.length += s.ASLen()
 			}
+		case *packet.PathAttributeLocalPref:
+			p.rank.localPref = a.Value
+		case *packet.PathAttributeOrigin:
+			p.rank.origin = a.Value
 		case *packet.PathAttributeCommunities:
 			for _, c := range a.Value {
 				p.community = append(p.community, fmt.Sprintf("%d:%d", c>>16, c&0xffff))
@@ -174,11 +187,17 @@ func (p *path) read(from *api.Path) {
 // peer that is gone.
 func (q *inquiry) from(p *path) *bgp.Peer {
 	for i := range q.peers {
-		if x := &q.peers[i]; p.neighbor != "" && x.Addr.WithZone("").String() == p.neighbor && x.ASN == p.asn {
+		if x := &q.peers[i]; x.advertised(p) {
 			return &x.Peer
 		}
 	}
 	return nil
+}
+
+// advertised reports whether the peer is the source of a path. GoBGP's paths have no interface, so the router ID
+// distinguishes link-local peers with the same address.
+func (t *target) advertised(p *path) bool {
+	return p.neighbor == t.Addr.WithZone("").String() && p.asn == t.ASN && (!linkLocal(t.Addr) || t.routerID == "" || t.routerID == p.id)
 }
 
 // Prefixes lists what is announced or was told by a peer, as far as it is asked for. With a peer and
@@ -199,6 +218,15 @@ func (r *Reconciler) Prefixes(ctx context.Context, query model.RouteQuery) ([]ne
 	if query.Peer.IsValid() && !some {
 		return nil, fmt.Errorf("%s: %w", query.Peer, ErrNoPeer)
 	}
+	sent, err := q.sent(ctx, only, nil)
+	if err != nil {
+		return nil, err
+	}
+	for p := range sent {
+		if query.Selects(p) {
+			found[p] = struct{}{}
+		}
+	}
 	for _, v6 := range []bool{false, true} {
 		if query.Prefix.IsValid() && query.Prefix.Addr().Is6() != v6 {
 			continue
@@ -213,7 +241,7 @@ func (r *Reconciler) Prefixes(ctx context.Context, query model.RouteQuery) ([]ne
 		}
 		err := q.paths(ctx, netip.Addr{}, v6, lookups, func(p *path) {
 			if some && !query.Prefix.IsValid() {
-				if told, _, filter := q.told(only, p, q.from(p)); !told && !filter {
+				if told, _, filter := q.told(only, p, q.from(p)); !told && !filter { // the sent ones are listed already
 					return
 				}
 			}
@@ -267,6 +295,7 @@ func (r *Reconciler) Explain(ctx context.Context, prefixes []netip.Prefix, peer 
 	if some {
 		targets = []target{*only}
 	}
+	table := map[netip.Prefix][]*path{}
 	for v6, ask := range lookups {
 		used := map[netip.Prefix][]*path{}
 		if err := q.paths(ctx, netip.Addr{}, v6, ask, func(p *path) { used[p.prefix] = append(used[p.prefix], p) }); err != nil {
@@ -286,11 +315,20 @@ func (r *Reconciler) Explain(ctx context.Context, prefixes []netip.Prefix, peer 
 				return nil, err
 			}
 		}
-		for prefix, paths := range used {
-			if to := out[prefix]; to != nil {
-				to.Advertised = q.advertised(targets, paths[0]) // GoBGP lists the best one first, and tells no other
-			}
+		maps.Copy(table, used)
+	}
+	if len(prefixes) == 0 {
+		return out, nil
+	}
+	sent, err := q.sent(ctx, only, prefixes)
+	if err != nil {
+		return nil, err
+	}
+	for prefix, to := range out {
+		if slices.ContainsFunc(table[prefix], func(p *path) bool { return p.neighbor == "" }) {
+			to.Origin = "this node"
 		}
+		to.Advertised = q.advertised(targets, table[prefix], sent[prefix])
 	}
 	return out, nil
 }
@@ -309,7 +347,7 @@ func (r *Reconciler) Learned(ctx context.Context, prefixes []netip.Prefix) (map[
 	for v6, ask := range lookups {
 		err := q.paths(ctx, netip.Addr{}, v6, ask, func(p *path) {
 			if from := q.from(p); from != nil {
-				out[p.prefix] = append(out[p.prefix], model.ReceivedRoute{Peer: from.Addr, NextHop: p.hop, Accepted: true, Best: p.best})
+				out[p.prefix] = append(out[p.prefix], model.ReceivedRoute{Peer: from.Addr, NextHop: p.hop, Accepted: true, Best: p.best, NotInstalled: p.notInstalled})
 			}
 		})
 		if err != nil {
@@ -326,8 +364,8 @@ func (q *inquiry) received(t *target, p *path, used []*path) model.ReceivedRoute
 		out.NextHop = p.hop
 	}
 	for _, u := range used {
-		if u.neighbor == t.Addr.WithZone("").String() && u.asn == t.ASN {
-			out.Accepted, out.Best = true, out.Best || u.best
+		if t.advertised(u) && u.pathID == p.pathID {
+			out.Accepted, out.Best, out.NotInstalled = true, u.best, u.notInstalled
 		}
 	}
 	accepted, why := q.accepts(t, p)
@@ -353,43 +391,6 @@ func (q *inquiry) accepts(t *target, p *path) (bool, string) {
 	ok, by := verdict(q.judge.imports, &s)
 	why, _ := reason(by, false, ok)
 	return ok, why
-}
-
-// advertised judges to whom the best path of a prefix is told.
-func (q *inquiry) advertised(targets []target, best *path) (out []model.ToldRoute) {
-	from := q.from(best)
-	type answer struct {
-		told bool
-		why  string
-	}
-	groups := map[answer][]netip.Addr{}
-	classes := map[string]answer{}
-	for i := range targets {
-		t := &targets[i]
-		if t.Addr.Is6() != best.prefix.Addr().Is6() && !linkLocal(t.Addr) {
-			continue // never told of this family
-		}
-		a := answer{why: q.withheld(t, best, from)}
-		if a.why == "" {
-			known, ok := classes[t.class]
-			if !ok {
-				known.told, known.why, _ = q.told(t, best, from)
-				classes[t.class] = known
-			}
-			a = known
-		}
-		groups[a] = append(groups[a], t.Addr)
-	}
-	for a, peers := range groups {
-		out = append(out, model.ToldRoute{Peers: peers, Told: a.told, Why: a.why})
-	}
-	slices.SortFunc(out, func(x, y model.ToldRoute) int {
-		if x.Told != y.Told {
-			return map[bool]int{true: -1, false: 1}[x.Told]
-		}
-		return cmp.Or(x.Peers[0].Compare(y.Peers[0]), strings.Compare(x.Why, y.Why))
-	})
-	return out
 }
 
 // withheld says why BGP itself does not let a path go to a peer, whatever the policy says; empty: it

@@ -17,9 +17,8 @@ import (
 // the statements that were handed to the speaker, by the rules of GoBGP v3.37.0
 // (internal/pkg/table/policy.go), as far as our policies use them. The speaker itself can be asked
 // for verdicts, but not for reasons, and not harmlessly: a list of what is received with
-// EnableFiltered replaces what the peer told by what the policy made of it, and one of what is
-// advertised runs the whole table through the policy while nothing else is served
-// (pkg/server/server.go, getAdjRib).
+// EnableFiltered replaces what the peer told by what the policy made of it. The results are only reasons. The facts
+// come from the speaker's tables and from the kernel.
 type judge struct {
 	export, imports []clause
 	neighbors       []nets // the neighbor sets that the export policy asks
@@ -44,11 +43,19 @@ type subject struct {
 	large     []string
 }
 
+// setKey identifies a defined set. Sets of different types may have the same name.
+type setKey struct {
+	kind api.DefinedType
+	name string
+}
+
+type setsByName map[setKey]*api.DefinedSet
+
 // newJudge takes both policies with their sets.
 func newJudge(sets []*api.DefinedSet, export, imports *api.Policy) *judge {
-	byName := map[string]*api.DefinedSet{}
+	byName := setsByName{}
 	for _, s := range sets {
-		byName[s.Name] = s
+		byName[setKey{s.DefinedType, s.Name}] = s
 	}
 	j := &judge{export: clauses(byName, export), imports: clauses(byName, imports)}
 	for _, s := range sets {
@@ -68,9 +75,9 @@ func (j *judge) groups(a netip.Addr) string {
 	return out.String()
 }
 
-func clauses(sets map[string]*api.DefinedSet, p *api.Policy) []clause {
+func clauses(sets setsByName, p *api.Policy) []clause {
 	out := make([]clause, 0, len(p.Statements))
-	made := map[string]any{}
+	made := map[*api.DefinedSet]any{}
 	for _, s := range p.Statements {
 		out = append(out, clause{
 			name: strings.TrimPrefix(s.Name, p.Name+"-"), conditions: conditions(sets, made, s.Conditions),
@@ -81,22 +88,22 @@ func clauses(sets map[string]*api.DefinedSet, p *api.Policy) []clause {
 }
 
 // once makes what belongs to a set a single time: many statements share one.
-func once[T any](made map[string]any, set *api.DefinedSet, f func(*api.DefinedSet) T) T {
-	if x, ok := made[set.Name].(T); ok {
+func once[T any](made map[*api.DefinedSet]any, set *api.DefinedSet, f func(*api.DefinedSet) T) T {
+	if x, ok := made[set].(T); ok {
 		return x
 	}
 	x := f(set)
-	made[set.Name] = x
+	made[set] = x
 	return x
 }
 
-func conditions(sets map[string]*api.DefinedSet, made map[string]any, c *api.Conditions) (out []func(*subject) bool) {
+func conditions(sets setsByName, made map[*api.DefinedSet]any, c *api.Conditions) (out []func(*subject) bool) {
 	add := func(m *api.MatchSet, test func(*subject) bool) {
 		invert := m.Type == api.MatchSet_INVERT
 		out = append(out, func(s *subject) bool { return test(s) != invert })
 	}
 	if m := c.GetNeighborSet(); m != nil {
-		peers := once(made, sets[m.Name], func(s *api.DefinedSet) nets { return netsOf(s.List) })
+		peers := once(made, sets[setKey{api.DefinedType_NEIGHBOR, m.Name}], func(s *api.DefinedSet) nets { return netsOf(s.List) })
 		add(m, func(s *subject) bool { return peers.hold(s.peer) })
 	}
 	if f := c.GetAfiSafiIn(); len(f) > 0 {
@@ -108,23 +115,23 @@ func conditions(sets map[string]*api.DefinedSet, made map[string]any, c *api.Con
 		out = append(out, func(s *subject) bool { return s.from == t })
 	}
 	if m := c.GetPrefixSet(); m != nil {
-		spans := once(made, sets[m.Name], spansOf)
+		spans := once(made, sets[setKey{api.DefinedType_PREFIX, m.Name}], spansOf)
 		// A set is of one family, and a condition on it holds for no other, inverted or not.
-		v6 := strings.Contains(sets[m.Name].Prefixes[0].IpPrefix, ":")
+		v6 := strings.Contains(sets[setKey{api.DefinedType_PREFIX, m.Name}].Prefixes[0].IpPrefix, ":")
 		out = append(out, func(s *subject) bool {
 			return s.prefix.Addr().Is6() == v6 && spans.hold(s.prefix) != (m.Type == api.MatchSet_INVERT)
 		})
 	}
 	if m := c.GetCommunitySet(); m != nil {
-		list := once(made, sets[m.Name], patterns)
+		list := once(made, sets[setKey{api.DefinedType_COMMUNITY, m.Name}], patterns)
 		add(m, func(s *subject) bool { return anyMatches(list, s.community) })
 	}
 	if m := c.GetLargeCommunitySet(); m != nil {
-		list := once(made, sets[m.Name], patterns)
+		list := once(made, sets[setKey{api.DefinedType_LARGE_COMMUNITY, m.Name}], patterns)
 		add(m, func(s *subject) bool { return anyMatches(list, s.large) })
 	}
 	if m := c.GetAsPathSet(); m != nil {
-		list := once(made, sets[m.Name], func(s *api.DefinedSet) (out []*regexp.Regexp) {
+		list := once(made, sets[setKey{api.DefinedType_AS_PATH, m.Name}], func(s *api.DefinedSet) (out []*regexp.Regexp) {
 			for _, x := range s.List {
 				out = append(out, regexp.MustCompile(strings.ReplaceAll(x, "_", "(^|[,{}() ]|$)")))
 			}

@@ -215,3 +215,20 @@ func (p passOn) exportStatements(name, nodes string, set func(kind api.DefinedTy
 		Actions:    remove("^" + hereMark + "$"),
 	})
 }
+
+// nextHopReplaced lists the peers that received other nodes as next hops and now receive this node. The addresses of
+// Local Services must be withdrawn from them.
+func (l *life) nextHopReplaced(old, now classes) (out []netip.Addr) {
+	for _, h := range slices.Concat(now.passOn.external, now.self) {
+		unchanged := func(c classes) bool { return slices.Contains(c.passOn.unchanged, h) || c.passOn.onSubnet(h) }
+		if !unchanged(old) || unchanged(now) {
+			continue
+		}
+		for a := range l.peers {
+			if host(a) == h && !slices.Contains(out, a) {
+				out = append(out, a)
+			}
+		}
+	}
+	return out
+}

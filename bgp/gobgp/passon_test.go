@@ -84,6 +84,9 @@ func TestLocalServiceNextHop(t *testing.T) {
 	if self.has(local) {
 		t.Errorf("with nextHopMode Self:\n%s", self.details(local))
 	}
+	l.peer(keep.addr).NextHopMode = model.NextHopAuto
+	l.set()
+	l.eventually("without Keep the Service is withdrawn", func() bool { return keep.has(block) && !keep.has(local) })
 }
 
 // TestSessionDown: routes of a node that reports its session with a router as down are re-advertised to that router,

@@ -332,7 +332,7 @@ func (l *life) applyPolicy(ctx context.Context, want *bgp.Speaker) error {
 		}
 		untagged, oldTags = l.retag(ctx, oldTags, c.filters.linkTags), c.filters.linkTags
 	}
-	missed, err := l.retell(ctx, p.classes.filters, c.filters, export)
+	missed, err := l.retell(ctx, p.classes, c, export)
 	if err != nil {
 		return fmt.Errorf("policy %s: %w", name, err)
 	}

@@ -50,6 +50,8 @@ type Config struct {
 	Synced  func()
 	// Installed, when set, returns the learned routes in the kernel that have one gateway, by that gateway.
 	Installed func() map[netip.Addr][]netip.Prefix
+	// NextHops, when set, returns the next hops of a learned route, and for each one whether the kernel uses it.
+	NextHops func(netip.Prefix) map[model.NextHop]bool
 	// Restarting says that an earlier agent may have run on this node a moment ago: the
 	// kernel may hold learned routes, and the peers may keep ours (RFC 4724).
 	Restarting bool

@@ -30,8 +30,8 @@ func (l *life) refiltered(old, now filtering, export bool) (out []netip.Addr) {
 // retell tells the peers whose filters changed everything again, and withdraws from them what
 // they shall not have. The export policy is the next one, and stands in the speaker already. missed
 // is about single peers, as one that somebody removed, and keeps the policy from nobody else.
-func (l *life) retell(ctx context.Context, old, now filtering, export *api.Policy) (missed, err error) {
-	peers := l.refiltered(old, now, true)
+func (l *life) retell(ctx context.Context, old, now classes, export *api.Policy) (missed, err error) {
+	peers := append(l.refiltered(old.filters, now.filters, true), l.nextHopReplaced(old, now)...)
 	if len(peers) == 0 {
 		return nil, nil
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -49,7 +50,9 @@ func (a *agent) explainRoutes(ctx context.Context, q model.RouteQuery) (status.R
 		if known := reasons[p]; known != nil {
 			r = *known
 		}
-		r.Origin, r.Kernel = origins(p), a.routes.Explain(p)
+		if r.Kernel = a.routes.Explain(p); r.Origin != "" {
+			r.Origin = cmp.Or(origins(p), "a path that was added over the speaker's API, or is about to be withdrawn")
+		}
 		out.Routes = append(out.Routes, r)
 	}
 	return out, nil
@@ -67,7 +70,7 @@ func (a *agent) told(ctx context.Context, p netip.Prefix) (peers []netip.Addr) {
 		return nil // the route is in the kernel, whoever told it
 	}
 	for _, r := range reasons[p].Received {
-		if r.Best {
+		if r.Best && !r.NotInstalled {
 			peers = append(peers, r.Peer)
 		}
 	}

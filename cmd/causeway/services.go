@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"net/url"
 	"path/filepath"
+	"time"
 
 	"github.com/causeway-net/causeway/bgp/services"
 	"github.com/causeway-net/causeway/felix/dataplane"
@@ -64,4 +66,13 @@ func (a *agent) setServices(snap *model.Snapshot) {
 	a.routes.InSync(model.OwnerService)
 	a.routes.Serve(served)
 	a.unserved.Set(reserved)
+}
+
+// explainService reports the routes of a Service.
+func (a *agent) explainService(id model.ServiceID) []model.ServiceRoute {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	return a.services.Report(id, func(prefixes []netip.Prefix) (map[netip.Prefix]*model.RouteReasons, error) {
+		return a.bgp.Explain(ctx, prefixes, netip.Addr{})
+	})
 }

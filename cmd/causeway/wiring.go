@@ -213,6 +213,7 @@ func (a *agent) newSpeaker() error {
 			}
 		},
 		Installed:  func() map[netip.Addr][]netip.Prefix { return a.routes.ByGateway(model.OwnerBGP) },
+		NextHops:   a.routes.LearnedNextHops,
 		Restarting: a.intent.Restarting(),
 		AbsentFile: filepath.Join(a.o.runDir, "absent-peers"),
 	})
@@ -274,7 +275,7 @@ func (a *agent) tasks() []task.Task {
 		a.watchdog, task.Func("ipam", a.ipam.Run), a.pulse, a.run,
 		status.NewServer(status.Config{
 			Socket: filepath.Join(a.o.runDir, "agent.sock"), Health: a.o.healthAddress, Metrics: a.o.metricsAddress,
-			Read: a.status, Outline: a.outline, Policy: a.policyDetail, Denied: a.deniedStatus, Explain: a.explain, Service: a.services.Explain, Routes: a.explainRoutes,
+			Read: a.status, Outline: a.outline, Policy: a.policyDetail, Denied: a.deniedStatus, Explain: a.explain, Service: a.explainService, Routes: a.explainRoutes,
 			Hop: hops.Ask, Find: hops.Find, Drain: a.drain.Ask, Ready: a.healthy, Live: a.pulse.live,
 		}),
 	}

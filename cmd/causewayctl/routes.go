@@ -80,6 +80,8 @@ func routeLines(r model.RouteReasons) (out []string) {
 	for _, x := range r.Received {
 		verdict := "refused"
 		switch {
+		case x.NotInstalled:
+			verdict = "accepted, best, not in the kernel"
 		case x.Best:
 			verdict = "accepted, in use"
 		case x.Accepted:

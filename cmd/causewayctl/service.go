@@ -17,7 +17,8 @@ func serviceCommand(socket *string, asJSON *bool) *cobra.Command {
 	return &cobra.Command{
 		Use: "service NAMESPACE/NAME", Short: "Which nodes announce the addresses of a Service, which do not, and why", Args: cobra.ExactArgs(1),
 		Long: "Which nodes announce the addresses of a Service one by one, which do not, and why.\n\n" +
-			"What the service proxy says is known of this node alone: ask the agents of others for theirs.",
+			"For this node, yes means that the route was sent to a BGP peer. Rows of other nodes are marked as expected:\n" +
+			"they follow from the datastore. kubectl causeway service queries each node.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			namespace, name, ok := strings.Cut(args[0], "/")
 			if !ok {
@@ -46,6 +47,9 @@ func printService(w io.Writer, routes []model.ServiceRoute) {
 		}
 		if more := len(r.Nodes) - namesShown; more > 0 {
 			nodes += fmt.Sprintf(" and %d more", more)
+		}
+		if r.Expected {
+			r.Why += " (expected, not observed)"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", routeAddress(r), announced, nodes, r.Why)
 	}

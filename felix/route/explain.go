@@ -2,6 +2,7 @@ package route
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -93,4 +94,41 @@ func (c *core) explain(p netip.Prefix) *model.KernelRoute {
 		out.Why = "it is about to be written"
 	}
 	return out
+}
+
+// LearnedNextHops returns the next hops that BGP selected for a prefix, and for each one whether the kernel's route
+// uses it, directly or through the gateway or tunnel that it resolves to.
+func (t *Table) LearnedNextHops(p netip.Prefix) map[model.NextHop]bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.core
+	e, ok := c.entries.Get(p)
+	if !ok {
+		return nil
+	}
+	out := map[model.NextHop]bool{}
+	for k := e.cands; k != nil; k = k.next {
+		owner := &c.owners[k.owner]
+		if owner.owner != model.OwnerBGP || k.set == nil {
+			continue
+		}
+		for _, h := range k.original(nil) {
+			n := c.hops[h]
+			if owner.via != nil {
+				n = c.hops[normalNextHops([]model.NextHop{owner.via(p, h)})[0]]
+			}
+			out[h] = n != nil && e.owner == k.owner && slices.ContainsFunc(n.answer, e.forwardsTo)
+		}
+	}
+	return out
+}
+
+// forwardsTo reports whether our route in the kernel has that gateway and interface.
+func (e *entry) forwardsTo(h hop) bool {
+	for f := e.fib; f != nil; f = f.next {
+		if f.ours && slices.ContainsFunc(f.group.hops, func(x hop) bool { return x.gw == h.gw && x.dev == h.dev }) {
+			return true
+		}
+	}
+	return false
 }

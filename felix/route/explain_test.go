@@ -2,6 +2,7 @@ package route
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -62,6 +63,11 @@ var explainScenarios = []scenario{
 		w.says("10.96.0.7/32", model.KernelRoute{Others: []string{"bgp"}, Why: "serves the addresses of these Services itself"})
 		w.says("10.7.0.0/24", model.KernelRoute{Others: []string{"bgp"}, Why: ErrUnresolved.Error()})
 		w.says("10.0.0.0/24", model.KernelRoute{Route: "dev e0", Why: "not Causeway's"})
+		for prefix, want := range map[string]bool{"10.8.0.0/24": true, "10.7.0.0/24": false, "10.9.0.0/24": false} {
+			if hops := w.table.LearnedNextHops(netip.MustParsePrefix(prefix)); len(hops) != 1 || slices.Collect(maps.Values(hops))[0] != want {
+				w.t.Errorf("next hops of %s: %v, want one that is in use: %t", prefix, hops, want)
+			}
+		}
 		if p, k := w.table.Match(netip.MustParseAddr("10.9.0.7")); p.String() != "10.9.0.0/24" || k == nil || k.Owner != "block" {
 			w.t.Errorf("packets to 10.9.0.7 take %s, %+v", p, k)
 		}

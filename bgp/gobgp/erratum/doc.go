@@ -26,6 +26,7 @@
 //   - weight.go: the node's own route wins against learned paths.
 //   - attributes.go: NEXT_HOP beside MP_REACH_NLRI, LOCAL_PREF over eBGP, and AGGREGATOR with AS 0 are ignored.
 //   - unknown.go: withdrawals of unknown prefixes use no memory.
+//   - adjribout.go: the routes that were sent to each peer are recorded.
 //   - prefixlimit.go: prefix limits cost no time for each UPDATE.
 //
 // Several corrections depend on the text and the fields of GoBGP's log lines. Their tests fail if these change.

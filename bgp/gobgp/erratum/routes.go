@@ -11,6 +11,7 @@ import (
 	"github.com/osrg/gobgp/v3/pkg/log"
 	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 )
 
 // Routes applies the corrections of route handling inside the speaker process. It needs these connections:
@@ -36,6 +37,7 @@ type Routes struct {
 	withdrawn  map[bgp.AddrPrefixInterface]struct{}
 	advertised advertised
 	ecmp       multipathState
+	out        adjRIBOut
 }
 
 // neighbor is a peer that was added over the API.
@@ -79,12 +81,14 @@ func (r *Routes) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	switch q := req.(type) {
 	case *api.StartBgpRequest:
 		clear(r.peers)
+		r.out = adjRIBOut{}
 		r.service, _ = info.Server.(api.GobgpApiServer)
 		r.asn, r.routerID = q.Global.Asn, parseAddr(q.Global.RouterId)
 	case *api.UpdatePeerRequest:
 		r.setPeer(q.Peer.GetConf().GetNeighborAddress(), q.Peer)
 	case *api.DeletePeerRequest:
 		r.setPeer(q.Address, nil)
+		r.out.reset(parseAddr(q.Address))
 	case *api.ResetPeerRequest:
 		if q.Soft && q.Direction != api.ResetPeerRequest_OUT && r.ecmp.active() {
 			r.rescan = true // GoBGP logs nothing about a path that the import policy accepts for the first time
@@ -94,8 +98,11 @@ func (r *Routes) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	return resp, nil
 }
 
-// Stream corrects the responses of ListPath and ListPeer (see restore).
-func (r *Routes) Stream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+// Stream corrects the responses of ListPath and ListPeer (see restore and listSent).
+func (r *Routes) Stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+	if info.FullMethod == "/apipb.GobgpApi/ListPath" && len(metadata.ValueFromIncomingContext(ss.Context(), SentKey)) > 0 {
+		return r.listSent(ss)
+	}
 	return next(srv, restoringStream{ss, r})
 }
 
@@ -187,6 +194,7 @@ func (r *Routes) sessionChanged(f log.Fields) {
 	if asn, ok := f["Asn"].(uint32); ok {
 		n.asn, n.internal = asn, asn == n.localASN
 	}
+	r.out.reset(n.addr)
 	if f["new"] == bgp.BGP_FSM_ESTABLISHED.String() {
 		n.refused = [2]map[pathKey]*received{}
 		n.addPath = min(n.addPath, addPathOffered)

@@ -68,7 +68,9 @@ func (r *Routes) sentUpdate(f log.Fields) {
 			r.markDirty(prefix) // the path may have changed while the UPDATE was queued
 		}
 	}
-	for _, nlri := range updateOf(f).announced {
+	u := updateOf(f)
+	r.out.record(n, u)
+	for _, nlri := range u.announced {
 		if n.addPath != addPathOn {
 			record(prefixOf(nlri), advertisement{asn: n.asn})
 		}

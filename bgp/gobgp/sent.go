@@ -1,0 +1,109 @@
+package gobgp
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	api "github.com/osrg/gobgp/v3/api"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// sent returns, for each of the prefixes, the peers that have it from this node according to the UPDATE messages of
+// their present sessions. Without prefixes it returns all sent prefixes and no peers. A nil peer means all peers.
+func (q *inquiry) sent(ctx context.Context, peer *target, prefixes []netip.Prefix) (map[netip.Prefix]map[netip.Addr]bool, error) {
+	r := &api.ListPathRequest{TableType: api.TableType_ADJ_OUT}
+	if peer != nil {
+		r.Name = peer.Addr.String()
+	}
+	for _, p := range prefixes {
+		r.Prefixes = append(r.Prefixes, &api.TableLookupPrefix{Prefix: p.String()})
+	}
+	out := map[netip.Prefix]map[netip.Addr]bool{}
+	s, err := q.client.ListPath(metadata.AppendToOutgoingContext(ctx, erratum.SentKey, "1"), r)
+	err = list(s, err, func(x *api.ListPathResponse) {
+		peers := map[netip.Addr]bool{}
+		for _, p := range x.Destination.Paths {
+			if a, err := netip.ParseAddr(p.NeighborIp); err == nil {
+				peers[a] = true
+			}
+		}
+		if prefix, err := netip.ParsePrefix(x.Destination.Prefix); err == nil {
+			out[prefix] = peers
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("ListPath: %w", err)
+	}
+	return out, nil
+}
+
+// exportResult is whether a route goes to a peer, and the reason.
+type exportResult struct {
+	told bool
+	why  string
+}
+
+// advertised groups the peers by whether they were sent a prefix, and by the reason. paths are those of the Loc-RIB,
+// best first. The policy is evaluated only for the reason.
+func (q *inquiry) advertised(targets []target, paths []*path, sent map[netip.Addr]bool) (out []model.ToldRoute) {
+	exports := make([]func(*target) exportResult, len(paths))
+	for i, p := range paths {
+		exports[i] = q.exporter(p)
+	}
+	groups := map[exportResult][]netip.Addr{}
+	for i := range targets {
+		t := &targets[i]
+		expected := exportResult{why: "the node has no route to the prefix"}
+		if len(paths) > 0 && (t.Addr.Is6() == paths[0].prefix.Addr().Is6() || linkLocal(t.Addr)) {
+			expected = exports[0](t)
+		} else if !sent[t.Addr] {
+			continue // the session does not carry the family, or there is nothing to send
+		}
+		for j := 1; j < len(paths) && sent[t.Addr] && !expected.told; j++ { // ADD-PATH
+			if other := exports[j](t); other.told {
+				expected = other
+			}
+		}
+		actual := exportResult{sent[t.Addr], expected.why}
+		switch {
+		case actual.told && !expected.told:
+			actual.why = "it was sent earlier and has not been withdrawn, although " + expected.why
+		case !actual.told && expected.told:
+			actual.why = "the policy accepts it, but the speaker has not sent it yet; after a restart it first waits for the peers' routes"
+		}
+		groups[actual] = append(groups[actual], t.Addr)
+	}
+	for o, peers := range groups {
+		out = append(out, model.ToldRoute{Peers: peers, Told: o.told, Why: o.why})
+	}
+	slices.SortFunc(out, func(x, y model.ToldRoute) int {
+		if x.Told != y.Told {
+			return map[bool]int{true: -1, false: 1}[x.Told]
+		}
+		return cmp.Or(x.Peers[0].Compare(y.Peers[0]), strings.Compare(x.Why, y.Why))
+	})
+	return out
+}
+
+// exporter returns a function that evaluates the export of a path to a peer, once for each class of peers.
+func (q *inquiry) exporter(p *path) func(*target) exportResult {
+	from, classes := q.from(p), map[string]exportResult{}
+	return func(t *target) exportResult {
+		if why := q.withheld(t, p, from); why != "" {
+			return exportResult{why: why}
+		}
+		o, known := classes[t.class]
+		if !known {
+			o.told, o.why, _ = q.told(t, p, from)
+			classes[t.class] = o
+		}
+		return o
+	}
+}
