@@ -301,10 +301,10 @@ func TestAgents(t *testing.T) {
 		n2.ip("link", "set", "docker0", "up")
 		c.must(n2.inside("sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=1").Run())
 		c.must(n2.stop(unix.SIGTERM))
-		// An agent may write what it finds this way only where the DaemonSet says so, too.
+		// The admission policy allows the address only if the Node has the method. The controller copies it from the DaemonSet.
 		const method = "--ip-autodetection-method=first-found"
-		_, err := c.clients.Core.AppsV1().DaemonSets("kube-system").Patch(t.Context(), "causeway-agent", types.JSONPatchType,
-			[]byte(`[{"op":"add","path":"/spec/template/spec/containers/0/args/-","value":"`+method+`"}]`), metav1.PatchOptions{})
+		_, err := c.clients.Core.CoreV1().Nodes().Patch(t.Context(), n2.name, types.MergePatchType,
+			[]byte(`{"metadata":{"annotations":{"causeway-net.github.io/ip-autodetection-method":"first-found"}}}`), metav1.PatchOptions{})
 		c.must(err)
 		n2.start(method)
 		moves := func(from, to string) {
