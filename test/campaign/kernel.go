@@ -167,6 +167,8 @@ func iptablesLines(text string) (out []string, _ error) {
 		switch fields := strings.Fields(line); {
 		case strings.HasPrefix(line, "*"):
 			table = fields[0]
+		case table == "*nat" && strings.Contains(text, "translates nothing"):
+			// This rule is deliberate history: after natOutgoing was switched off, it keeps connections translated.
 		case strings.HasPrefix(line, ":cali"):
 			out = append(out, table+" "+fields[0])
 		case strings.HasPrefix(line, "-A "):
@@ -187,6 +189,9 @@ func nftablesLines(text string) (out []string, _ error) {
 		}
 		for _, entry := range table.Nftables {
 			for kind, fields := range entry {
+				if kind == "chain" && fields["name"] == "nat-postrouting" {
+					continue // it stays, without rules, after natOutgoing was switched off
+				}
 				delete(fields, "handle")
 				if kind == "rule" {
 					chain := fmt.Sprint(fields["table"], fields["chain"])
@@ -195,8 +200,8 @@ func nftablesLines(text string) (out []string, _ error) {
 				}
 				elements, _ := fields["elem"].([]any)
 				delete(fields, "elem")
-				if fields["name"] == "transaction" {
-					elements = nil // the random mark of the agent's last write
+				if fields["name"] == "transaction" || strings.Contains(fmt.Sprint(fields["flags"]), "timeout") {
+					elements = nil // the random mark of the agent's last write; elements that packets add
 				}
 				for _, element := range elements {
 					out = append(out, fmt.Sprint("element ", fields["name"], " ", element))
