@@ -266,3 +266,23 @@ func TestImportByInterface(t *testing.T) {
 		t.Errorf("routes: %v", l.routes)
 	}
 }
+
+// TestImportFromLinkLocalIBGP: a link-local next hop is on the session's link, also if another link has the default route.
+func TestImportFromLinkLocalIBGP(t *testing.T) {
+	for hop, link := range map[string]string{"fe80::2": "eth1", "::": "eth1", "fd00::9": "eth0"} {
+		for _, pattern := range []string{"eth0", "eth1"} {
+			c := classify(&bgp.Speaker{
+				Peers:   []bgp.Peer{{Addr: netip.MustParseAddr("fe80::2%eth1"), ASN: ownASN, LocalASN: ownASN, Filters: "in"}},
+				Links:   []bgp.Link{{Name: "eth0", Nets: []netip.Prefix{netip.MustParsePrefix("::/0")}}},
+				Filters: []model.BGPFilter{{Name: "in", ImportV6: []model.FilterRule{{Interface: pattern}}}},
+			})
+			sets, policy := c.filters.weave(importPolicy(1, c))
+			accepted, _ := verdict(newJudge(sets, &api.Policy{Name: "none"}, policy).imports, &subject{
+				prefix: netip.MustParsePrefix("2001:db8::/32"), peer: netip.MustParseAddr("fe80::2"), hop: netip.MustParseAddr(hop), from: api.Conditions_ROUTE_TYPE_INTERNAL,
+			})
+			if accepted == (pattern == link) {
+				t.Errorf("next hop %s, a rule that rejects %s: accepted is %v", hop, pattern, accepted)
+			}
+		}
+	}
+}

@@ -2,6 +2,7 @@ package gobgp
 
 import (
 	"fmt"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -369,7 +370,11 @@ func (w *weaver) over(x filtered, external bool, r model.FilterRule) (hops []str
 	if external && x.links != "" {
 		return nil, local
 	}
-	for _, p := range w.speaker.Behind(r.Interface) {
+	s := w.speaker
+	if x.links != "" && !local { // these next hops are on the session's link, and not behind a default route
+		s.Links = append(slices.Clone(s.Links), bgp.Link{Nets: []netip.Prefix{netip.MustParsePrefix(unspecifiedHop), netip.MustParsePrefix(linkLocalHops)}})
+	}
+	for _, p := range s.Behind(r.Interface) {
 		hops = append(hops, p.String())
 	}
 	if local {
