@@ -169,7 +169,12 @@ func (p *pair) startFault(ctx context.Context, t *testing.T, k kind, host *lab.N
 		operator.Silence(ctx, t, host, "prerouting", "postrouting")
 		return nil
 	case shutdown:
-		return host.Daemon("bird").Stop(ctx)
+		// Closing a socket with unread data resets the connection, which can discard the Cease. That would be a
+		// graceful restart in one fabric only. So input is blocked, and a command lets BIRD read what has arrived.
+		operator.Silence(ctx, t, host, "input")
+		defer operator.Revive(ctx, t, host)
+		_, err := birdc(host, "show status")
+		return errors.Join(err, host.Daemon("bird").Stop(ctx))
 	case nodeReboot:
 		return errors.Join(host.Kill(ctx, syscall.SIGKILL), p.eachLink(host.LinkDown))
 	}
