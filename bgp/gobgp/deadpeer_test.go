@@ -116,28 +116,50 @@ func TestSpareRouterAfterCarrierLoss(t *testing.T) {
 	via(best)
 }
 
-// TestLinkIsCreatedAgain: a link-local peer is reached over a new link of the same name.
-func TestLinkIsCreatedAgain(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
-	r := l.directRouter("link-local", func(*bgp.Peer) {})
-	r.configure("passive on;")
-	r.startBird()
-	l.start()
-	l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
-	link := "v" + r.name
-	r.killBird()
+// recreateLink replaces the link of a link-local router by a new one of the same name. Each connection over it adds
+// an entry to tries.
+func (r directRouter) recreateLink() (tries <-chan struct{}) {
+	t, link := r.l.t, "v"+r.name
 	must(t, "ip", "link", "del", link)
-	l.eventually("no route", func() bool { return l.routes.len() == 0 })
 	must(t, "ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", r.name)
 	must(t, "ip", "link", "set", link, "addrgenmode", "none")
 	must(t, "ip", "link", "set", link, "up")
 	must(t, "ip", "addr", "add", "fe80::11/64", "dev", link, "nodad")
 	r.run("ip", "link", "set", "eth0", "up")
 	r.run("ip", "addr", "add", "fe80::1/64", "dev", "eth0", "nodad")
-	l.eventually("the link is up", func() bool { return !strings.Contains(l.status(r.addr).Why, "is down") })
-	tries, _ := r.refuse("179")
-	l.eventually("a connection over the new link", func() bool { return len(tries) > 0 })
+	tries, _ = r.refuse("179")
+	return tries
+}
+
+// TestLinkIsCreatedAgain: a link-local peer is reached over a new link of the same name. It is not parallel, because
+// other tests renew the cache of this process.
+func TestLinkIsCreatedAgain(t *testing.T) {
+	t.Run("plain GoBGP", func(t *testing.T) {
+		l := newLab(t)
+		r := l.directRouter("link-local", func(*bgp.Peer) {})
+		s := l.startPlain()
+		failures := func() int { return strings.Count(s.log.String(), "failed to connect") }
+		l.eventually("an attempt over the old link", func() bool { return failures() > 0 })
+		tries := r.recreateLink()
+		before := failures()
+		l.eventually("two attempts with the old index", func() bool { return failures() >= before+2 })
+		if len(tries) > 0 {
+			t.Error("GoBGP uses the new link")
+		}
+	})
+	t.Run("corrected", func(t *testing.T) {
+		t.Parallel()
+		l := newLab(t)
+		r := l.directRouter("link-local", func(*bgp.Peer) {})
+		r.configure("passive on;")
+		r.startBird()
+		l.start()
+		l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+		r.killBird()
+		tries := r.recreateLink()
+		l.eventually("a connection over the new link", func() bool { return len(tries) > 0 })
+		l.eventually("the link is up", func() bool { return !strings.Contains(l.status(r.addr).Why, "is down") })
+	})
 }
 
 // TestNotificationBeforeEstablished: the status names the NOTIFICATION with which either side refuses an OPEN.

@@ -15,7 +15,7 @@ import (
 type plainServer struct {
 	*server.BgpServer
 	t   *testing.T
-	log *testLog // the messages of its warnings
+	log *testLog // the messages of its warnings and failed connections
 	// accepting is locked by GoBGP between accept(2) and the use of the connection.
 	accepting *sync.Mutex
 }
@@ -29,12 +29,16 @@ type plainLogger struct {
 }
 
 func (l plainLogger) Debug(msg string, _ log.Fields) {
+	if msg == "failed to connect" {
+		l.Warn(msg, nil)
+	}
 	if msg == "Accepted a new passive connection" {
 		l.accepting.Lock()
 		defer l.accepting.Unlock()
 	}
 }
 
+func (plainLogger) GetLevel() log.LogLevel          { return log.DebugLevel }
 func (plainLogger) Info(string, log.Fields)         {}
 func (l plainLogger) Warn(msg string, _ log.Fields) { _, _ = l.out.Write([]byte(msg + "\n")) }
 
