@@ -72,11 +72,12 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 // become frequent, and most rounds have no fault that excuses a loss.
 func (b *testbed) plan(random *rand.Rand, kinds []faultKind, count int) []*fault {
 	withExcuses := random.IntN(3) == 0
+	share := max(1.0/3, 4/float64(len(kinds)))
 	var subset []faultKind
 	for len(subset) == 0 {
 		for _, k := range kinds {
 			x, excused := excuseFor(event{kind: k.name}, nil)
-			if random.IntN(3) == 0 && (withExcuses || !excused || x.scope == switchedScope) {
+			if random.Float64() < share && (withExcuses || len(kinds) < len(faultKinds) || !excused || x.scope == switchedScope) {
 				subset = append(subset, k)
 			}
 		}

@@ -136,7 +136,7 @@ func (h *host) kernelState(ctx context.Context) ([]string, error) {
 			return nil, fmt.Errorf("%s: %w", dump.script, err)
 		}
 		for _, line := range lines {
-			state = append(state, fmt.Sprint(i, " ", line))
+			state = append(state, fmt.Sprint(i, " ", strings.TrimSpace(line)))
 		}
 	}
 	slices.Sort(state)
@@ -169,6 +169,8 @@ func iptablesLines(text string) (out []string, _ error) {
 			table = fields[0]
 		case table == "*nat" && strings.Contains(text, "translates nothing"):
 			// This rule is deliberate history: after natOutgoing was switched off, it keeps connections translated.
+		case table == "*filter" && !strings.Contains(text, ":cali-FORWARD ") && (strings.Contains(line, "cali-vxlan") || strings.HasSuffix(line, " -j ACCEPT\n")):
+			// With nftables, these rules pass the pods' packets through a table filter that exists (iptables.Passage).
 		case strings.HasPrefix(line, ":cali"):
 			out = append(out, table+" "+fields[0])
 		case strings.HasPrefix(line, "-A "):

@@ -24,8 +24,10 @@ const (
 	portSwitched     = 7004 // faults allow and deny it in turn
 )
 
-// probeInterval is the time between two packets of one probe.
-const probeInterval = 100 * time.Millisecond
+const (
+	probeInterval = 100 * time.Millisecond // between two packets of one probe
+	probeSlots    = 5                      // the probes take turns within that time, so that they notice short gaps
+)
 
 // probe is a series of UDP packets from a client to one address and port.
 type probe struct {
@@ -223,13 +225,15 @@ func (ps *probes) update(number uint64, mark func(*packet)) {
 
 // send runs the probes of one host until ctx ends. The calling thread is in the client's network namespace.
 func (ps *probes) send(ctx context.Context, from *host) error {
-	for sourcePort := 0; ctx.Err() == nil; sleep(ctx, probeInterval) {
+	for tick := 0; ctx.Err() == nil; tick++ {
+		sleep(ctx, probeInterval/probeSlots)
 		ps.mu.Lock()
 		active := ps.active[from]
 		ps.mu.Unlock()
 		// The ports are below the ephemeral range, and repeat long after their conntrack entries have expired.
-		sourcePort = (sourcePort + 1) % 20000
-		for _, p := range active {
+		sourcePort := 10000 + tick%20000
+		for i := tick % probeSlots; i < len(active); i += probeSlots {
+			p := active[i]
 			ps.mu.Lock()
 			number := ps.offset + uint64(len(ps.packets))
 			ps.packets = append(ps.packets, packet{probe: p, first: time.Now()})
@@ -239,7 +243,7 @@ func (ps *probes) send(ctx context.Context, from *host) error {
 				if _, err := p.flow.Write(payload(number, true)); err != nil {
 					p.flow.Write(payload(number, true))
 				}
-			} else if err := sendOnce(10000+sourcePort, p.target, payload(number, false)); err != nil && ctx.Err() == nil {
+			} else if err := sendOnce(sourcePort, p.target, payload(number, false)); err != nil && ctx.Err() == nil {
 				return fmt.Errorf("%s: %w", p, err)
 			}
 			ps.update(number, func(*packet) {})
