@@ -285,9 +285,9 @@ func (o *Overlay) send(ctx context.Context, want *dataplane.Overlay, moved bool)
 		maps.Copy(h.replies, queries)
 		for peer := range h.replies {
 			m := probe.Message{Peer: peer, State: probe.Draining, Query: queries[peer]}
-			if h.wanted {
+			if h.wanted && o.canReceive(t) {
 				m.State = probe.Active
-			} else if moved && !o.uses(t, peer) {
+			} else if !h.wanted && moved && !o.uses(t, peer) {
 				m.State = probe.Drained
 			}
 			messages = append(messages, m)
@@ -302,6 +302,12 @@ func (o *Overlay) send(ctx context.Context, want *dataplane.Overlay, moved bool)
 			o.probeFailed(h, err)
 		}
 	}
+}
+
+// canReceive reports whether the device accepts pods' packets. With any rp_filter, Linux drops the
+// IPv4 packets that arrive on a device without an address (fib_validate_source).
+func (o *Overlay) canReceive(t model.Tunnel) bool {
+	return !t.Is4() || o.now.devices.own[t].IsValid()
 }
 
 // queries returns the nodes to query now, and schedules the next round.

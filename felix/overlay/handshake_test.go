@@ -3,6 +3,7 @@ package overlay
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"strings"
 	"sync"
@@ -165,6 +166,26 @@ func TestFromTunnelToTunnel(t *testing.T) {
 			a.idle(dataplane.NewOverlay(snapshots[tt.to], "a"), "")
 			n.check("after the change", snapshots[tt.to])
 		})
+	}
+}
+
+// TestNotActiveWithoutAddress checks that other nodes are not invited to a device that would drop their packets.
+func TestNotActiveWithoutAddress(t *testing.T) {
+	const vxlan = model.TunnelVXLAN4
+	b, others := addr("192.0.2.2"), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+	o, err := New(Config{Log: slog.New(slog.DiscardHandler), Node: "a", Routes: struct{ Routes }{}, Devices: struct{ Devices }{},
+		Addresses: func([]model.Tunnel) {}, Guard: func(_, _ model.EncapGuard) {}, Probes: others})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := dataplane.NewOverlay(cluster(never, always), "a")
+	for address, state := range map[netip.Addr]probe.State{{}: probe.Draining, addr("10.1.0.1"): probe.Active} {
+		o.now.devices.own[vxlan] = address
+		o.now.handshakes[vxlan] = handshake{open: true, wanted: true, greeted: true, replies: map[netip.Addr]bool{b: true}}
+		o.send(t.Context(), want, true)
+		if got := others.sent[remoteEnd{vxlan, b}]; got != state {
+			t.Errorf("with the address %s the node reports state %d, want %d", address, got, state)
+		}
 	}
 }
 

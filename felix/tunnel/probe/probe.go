@@ -24,9 +24,9 @@ type State uint8
 const (
 	// Absent means that the node has no device. Its kernel reports that with an ICMP error.
 	Absent State = iota + 1
-	// Active means that the node has the device, and a pool needs it.
+	// Active means that the node can receive on the device, and a pool needs it.
 	Active
-	// Draining means that no pool needs the device, but routes to the receiver may still use it.
+	// Draining means that no pool needs the device, or it has no address yet. Routes to the receiver may use it.
 	Draining
 	// Drained means that no pool needs the device, and no route to the receiver uses it.
 	Drained
