@@ -97,6 +97,7 @@ func (b *testbed) plan(random *rand.Rand, kinds []faultKind, count int) []*fault
 // runRound applies the faults, waits for the lab to recover, and checks the state of the nodes.
 func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) error {
 	began := time.Now()
+	b.readvertises.Store(b.settings.exportsLearned())
 	var injected, cni sync.WaitGroup
 	for _, f := range faults {
 		f.cni = &cni

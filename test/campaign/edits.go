@@ -54,7 +54,9 @@ func addPolicy(ctx context.Context, f *fault) error {
 
 func editFilter(ctx context.Context, f *fault) error {
 	return f.edit(ctx, func(s *settings) (object, string) {
-		s.filter += 1 + f.variant/3%3
+		if s.filter += 1 + f.variant/3%3; s.exportsLearned() {
+			f.readvertises.Store(true)
+		}
 		return s.bgpFilter(), fmt.Sprint("variant ", s.filter%filterVariants)
 	})
 }

@@ -38,6 +38,9 @@ const (
 	bfdTolerance = time.Second
 	// firstUpdateTime is the time that a speaker has from the start of a session to its first UPDATE.
 	firstUpdateTime = time.Second / 2
+	// deferralTime replaces it if a filter makes the node re-advertise routes. GoBGP then sends nothing until all
+	// peers are back (docs/bgp.md, "When the agent or the speaker restarts").
+	deferralTime = 7 * time.Second
 )
 
 // excuseFor returns the excuse of a fault, if it has one. others are the faults from its beginning until the fabric has converged again.
@@ -49,7 +52,7 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		stalled := slices.ContainsFunc(others, func(o event) bool {
 			return o.host == e.host && (o.kind == speakerStall || o.kind == agentStall) && o.overlaps(e.begin.Add(-e.silent), e.begin)
 		})
-		return convergence, stalled || e.silent < lab.Slow(firstUpdateTime)
+		return convergence, stalled || e.silent < lab.Slow(choose(e.readvertises, deferralTime, firstUpdateTime))
 	}
 	switch e.kind {
 	case rulesRemoved:

@@ -90,7 +90,7 @@ func (f *fault) length(limit time.Duration) time.Duration {
 // begin records the fault for a host, or for all with nil, and starts an ADD and a DEL on the fault's host.
 func (f *fault) begin(ctx context.Context, on *host, format string, args ...any) (end func()) {
 	f.cni.Go(func() { f.failed.add(f.replacePod(ctx, f.host)) })
-	return f.history.record(event{kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent})
+	return f.history.record(event{kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent, readvertises: f.readvertises.Load()})
 }
 
 // restartAgent ends the agent, calls whileDown if there is one, and starts the agent after a pause.

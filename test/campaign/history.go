@@ -18,6 +18,8 @@ type event struct {
 	// silent is set if the fault killed a speaker that had established a session and not yet sent its routes. It is the
 	// age of the oldest such session.
 	silent time.Duration
+	// readvertises is set if the BGPFilter had an export rule with Accept at some time in the round.
+	readvertises bool
 }
 
 const clock = "15:04:05.000"

@@ -20,6 +20,7 @@ func newObject(kind, name, metadata, spec string, args ...any) object {
 // settings are the choices that faults change. No value changes the verdict of a probe, except switchedOpen.
 type settings struct {
 	bfd          bool
+	largeSet     bool // the set of sources is large at times. An API server takes too long to apply that.
 	nftables     bool
 	switchedOpen bool // the policy allows portSwitched
 	policy       int  // variant of the servers' policy
@@ -33,7 +34,8 @@ type settings struct {
 // Unrelated objects make the agent's start take as long as in a small cluster. Some faults need that window.
 const (
 	unrelatedPolicies = 60
-	unrelatedNets     = 3000
+	unrelatedNets     = 2000
+	largeSetNets      = 20000 // in one variant of four
 )
 
 // objects returns the content of the datastore, without Nodes and pods.
@@ -81,6 +83,9 @@ func (s settings) felix() object {
 
 const filterVariants = 4
 
+// exportsLearned reports whether the filter has an export rule with Accept.
+func (s settings) exportsLearned() bool { return s.filter%filterVariants >= 2 }
+
 // bgpFilter returns a filter that passes the routes of pods and nodes in every variant.
 func (s settings) bgpFilter() object {
 	const in = "matchOperator: In, action"
@@ -97,7 +102,7 @@ func (s settings) bgpFilter() object {
 // sources returns the set that the servers' policy allows. It contains the pools in every variant.
 func (s settings) sources() object {
 	nets := []string{"10.244.0.0/16", `"fd00:244::/64"`}
-	for i := range unrelatedNets {
+	for i := range choose(s.largeSet && s.networkSet%4 == 0, largeSetNets, unrelatedNets) {
 		n := i + s.networkSet%4*100
 		nets = append(nets, fmt.Sprintf("100.64.%d.%d/32", n/128, n%128*2))
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-net/causeway/test/lab"
 )
 
-// maxTransientPods is the number of short-lived pods that a node keeps attached.
-const maxTransientPods = 4
+// transientPods is the number of short-lived pods of a node in a quiet period.
+const transientPods = 6
 
 var podCount atomic.Int64
 
@@ -103,5 +103,5 @@ func (b *testbed) replacePod(ctx context.Context, h *host) error {
 	deleted := make(chan error)
 	go func() { deleted <- b.deleteTransientPod(ctx, h, 0) }()
 	err := errors.Join(b.addTransientPod(ctx, h), <-deleted)
-	return errors.Join(err, b.deleteTransientPod(ctx, h, maxTransientPods))
+	return errors.Join(err, b.deleteTransientPod(ctx, h, transientPods))
 }

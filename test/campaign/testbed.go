@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"text/template"
 	"time"
 
@@ -51,8 +52,9 @@ type testbed struct {
 
 	kubernetes *kubernetes // nil with a directory
 
-	settingsMu sync.Mutex
-	settings   settings
+	settingsMu   sync.Mutex
+	settings     settings
+	readvertises atomic.Bool // for event.readvertises
 
 	torMu, datastoreMu sync.Mutex // held by the fault that has taken down a ToR or the datastore
 	background         sync.WaitGroup
@@ -65,7 +67,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 		return err
 	}
 	defer os.RemoveAll(dir)
-	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, nftables: s.NFTables}}
+	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, largeSet: s.API == nil, nftables: s.NFTables}}
 	topology, err := b.writeTopology(dir)
 	if err != nil {
 		return err
@@ -145,8 +147,17 @@ func (b *testbed) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	b.probes, err = startProbes(ctx, b)
-	return err
+	if b.probes, err = startProbes(ctx, b); err != nil {
+		return err
+	}
+	for _, h := range b.hosts {
+		for range transientPods {
+			if err := b.addTransientPod(ctx, h); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // await polls until done returns nil, for recoveryTimeout at most.

@@ -24,11 +24,6 @@ func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err er
 	}
 	err = withTestbed(ctx, s, false, func(ctx context.Context, b *testbed) error {
 		began := time.Now()
-		for _, h := range b.hosts {
-			if err := errors.Join(b.addTransientPod(ctx, h), b.addTransientPod(ctx, h)); err != nil {
-				return err
-			}
-		}
 		var err error
 		for _, bin := range []string{newBin, oldBin} {
 			if err = b.rollOut(ctx, bin); err != nil {
@@ -54,7 +49,12 @@ func (b *testbed) rollOut(ctx context.Context, bin string) error {
 		if err := b.replaceAgent(ctx, h, agentStop, "true"); err != nil {
 			return err
 		}
-		if err := errors.Join(b.replacePod(ctx, h), b.awaitConverged(ctx, time.Second)); err != nil {
+		for range transientPods {
+			if err := b.replacePod(ctx, h); err != nil {
+				return err
+			}
+		}
+		if err := b.awaitConverged(ctx, time.Second); err != nil {
 			return err
 		}
 	}
