@@ -194,6 +194,12 @@ func (p *pair) endFault(ctx context.Context, t *testing.T, k kind, host *lab.Nod
 			return err
 		}
 	}
+	if host.Spec.Role == lab.RoleFRR {
+		// zebra removes its old routes when it starts, but misses some if it reads its configuration meanwhile.
+		if _, err := host.Exec(ctx, "sh", "-ec", "ip -4 route flush proto bgp; ip -6 route flush proto bgp"); err != nil {
+			return err
+		}
+	}
 	return host.Start(ctx)
 }
 
