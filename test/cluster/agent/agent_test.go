@@ -225,7 +225,7 @@ func TestAgents(t *testing.T) {
 	})
 
 	step("the journal and its backup are lost", func(t *testing.T) {
-		fresh := n1.newPod("fresh", nil).add() // its block does not name it yet
+		fresh := n1.newPod("unnamed", nil).add() // its block does not name it yet
 		end := p1.stream(p2.addr)
 		n1.stop(unix.SIGKILL)
 		for _, lost := range []string{"state", "run/endpoints", "run/snapshot.json", "run/policy.json"} {
@@ -236,7 +236,7 @@ func TestAgents(t *testing.T) {
 			st, err := n1.status()
 			named := 0
 			for _, ep := range st.Endpoints {
-				if ep.PodUID != "" && (ep.Pod == "fresh" || ep.Pod == "p1") {
+				if ep.PodUID != "" && (ep.Pod == "unnamed" || ep.Pod == "p1") {
 					named++
 				}
 			}
