@@ -224,8 +224,7 @@ func (d deferred) routes(want *dataplane.Overlay, routes []model.Route) []model.
 			out = append(out, d.blockRoutes(previous)...)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b model.Route) int { return dataplane.ComparePrefix(a.Prefix, b.Prefix) })
-	return slices.CompactFunc(out, func(a, b model.Route) bool { return a.Prefix == b.Prefix })
+	return firstPerPrefix(out)
 }
 
 // blockRoutes returns the routes of previous to the nodes that still follow it.

@@ -169,6 +169,29 @@ func TestFromTunnelToTunnel(t *testing.T) {
 	}
 }
 
+// TestOffAndOnBeforeSync switches VXLAN off and on again before BGP has delivered any route. The
+// routes through the tunnel are the only ones, so they must stay although no node replies.
+func TestOffAndOnBeforeSync(t *testing.T) {
+	n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+	n.configure = func(cfg *Config) { cfg.Probes = others }
+	on, off := cluster(never, always), cluster(never, never)
+	off.Pools[1].VXLANMode = never
+	a := n.start()
+	for _, step := range []struct {
+		snap    *model.Snapshot
+		waiting string
+	}{{on, ""}, {off, "the route table"}, {on, "the tunnel device on"}} {
+		a.Overlay.Set(step.snap)
+		a.idle(dataplane.NewOverlay(step.snap, "a"), step.waiting)
+		n.mu.Lock()
+		hop := n.routes[prefix("10.1.2.0/26")]
+		n.mu.Unlock()
+		if hop.Device != model.TunnelVXLAN4.Device() {
+			t.Fatalf("while waiting for %q, the route to c is %+v", step.waiting, hop)
+		}
+	}
+}
+
 // TestNotActiveWithoutAddress checks that other nodes are not invited to a device that would drop their packets.
 func TestNotActiveWithoutAddress(t *testing.T) {
 	const vxlan = model.TunnelVXLAN4

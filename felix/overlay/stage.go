@@ -277,6 +277,10 @@ func (o *Overlay) move(ctx context.Context, want *dataplane.Overlay) error {
 	}
 	n.hops, n.deferred = hops, deferred
 	now := deferred.routes(want, o.routesNow(want, synced))
+	if !synced && len(deferred) > 0 {
+		// A deferred node's routes must not be deleted before BGP has the routes that replace them (I3).
+		now = firstPerPrefix(slices.Concat(now, n.routes))
+	}
 	if u := diff(n.routes, now); len(u.Set)+len(u.Delete) > 0 {
 		o.cfg.Routes.Update(model.OwnerTunnel, u)
 		moved = true
@@ -342,8 +346,13 @@ func (o *Overlay) routesNow(want *dataplane.Overlay, synced bool) []model.Route 
 			out = append(out, r)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b model.Route) int { return dataplane.ComparePrefix(a.Prefix, b.Prefix) })
-	return slices.CompactFunc(out, func(a, b model.Route) bool { return a.Prefix == b.Prefix })
+	return firstPerPrefix(out)
+}
+
+// firstPerPrefix sorts routes by prefix, and keeps the first route of each prefix.
+func firstPerPrefix(routes []model.Route) []model.Route {
+	slices.SortStableFunc(routes, func(a, b model.Route) int { return dataplane.ComparePrefix(a.Prefix, b.Prefix) })
+	return slices.CompactFunc(routes, func(a, b model.Route) bool { return a.Prefix == b.Prefix })
 }
 
 // diff is what makes was into is; both are sorted by prefix.
