@@ -91,7 +91,7 @@ func (w *world) routes(n, peer int, asn uint32) (out []told) {
 	return out
 }
 
-func (w *world) rule(export bool) model.FilterRule {
+func (w *world) rule() model.FilterRule {
 	prepend := append([]uint32{65003}, w.asns...)
 	r := model.FilterRule{Accept: w.IntN(2) == 0}
 	if w.IntN(2) == 0 {
@@ -134,10 +134,10 @@ func (w *world) rule(export bool) model.FilterRule {
 func (w *world) filter(name string) model.BGPFilter {
 	f := model.BGPFilter{Name: name}
 	for range w.IntN(5) {
-		f.ImportV4 = append(f.ImportV4, w.rule(false))
+		f.ImportV4 = append(f.ImportV4, w.rule())
 	}
 	for range w.IntN(5) {
-		f.ExportV4 = append(f.ExportV4, w.rule(true))
+		f.ExportV4 = append(f.ExportV4, w.rule())
 	}
 	if w.v6 {
 		f.ImportV4, f.ImportV6, f.ExportV4, f.ExportV6 = nil, f.ImportV4, nil, f.ExportV4
