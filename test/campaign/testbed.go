@@ -201,6 +201,10 @@ func (b *testbed) saveLogs(ctx context.Context) error {
 	for _, n := range b.lab.Nodes() {
 		dir := filepath.Join(b.LogDir, n.Name())
 		errs = append(errs, os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(filepath.Join(n.StateDir(), "logs"))))
+		empty, _ := filepath.Glob(filepath.Join(dir, "pod-*.log"))
+		for _, file := range empty {
+			errs = append(errs, os.Remove(file))
+		}
 		// A ToR lacks some of these commands; their errors are part of the file.
 		state, _ := n.Exec(ctx, "sh", "-c", "exec 2>&1; causewayctl --json status; ip route; ip -6 route; ip -d link; nft list ruleset; conntrack -L; conntrack -L -f ipv6; ipset save")
 		errs = append(errs, os.WriteFile(filepath.Join(dir, "state.txt"), []byte(state), 0o644))

@@ -11,6 +11,8 @@ topology:
       image: bird-lab:dev
       cmd: /usr/sbin/bird -f -R -c /etc/bird/bird.conf -s /run/bird/bird.ctl
       binds: ["tor2.conf:/etc/bird/bird.conf:ro"]
+      # BIRD binds its BFD socket once. That fails while the address is tentative after a link flap.
+      sysctls: {net.ipv6.ip_nonlocal_bind: "1"}
       exec:
 {{- range .Nodes}}
         - ip address add 10.2.{{.}}.0/31 dev eth{{.}}
