@@ -2,6 +2,7 @@ package file
 
 import (
 	"iter"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -9,6 +10,9 @@ import (
 // unicodeBreaks are NEL and the line and paragraph separators. The YAML parser ends a line at each of them
 // (YAML 1.1, section 5.4), so a document marker can follow one.
 const unicodeBreaks = "\u0085\u2028\u2029"
+
+// markerAfterUnicodeBreak matches a document marker that starts a line without indentation after such a break.
+var markerAfterUnicodeBreak = regexp.MustCompile("[" + unicodeBreaks + `](---|\.\.\.)`)
 
 func hasUnicodeBreak(text string) bool {
 	return strings.Contains(text, "\u0085") || strings.Contains(text, "\u2028") || strings.Contains(text, "\u2029")

@@ -63,7 +63,7 @@ func text(data []byte) (string, error) {
 func dedent(s string) string {
 	first := strings.TrimLeft(s, "\n")
 	indent := first[:len(first)-len(strings.TrimLeft(first, " \t"))]
-	if indent == "" {
+	if indent == "" || markerAfterUnicodeBreak.MatchString(s) {
 		return s
 	}
 	var b strings.Builder
