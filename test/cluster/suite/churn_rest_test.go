@@ -17,6 +17,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/cni-plugin/veth"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
 	"github.com/causeway-net/causeway/test/cluster/bench/requests"
 )
@@ -229,13 +231,18 @@ func (x *churn) leftOn(ctx context.Context, n *churnNode) error {
 	if err != nil {
 		return err
 	}
+	// The lanes' Pods still wait for a sandbox. nftables has their entries before ADD.
+	waiting := map[string]bool{}
+	for _, l := range n.lanes {
+		waiting[veth.HostName(model.AttachmentKey{IfName: "eth0"}, l.pod.Namespace, l.pod.Name)] = true
+	}
 	x.holders.mu.Lock()
 	defer x.holders.mu.Unlock()
 	var errs []error
 	for line := range strings.Lines(rules) {
 		left := false
 		for _, link := range podLink.FindAllString(line, -1) {
-			left = left || !strings.Contains(links, link)
+			left = left || !strings.Contains(links, link) && !(waiting[link] && strings.Contains(line, `"`+link+`" : return`))
 		}
 		for id := range x.holders.left {
 			left = left || strings.Contains(line, id[:16])
