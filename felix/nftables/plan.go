@@ -75,6 +75,8 @@ func (t *table) plan(tx *knftables.Transaction) *plan {
 	if !from.there {
 		t.all()
 		p.do(object{}, tx.Add, &knftables.Table{Comment: knftables.PtrTo("policy of Causeway; other rules belong elsewhere")})
+	} else {
+		from = t.deleteCostlySets(p, from)
 	}
 	changed := slices.Sorted(maps.Keys(t.chainsDue))
 	sets := slices.Sorted(maps.Keys(t.setsDue))
