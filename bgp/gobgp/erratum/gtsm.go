@@ -34,13 +34,10 @@ func (s *Sessions) closeDistant(a netip.Addr, p *peerState) {
 	if a.Is4() {
 		offset = 8
 	}
-	checked := map[uint64]bool{} // the kernel returns a saved SYN only once, and a socket can have several descriptors
 	for fd, accepted := range s.connections(fullScan, a, p) {
-		c := cookie(fd)
-		if !accepted || c != 0 && checked[c] {
+		if !accepted {
 			continue
 		}
-		checked[c] = true
 		switch syn := getsockopt(fd, unix.IPPROTO_TCP, unix.TCP_SAVED_SYN, maxSYN); {
 		case len(syn) <= offset:
 			abort(fd)

@@ -23,10 +23,20 @@ const (
 	fullScan scan = 16384
 )
 
-// sockets yields a duplicate of each descriptor that matches, and closes it afterwards. The duplicate is matched again,
-// because GoBGP can close a descriptor and reuse its number at any time.
+// sockets yields a duplicate descriptor of each socket that matches, and closes it afterwards. The duplicate is matched
+// again, because GoBGP can close a descriptor and reuse its number at any time. Each socket is yielded once: the caller
+// may keep another duplicate, which the search finds later.
 func sockets(depth scan, match func(fd int) bool) iter.Seq[int] {
-	return func(yield func(int) bool) {
+	return func(each func(int) bool) {
+		seen := map[uint64]bool{}
+		yield := func(fd int) bool {
+			c := cookie(fd)
+			if c != 0 && seen[c] {
+				return true
+			}
+			seen[c] = true
+			return each(fd)
+		}
 		for fd, closed := 0, 0; closed < int(depth); fd++ {
 			protocol, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PROTOCOL)
 			if closed++; !errors.Is(err, unix.EBADF) {
