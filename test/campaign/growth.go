@@ -12,6 +12,7 @@ import (
 type usage struct {
 	descriptors int
 	memoryKiB   int // RssAnon
+	threads     int
 }
 
 // A process may exceed its first measurement by these amounts. The Go runtime returns memory slowly.
@@ -19,6 +20,9 @@ const (
 	descriptorAllowance = 12
 	memoryAllowanceKiB  = 48 << 10
 )
+
+// maxThreads bounds every process. The Go runtime keeps the threads of a burst of blocking calls.
+const maxThreads = 100
 
 func measure(pid int) (usage, error) {
 	descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
@@ -32,7 +36,9 @@ func measure(pid int) (usage, error) {
 	u := usage{descriptors: len(descriptors)}
 	_, rest, _ := strings.Cut(string(status), "RssAnon:")
 	_, err = fmt.Sscan(rest, &u.memoryKiB)
-	return u, err
+	_, rest, _ = strings.Cut(string(status), "Threads:")
+	_, threadsErr := fmt.Sscan(rest, &u.threads)
+	return u, errors.Join(err, threadsErr)
 }
 
 // checkGrowth compares agents, speakers and BFD processes with their use at their first quiet period.
@@ -48,7 +54,7 @@ func (b *testbed) checkGrowth(ctx context.Context) error {
 				}
 				first, known := h.usage[pid]
 				first = choose(known, first, now)
-				if now.descriptors > first.descriptors+descriptorAllowance || now.memoryKiB > first.memoryKiB+memoryAllowanceKiB {
+				if now.descriptors > first.descriptors+descriptorAllowance || now.memoryKiB > first.memoryKiB+memoryAllowanceKiB || now.threads > maxThreads {
 					errs = append(errs, fmt.Errorf("%s of %s grew from %+v to %+v", name, h, first, now))
 				}
 				current[pid] = first
