@@ -36,6 +36,8 @@ const (
 	queryInterval = time.Second
 	// absentFor is how long an ICMP error counts. An older release creates its device without replying.
 	absentFor = 5 * time.Second
+	// firstReportWait is how long a restarted agent waits for the replies and ICMP errors to its first query.
+	firstReportWait = 3 * time.Second
 )
 
 // handshake is the state of one tunnel's handshake with all other nodes.
@@ -54,6 +56,8 @@ type handshake struct {
 	// strict means that a node without a reply is taken to have no device. That holds only for a
 	// change that this agent saw. After a restart the node may have used the tunnel for long.
 	strict bool
+	// firstReports is the end of the wait for the first reports after a restart.
+	firstReports time.Time
 }
 
 // report is the last state that a node reported.
@@ -111,7 +115,7 @@ func (o *Overlay) listen(in input, wants tunnels) {
 			h.previous, h.strict = n.whole, !slices.Contains(n.whole.Wants(), t)
 		case o.cfg.Restarted:
 			h.previous = dataplane.PreviousOverlay(in.snap, o.cfg.Node, n.have.without(wants))
-			n.lead = time.Now().Add(o.cfg.Lead) // for the ICMP errors of the first query
+			h.firstReports = time.Now().Add(firstReportWait)
 		}
 	}
 }
@@ -137,6 +141,18 @@ func (o *Overlay) receive(want *dataplane.Overlay) {
 			}
 		}
 	}
+}
+
+// awaitsFirstReports reports whether a restarted agent does not know yet which nodes lack a device.
+func (o *Overlay) awaitsFirstReports(want *dataplane.Overlay) bool {
+	for t := range model.Tunnel(model.Tunnels) {
+		h := &o.now.handshakes[t]
+		silent := func(p model.TunnelPeer) bool { return h.peers[p.Underlay].state == 0 }
+		if time.Now().Before(h.firstReports) && slices.ContainsFunc(want.Remotes(t), silent) && o.soon(h.firstReports) {
+			return true
+		}
+	}
+	return false
 }
 
 // deferrals returns the nodes whose routes must not move to a wanted tunnel yet.
@@ -319,7 +335,8 @@ func (o *Overlay) queries(want *dataplane.Overlay, t model.Tunnel) map[netip.Add
 		peers = o.senders(want, t)
 	case h.previous != nil:
 		peers = slices.DeleteFunc(want.Remotes(t), func(p model.TunnelPeer) bool {
-			return o.now.deferred[p.Underlay] == nil && h.peers[p.Underlay].state != probe.Absent
+			state := h.peers[p.Underlay].state
+			return o.now.deferred[p.Underlay] == nil && state != probe.Absent && (state != 0 || time.Now().After(h.firstReports))
 		})
 	}
 	h.greeted = true

@@ -99,7 +99,7 @@ func (o *Overlay) steps(ctx context.Context, in input) (waiting string, err erro
 	}
 	o.listen(in, wants)
 	o.receive(in.want)
-	if o.soon(n.lead) {
+	if o.soon(n.lead) || o.awaitsFirstReports(in.want) {
 		return "the other nodes' devices", held
 	}
 	if err := o.move(ctx, in.want); err != nil {
