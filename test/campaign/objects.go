@@ -21,6 +21,7 @@ func newObject(kind, name, metadata, spec string, args ...any) object {
 type settings struct {
 	bfd          bool
 	largeSet     bool // the set of sources is large at times. An API server takes too long to apply that.
+	anySource    bool // Setup.AnySource
 	nftables     bool
 	switchedOpen bool // the policy allows portSwitched
 	policy       int  // variant of the servers' policy
@@ -113,7 +114,8 @@ func (s settings) sources() object {
 // in some variants, and the end of the tier in the others.
 func (s settings) serverPolicy() object {
 	rule := func(action, protocol string, port int) string {
-		return fmt.Sprintf(`{action: %s, protocol: %s, source: {selector: "role == 'sources'"}, destination: {ports: [%d]}}`, action, protocol, port)
+		return fmt.Sprintf(`{action: %s, protocol: %s, source: {%s}, destination: {ports: [%d]}}`,
+			action, protocol, choose(s.anySource, "", `selector: "role == 'sources'"`), port)
 	}
 	rules := []string{rule("Allow", "UDP", portAllowed), rule("Allow", "TCP", portAllowed), rule("Allow", "UDP", portEgressDenied)}
 	if s.switchedOpen {

@@ -30,13 +30,14 @@ const (
 
 // Setup describes a lab. Name, BinDir and Out are required.
 type Setup struct {
-	Name     string
-	BinDir   string            // binaries of `make build plugins`
-	API      *apiserver.Server // an empty API server as the datastore; nil: a directory of manifests
-	Deploy   string            // the repository's directory deploy; required with API
-	NFTables bool              // the first backend is nftables
-	LogDir   string            // optional: receives the logs of all daemons after a failure
-	Out      io.Writer
+	Name      string
+	BinDir    string            // binaries of `make build plugins`
+	API       *apiserver.Server // an empty API server as the datastore; nil: a directory of manifests
+	Deploy    string            // the repository's directory deploy; required with API
+	NFTables  bool              // the first backend is nftables
+	AnySource bool              // the policies use no set of prefixes
+	LogDir    string            // optional: receives the logs of all daemons after a failure
+	Out       io.Writer
 }
 
 // testbed is a running lab with its pods, its probes and the history of its faults.
@@ -67,7 +68,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 		return err
 	}
 	defer os.RemoveAll(dir)
-	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, largeSet: s.API == nil, nftables: s.NFTables}}
+	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables}}
 	topology, err := b.writeTopology(dir)
 	if err != nil {
 		return err

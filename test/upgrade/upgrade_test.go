@@ -66,6 +66,8 @@ func TestUpgradeAndBack(t *testing.T) {
 					setup := campaign.Setup{
 						Name: name, BinDir: filepath.Join(root, "bin"), Deploy: filepath.Join(root, "deploy"), NFTables: backend == "nftables",
 						LogDir: filepath.Join(os.TempDir(), "causeway-upgrade-logs", release+"-"+datastore+"-"+backend), Out: t.Output(),
+						// Recent kernels refuse this release's nftables rules for sets of prefixes.
+						AnySource: release == "3af8cfb" && backend == "nftables",
 					}
 					if datastore == "kubernetes" {
 						apiPort.Lock()
