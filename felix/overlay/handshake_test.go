@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -22,6 +23,11 @@ func TestAgentDown(t *testing.T) {
 	r := newRacks(t, 0)
 	off, vxlan := r.snapshot(never, never, never), r.snapshot(never, always, always)
 	changes := []*model.Snapshot{vxlan, off}
+	// An emulated machine drops a few packets, also of flows that no change concerns. A missing handshake loses over 1,000.
+	tolerated := 0
+	if os.Getenv("CAUSEWAY_TEST_SLOW") != "" {
+		tolerated = 30
+	}
 	if kernelHasIPIP(t, newNetNS(t)) {
 		ipip := r.snapshot(always, never, never)
 		changes = append(changes, ipip, vxlan, ipip, off)
@@ -64,7 +70,7 @@ func TestAgentDown(t *testing.T) {
 		for _, f := range flows {
 			_, before, _ := f.reset()
 			r.carries(f, 50) // a loss shows when a later packet arrives
-			if _, after, _ := f.reset(); before+after > 0 {
+			if _, after, _ := f.reset(); before+after > tolerated {
 				t.Errorf("change %d: %s lost %d packets", step, f.name, before+after)
 			}
 		}
