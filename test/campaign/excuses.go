@@ -79,6 +79,9 @@ func excuseFor(e event, others []event) (excuse, bool) {
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime}, true
+	case downgrade:
+		// The agents of 3af8cfb and 0035af7 can open all pods for a moment while they start.
+		return excuse{forbidden: true, scope: nodeScope, until: converged, grace: repairTime}, true
 	case freshAgent:
 		// The check removes all of the agent's objects from the kernel.
 		return excuse{loss: true, forbidden: true, scope: nodeScope, until: converged, grace: time.Second / 2}, true

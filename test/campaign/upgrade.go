@@ -11,8 +11,11 @@ import (
 	"time"
 )
 
+// The kinds of the events that replace an agent.
+const upgrade, downgrade = "upgrade", "downgrade"
+
 // Upgrade starts a lab with the binaries in oldBin, replaces them node by node with those of s.BinDir, and goes back
-// the same way. The probes run all the time, and no result is excused. Each release deletes pods that the other one added.
+// the same way. The probes run all the time, and no loss is excused. Each release deletes pods that the other one added.
 func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err error) {
 	newBin := s.BinDir
 	if s.BinDir, err = os.MkdirTemp("", "causeway-upgrade-"); err != nil {
@@ -24,11 +27,9 @@ func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err er
 	}
 	err = withTestbed(ctx, s, false, func(ctx context.Context, b *testbed) error {
 		began := time.Now()
-		var err error
-		for _, bin := range []string{newBin, oldBin} {
-			if err = b.rollOut(ctx, bin); err != nil {
-				break
-			}
+		err := b.rollOut(ctx, upgrade, newBin)
+		if err == nil {
+			err = errors.Join(b.rollOut(ctx, downgrade, oldBin), b.awaitRecovery(ctx, began))
 		}
 		var wrong error
 		totals, wrong = b.checkPackets(ctx, began)
@@ -41,15 +42,14 @@ func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err er
 }
 
 // rollOut installs the binaries of a release and restarts one agent after the other.
-func (b *testbed) rollOut(ctx context.Context, bin string) error {
+func (b *testbed) rollOut(ctx context.Context, kind, bin string) error {
 	if err := install(bin, b.BinDir); err != nil {
 		return err
 	}
 	for _, h := range b.hosts {
-		if err := b.replaceAgent(ctx, h, agentStop, "true"); err != nil {
+		if err := b.replaceAgent(ctx, h, kind, "true"); err != nil {
 			return err
 		}
-		// 0035af7 opens all pods if a DEL arrives while it starts. The campaign covers that for this tree.
 		if err := b.awaitConverged(ctx, 0); err != nil {
 			return err
 		}

@@ -82,10 +82,10 @@ func TestUpgradeAndBack(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					if totals.Packets == 0 || totals.Excused > 0 {
+					if totals.Packets <= 2*totals.Excused {
 						t.Fatalf("the probes prove nothing: %s", totals)
 					}
-					t.Logf("%d packets, all with the right result", totals.Packets)
+					t.Log(totals)
 				})
 			}
 		}
