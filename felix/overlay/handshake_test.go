@@ -182,11 +182,13 @@ func TestOffAndOnBeforeSync(t *testing.T) {
 	n.configure = func(cfg *Config) { cfg.Probes = others }
 	on, off := cluster(never, always), cluster(never, never)
 	off.Pools[1].VXLANMode = never
+	partial := cluster(never, always)
+	partial.BlocksKnown, partial.Blocks = false, partial.Blocks[:1]
 	a := n.start()
 	for _, step := range []struct {
 		snap    *model.Snapshot
 		waiting string
-	}{{on, ""}, {off, "the route table"}, {on, "the tunnel device on"}} {
+	}{{on, ""}, {off, "the route table"}, {partial, "the blocks"}, {on, "the tunnel device on"}} {
 		a.Overlay.Set(step.snap)
 		a.idle(dataplane.NewOverlay(step.snap, "a"), step.waiting)
 		n.mu.Lock()

@@ -93,6 +93,10 @@ func (o *Overlay) steps(ctx context.Context, in input) (waiting string, err erro
 	if in.mtu == 0 && in.want.NeedsMTU() {
 		return "the uplink's MTU", nil
 	}
+	if o.reusesDevice(wants) && !in.want.Whole() && !o.synced.Load() {
+		// Routes of an earlier agent may use the device's neighbour entries. Their addresses are in the blocks.
+		return "the blocks of the other nodes", nil
+	}
 	held := o.make(ctx, in, wants)
 	if ctx.Err() != nil {
 		return "", ctx.Err()
@@ -110,6 +114,16 @@ func (o *Overlay) steps(ctx context.Context, in input) (waiting string, err erro
 	}
 	waiting, err = o.drop(ctx, in, wants)
 	return cmp.Or(o.waitingForDevices(in.want), waiting), errors.Join(held, err)
+}
+
+// reusesDevice reports whether a tunnel was switched on again before its device was removed.
+func (o *Overlay) reusesDevice(wants tunnels) bool {
+	n := &o.now
+	if n.whole == nil {
+		return false
+	}
+	added := wants.without(setOf(n.whole.Wants()))
+	return added.without(n.have) != added
 }
 
 // look asks the kernel which devices an earlier life left; it changes none.
