@@ -1,10 +1,12 @@
 package gobgp
 
 import (
+	"context"
 	"log/slog"
 	"net/netip"
 	"sync"
 	"testing"
+	"time"
 
 	api "github.com/osrg/gobgp/v3/api"
 	"github.com/osrg/gobgp/v3/pkg/log"
@@ -64,8 +66,28 @@ func (l *lab) startPlain() (s plainServer) {
 		}
 	}
 	l.node = New(Config{Log: slog.New(slog.DiscardHandler)}) // for the message of a failed wait
-	l.t.Cleanup(s.Stop)
+	l.t.Cleanup(s.stop)
 	return s
+}
+
+// stop ends the sessions first. StopBgp overwrites the global configuration, which a session's goroutines read.
+func (s plainServer) stop() {
+	ctx := context.Background()
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		var running []string
+		_ = s.ListPeer(ctx, &api.ListPeerRequest{}, func(p *api.Peer) {
+			if p.GetState().GetAdminState() != api.PeerState_DOWN || p.GetState().GetSessionState() != api.PeerState_IDLE {
+				running = append(running, p.GetConf().GetNeighborAddress())
+			}
+		})
+		if len(running) == 0 {
+			break
+		}
+		for _, address := range running {
+			_ = s.DisablePeer(ctx, &api.DisablePeerRequest{Address: address}) // repeated until it has an effect
+		}
+	}
+	s.Stop()
 }
 
 func (s plainServer) peer(a netip.Addr) (p *api.Peer) {
