@@ -321,8 +321,9 @@ func TestEditMuch(t *testing.T) {
 		n.Settle()
 		c.Add, c.Remove = nil, c.Add
 	}
-	if s, e := r.to.took(), r.to.edited(); len(s) > 0 || len(e) != 2 {
-		t.Errorf("%d transactions by nft, %d without", len(s), len(e))
+	// The additions are one edit. The removals replace the set (replace.go).
+	if s, e := r.to.took(), r.to.edited(); len(s) != 1 || len(e) != 1 || len(e[0]) < 5000 {
+		t.Errorf("%d compiled transactions and %d edits, want one of each", len(s), len(e))
 	}
 }
 
