@@ -3,6 +3,7 @@ package campaign
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,9 +73,23 @@ func (b *testbed) keepBackend(ctx context.Context, h *host) error {
 	})
 }
 
-// awaitSettled waits until no agent has a change of encapsulation in progress. Old devices are removed after a delay.
+// awaitSettled waits for changes that outlast the agents' convergence. A restarted BIRD advertises no routes until its
+// recovery ends, and old tunnel devices are removed after a delay.
 func (b *testbed) awaitSettled(ctx context.Context) error {
-	return await(ctx, "encapsulation", func() error {
+	recovered := false
+	return await(ctx, "end of all changes", func() error {
+		out, err := b.lab.Node("tor2").Exec(ctx, "birdc", "show", "status")
+		if err != nil {
+			return err
+		}
+		if strings.Contains(out, "Graceful restart recovery") {
+			recovered = true
+			return errors.New("tor2 is in graceful restart recovery")
+		}
+		if recovered { // its routes are on their way
+			recovered = false
+			sleep(ctx, lab.Slow(repairTime))
+		}
 		for _, h := range b.hosts {
 			st, err := fabric.Status(ctx, h.node)
 			if err != nil {
