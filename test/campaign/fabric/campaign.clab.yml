@@ -24,6 +24,8 @@ topology:
       binds: ["shared:/etc/causeway/shared"]
       env:
         CAUSEWAY_NODE_NAME: n{{.}}
+        # By default a heap above 16 MiB may grow fivefold between collections, which looks like a leak.
+        GOGC: "100"
         CAUSEWAY_RESYNC: {{$.Resync}}
 {{- if $.Kubernetes}}
         CAUSEWAY_DATASTORE: kubernetes
