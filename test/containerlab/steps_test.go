@@ -32,7 +32,7 @@ func tools(t *testing.T, d *deployed) {
 	n := d.Agents()[0]
 	for _, c := range []struct{ args, want string }{
 		{"causewayctl peers", "Established"},
-		{"gobgp --target unix:///run/causeway/gobgp.sock neighbor", "Establ"},
+		{"gobgp neighbor", "Establ"},
 		{"gobgp --target unix:///run/causeway/gobgp.sock global rib", "Network"},
 	} {
 		if out := run(t, d.in(n.Name(), strings.Fields(c.args)...)...); !strings.Contains(out, c.want) {
