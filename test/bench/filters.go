@@ -44,15 +44,15 @@ func (b *bench) filterChanges(ctx context.Context, l *lab.Lab, r receiver) error
 	if err := os.WriteFile(filepath.Join(dir, "filter.yaml"), []byte("apiVersion: projectcalico.org/v3\nkind: BGPFilter\nmetadata: {name: changing}\nspec: {}\n"), 0o644); err != nil {
 		return err
 	}
-	slowest := &Figure{Name: "100,000 routes, a changed BGPFilter, until each route is right in the FIB: slowest", Unit: "s", Goal: 2}
-	half := &Figure{Name: "100,000 routes, a changed BGPFilter, until each route is right in the FIB: median", Unit: "s"}
-	peak := &Figure{Name: "100,000 routes, largest resident set after the changes", Unit: "MB"}
+	slowest := &Figure{Name: "100,000 routes, BGPFilter change, slowest", Unit: "s", Goal: 2}
+	half := &Figure{Name: "100,000 routes, BGPFilter change, median", Unit: "s"}
+	peak := &Figure{Name: "100,000 routes, peak RSS after these changes", Unit: "MB"}
 	_, err := b.receive(ctx, src, r, routes, func(w *fibWatch, pids []int) error {
 		up, err := establishedAt(ctx, src, r.session)
 		if err != nil {
 			return err
 		}
-		for i := range b.size.changes {
+		for i := range b.size.filters {
 			took, err := b.changeFilter(ctx, w, dir, i)
 			if err != nil {
 				return fmt.Errorf("change %d: %w", i, err)

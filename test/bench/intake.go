@@ -58,14 +58,17 @@ func (b *bench) intakeBench(ctx context.Context) error {
 		goal          float64
 	}{{10_000, b.size.pairs, 0}, {100_000, b.size.pairs, 1.5}} {
 		name := fmt.Sprintf("%d,%03d routes", size.routes/1000, size.routes%1000)
+		if isDetail(name) && !b.details {
+			continue
+		}
 		if err := writeRoutes(filepath.Join(l.Shared("src"), "routes.inc"), size.routes); err != nil {
 			return err
 		}
-		took := &Comparison{Name: name + ", session up to the last in the FIB", Versus: "BIRD 2", Unit: "s", Goal: size.goal}
+		took := &Comparison{Name: name + ", until all are in the FIB", Versus: "BIRD 2", Unit: "s", Goal: size.goal}
 		first := &Comparison{Name: name + ", first to the last in the FIB", Versus: "BIRD 2", Unit: "s"}
-		cpu := &Comparison{Name: name + ", processor time", Versus: "BIRD 2", Unit: "s"}
-		pss := &Comparison{Name: name + ", memory (PSS) when all are in", Versus: "BIRD 2", Unit: "MB"}
-		peak := &Comparison{Name: name + ", largest resident set", Versus: "BIRD 2", Unit: "MB"}
+		cpu := &Comparison{Name: name + ", CPU time", Versus: "BIRD 2", Unit: "s"}
+		pss := &Comparison{Name: name + ", memory", Versus: "BIRD 2", Unit: "MB"}
+		peak := &Comparison{Name: name + ", peak RSS", Versus: "BIRD 2", Unit: "MB"}
 		for i := range size.pairs {
 			var got [2]intake
 			err := inTurns(i, func(side int) (err error) {

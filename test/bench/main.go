@@ -32,7 +32,10 @@ type size struct {
 	pods    int           // attached one after the other, per side and pair
 	burst   int           // attached at once, per side and pair
 	starts  int           // of each program, over all pairs
-	rest    time.Duration // before memory is read
+	rest    time.Duration // before the memory of an idle node is read
+	settle  time.Duration // between a workload and the reading of its memory
+	flood   time.Duration // of denied packets
+	filters int           // changes of a BGPFilter
 	changes int           // of each kind and size of cluster, forth and back
 	// services are the sizes of the cluster in which Services are measured: what one endpoint's change costs must not
 	// grow from the one to the other.
@@ -40,9 +43,12 @@ type size struct {
 }
 
 var sizes = map[string]size{
-	"full":  {pairs: 10, pods: 50, burst: 50, starts: 200, rest: time.Minute, changes: 100, services: [2]int{500, 5_000}},
-	"short": {pairs: 5, pods: 20, burst: 50, starts: 50, rest: 10 * time.Second, changes: 30, services: [2]int{100, 1_000}},
+	"full":  {pairs: 5, pods: 50, burst: 50, starts: 100, rest: time.Minute, settle: 30 * time.Second, flood: 15 * time.Second, filters: 20, changes: 50, services: [2]int{500, 5_000}},
+	"short": {pairs: 5, pods: 20, burst: 50, starts: 50, rest: 10 * time.Second, settle: 10 * time.Second, flood: 5 * time.Second, filters: 10, changes: 20, services: [2]int{100, 1_000}},
 }
+
+// savedResults holds the samples behind the page.
+const savedResults = ".cache/bench/results.json"
 
 // part is what can be measured by itself.
 type part struct {
@@ -56,6 +62,8 @@ type bench struct {
 	stateRoot string
 	binDir    string
 	backends  []string // of policy
+	details   bool     // also measure the rows that the page omits
+	part      string   // the part that is running
 	began     time.Time
 	report    Report
 }
@@ -82,21 +90,31 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	mode := fs.String("size", "full", "full: all pairs, and docs/benchmarks.md is written; short: a look, in a few minutes")
-	jsonPath := fs.String("json", "", "file for the results as JSON; default: standard output")
+	jsonPath := fs.String("json", "", "file for the results as JSON; default: "+savedResults+" if the page is written, else standard output")
 	docs := fs.String("docs", "docs/benchmarks.md", "file whose results a full run replaces")
 	command := fs.String("command", "", "the command line to show in the results; default: this one")
 	state := fs.String("state", "/var/tmp/cwb", "directory for the labs' state; must be on a disk and have a short path")
 	bin := fs.String("bin", "bin", "directory with causeway and the CNI plugins")
-	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, policy, refused, services; default: all, and only then are documents written")
+	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, policy, refused, services; default: those of the page, which is then written")
+	details := fs.Bool("details", false, "also measure what the page omits: BFD, legacy iptables, 10,000 routes, 100 policies, a flood from one source")
+	update := fs.Bool("update", false, "with --only: replace the results of these parts in the --json file of the same commit, and write the page")
 	backendNames := make([]string, len(backends))
 	for i, k := range backends {
 		backendNames[i] = k.name
 	}
-	chosenBackends := fs.String("backends", strings.Join(backendNames, ","), "backends of policy to measure")
+	chosenBackends := fs.String("backends", "", "backends of policy to measure: "+strings.Join(backendNames, ", ")+"; default: those of the page")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	b := &bench{stateRoot: *state, backends: strings.Split(*chosenBackends, ","), began: time.Now()}
+	b := &bench{stateRoot: *state, backends: strings.Split(*chosenBackends, ","), details: *details, began: time.Now()}
+	if *chosenBackends == "" {
+		b.backends = nil
+		for _, k := range backends {
+			if !k.extra || b.details {
+				b.backends = append(b.backends, k.name)
+			}
+		}
+	}
 	for _, name := range b.backends {
 		if !slices.Contains(backendNames, name) {
 			return fmt.Errorf("--backends %q: want some of %s", *chosenBackends, strings.Join(backendNames, ", "))
@@ -138,28 +156,61 @@ func run(ctx context.Context, args []string) error {
 	if b.report.Machine, err = machine(b.stateRoot); err != nil {
 		return err
 	}
+	writePage := *mode == "full" && (*only == "" || *update)
+	if writePage && *jsonPath == "" {
+		*jsonPath = savedResults
+	}
+	if *update {
+		if *only == "" || !writePage {
+			return errors.New("--update needs --only and --size full")
+		}
+		if err := b.report.resume(*jsonPath, chosen); err != nil {
+			return fmt.Errorf("--update: %w", err)
+		}
+	}
 	// Labs of a run that was killed.
 	if err := lab.Reap(ctx, b.stateRoot); err != nil {
 		return err
 	}
-	for _, p := range parts {
-		if *only != "" && !slices.Contains(chosen, p.name) {
-			continue
+	parts = slices.DeleteFunc(parts, func(p part) bool {
+		if *only == "" {
+			return p.name == "bfd" && !b.details
 		}
-		if err := p.run(ctx); err != nil {
-			return fmt.Errorf("%s: %w", p.name, err)
-		}
-	}
+		return !slices.Contains(chosen, p.name)
+	})
+	err = b.measure(ctx, parts, *jsonPath)
 	b.report.Machine.LoadAfter = load()
 	b.report.Took = time.Since(b.began).Round(time.Second).String()
 	fmt.Fprint(os.Stderr, "\n"+b.report.Markdown())
-	if err := b.report.writeJSON(*jsonPath); err != nil {
-		return err
+	err = errors.Join(err, b.report.writeJSON(*jsonPath))
+	if writePage && ctx.Err() == nil {
+		err = errors.Join(err, b.report.writeDocs(*docs))
 	}
-	if *mode == "full" && *only == "" {
-		return b.report.writeDocs(*docs)
+	return err
+}
+
+// measure runs the parts in order. A part that fails keeps the rows that it has, and does not stop the others. The
+// report is saved after each part, unless jsonPath is empty.
+func (b *bench) measure(ctx context.Context, parts []part, jsonPath string) error {
+	var errs []error
+	for _, p := range parts {
+		b.part = p.name
+		began := time.Now()
+		err := ctx.Err()
+		if err == nil {
+			err = p.run(ctx)
+		}
+		if err != nil {
+			b.say("%s failed: %v", p.name, err)
+			b.report.Failed = append(b.report.Failed, p.name)
+			errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
+		}
+		b.say("%s took %.0f s", p.name, time.Since(began).Seconds())
+		if jsonPath != "" {
+			errs = append(errs, b.report.writeJSON(jsonPath))
+		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // say shows progress.
@@ -170,12 +221,14 @@ func (b *bench) say(format string, args ...any) {
 func (b *bench) compare(cs ...*Comparison) {
 	for _, c := range cs {
 		c.finish()
+		c.Part = b.part
 		b.report.Comparisons = append(b.report.Comparisons, *c)
 	}
 }
 
 func (b *bench) figure(fs ...*Figure) {
 	for _, f := range fs {
+		f.Part = b.part
 		b.report.Figures = append(b.report.Figures, *f)
 	}
 }

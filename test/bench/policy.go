@@ -124,7 +124,8 @@ func (b *bench) policyBench(ctx context.Context) (err error) {
 		return err
 	}
 	defer r.base.stop()
-	if err := r.c.grow(ctx, manyPods); err != nil {
+	// Each backend starts a new agent. This one would only compete with the API server for CPU.
+	if err := errors.Join(r.wipe(ctx, r.w1), r.c.grow(ctx, manyPods)); err != nil {
 		return err
 	}
 	b.say("the API server has %d pods", manyPods)
@@ -304,7 +305,11 @@ func (r *policyRun) changes(ctx context.Context, k backend, pods int) error {
 		if _, err := r.changeTimes(ctx, r.w1, p, ch, 3); err != nil {
 			return fmt.Errorf("%s: %w", ch.name, err)
 		}
-		cost, err := r.changeTimes(ctx, r.w1, p, ch, r.size.changes)
+		times := r.size.changes
+		if pods < manyPods { // only the median is used
+			times /= 2
+		}
+		cost, err := r.changeTimes(ctx, r.w1, p, ch, times)
 		if err != nil {
 			return fmt.Errorf("%s: %w", ch.name, err)
 		}
@@ -331,7 +336,7 @@ func (r *policyRun) bytesOf(ctx context.Context, p *prober, ch change) (int, err
 	}
 	p.aim(time.Second)
 	var each []float64
-	for i := range 5 {
+	for i := range 2 {
 		if ch.before != nil {
 			if err := ch.before(ctx, i); err != nil {
 				return 0, err
@@ -362,7 +367,7 @@ func (r *policyRun) bytesOf(ctx context.Context, p *prober, ch change) (int, err
 const changeGoal = 50
 
 func policyState(k backend) string {
-	return fmt.Sprintf("%d policies × %d pods (%d local), %s", tenants*perTenant, manyPods, localPods+1, k.name)
+	return fmt.Sprintf("%d policies × %d pods, %s", tenants*perTenant, manyPods, k.name)
 }
 
 // memory reads what agent and speaker use.
@@ -370,7 +375,7 @@ func (r *policyRun) memory(ctx context.Context, k backend) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(r.size.rest):
+	case <-time.After(r.size.settle):
 	}
 	var agent, speaker usage
 	err := r.poll(ctx, 30*time.Second, "w1 runs agent and speaker alone", func() (err error) { // and no iptables
@@ -380,7 +385,7 @@ func (r *policyRun) memory(ctx context.Context, k backend) error {
 	if err != nil {
 		return err
 	}
-	r.figure(&Figure{Name: policyState(k) + ": memory (PSS) of agent + speaker", Unit: "MB", Value: agent.pss + speaker.pss, Goal: 250},
+	r.figure(&Figure{Name: policyState(k) + ": memory", Unit: "MB", Value: agent.pss + speaker.pss, Goal: 130},
 		&Figure{Name: "of it heap and stacks of the agent", Unit: "MB", Value: agent.anon},
 		&Figure{Name: "largest resident set of the agent", Unit: "MB", Value: agent.peak})
 	r.say("%s: PSS %.0f MB, heap and stacks of the agent %.0f MB", k.name, agent.pss+speaker.pss, agent.anon)

@@ -60,7 +60,7 @@ func (c *policyCluster) changes(target netip.Addr) []change {
 	}
 	return []change{
 		{
-			name: "one label changed, pod of another node",
+			name: "label of a remote pod",
 			flow: func(i int) flow { return flow{remote(i).address(), target, 7001} },
 			forth: func(ctx context.Context, i int) error {
 				return c.relabel(ctx, remote(i).namespace(), remote(i).name(), map[string]*string{"flip": &on, "app": &off})
@@ -71,7 +71,7 @@ func (c *policyCluster) changes(target netip.Addr) []change {
 			},
 		},
 		{
-			name: "one label changed, pod of this node",
+			name: "label of a local pod",
 			flow: func(int) flow { return flow{outside, target, 7002} },
 			forth: func(ctx context.Context, _ int) error {
 				yes := "yes"
@@ -82,13 +82,13 @@ func (c *policyCluster) changes(target netip.Addr) []change {
 			},
 		},
 		{
-			name:  "one policy changed",
+			name:  "one policy",
 			flow:  func(i int) flow { return flow{outside, target, uint16(20000 + i)} },
 			forth: func(ctx context.Context, i int) error { return setPort(ctx, 20000+i) },
 			back:  func(ctx context.Context, _ int) error { return setPort(ctx, 7004) },
 		},
 		{
-			name: "one pod added and removed, on another node",
+			name: "remote pod added or removed",
 			flow: func(i int) flow { return flow{joiner(i).address(), target, 7003} },
 			before: func(ctx context.Context, i int) (err error) {
 				o := newPodObject(tenantName(i%(tenants-1)), fmt.Sprintf("joiner-%d-%d", time.Now().UnixNano(), i), otherNode(1), map[string]string{"joins": "yes", "app": "web"})

@@ -29,10 +29,12 @@ type PolicyChange struct {
 	Each []float64 `json:"each"` // what P50 and P99 are of, in the order in which it happened
 }
 
+const changesCaption = "Latency of one policy change, in ms. Growth is relative to a cluster of 1,000 pods.\n\n"
+
 // changesTable shows the changes.
 func changesTable(rows []PolicyChange) string {
 	var b strings.Builder
-	b.WriteString("Latency of one policy change, in ms. Growth is relative to a cluster of 1,000 pods.\n\n" +
+	b.WriteString(changesCaption +
 		"| backend | pods | change | p50 | p99 | API server | agent CPU | bytes to the kernel | growth of p50 |\n|---|--:|---|--:|--:|--:|--:|--:|--:|\n")
 	ratio := func(x float64) string {
 		if x == 0 {

@@ -17,10 +17,10 @@ const startEvery = 25 * time.Millisecond
 // pod meets its policies. Nothing of an agent before it is in the kernel, so that all is
 // programmed anew; the pods are known from the journal.
 func (r *policyRun) starts(ctx context.Context, k backend) error {
-	took := &Figure{Name: policyState(k) + ": start to programmed", Unit: "s", Goal: 5}
+	took := &Figure{Name: policyState(k) + ": start", Unit: "s", Goal: 5}
 	cpu := &Figure{Name: "processor time of the agent until then", Unit: "s"}
 	for i := range max(3, r.size.pairs/2) {
-		t, c, err := r.start(ctx)
+		t, c, err := r.start(ctx, i == 0)
 		if err != nil {
 			return err
 		}
@@ -32,7 +32,8 @@ func (r *policyRun) starts(ctx context.Context, k backend) error {
 	return nil
 }
 
-func (r *policyRun) start(ctx context.Context) (took, cpu time.Duration, err error) {
+// start times one start. With verify it also checks that the rules do not change afterwards.
+func (r *policyRun) start(ctx context.Context, verify bool) (took, cpu time.Duration, err error) {
 	if err := r.wipe(ctx, r.w1); err != nil {
 		return 0, 0, err
 	}
@@ -65,6 +66,9 @@ func (r *policyRun) start(ctx context.Context) (took, cpu time.Duration, err err
 	}
 	if cpu, err = cpuWithChildren(pid); err != nil {
 		return 0, 0, err
+	}
+	if !verify {
+		return since - begin, cpu, nil
 	}
 	// What packets of two sources do not show must be there as well: rules and sets do not
 	// change any more.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,8 +30,8 @@ var none = lane{name: "no policy", namespace: freeSpace}
 
 var lanes = []lane{
 	{name: "a tenant's pods", namespace: "bench", labels: map[string]string{"app": "db", "tier": "front"}},
-	{name: "pods that 100 policies select", namespace: trafficSpace, labels: map[string]string{"lane": "l100"}, policies: 100},
-	{name: "pods that 1,000 policies select", namespace: trafficSpace, labels: map[string]string{"lane": "l1000"}, policies: 1000},
+	{name: "pods with 100 policies", namespace: trafficSpace, labels: map[string]string{"lane": "l100"}, policies: 100},
+	{name: "pods with 1,000 policies", namespace: trafficSpace, labels: map[string]string{"lane": "l1000"}, policies: 1000},
 }
 
 // Ports of the servers in the lanes' pods; iperf3 has its own, 5201.
@@ -43,7 +44,8 @@ func (r *policyRun) traffic(ctx context.Context, k backend) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.wipe(after, r.w2)) }()
-	for _, ln := range lanes {
+	chosen := slices.DeleteFunc(slices.Clone(lanes), func(ln lane) bool { return isDetail(ln.name) && !r.details })
+	for _, ln := range chosen {
 		if err := r.lanePolicies(ctx, ln); err != nil {
 			return err
 		}
@@ -61,10 +63,10 @@ func (r *policyRun) traffic(ctx context.Context, k backend) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := r.compareLanes(ctx, k.name+", pods that no policy selects", "ip link, ip route", free, plain); err != nil {
+	if err := r.compareLanes(ctx, k.name+", pods without policy", "ip link, ip route", free, plain); err != nil {
 		return err
 	}
-	for _, ln := range lanes {
+	for _, ln := range chosen {
 		w, down, err := r.lanePods(ctx, ln)
 		if err == nil {
 			err = r.compareLanes(ctx, k.name+", "+ln.name, none.name, w, free)
@@ -152,14 +154,14 @@ func (r *policyRun) compareLanes(ctx context.Context, name, versus string, ours,
 	const connections = 3000
 	for _, m := range []struct {
 		comparison *Comparison
+		pairs      int
 		measure    func(w *wire) (float64, error)
 	}{
-		{&Comparison{Name: name + ", TCP, 1 stream", Versus: versus, Unit: "Gbit/s", Least: 0.97}, func(w *wire) (float64, error) { return w.throughput(ctx, 1, time.Second) }},
-		{&Comparison{Name: name + ", new TCP connections", Versus: versus, Unit: "/s", Least: 0.9}, func(w *wire) (float64, error) { return w.connections(connections) }},
+		{&Comparison{Name: name + ", TCP, 1 stream", Versus: versus, Unit: "Gbit/s", Least: 0.97}, r.size.pairs, func(w *wire) (float64, error) { return w.throughput(ctx, 1, time.Second) }},
+		{&Comparison{Name: name + ", new connections", Versus: versus, Unit: "/s", Least: 0.9}, 3 * r.size.pairs, func(w *wire) (float64, error) { return w.connections(connections) }},
 	} {
 		c := m.comparison
-		pairs := 2 * r.size.pairs
-		for i := range pairs {
+		for i := range m.pairs {
 			var got [2]float64
 			err := inTurns(i, func(side int) (err error) {
 				got[side], err = m.measure(sides[side])

@@ -92,7 +92,10 @@ func (b *bench) refuse(ctx context.Context, k backend) error {
 	for _, kind := range []struct {
 		name string
 		many bool
-	}{{"one source", false}, {"random sources and ports", true}} {
+	}{{"one source", false}, {"random sources", true}} {
+		if isDetail(kind.name) && !b.details {
+			continue
+		}
 		if err := b.refuseFlood(ctx, n, from, web, flow, k.name+", "+kind.name, kind.many); err != nil {
 			return err
 		}
@@ -117,7 +120,7 @@ func (b *bench) refuseFlood(ctx context.Context, n, from *lab.Node, web netip.Ad
 		before, err := readNode(ctx, n)
 		missed := flow.Lost()
 		if err == nil {
-			err = pause(ctx, b.size.rest)
+			err = pause(ctx, b.size.flood)
 		}
 		lost = flow.Lost() - missed
 		after, err2 := readNode(ctx, n)
@@ -137,15 +140,15 @@ func (b *bench) refuseFlood(ctx context.Context, n, from *lab.Node, web netip.Ad
 		return fmt.Errorf("%s: no packet of the flood was refused", name)
 	}
 	b.say("denied packets, %s: %.0f packets/s; the agent used %.1f %% of a CPU when idle and %.1f %% during the flood", name, rate, share[0], share[1])
-	name = "a flood of refused packets, " + name + ": "
-	cpuShare := &Figure{Name: name + "the agent's processor time, more than at rest", Unit: "% of a processor", Value: share[1] - share[0]}
-	rss := &Figure{Name: name + "the agent's memory, more than at rest", Unit: "MB", Value: memory[1] - memory[0]}
+	name = "denied packets, " + name + ": "
+	cpuShare := &Figure{Name: name + "additional CPU", Unit: "%", Value: share[1] - share[0]}
+	rss := &Figure{Name: name + "additional memory", Unit: "MB", Value: memory[1] - memory[0]}
 	if rate > 0.9*refusedRate { // the goals apply only if the machine reached the target rate
 		cpuShare.Goal, rss.Goal = 5, 10
 	}
 	b.figure(
 		&Figure{Name: name + fmt.Sprintf("arrived in a second, of %d", refusedRate), Unit: "packets", Value: rate}, cpuShare, rss,
-		&Figure{Name: name + "packets lost between two pods", Value: float64(lost)},
+		&Figure{Name: name + "allowed packets lost", Value: float64(lost)},
 	)
 	return nil
 }
@@ -163,6 +166,9 @@ func readNode(ctx context.Context, n *lab.Node) (r reading, err error) {
 		return r, err
 	}
 	if r.usage, err = usageOf(pid); err != nil {
+		return r, err
+	}
+	if r.cpu, err = exactCPUOf(pid); err != nil {
 		return r, err
 	}
 	r.at = time.Now()

@@ -19,6 +19,8 @@ type Report struct {
 	Pairs   int     `json:"pairs"` // of each comparison
 	Took    string  `json:"took"`
 	Machine Machine `json:"machine"`
+	// Failed lists the parts that ended with an error. Their rows are incomplete.
+	Failed []string `json:"failed,omitempty"`
 
 	Comparisons   []Comparison   `json:"comparisons"`
 	PolicyChanges []PolicyChange `json:"policyChanges,omitempty"`
@@ -53,12 +55,47 @@ const (
 	endMark   = "<!-- end of results -->"
 )
 
+// heading names the commit, the machine and the parts that failed.
+func (r *Report) heading() string {
+	m := r.Machine
+	text := fmt.Sprintf("`%s` on commit %s, %d pairs: %s, %d cores, %s, %s, Linux %s, %s.",
+		r.Command, r.Commit, r.Pairs, m.CPU, m.Cores, m.Memory, m.Disk, m.Kernel, m.Go)
+	if len(r.Failed) > 0 {
+		text += " Incomplete, because of an error: " + strings.Join(r.Failed, ", ") + "."
+	}
+	return text + "\n\n"
+}
+
+// resume replaces r by the report at path, without the results of the given parts.
+func (r *Report) resume(path string, parts []string) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	var old Report
+	if err := json.Unmarshal(data, &old); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	// The earlier run wrote the page, which makes the tree dirty.
+	if strings.TrimSuffix(old.Commit, "-dirty") != strings.TrimSuffix(r.Commit, "-dirty") {
+		return fmt.Errorf("%s has the results of commit %s, not of %s; run all parts", path, old.Commit, r.Commit)
+	}
+	again := func(part string) bool { return slices.Contains(parts, part) }
+	old.Failed = slices.DeleteFunc(old.Failed, again)
+	old.Comparisons = slices.DeleteFunc(old.Comparisons, func(c Comparison) bool { return again(c.Part) })
+	old.Figures = slices.DeleteFunc(old.Figures, func(f Figure) bool { return again(f.Part) })
+	old.Breakdowns = nil
+	if again("policy") {
+		old.PolicyChanges = nil
+	}
+	*r = old
+	return nil
+}
+
 // Markdown shows the report as tables.
 func (r *Report) Markdown() string {
 	var b strings.Builder
-	m := r.Machine
-	fmt.Fprintf(&b, "`%s` on commit %s, %d pairs: %s, %d cores, %s, %s, Linux %s, %s.\n\n",
-		r.Command, r.Commit, r.Pairs, m.CPU, m.Cores, m.Memory, m.Disk, m.Kernel, m.Go)
+	b.WriteString(r.heading())
 	if len(r.Comparisons) > 0 {
 		b.WriteString("| measure | Causeway | compared with | its value | ratio | 95 % interval |\n|---|--:|---|--:|--:|---|\n")
 		for _, c := range r.Comparisons {
@@ -116,7 +153,7 @@ func stepName(name string) string {
 
 // details are parts of the names of rows that the terminal and the JSON show, but the page omits.
 var details = []string{
-	"10,000 routes", "first to the last", "start of causeway-cni", "DELs at once", "pods that 100 policies",
+	"10,000 routes", "first to the last", "start of causeway-cni", "DELs at once", "pods with 100 policies",
 	"of it ", "until then", "largest resident set of the agent", "arrived in a second", "one source",
 }
 
@@ -148,6 +185,10 @@ func commit() string {
 // number shows about three digits that count.
 func number(x float64) string {
 	switch {
+	case x < 0:
+		return "-" + number(-x)
+	case x == 0:
+		return "0"
 	case x >= 100:
 		return strconv.FormatFloat(x, 'f', 0, 64)
 	case x >= 10:
@@ -178,7 +219,7 @@ func (r *Report) writeDocs(path string) error {
 	if err != nil {
 		return err
 	}
-	text, err := between(string(old), r.summary().Markdown())
+	text, err := between(string(old), r.summary().page())
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -46,8 +49,8 @@ func TestMarkdown(t *testing.T) {
 	}
 }
 
-// TestPageKeepsItsForm writes a report into a copy of docs/benchmarks.md. The table headers and all text outside the
-// marks must stay, and details must not appear.
+// TestPageKeepsItsForm writes a report into a copy of docs/benchmarks.md. All text outside the marks must stay, and
+// details must not appear.
 func TestPageKeepsItsForm(t *testing.T) {
 	old, err := os.ReadFile("../../docs/benchmarks.md")
 	if err != nil {
@@ -78,9 +81,68 @@ func TestPageKeepsItsForm(t *testing.T) {
 	if strings.Count(results, "kept") != 3 || strings.Contains(results, "omitted") {
 		t.Errorf("want the three rows named kept and no others:\n%s", results)
 	}
-	for line := range strings.Lines(results) {
-		if strings.HasPrefix(line, "|") && !strings.Contains(line, "kept") && !strings.Contains(string(old), line) {
-			t.Errorf("the page lacks the header %q", line)
+}
+
+func TestPage(t *testing.T) {
+	pair := func(name, versus string, ours float64) Comparison {
+		c := Comparison{Name: name, Versus: versus, Unit: "ms"}
+		c.add(ours, 4)
+		c.finish()
+		return c
+	}
+	r := Report{
+		Command: "make bench", Commit: "abc1234", Machine: Machine{CPU: "Some CPU", Kernel: "6.1"}, Failed: []string{"encap"},
+		Comparisons: []Comparison{
+			pair("ADD", "ptp", 1), pair("routes", "BIRD", 2), pair("DEL", "ptp", 3),
+			pair("ADD, iptables-nft, median", "ptp", 1), pair("ADD, nftables, median", "ptp", 2),
+		},
+		Figures: []Figure{{Name: "at rest", Unit: "MB", Value: 40}, {Name: "large, nftables: memory", Unit: "MB", Value: 90}, {Name: "nftables, lost"}},
+	}
+	got := r.page()
+	for _, want := range []string{
+		"commit abc1234", "Some CPU", "Linux 6.1", "Incomplete, because of an error: encap.",
+		"| *against ptp* |\n| ADD | 1.00 ms | 4.00 | **0.25** (0.25–0.25) |\n| DEL | 3.00 ms | 4.00 | **0.75** (0.75–0.75) |\n| *against BIRD* |\n",
+		"| measure | iptables-nft | nftables |\n",
+		"| large: memory |  | 90.0 MB |\n| lost |  | 0 |\n",
+		"| ADD, median | 1.00 ms, **0.25** (0.25–0.25) | 2.00 ms, **0.50** (0.50–0.50) |\n",
+		"| at rest | 40.0 MB |\n",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in\n%s", want, got)
 		}
+	}
+}
+
+// TestFailedPart checks that a failure loses no other part's results, and that a second run replaces only its own.
+func TestFailedPart(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "results.json")
+	var b *bench
+	measures := func(name string, value float64, err error) part {
+		return part{name, func(context.Context) error {
+			b.figure(&Figure{Name: name, Value: value})
+			return err
+		}}
+	}
+	broken := errors.New("broken")
+	b = &bench{report: Report{Commit: "abc"}}
+	if err := b.measure(t.Context(), []part{measures("a", 1, nil), measures("b", 2, broken), measures("c", 3, nil)}, path); !errors.Is(err, broken) {
+		t.Fatalf("got %v, want the part's error", err)
+	}
+	if len(b.report.Figures) != 3 || !slices.Equal(b.report.Failed, []string{"b"}) {
+		t.Fatalf("after the failure: %+v", b.report)
+	}
+	if err := (&Report{Commit: "def"}).resume(path, []string{"b"}); err == nil {
+		t.Error("the results of another commit were accepted")
+	}
+	b = &bench{report: Report{Commit: "abc-dirty"}}
+	if err := errors.Join(b.report.resume(path, []string{"b"}), b.measure(t.Context(), []part{measures("b", 4, nil)}, path)); err != nil {
+		t.Fatal(err)
+	}
+	var values []float64
+	for _, f := range b.report.Figures {
+		values = append(values, f.Value)
+	}
+	if !slices.Equal(values, []float64{1, 3, 4}) || len(b.report.Failed) > 0 || b.report.Commit != "abc" {
+		t.Errorf("after the second run: %+v", b.report)
 	}
 }

@@ -196,8 +196,8 @@ func (r *servicesRun) changes(ctx context.Context, count int) ([]*Figure, error)
 		name     string
 		endpoint int // index in the EndpointSlice
 		routes   int // routes that are withdrawn while the endpoint is not ready
-	}{{"this node", 0, 1}, {"another node", 1, 0}} {
-		f := &Figure{Name: fmt.Sprintf("%d Services × %d endpoints: processor time of agent and speaker for one endpoint of %s that comes or goes", count, endpointsOf, change.name), Unit: "ms"}
+	}{{"local", 0, 1}, {"remote", 1, 0}} {
+		f := &Figure{Name: fmt.Sprintf("%s: CPU time, one %s endpoint changes", r.state(), change.name), Unit: "ms"}
 		one := func(i int) error {
 			for _, ready := range []bool{false, true} {
 				want := all - change.routes
@@ -258,20 +258,20 @@ func (r *servicesRun) cpuTime(ctx context.Context) (time.Duration, error) {
 }
 
 func (r *servicesRun) state() string {
-	return fmt.Sprintf("%d Services × %d endpoints, %d announced one by one", r.count, endpointsOf, r.count/announcedOf)
+	return fmt.Sprintf("%d Services × %d endpoints", r.count, endpointsOf)
 }
 
 func (r *servicesRun) memory(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(r.size.rest):
+	case <-time.After(r.size.settle):
 	}
 	agent, speaker, err := usageOfNode(ctx, r.w1)
 	if err != nil {
 		return err
 	}
-	r.figure(&Figure{Name: r.state() + ": memory (PSS) of agent + speaker", Unit: "MB", Value: agent.pss + speaker.pss},
+	r.figure(&Figure{Name: r.state() + ": memory", Unit: "MB", Value: agent.pss + speaker.pss, Goal: 100},
 		&Figure{Name: "of it heap and stacks of the agent", Unit: "MB", Value: agent.anon},
 		&Figure{Name: "largest resident set of the agent", Unit: "MB", Value: agent.peak})
 	r.say("PSS %.0f MB, heap and stacks of the agent %.0f MB", agent.pss+speaker.pss, agent.anon)
@@ -280,7 +280,7 @@ func (r *servicesRun) memory(ctx context.Context) error {
 
 // starts measures the time from a cold start of the agent until the ToR has all Service routes.
 func (r *servicesRun) starts(ctx context.Context) error {
-	took := &Figure{Name: r.state() + ": start until the ToR has all", Unit: "s"}
+	took := &Figure{Name: r.state() + ": start", Unit: "s"}
 	cpu := &Figure{Name: "processor time of agent and speaker until then", Unit: "s"}
 	for i := range max(3, r.size.pairs/2) {
 		if err := r.w1.Daemon("agent").Kill(ctx); err != nil {

@@ -44,6 +44,7 @@ func medianInterval(xs []float64) (low, high float64) {
 
 // Comparison is one measure of Causeway and of what it is compared with, taken in pairs.
 type Comparison struct {
+	Part     string    `json:"part"`
 	Name     string    `json:"name"`
 	Versus   string    `json:"versus"`
 	Unit     string    `json:"unit"`
@@ -78,6 +79,7 @@ func (c *Comparison) finish() {
 
 // Figure is one number that is compared with nothing but a goal.
 type Figure struct {
+	Part  string    `json:"part"`
 	Name  string    `json:"name"`
 	Unit  string    `json:"unit"`
 	Value float64   `json:"value"`
