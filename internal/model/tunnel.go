@@ -74,6 +74,7 @@ type TunnelDevice struct {
 	// ChecksumOffload leaves the transmit checksum of inner packets to the hardware below,
 	// which some drivers get wrong: false switches it off. VXLAN.
 	ChecksumOffload bool
+	DetectOffload   bool         // VXLAN: the node's kernel and NICs decide, and ChecksumOffload is ignored
 	Peers           []TunnelPeer // VXLAN
 }
 

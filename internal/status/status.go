@@ -135,6 +135,10 @@ type Tunnel struct {
 	PeersWanted int        `json:"peersWanted"`
 	Errors      []string   `json:"errors,omitempty"`
 	ErrorCount  int        `json:"errorCount,omitempty"`
+
+	// ChecksumOffload is the kernel's transmit checksum offload of a VXLAN device: "on" or "off".
+	ChecksumOffload       string `json:"checksumOffload,omitempty"`
+	ChecksumOffloadReason string `json:"checksumOffloadReason,omitempty"`
 }
 
 // Routes is the route table's state.

@@ -64,6 +64,7 @@ func TestFelixEncapsulation(t *testing.T) {
 			f := want
 			f.IPIPOff, f.VXLANOff, f.TunnelMTU, f.VXLANVNI, f.ExternalNodes = false, false, [model.Tunnels]int{0, 1450, 1430}, 0, nil
 			f.PodsIPIP, f.ChecksumOffload, f.IPTables, f.RoutesResync = false, false, "", time.Second
+			f.ChecksumOffloadBroken = true
 			return f
 		}(), nil},
 		{"on, as the pools have it", append(one(func(s spec) { s.IPIPEnabled, s.VXLANEnabled = ptr(true), ptr(true) }), encapsulated...), model.Felix{}, nil},
@@ -72,6 +73,7 @@ func TestFelixEncapsulation(t *testing.T) {
 		{"other features", one(func(s spec) {
 			s.FeatureDetectOverride = "SNATFullyRandom=true,ChecksumOffloadBroken=false,MASQFullyRandom=,"
 		}), model.Felix{ChecksumOffload: true}, []string{`ignored .spec.featureDetectOverride has "SNATFullyRandom=true", which is ignored`}},
+		{"detected offload", one(func(s spec) { s.FeatureDetectOverride = "ChecksumOffloadBroken=" }), model.Felix{}, nil},
 		{"no feature", one(func(s spec) { s.FeatureDetectOverride = "ChecksumOffloadBroken" }), model.Felix{}, []string{`bad .spec.featureDetectOverride has "ChecksumOffloadBroken"; must be name=true or name=false`}},
 		{"never read again", one(func(s spec) { s.RouteRefreshInterval, s.IptablesRefreshInterval = duration(0), duration(0) }), model.Felix{},
 			[]string{"ignored .spec.iptablesRefreshInterval is 0", "ignored .spec.routeRefreshInterval is 0"}},

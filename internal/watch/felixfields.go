@@ -16,8 +16,9 @@ type felixSettings struct {
 	spoofing  bool // workloadSourceSpoofing is Any
 
 	// mergeFelixConfigurations derives fields of dataplane and host from these.
-	nftablesMode string
-	logBurst     int
+	nftablesMode  string
+	offloadBroken string
+	logBurst      int
 }
 
 // felixFields lists every supported field of a FelixConfiguration: its JSON name, its value in s, its parser and its
@@ -47,7 +48,7 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 		bind("mtuIfacePattern", s.MTUIfacePattern, parseInterfacePattern, &d.MTULinks),
 		bind("externalNodesList", s.ExternalNodesList, parseExternalNodes, &d.ExternalNodes),
 
-		bind("featureDetectOverride", s.FeatureDetectOverride, parseChecksumOffload, &d.ChecksumOffload),
+		bind("featureDetectOverride", s.FeatureDetectOverride, parseChecksumOffload, &out.offloadBroken),
 		bind("iptablesBackend", s.IptablesBackend, parseIPTablesBackend, &d.IPTables),
 		bind("nftablesMode", s.NftablesMode, parseNFTablesMode, &out.nftablesMode),
 		bind("routeRefreshInterval", s.RouteRefreshInterval, parseRefreshInterval, &d.RoutesResync),
@@ -80,6 +81,7 @@ func mergeFelixConfigurations(configs map[string]felixConfiguration, node string
 	}
 
 	out.dataplane.NFTables, out.dataplane.NFTablesDisabled = out.nftablesMode == "Enabled", out.nftablesMode == "Disabled"
+	out.dataplane.ChecksumOffload, out.dataplane.ChecksumOffloadBroken = out.offloadBroken == "false", out.offloadBroken == "true"
 	if out.host.LogLimit != "" {
 		out.host.LogBurst = clampLogBurst(out.host.LogLimit, out.logBurst)
 	}

@@ -137,10 +137,10 @@ func (c *checker) addressOrCIDR(field string, i int, s string) netip.Prefix {
 	return c.cidr(fmt.Sprintf("%s[%d]", field, i), s)
 }
 
-// parseChecksumOffload parses featureDetectOverride. Only ChecksumOffloadBroken is supported: the result is true if
-// the hardware may compute VXLAN checksums.
-func parseChecksumOffload(c *checker, path, text string) (bool, bool) {
-	offload := false
+// parseChecksumOffload parses featureDetectOverride. Only ChecksumOffloadBroken is supported: the result is its value,
+// which is "true", "false", or empty for detection.
+func parseChecksumOffload(c *checker, path, text string) (string, bool) {
+	broken := ""
 	for entry := range strings.SplitSeq(text, ",") {
 		if entry = strings.TrimSpace(entry); entry == "" {
 			continue
@@ -150,12 +150,12 @@ func parseChecksumOffload(c *checker, path, text string) (bool, bool) {
 		case !ok || name == "" || value != "true" && value != "false" && value != "":
 			c.bad(path, `has %q; must be name=true or name=false, such as "ChecksumOffloadBroken=false"`, entry)
 		case name == "ChecksumOffloadBroken":
-			offload = value == "false"
+			broken = value
 		case value != "":
 			c.ignored(path, "has %q, which is ignored; only ChecksumOffloadBroken is supported", entry)
 		}
 	}
-	return offload, true
+	return broken, true
 }
 
 // parseIPTablesBackend returns "legacy", "nft", or "" for Auto.
