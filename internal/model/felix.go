@@ -52,6 +52,11 @@ type Felix struct {
 	NFTables bool `json:"NFTables"`
 	// NFTablesDisabled is nftablesMode Disabled. If neither is set the mode is Auto, and felix/packetfilter chooses.
 	NFTablesDisabled bool `json:"NFTablesDisabled"`
+	// FlowOffload forwards established connections through a flowtable (nftablesFlowTableOffload All). FlowOffloadLinks
+	// is a regular expression for the host's interfaces that join the pods and tunnels in it
+	// (nftablesFlowTableDataIfacePattern); empty means none.
+	FlowOffload      bool   `json:"FlowOffload"`
+	FlowOffloadLinks string `json:"FlowOffloadLinks"`
 	// Source4 and Source6 are the addresses that the host's own packets to pods start from; the
 	// zero Addr leaves the choice to the kernel.
 	Source4 netip.Addr `json:"Source4"`

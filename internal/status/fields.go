@@ -71,6 +71,7 @@ var Fields = []Field{
 	{Name: "Blocks", InStatus: true, Format: func(st *Status) []string { return row("%d", len(st.Blocks)) }},
 	{Name: "Routes", InStatus: true, Column: 5, Format: formatRoutes, Cell: routesCell},
 	{Name: "Services", InStatus: true, Format: func(st *Status) []string { return countIfSet("%s advertised", st.ServiceRoutes, "route", "routes") }},
+	{Name: "Flow offload", InStatus: true, Format: formatFlowOffload},
 	{Name: "Problems", Column: 6, Format: func(st *Status) []string { return row("%d", len(st.Problems)) }},
 }
 

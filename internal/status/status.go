@@ -45,6 +45,8 @@ type Status struct {
 
 	Encapsulation Encapsulation `json:"encapsulation,omitzero"`
 	Policy        Policy        `json:"policy,omitzero"`
+
+	FlowOffload *FlowOffload `json:"flowOffload,omitempty"` // nil: disabled
 }
 
 // Source is the datastore as the agent sees it.
