@@ -53,6 +53,9 @@ type Config struct {
 	Dir string `json:"dir"`
 	// ProxyMode of kube-proxy: "nftables" (default) or "iptables".
 	ProxyMode string `json:"proxyMode"`
+	// Kubeadm bootstraps the cluster with kubeadm, which must be among the ready-made programs (apiserver.PrebuiltVar).
+	// Such a cluster has no audit log, and its API server and kube-proxy are pods.
+	Kubeadm bool `json:"kubeadm"`
 	// Log takes progress; default: discarded.
 	Log *slog.Logger `json:"-"`
 }
@@ -113,6 +116,11 @@ func Up(ctx context.Context, cfg Config) (*Cluster, error) {
 	}
 	if err := checkPrograms(); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
+	}
+	if cfg.Kubeadm {
+		if err := checkKubeadm(); err != nil {
+			return nil, fmt.Errorf("cluster: %w", err)
+		}
 	}
 	if err := checkInotify(); err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", cfg.Name, err)
@@ -179,16 +187,14 @@ func (c *Cluster) build(ctx context.Context) error {
 		return err
 	}
 	step("fabric and machines are on")
-	if err := all(
-		func() error { return c.startControlPlane(ctx) },
-		func() error { return c.eachNode(func(n *Node) error { return n.startRuntime(ctx) }) },
-	); err != nil {
+	startKubernetes := c.startDaemons
+	if c.cfg.Kubeadm {
+		startKubernetes = c.startWithKubeadm
+	}
+	if err := startKubernetes(ctx); err != nil {
 		return err
 	}
-	step("API server and container runtimes are ready")
-	if err := c.eachNode(func(n *Node) error { return n.startKubelet(ctx) }); err != nil {
-		return err
-	}
+	step("API server, container runtimes and kubelets are started")
 	if err := c.awaitRegistered(ctx); err != nil {
 		return err
 	}
@@ -202,6 +208,17 @@ func (c *Cluster) build(ctx context.Context) error {
 	}
 	step("cluster is up, without a pod network")
 	return nil
+}
+
+// startDaemons starts the programs of Kubernetes as daemons of the machines.
+func (c *Cluster) startDaemons(ctx context.Context) error {
+	if err := all(
+		func() error { return c.startControlPlane(ctx) },
+		func() error { return c.eachNode(func(n *Node) error { return n.startRuntime(ctx) }) },
+	); err != nil {
+		return err
+	}
+	return c.eachNode(func(n *Node) error { return n.startKubelet(ctx) })
 }
 
 // Attach returns a cluster that another process brought up; ErrNotUp when there is none.
@@ -220,7 +237,7 @@ func Attach(cfg Config) (*Cluster, error) {
 	case !st.Complete:
 		return fail(errors.New("is half built: it is being brought up, or that was interrupted; taking it down removes it"))
 	}
-	cfg.ProxyMode = st.ProxyMode
+	cfg.ProxyMode, cfg.Kubeadm = st.ProxyMode, st.Kubeadm
 	c := newCluster(cfg)
 	if c.fabric, err = lab.Open(c.labRoot(), cfg.Name); err != nil {
 		return fail(err)

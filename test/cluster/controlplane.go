@@ -28,9 +28,12 @@ var (
 // Images is the folder of the images that `make kubernetes` makes, as docker archives.
 func Images() string { return filepath.Join(filepath.Dir(apiserver.Bin()), "images") }
 
-func program(name string) string { return filepath.Join(apiserver.Bin(), name) }
+func program(name string) string { return apiserver.Program(name) }
 
 func checkPrograms() error {
+	if err := apiserver.CheckPrebuilt(); err != nil {
+		return err
+	}
 	var missing []string
 	for _, p := range programs {
 		if _, err := os.Stat(program(p)); err != nil {
@@ -96,7 +99,13 @@ func (c *Cluster) pki(file string) string { return filepath.Join(c.dir, "pki", f
 // control plane's network namespace and on the nodes.
 func (c *Cluster) Kubeconfig() string { return c.pki("admin.conf") }
 
-func apiURL() string { return fmt.Sprintf("https://%s:6443", controlPlane.v4.Addr()) }
+func (c *Cluster) apiURL() string {
+	host := controlPlane
+	if c.cfg.Kubeadm {
+		host = plan[0]
+	}
+	return fmt.Sprintf("https://%s:6443", host.v4.Addr())
+}
 
 func (c *Cluster) writeKeys() error {
 	a, err := pki.New(filepath.Join(c.dir, "pki"))
@@ -108,13 +117,13 @@ func (c *Cluster) writeKeys() error {
 			"127.0.0.1", "10.96.0.1", "kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local", "localhost"}}),
 		a.Issue(pki.Subject{File: "apiserver-kubelet", User: "apiserver-kubelet", Group: "system:masters"}),
 		a.Issue(pki.Subject{File: "front-proxy", User: "front-proxy-client"}),
-		a.Kubeconfig(pki.Subject{File: "admin", User: "admin", Group: "system:masters"}, apiURL()),
-		a.Kubeconfig(pki.Subject{File: "kcm", User: "system:kube-controller-manager"}, apiURL()),
-		a.Kubeconfig(pki.Subject{File: "scheduler", User: "system:kube-scheduler"}, apiURL()),
-		a.Kubeconfig(pki.Subject{File: "kube-proxy", User: "system:kube-proxy"}, apiURL()),
+		a.Kubeconfig(pki.Subject{File: "admin", User: "admin", Group: "system:masters"}, c.apiURL()),
+		a.Kubeconfig(pki.Subject{File: "kcm", User: "system:kube-controller-manager"}, c.apiURL()),
+		a.Kubeconfig(pki.Subject{File: "scheduler", User: "system:kube-scheduler"}, c.apiURL()),
+		a.Kubeconfig(pki.Subject{File: "kube-proxy", User: "system:kube-proxy"}, c.apiURL()),
 	}
 	for _, n := range c.nodes {
-		errs = append(errs, a.Kubeconfig(pki.Subject{File: n.place.name, User: "system:node:" + n.place.name, Group: "system:nodes"}, apiURL()))
+		errs = append(errs, a.Kubeconfig(pki.Subject{File: n.place.name, User: "system:node:" + n.place.name, Group: "system:nodes"}, c.apiURL()))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("keys: %w", err)
@@ -238,7 +247,7 @@ func (c *Cluster) AwaitAPIServer(ctx context.Context) error {
 		return err
 	}
 	err = poll(ctx, 50*time.Millisecond, func() error {
-		resp, err := h.Get(apiURL() + "/readyz")
+		resp, err := h.Get(c.apiURL() + "/readyz")
 		if err != nil {
 			return err
 		}
@@ -257,7 +266,7 @@ func (c *Cluster) AwaitAPIServer(ctx context.Context) error {
 // Config is the administrator's access for clients in this process, from any network
 // namespace: connections are made in the control plane's.
 func (c *Cluster) Config() *rest.Config {
-	return &rest.Config{Host: apiURL(), QPS: 1000, Burst: 2000, Dial: c.cp.Dial,
+	return &rest.Config{Host: c.apiURL(), QPS: 1000, Burst: 2000, Dial: c.cp.Dial,
 		TLSClientConfig: rest.TLSClientConfig{CAFile: c.pki("ca.crt"), CertFile: c.pki("admin.crt"), KeyFile: c.pki("admin.key")}}
 }
 

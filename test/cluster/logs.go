@@ -139,7 +139,7 @@ func (c *Cluster) CollectLogs(ctx context.Context, dir string) error {
 func (c *Cluster) Describe() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s, kube-proxy %s, in %s\n", c.cfg.Name, c.cfg.ProxyMode, c.dir)
-	fmt.Fprintf(&b, "  API       %s, kubeconfig %s (in the network namespace of the control plane)\n", apiURL(), c.Kubeconfig())
+	fmt.Fprintf(&b, "  API       %s, kubeconfig %s (in the network namespace of the control plane)\n", c.apiURL(), c.Kubeconfig())
 	for _, n := range c.nodes {
 		fmt.Fprintf(&b, "  %s     rack %d, %s, %s\n", n.place.name, n.place.rack, n.place.v4.Addr(), n.place.v6.Addr())
 	}

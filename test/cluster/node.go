@@ -85,6 +85,9 @@ func (n *Node) PowerOff(ctx context.Context) error { return n.machine.PowerOff(c
 
 // PowerOn boots the node again and returns when its kubelet has started.
 func (n *Node) PowerOn(ctx context.Context) error {
+	if n.cluster.cfg.Kubeadm {
+		return fmt.Errorf("%s: power on: a node that kubeadm joined loses its credentials at power-off; create the cluster again", n.place.name)
+	}
 	err := n.boot(ctx)
 	if err == nil {
 		err = n.cluster.plug(n.machine, n.place)
@@ -122,7 +125,7 @@ func (n *Node) boot(ctx context.Context) error {
 		Files: map[string]string{
 			"/etc/hosts":                   fmt.Sprintf("127.0.0.1 localhost\n::1 localhost\n%s %s\n", p.v4.Addr(), p.name),
 			"/etc/containerd/config.toml":  containerdConfig(),
-			"/etc/kubernetes/kubelet.yaml": n.kubeletConfig(),
+			"/etc/kubernetes/kubelet.yaml": kubeletConfig(n.cluster.pki("ca.crt")),
 			"/etc/kubernetes/proxy.yaml":   n.proxyConfig(),
 			// Nobody answers there: names of registries are refused at once.
 			"/etc/resolv.conf": "nameserver 127.0.0.1\n",
@@ -169,7 +172,7 @@ disabled_plugins = ['io.containerd.nri.v1.nri', 'io.containerd.snapshotter.v1.er
 
 // kubeletConfig: images cannot be pulled, so none is ever collected. Nothing is evicted: for that kubelet would read the
 // statistics of every container every ten seconds (pkg/kubelet/eviction, synchronize).
-func (n *Node) kubeletConfig() string {
+func kubeletConfig(clientCAFile string) string {
 	return fmt.Sprintf(`apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 failCgroupV1: false
@@ -191,19 +194,23 @@ volumePluginDir: /var/lib/kubelet/volume-plugins
 serializeImagePulls: false
 registryPullQPS: 0
 eventRecordQPS: 0
-`, n.cluster.pki("ca.crt"), DNSAddress)
+`, clientCAFile, DNSAddress)
 }
 
-// proxyConfig: connection tracking limits are the whole computer's and stay.
-func (n *Node) proxyConfig() string {
+// sharedProxyConfig is the configuration of kube-proxy on every node. It leaves the limits of connection tracking
+// alone, because they are the whole computer's.
+func (c *Cluster) sharedProxyConfig() string {
 	return fmt.Sprintf(`apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 mode: %s
-hostnameOverride: %s
 clusterCIDR: "%s,%s"
-clientConnection: {kubeconfig: %q}
 conntrack: {maxPerCore: 0, min: 0, tcpEstablishedTimeout: 0s, tcpCloseWaitTimeout: 0s}
-`, n.cluster.cfg.ProxyMode, n.place.name, PodCIDR4, PodCIDR6, n.cluster.pki("kube-proxy.conf"))
+`, c.cfg.ProxyMode, PodCIDR4, PodCIDR6)
+}
+
+func (n *Node) proxyConfig() string {
+	return n.cluster.sharedProxyConfig() +
+		fmt.Sprintf("hostnameOverride: %s\nclientConnection: {kubeconfig: %q}\n", n.place.name, n.cluster.pki("kube-proxy.conf"))
 }
 
 // nodeEnv: containerd looks for its shim in PATH.

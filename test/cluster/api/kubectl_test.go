@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,7 +12,7 @@ import (
 // kubectl runs kubectl as the administrator and returns all that it prints.
 func kubectl(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), filepath.Join(apiserver.Bin(), "kubectl"), append([]string{
+	cmd := exec.CommandContext(t.Context(), apiserver.Program("kubectl"), append([]string{
 		"--server", config.Host, "--token", config.BearerToken, "--insecure-skip-tls-verify", "--cache-dir", t.TempDir(), "--kubeconfig", "/dev/null",
 	}, args...)...)
 	out, err := cmd.CombinedOutput()

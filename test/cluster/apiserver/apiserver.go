@@ -191,7 +191,10 @@ func tail(b []byte) []byte {
 // start starts a program that ends with this process. A thread is kept for it: the kernel sends
 // PR_SET_PDEATHSIG when the thread that forked ends (prctl(2)), and tests have threads that end.
 func (s *Server) start(name string, args ...string) error {
-	path := filepath.Join(Bin(), name)
+	if err := CheckPrebuilt(); err != nil {
+		return err
+	}
+	path := Program(name)
 	if _, err := os.Stat(path); err != nil {
 		return fmt.Errorf("%w: run `make kubernetes` first", err)
 	}

@@ -75,7 +75,7 @@ func template(t *testing.T, args ...string) ([]byte, error) {
 
 func kustomize(t *testing.T, folder string) []byte {
 	t.Helper()
-	out, err := run(t, filepath.Join(apiserver.Bin(), "kubectl"), "kustomize", filepath.Join(root, "deploy/kustomize", folder))
+	out, err := run(t, apiserver.Program("kubectl"), "kustomize", filepath.Join(root, "deploy/kustomize", folder))
 	must(t, err)
 	return out
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	cluster "github.com/causeway-net/causeway/test/cluster"
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
 )
 
 const usage = `usage: cluster [flags] COMMAND
@@ -41,6 +42,7 @@ func main() {
 	flag.StringVar(&cfg.Name, "name", cluster.DefaultName, "of the cluster; several can be up at once")
 	flag.StringVar(&cfg.Dir, "dir", cluster.DefaultDir, "`directory` for the clusters' files")
 	flag.StringVar(&cfg.ProxyMode, "proxy-mode", "nftables", "of kube-proxy: nftables or iptables")
+	flag.BoolVar(&cfg.Kubeadm, "kubeadm", false, "for up: bootstrap with kubeadm, from the directory in $"+apiserver.PrebuiltVar)
 	flag.Parse()
 	if flag.NArg() == 0 {
 		flag.Usage()

@@ -140,7 +140,7 @@ func runE2E(ctx context.Context, c *cluster.Cluster, dir string, show bool, args
 	args = append([]string{"-kubeconfig", c.Kubeconfig(), "-provider", "skeleton", "-node-os-distro", "debian", "-num-nodes", "4",
 		"-ginkgo.no-color", "-report-dir", dir}, args...)
 	cmd := exec.CommandContext(ctx, filepath.Join(apiserver.Bin(), "e2e.test"), args...)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig(), "PATH="+apiserver.Bin()+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.Kubeconfig(), "PATH="+filepath.Dir(apiserver.Program("kubectl"))+":"+os.Getenv("PATH"))
 	return runIn(c, cmd, dir, show)
 }
 

@@ -32,7 +32,7 @@ type program struct {
 
 var programs = func() []program {
 	var out []program
-	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"} {
+	for _, name := range apiserver.Kubernetes {
 		out = append(out, program{module: "kubernetes", name: name, pkg: "k8s.io/kubernetes/cmd/" + name})
 	}
 	out = append(out, program{module: "etcd", name: "etcd", pkg: "go.etcd.io/etcd/server/v3"})
@@ -74,7 +74,14 @@ func run(args []string) error {
 	if err := errors.Join(os.MkdirAll(b.bin, 0o755), os.MkdirAll(cluster.Images(), 0o755)); err != nil {
 		return err
 	}
+	if err := apiserver.CheckPrebuilt(); err != nil {
+		return err
+	}
 	for i, p := range want {
+		if path, ok := apiserver.Prebuilt(p.name); ok {
+			fmt.Println("using", path)
+			continue
+		}
 		if err := b.build(p, fmt.Sprintf("%d of %d", i+1, len(want))); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
@@ -82,7 +89,11 @@ func run(args []string) error {
 	if err := b.images(len(want) > len(programs)); err != nil {
 		return err
 	}
-	fmt.Printf("Kubernetes %s: programs in %s, images in %s\n", b.checked["kubernetes"].versions["k8s.io/kubernetes"], b.bin, cluster.Images())
+	version, err := exec.Command(apiserver.Program("kubelet"), "--version").Output()
+	if err != nil {
+		return fmt.Errorf("kubelet --version: %w", err)
+	}
+	fmt.Printf("%s: programs in %s, images in %s\n", strings.TrimSpace(string(version)), b.bin, cluster.Images())
 	return nil
 }
 

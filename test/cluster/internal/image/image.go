@@ -6,6 +6,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"crypto/sha256"
+	"debug/elf"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -67,13 +68,13 @@ func (m *Image) Copy(path, source string, mode int64) {
 	m.files = append(m.files, file{path: path[1:], mode: mode, kind: tar.TypeReg, source: source})
 }
 
-// Program adds a program of this computer's PATH to /bin, with the libraries it loads.
+// Program adds a program of this computer, by name in PATH or by path, to /bin, with the libraries it loads.
 func (m *Image) Program(name string) error {
 	source, err := exec.LookPath(name)
 	if err != nil {
 		return err
 	}
-	m.Copy("/bin/"+name, source, 0o755)
+	m.Copy("/bin/"+filepath.Base(name), source, 0o755)
 	out, err := exec.Command("ldd", source).CombinedOutput()
 	if strings.Contains(string(out), "not a dynamic executable") {
 		return nil
@@ -84,6 +85,26 @@ func (m *Image) Program(name string) error {
 	for _, word := range strings.Fields(string(out)) {
 		if strings.HasPrefix(word, "/") {
 			m.Copy(word, word, 0o755)
+		}
+	}
+	return m.interpreter(source)
+}
+
+// interpreter adds the dynamic loader of a program. ldd omits it for a position-independent program without libraries.
+func (m *Image) interpreter(program string) error {
+	f, err := elf.Open(program)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for _, p := range f.Progs {
+		if p.Type == elf.PT_INTERP {
+			name, err := io.ReadAll(p.Open())
+			if err != nil {
+				return fmt.Errorf("%s: %w", program, err)
+			}
+			loader := strings.TrimRight(string(name), "\x00")
+			m.Copy(loader, loader, 0o755)
 		}
 	}
 	return nil
