@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"time"
 )
 
@@ -22,61 +23,93 @@ const (
 	Much = 16 << 20
 )
 
-// percentFor is the percentage where live bytes of the heap are in use and was has been the
-// last one. Around Much it stays as it was.
-func percentFor(live int64, was int) int {
-	switch {
-	case live >= Much:
-		return PercentOfMuch
-	case live < Much/4*3:
-		return PercentOfLittle
-	}
-	return was
+// The CPU time of garbage collection is proportional to the allocation rate divided by the percentage. A large heap
+// therefore gets PercentOfLittle for each idleBytes that it allocates in a window, which costs under 1 % of a CPU.
+const (
+	window    = 10 * time.Second
+	idleBytes = 10 << 20
+)
+
+// percentForRate returns the percentage of a large heap that allocates so many bytes in a window.
+func percentForRate(bytes uint64) int {
+	return int(min(max(bytes/idleBytes*PercentOfLittle, PercentOfLittle), PercentOfMuch))
 }
 
-// Pace sets the percentage, at first that of little, and then after each collection, for the
-// life of the process. It is called once.
-func Pace() {
-	percent := PercentOfLittle
-	debug.SetGCPercent(percent)
-	busy := onceCalm(settled, debug.FreeOSMemory)
-	set := func() {
-		live := Live()
-		if live >= Much {
-			busy()
-		}
-		if p := percentFor(live, percent); p != percent {
-			percent = p
-			debug.SetGCPercent(p)
-		}
-	}
-	AfterEachCollection(set)
+// pacer selects the percentage from the size of the heap and the allocation rate.
+type pacer struct {
+	large bool   // the heap has reached Much, and has not fallen below 3/4 of it since
+	start uint64 // bytes allocated before the current window
+	level int    // percentForRate of the previous window, or of the current one if that is higher
+	burst bool   // the level of the previous window was above PercentOfLittle
 }
 
-// settled is how long after the start what it took and let go is given back to the kernel. The
-// runtime keeps it for what comes next, and at rest nothing like a start comes. With a large heap that holds the process up
-// for a second, and so waits until there was no collection for as long.
-const settled = 30 * time.Second
+// newPacer treats the start of the process as a burst.
+func newPacer() *pacer { return &pacer{level: PercentOfMuch, burst: true} }
 
-// onceCalm calls f once, when d has passed without a call of what it returns.
-func onceCalm(d time.Duration, f func()) (busy func()) {
-	t := time.AfterFunc(d, f)
-	return func() {
-		if t.Stop() {
-			t.Reset(d)
-		}
+func (p *pacer) percent() int {
+	if p.large {
+		return p.level
 	}
+	return PercentOfLittle
 }
 
-// Live is the heap that the last collection found in use, in bytes; 0 before the first.
-func Live() int64 {
-	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+// collected records a collection. allocated counts all bytes since the start of the process.
+func (p *pacer) collected(live int64, allocated uint64) {
+	p.large = live >= Much || p.large && live >= Much/4*3
+	p.level = max(p.level, percentForRate(allocated-p.start))
+}
+
+// windowEnded starts the next window. It reports whether this was the first idle window after a burst.
+func (p *pacer) windowEnded(allocated uint64) (release bool) {
+	p.level, p.start = percentForRate(allocated-p.start), allocated
+	idle := p.level == PercentOfLittle
+	release, p.burst = idle && p.burst, !idle
+	return release
+}
+
+// Pace adapts the percentage for the life of the process. After each burst, such as the start or a list of all pods, it
+// returns the unused heap to the kernel; an idle runtime would keep it for minutes. With a large heap that takes up to
+// a second, so it waits for an idle window. Pace is called once.
+func Pace() { pace(window) }
+
+func pace(window time.Duration) {
+	var mu sync.Mutex
+	p := newPacer()
+	debug.SetGCPercent(p.percent())
+	update := func(f func()) {
+		mu.Lock()
+		defer mu.Unlock()
+		was := p.percent()
+		if f(); p.percent() != was { // SetGCPercent stops the world
+			debug.SetGCPercent(p.percent())
+		}
+	}
+	AfterEachCollection(func() { update(func() { p.collected(Live(), allocated()) }) })
+	var tick func()
+	tick = func() {
+		var release bool
+		if update(func() { release = p.windowEnded(allocated()) }); release {
+			debug.FreeOSMemory()
+		}
+		time.AfterFunc(window, tick)
+	}
+	time.AfterFunc(window, tick)
+}
+
+// allocated returns the bytes that the process has allocated on the heap since its start.
+func allocated() uint64 { return metric("/gc/heap/allocs:bytes") }
+
+func metric(name string) uint64 {
+	s := []metrics.Sample{{Name: name}}
 	metrics.Read(s)
 	if s[0].Value.Kind() != metrics.KindUint64 {
 		return 0
 	}
-	return int64(min(s[0].Value.Uint64(), math.MaxInt64/2))
+	return s[0].Value.Uint64()
 }
+
+// Live is the heap that the last collection found in use, in bytes; 0 before the first.
+func Live() int64 { return int64(min(metric("/gc/heap/live:bytes"), math.MaxInt64/2)) }
 
 // AfterEachCollection calls f some time after each garbage collection: the finalizer of an
 // object that nothing refers to runs then, and makes the next one.

@@ -2,58 +2,81 @@ package heap
 
 import (
 	"runtime"
-	"runtime/metrics"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-func TestPercentFor(t *testing.T) {
+func TestPacer(t *testing.T) {
 	const mb = 1 << 20
-	for _, c := range []struct {
-		live      int64
-		was, want int
+	const windowEnds = -1
+	p := newPacer()
+	var total uint64
+	for _, step := range []struct {
+		what      string
+		allocates uint64
+		live      int64 // found by a collection, or windowEnds
+		percent   int
+		release   bool
 	}{
-		{0, PercentOfLittle, PercentOfLittle},
-		{5 * mb, PercentOfMuch, PercentOfLittle},
-		{13 * mb, PercentOfLittle, PercentOfLittle},
-		{13 * mb, PercentOfMuch, PercentOfMuch},
-		{16 * mb, PercentOfLittle, PercentOfMuch},
-		{400 * mb, PercentOfMuch, PercentOfMuch},
+		{"a quiet start is released", mb, windowEnds, PercentOfLittle, true},
+		{"but only once", mb, windowEnds, PercentOfLittle, false},
+		{"a small heap is busy", 100 * mb, 5 * mb, PercentOfLittle, false},
+		{"it grows, below Much", 10 * mb, 13 * mb, PercentOfLittle, false},
+		{"it reaches Much", 10 * mb, 16 * mb, PercentOfMuch, false},
+		{"it shrinks a little", 10 * mb, 13 * mb, PercentOfMuch, false},
+		{"the busy window ends", 0, windowEnds, PercentOfMuch, false},
+		{"the next window has just begun", mb, 100 * mb, PercentOfMuch, false},
+		{"it had moderate churn", 30 * mb, windowEnds, 120, false},
+		{"the churn continues", 25 * mb, windowEnds, 80, false},
+		{"the churn ends", mb, windowEnds, PercentOfLittle, true},
+		{"a large heap changes slowly", 15 * mb, 100 * mb, PercentOfLittle, false},
+		{"and is not released again", 0, windowEnds, PercentOfLittle, false},
+		{"a burst raises the percentage at its first collection", 40 * mb, 100 * mb, 160, false},
+		{"and at its second", 160 * mb, 100 * mb, PercentOfMuch, false},
+		{"the heap becomes small", 40 * mb, 5 * mb, PercentOfLittle, false},
+		{"the window of the burst ends", 0, windowEnds, PercentOfLittle, false},
+		{"every burst is released", 0, windowEnds, PercentOfLittle, true},
 	} {
-		if got := percentFor(c.live, c.was); got != c.want {
-			t.Errorf("live %d after %d %%: %d, want %d", c.live, c.was, got, c.want)
+		total += step.allocates
+		release := false
+		if step.live == windowEnds {
+			release = p.windowEnded(total)
+		} else {
+			p.collected(step.live, total)
+		}
+		if p.percent() != step.percent || release != step.release {
+			t.Fatalf("%s: %d %% and release %t, want %d %% and %t", step.what, p.percent(), release, step.percent, step.release)
 		}
 	}
 }
 
-// TestPace has the runtime follow a heap that grows and shrinks.
+// TestPace checks with the real runtime that an idle process returns a burst's memory to the kernel.
 func TestPace(t *testing.T) {
-	Pace()
-	percent := func() uint64 {
-		s := []metrics.Sample{{Name: "/gc/gogc:percent"}}
-		metrics.Read(s)
-		return s[0].Value.Uint64()
+	pace(500 * time.Millisecond)
+	table := make([]byte, 2*Much)
+	percent := func() uint64 { return metric("/gc/gogc:percent") }
+	wait := sandbox.Wait{Timeout: 20 * time.Second}
+	if !wait.Reached(func() bool {
+		garbage = make([]byte, 10*idleBytes)
+		runtime.GC()
+		return percent() == PercentOfMuch
+	}) {
+		t.Fatalf("busy: %d %%; %d bytes are in use", percent(), Live())
 	}
-	become := func(want uint64) {
-		t.Helper()
-		if !collectUntil(func() bool { return percent() == want }) {
-			t.Fatalf("%d %%, want %d; %d bytes are in use", percent(), want, Live())
-		}
+	garbage = nil
+	held := func() uint64 {
+		return metric("/memory/classes/heap/objects:bytes") + metric("/memory/classes/heap/free:bytes")
 	}
-	become(PercentOfLittle)
-	table := make([][]byte, 2*Much>>10)
-	for i := range table {
-		table[i] = make([]byte, 1<<10)
+	if !wait.Reached(func() bool { return percent() == PercentOfLittle && held() < 3*Much }) {
+		t.Fatalf("idle: %d %%; the heap holds %d bytes for %d in use", percent(), held(), Live())
 	}
-	become(PercentOfMuch)
 	runtime.KeepAlive(table)
-	table = nil
-	become(PercentOfLittle)
 }
+
+var garbage []byte
 
 func TestAfterEachCollection(t *testing.T) {
 	var n atomic.Int32
@@ -64,27 +87,6 @@ func TestAfterEachCollection(t *testing.T) {
 	if Live() == 0 {
 		t.Error("no live heap")
 	}
-}
-
-func TestOnceCalm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var calls atomic.Int32
-		busy := onceCalm(time.Minute, func() { calls.Add(1) })
-		for range 10 {
-			time.Sleep(time.Minute - 1)
-			busy()
-		}
-		if synctest.Wait(); calls.Load() != 0 {
-			t.Fatal("called while busy")
-		}
-		for range 2 { // once, whatever comes later
-			time.Sleep(time.Minute)
-			if synctest.Wait(); calls.Load() != 1 {
-				t.Fatalf("called %d times", calls.Load())
-			}
-			busy()
-		}
-	})
 }
 
 // collectUntil runs the garbage collector until done returns true, and reports whether it did so in time.
