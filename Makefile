@@ -22,7 +22,7 @@ all: build
 
 ## build: build the static binaries into bin/
 build:
-	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
+	$(GO) build -tags grpcnotrace -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
 
 ## plugins: build the tools of go.mod (cnitool and the reference CNI plugins that the tests use) into bin/
 plugins:
