@@ -27,3 +27,21 @@ func TestMemoryComesBack(t *testing.T) {
 		t.Errorf("%d KiB with one network, %d with 200,000, then %d with one", before>>10, full>>10, after>>10)
 	}
 }
+
+// TestMemoryPerPod bounds the heap that the engine retains for each pod of another node.
+func TestMemoryPerPod(t *testing.T) {
+	const maxPerPod = 700
+	c := cluster{namespaces: 100}
+	e := New(Config{})
+	before := heap()
+	for n := range c.pods() {
+		must(t, e.SetEndpoint(c.pod(n)))
+	}
+	e.Flush()
+	perPod := (int(heap()) - int(before)) / c.pods()
+	runtime.KeepAlive(e)
+	t.Logf("%d bytes for each pod", perPod)
+	if perPod > maxPerPod {
+		t.Errorf("want at most %d bytes", maxPerPod)
+	}
+}

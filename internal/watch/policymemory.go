@@ -40,7 +40,9 @@ func (m *PolicyMemory) Keep(u *PolicyUpdate) error {
 }
 
 // Lines returns one line of JSON for each input, for ReadPolicyMemory. The caller must not modify them.
-func (m *PolicyMemory) Lines() [][]byte { return slices.Collect(maps.Values(m.inputs)) }
+func (m *PolicyMemory) Lines() [][]byte {
+	return slices.AppendSeq(make([][]byte, 0, len(m.inputs)), maps.Values(m.inputs))
+}
 
 // Len returns the number of inputs.
 func (m *PolicyMemory) Len() int { return len(m.inputs) }

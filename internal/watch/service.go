@@ -174,9 +174,12 @@ func (c *checker) endpointSlice(s *discoveryv1.EndpointSlice) any {
 			out.terminating = append(out.terminating, node)
 		}
 	}
-	for _, nodes := range []*[]string{&out.ready, &out.terminating} {
-		slices.Sort(*nodes)
-		*nodes = slices.Clip(slices.Compact(*nodes))
-	}
+	out.ready, out.terminating = sortedSet(out.ready), sortedSet(out.terminating)
 	return out
+}
+
+// sortedSet sorts names in place, and returns a copy without duplicates. The copy does not retain their space.
+func sortedSet(names []string) []string {
+	slices.Sort(names)
+	return slices.Clone(slices.Compact(names))
 }

@@ -22,24 +22,40 @@ type Services struct {
 // serviceParts holds a Service and its EndpointSlices, which may arrive in any order.
 type serviceParts struct {
 	service   *model.Service // without Ready; nil if the Service object does not exist
-	slices    map[string]endpointSlice
+	slices    []namedSlice   // most Services have one or two, for which a map would take 900 bytes
 	published *model.Service
+}
+
+type namedSlice struct {
+	name string
+	endpointSlice
+}
+
+func (j *serviceParts) removeSlice(name string) {
+	j.slices = slices.DeleteFunc(j.slices, func(x namedSlice) bool { return x.name == name })
 }
 
 // ready returns the nodes with a ready endpoint of one address family. If there are none, it returns the nodes with a
 // terminating endpoint that is still serving, as kube-proxy does (pkg/proxy/topology.go).
 func (j *serviceParts) ready(v6 bool) []string {
-	var ready, ending []string
+	var ready, ending [][]string
 	for _, x := range j.slices {
-		if x.v6 == v6 {
-			ready, ending = append(ready, x.ready...), append(ending, x.terminating...)
+		if x.v6 == v6 && len(x.ready) > 0 {
+			ready = append(ready, x.ready)
+		} else if x.v6 == v6 && len(x.terminating) > 0 {
+			ending = append(ending, x.terminating)
 		}
 	}
 	if len(ready) == 0 {
 		ready = ending
 	}
-	slices.Sort(ready)
-	return slices.Compact(ready)
+	switch len(ready) {
+	case 0:
+		return nil
+	case 1:
+		return ready[0] // shared; neither side modifies it
+	}
+	return sortedSet(slices.Concat(ready...))
 }
 
 // NewServices returns an empty Services. publish is called for each new or changed Service, and with nil for a deleted
@@ -74,7 +90,8 @@ func (s *Services) Set(o *Object) {
 		}
 		s.sliceOwner[o.Key] = v.service
 		j := s.at(v.service)
-		j.slices[o.Key.Name] = v
+		j.removeSlice(o.Key.Name)
+		j.slices = append(j.slices, namedSlice{o.Key.Name, v})
 		s.publishIfChanged(v.service, j)
 	default: // the new version is irrelevant to advertisement
 		s.remove(o.Key)
@@ -103,7 +120,7 @@ func (s *Services) remove(key model.Object) {
 		return
 	}
 	if ok {
-		delete(j.slices, key.Name)
+		j.removeSlice(key.Name)
 	} else {
 		j.service = nil
 	}
@@ -113,7 +130,7 @@ func (s *Services) remove(key model.Object) {
 func (s *Services) at(id model.ServiceID) *serviceParts {
 	j := s.services[id]
 	if j == nil {
-		j = &serviceParts{slices: map[string]endpointSlice{}}
+		j = &serviceParts{}
 		s.services[id] = j
 	}
 	return j

@@ -130,6 +130,7 @@ func stripSlice(obj any) (any, error) {
 	if slices.ContainsFunc(x.Ports, func(p discoveryv1.EndpointPort) bool { return p.Port != nil }) {
 		out.Ports = somePort
 	}
+	out.Endpoints = slices.Grow(out.Endpoints, len(x.Endpoints))
 	for _, e := range x.Endpoints {
 		out.Endpoints = append(out.Endpoints, discoveryv1.Endpoint{NodeName: e.NodeName, Conditions: e.Conditions})
 	}

@@ -245,9 +245,10 @@ func (k *PolicyKeeper) save() error {
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriter(temp)
-	for _, line := range append([][]byte{head}, lines...) {
-		w.Write(line) // an error stays, and Flush returns it
+	w := bufio.NewWriterSize(temp, 32<<10)
+	w.Write(append(head, '\n')) // an error stays, and Flush returns it
+	for _, line := range lines {
+		w.Write(line)
 		w.WriteByte('\n')
 	}
 	err = w.Flush()
