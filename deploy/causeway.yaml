@@ -10,13 +10,34 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BFDConfiguration
     listKind: BFDConfigurationList
     plural: bfdconfigurations
     singular: bfdconfiguration
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.nodeSelector
+          name: Node Selector
+          type: string
+        - jsonPath: .spec.interfaces[0].matchPattern
+          name: First Interface
+          type: string
+        - jsonPath: .spec.interfaces[0].minimumSendInterval
+          name: Send
+          type: string
+        - jsonPath: .spec.interfaces[0].minimumRecvInterval
+          name: Receive
+          type: string
+        - jsonPath: .spec.interfaces[0].multiplier
+          name: Multiplier
+          type: integer
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-
@@ -106,6 +127,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BGPConfiguration
     listKind: BGPConfigurationList
     plural: bgpconfigurations
@@ -115,7 +138,24 @@ spec:
     singular: bgpconfiguration
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.asNumber
+          name: ASN
+          type: integer
+        - jsonPath: .spec.nodeToNodeMeshEnabled
+          name: Mesh
+          type: boolean
+        - jsonPath: .spec.listenPort
+          name: Port
+          type: integer
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.serviceLoadBalancerIPs
+          name: LoadBalancer IPs
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-
@@ -373,13 +413,47 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BGPFilter
     listKind: BGPFilterList
     plural: bgpfilters
     singular: bgpfilter
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.exportV4[0].action
+          name: First ExportV4
+          type: string
+        - jsonPath: .spec.importV4[0].action
+          name: First ImportV4
+          type: string
+        - jsonPath: .spec.exportV6[0].action
+          name: First ExportV6
+          type: string
+        - jsonPath: .spec.importV6[0].action
+          name: First ImportV6
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.exportV4
+          name: ExportV4
+          priority: 1
+          type: string
+        - jsonPath: .spec.importV4
+          name: ImportV4
+          priority: 1
+          type: string
+        - jsonPath: .spec.exportV6
+          name: ExportV6
+          priority: 1
+          type: string
+        - jsonPath: .spec.importV6
+          name: ImportV6
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-
@@ -1064,6 +1138,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BGPPeer
     listKind: BGPPeerList
     plural: bgppeers
@@ -1088,6 +1164,21 @@ spec:
           type: string
         - jsonPath: .spec.asNumber
           name: Peer ASN
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.peerInterface
+          name: Interface
+          priority: 1
+          type: string
+        - jsonPath: .spec.filters
+          name: Filters
+          priority: 1
+          type: string
+        - jsonPath: .spec.failureDetectionMode
+          name: BFD
+          priority: 1
           type: string
       name: v3
       schema:
@@ -1295,6 +1386,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BlockAffinity
     listKind: BlockAffinityList
     plural: blockaffinities
@@ -1314,6 +1407,12 @@ spec:
         - jsonPath: .spec.type
           name: Type
           type: string
+        - jsonPath: .spec.state
+          name: State
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:
@@ -1380,6 +1479,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: CalicoNodeStatus
     listKind: CalicoNodeStatusList
     plural: caliconodestatuses
@@ -1393,6 +1494,24 @@ spec:
         - jsonPath: .spec.classes
           name: Classes
           type: string
+        - jsonPath: .status.bgp.numberEstablishedV4
+          name: Up V4
+          type: integer
+        - jsonPath: .status.bgp.numberNotEstablishedV4
+          name: Down V4
+          type: integer
+        - jsonPath: .status.bgp.numberEstablishedV6
+          name: Up V6
+          type: integer
+        - jsonPath: .status.bgp.numberNotEstablishedV6
+          name: Down V6
+          type: integer
+        - jsonPath: .status.lastUpdated
+          name: Updated
+          type: date
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:
@@ -1644,6 +1763,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: ClusterInformation
     listKind: ClusterInformationList
     plural: clusterinformations
@@ -1663,6 +1784,9 @@ spec:
         - jsonPath: .spec.clusterType
           name: Types
           type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:
@@ -1721,13 +1845,31 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: FelixConfiguration
     listKind: FelixConfigurationList
     plural: felixconfigurations
     singular: felixconfiguration
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.nftablesMode
+          name: Nftables
+          type: string
+        - jsonPath: .spec.defaultEndpointToHostAction
+          name: Endpoint To Host
+          type: string
+        - jsonPath: .spec.ipipEnabled
+          name: IPIP
+          type: boolean
+        - jsonPath: .spec.vxlanEnabled
+          name: VXLAN
+          type: boolean
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-
@@ -2621,6 +2763,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: GlobalNetworkPolicy
     listKind: GlobalNetworkPolicyList
     plural: globalnetworkpolicies
@@ -2640,6 +2784,17 @@ spec:
         - jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
+        - jsonPath: .spec.selector
+          name: Selector
+          type: string
+        - jsonPath: .spec.namespaceSelector
+          name: Namespace Selector
+          priority: 1
+          type: string
+        - jsonPath: .spec.types
+          name: Types
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:
@@ -3372,6 +3527,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: GlobalNetworkSet
     listKind: GlobalNetworkSetList
     plural: globalnetworksets
@@ -3384,6 +3541,13 @@ spec:
         - jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
+        - jsonPath: .spec.nets[0]
+          name: First Net
+          type: string
+        - jsonPath: .spec.nets
+          name: Nets
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:
@@ -3435,6 +3599,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: HostEndpoint
     listKind: HostEndpointList
     plural: hostendpoints
@@ -3451,6 +3617,12 @@ spec:
         - jsonPath: .spec.interfaceName
           name: Interface
           type: string
+        - jsonPath: .spec.expectedIPs
+          name: Expected IPs
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:
@@ -3551,6 +3723,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPAMBlock
     listKind: IPAMBlockList
     plural: ipamblocks
@@ -3566,6 +3740,9 @@ spec:
           type: string
         - jsonPath: .spec.affinityClaimTime
           name: ClaimTime
+          type: date
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
           type: date
       name: v3
       schema:
@@ -3694,6 +3871,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPAMConfiguration
     listKind: IPAMConfigurationList
     plural: ipamconfigurations
@@ -3713,6 +3892,9 @@ spec:
         - jsonPath: .spec.autoAllocateBlocks
           name: AutoAllocateBlocks
           type: boolean
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:
@@ -3786,6 +3968,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPAMHandle
     listKind: IPAMHandleList
     plural: ipamhandles
@@ -3796,6 +3980,9 @@ spec:
         - jsonPath: .spec.handleID
           name: ID
           type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:
@@ -3848,6 +4035,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPPool
     listKind: IPPoolList
     plural: ippools
@@ -3873,6 +4062,22 @@ spec:
         - jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
+        - jsonPath: .status.conditions[?(@.type=='Allocatable')].reason
+          name: Reason
+          priority: 1
+          type: string
+        - jsonPath: .spec.allowedUses
+          name: Uses
+          priority: 1
+          type: string
+        - jsonPath: .spec.blockSize
+          name: Block Size
+          priority: 1
+          type: integer
+        - jsonPath: .spec.nodeSelector
+          name: Node Selector
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:
@@ -4068,13 +4273,26 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPReservation
     listKind: IPReservationList
     plural: ipreservations
     singular: ipreservation
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.reservedCIDRs[0]
+          name: First CIDR
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.reservedCIDRs
+          name: CIDRs
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: IPReservation excludes addresses from allocation to pods.
@@ -4124,6 +4342,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: KubeControllersConfiguration
     listKind: KubeControllersConfigurationList
     plural: kubecontrollersconfigurations
@@ -4133,7 +4353,17 @@ spec:
     singular: kubecontrollersconfiguration
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.controllers.loadBalancer.assignIPs
+          name: Assign IPs
+          type: string
+        - jsonPath: .spec.controllers.node.hostEndpoint.autoCreate
+          name: Host Endpoints
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-
@@ -4490,6 +4720,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: NetworkPolicy
     listKind: NetworkPolicyList
     plural: networkpolicies
@@ -4506,6 +4738,16 @@ spec:
         - jsonPath: .spec.order
           name: Order
           type: number
+        - jsonPath: .spec.selector
+          name: Selector
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.types
+          name: Types
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:
@@ -5211,13 +5453,26 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: NetworkSet
     listKind: NetworkSetList
     plural: networksets
     singular: networkset
   scope: Namespaced
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.nets[0]
+          name: First Net
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.nets
+          name: Nets
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: NetworkSet is a labelled set of networks that policies can select. It belongs to a namespace.
@@ -5267,6 +5522,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: StagedGlobalNetworkPolicy
     listKind: StagedGlobalNetworkPolicyList
     plural: stagedglobalnetworkpolicies
@@ -5282,6 +5539,23 @@ spec:
         - jsonPath: .spec.order
           name: Order
           type: number
+        - jsonPath: .spec.selector
+          name: Selector
+          type: string
+        - jsonPath: .spec.stagedAction
+          name: Action
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.namespaceSelector
+          name: Namespace Selector
+          priority: 1
+          type: string
+        - jsonPath: .spec.types
+          name: Types
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:
@@ -6025,6 +6299,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: StagedKubernetesNetworkPolicy
     listKind: StagedKubernetesNetworkPolicyList
     plural: stagedkubernetesnetworkpolicies
@@ -6033,7 +6309,21 @@ spec:
     singular: stagedkubernetesnetworkpolicy
   scope: Namespaced
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.podSelector
+          name: Pod Selector
+          type: string
+        - jsonPath: .spec.stagedAction
+          name: Action
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.policyTypes
+          name: Types
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-
@@ -6508,6 +6798,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: StagedNetworkPolicy
     listKind: StagedNetworkPolicyList
     plural: stagednetworkpolicies
@@ -6524,6 +6816,19 @@ spec:
         - jsonPath: .spec.order
           name: Order
           type: number
+        - jsonPath: .spec.selector
+          name: Selector
+          type: string
+        - jsonPath: .spec.stagedAction
+          name: Action
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.types
+          name: Types
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:
@@ -7240,6 +7545,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: Tier
     listKind: TierList
     plural: tiers
@@ -7255,6 +7562,13 @@ spec:
           type: string
         - jsonPath: .status.conditions[?(@.type=='Ready')].reason
           name: Status
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .status.conditions[?(@.type=='Ready')].message
+          name: Message
+          priority: 1
           type: string
       name: v3
       schema:

@@ -94,7 +94,8 @@ func TestSchema(t *testing.T) {
 		}
 	}
 	for _, field := range slices.Sorted(maps.Keys(ours)) {
-		if enterprise.MatchString(field) {
+		// Calico's columns were compared by position above, so any other column follows them.
+		if enterprise.MatchString(field) || strings.Contains(field, " column[") {
 			continue
 		}
 		if _, ok := known[field]; !ok {

@@ -8,13 +8,34 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BFDConfiguration
     listKind: BFDConfigurationList
     plural: bfdconfigurations
     singular: bfdconfiguration
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.nodeSelector
+          name: Node Selector
+          type: string
+        - jsonPath: .spec.interfaces[0].matchPattern
+          name: First Interface
+          type: string
+        - jsonPath: .spec.interfaces[0].minimumSendInterval
+          name: Send
+          type: string
+        - jsonPath: .spec.interfaces[0].minimumRecvInterval
+          name: Receive
+          type: string
+        - jsonPath: .spec.interfaces[0].multiplier
+          name: Multiplier
+          type: integer
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BGPConfiguration
     listKind: BGPConfigurationList
     plural: bgpconfigurations
@@ -17,7 +19,24 @@ spec:
     singular: bgpconfiguration
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.asNumber
+          name: ASN
+          type: integer
+        - jsonPath: .spec.nodeToNodeMeshEnabled
+          name: Mesh
+          type: boolean
+        - jsonPath: .spec.listenPort
+          name: Port
+          type: integer
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.serviceLoadBalancerIPs
+          name: LoadBalancer IPs
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-

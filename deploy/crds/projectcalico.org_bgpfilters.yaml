@@ -8,13 +8,47 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BGPFilter
     listKind: BGPFilterList
     plural: bgpfilters
     singular: bgpfilter
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.exportV4[0].action
+          name: First ExportV4
+          type: string
+        - jsonPath: .spec.importV4[0].action
+          name: First ImportV4
+          type: string
+        - jsonPath: .spec.exportV6[0].action
+          name: First ExportV6
+          type: string
+        - jsonPath: .spec.importV6[0].action
+          name: First ImportV6
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.exportV4
+          name: ExportV4
+          priority: 1
+          type: string
+        - jsonPath: .spec.importV4
+          name: ImportV4
+          priority: 1
+          type: string
+        - jsonPath: .spec.exportV6
+          name: ExportV6
+          priority: 1
+          type: string
+        - jsonPath: .spec.importV6
+          name: ImportV6
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BGPPeer
     listKind: BGPPeerList
     plural: bgppeers
@@ -32,6 +34,21 @@ spec:
           type: string
         - jsonPath: .spec.asNumber
           name: Peer ASN
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.peerInterface
+          name: Interface
+          priority: 1
+          type: string
+        - jsonPath: .spec.filters
+          name: Filters
+          priority: 1
+          type: string
+        - jsonPath: .spec.failureDetectionMode
+          name: BFD
+          priority: 1
           type: string
       name: v3
       schema:

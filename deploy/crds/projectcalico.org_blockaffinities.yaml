@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: BlockAffinity
     listKind: BlockAffinityList
     plural: blockaffinities
@@ -27,6 +29,12 @@ spec:
         - jsonPath: .spec.type
           name: Type
           type: string
+        - jsonPath: .spec.state
+          name: State
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:

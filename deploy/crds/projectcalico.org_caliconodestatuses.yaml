@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: CalicoNodeStatus
     listKind: CalicoNodeStatusList
     plural: caliconodestatuses
@@ -21,6 +23,24 @@ spec:
         - jsonPath: .spec.classes
           name: Classes
           type: string
+        - jsonPath: .status.bgp.numberEstablishedV4
+          name: Up V4
+          type: integer
+        - jsonPath: .status.bgp.numberNotEstablishedV4
+          name: Down V4
+          type: integer
+        - jsonPath: .status.bgp.numberEstablishedV6
+          name: Up V6
+          type: integer
+        - jsonPath: .status.bgp.numberNotEstablishedV6
+          name: Down V6
+          type: integer
+        - jsonPath: .status.lastUpdated
+          name: Updated
+          type: date
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:

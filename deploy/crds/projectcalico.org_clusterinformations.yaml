@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: ClusterInformation
     listKind: ClusterInformationList
     plural: clusterinformations
@@ -27,6 +29,9 @@ spec:
         - jsonPath: .spec.clusterType
           name: Types
           type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:

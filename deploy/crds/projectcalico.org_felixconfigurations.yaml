@@ -8,13 +8,31 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: FelixConfiguration
     listKind: FelixConfigurationList
     plural: felixconfigurations
     singular: felixconfiguration
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.nftablesMode
+          name: Nftables
+          type: string
+        - jsonPath: .spec.defaultEndpointToHostAction
+          name: Endpoint To Host
+          type: string
+        - jsonPath: .spec.ipipEnabled
+          name: IPIP
+          type: boolean
+        - jsonPath: .spec.vxlanEnabled
+          name: VXLAN
+          type: boolean
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: GlobalNetworkPolicy
     listKind: GlobalNetworkPolicyList
     plural: globalnetworkpolicies
@@ -27,6 +29,17 @@ spec:
         - jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
+        - jsonPath: .spec.selector
+          name: Selector
+          type: string
+        - jsonPath: .spec.namespaceSelector
+          name: Namespace Selector
+          priority: 1
+          type: string
+        - jsonPath: .spec.types
+          name: Types
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:

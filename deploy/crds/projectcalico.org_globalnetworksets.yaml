@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: GlobalNetworkSet
     listKind: GlobalNetworkSetList
     plural: globalnetworksets
@@ -20,6 +22,13 @@ spec:
         - jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
+        - jsonPath: .spec.nets[0]
+          name: First Net
+          type: string
+        - jsonPath: .spec.nets
+          name: Nets
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: HostEndpoint
     listKind: HostEndpointList
     plural: hostendpoints
@@ -24,6 +26,12 @@ spec:
         - jsonPath: .spec.interfaceName
           name: Interface
           type: string
+        - jsonPath: .spec.expectedIPs
+          name: Expected IPs
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:

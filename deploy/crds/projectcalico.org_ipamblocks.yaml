@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPAMBlock
     listKind: IPAMBlockList
     plural: ipamblocks
@@ -23,6 +25,9 @@ spec:
           type: string
         - jsonPath: .spec.affinityClaimTime
           name: ClaimTime
+          type: date
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
           type: date
       name: v3
       schema:

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPAMConfiguration
     listKind: IPAMConfigurationList
     plural: ipamconfigurations
@@ -27,6 +29,9 @@ spec:
         - jsonPath: .spec.autoAllocateBlocks
           name: AutoAllocateBlocks
           type: boolean
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPAMHandle
     listKind: IPAMHandleList
     plural: ipamhandles
@@ -18,6 +20,9 @@ spec:
         - jsonPath: .spec.handleID
           name: ID
           type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
       name: v3
       schema:
         openAPIV3Schema:

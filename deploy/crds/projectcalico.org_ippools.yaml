@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPPool
     listKind: IPPoolList
     plural: ippools
@@ -33,6 +35,22 @@ spec:
         - jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
+        - jsonPath: .status.conditions[?(@.type=='Allocatable')].reason
+          name: Reason
+          priority: 1
+          type: string
+        - jsonPath: .spec.allowedUses
+          name: Uses
+          priority: 1
+          type: string
+        - jsonPath: .spec.blockSize
+          name: Block Size
+          priority: 1
+          type: integer
+        - jsonPath: .spec.nodeSelector
+          name: Node Selector
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:

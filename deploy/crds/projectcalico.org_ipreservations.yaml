@@ -8,13 +8,26 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: IPReservation
     listKind: IPReservationList
     plural: ipreservations
     singular: ipreservation
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.reservedCIDRs[0]
+          name: First CIDR
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.reservedCIDRs
+          name: CIDRs
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: IPReservation excludes addresses from allocation to pods.

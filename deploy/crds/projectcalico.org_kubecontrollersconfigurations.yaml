@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: KubeControllersConfiguration
     listKind: KubeControllersConfigurationList
     plural: kubecontrollersconfigurations
@@ -17,7 +19,17 @@ spec:
     singular: kubecontrollersconfiguration
   scope: Cluster
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.controllers.loadBalancer.assignIPs
+          name: Assign IPs
+          type: string
+        - jsonPath: .spec.controllers.node.hostEndpoint.autoCreate
+          name: Host Endpoints
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-

@@ -8,13 +8,26 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: NetworkSet
     listKind: NetworkSetList
     plural: networksets
     singular: networkset
   scope: Namespaced
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.nets[0]
+          name: First Net
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.nets
+          name: Nets
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: NetworkSet is a labelled set of networks that policies can select. It belongs to a namespace.

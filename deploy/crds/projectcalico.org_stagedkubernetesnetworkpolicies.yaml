@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: StagedKubernetesNetworkPolicy
     listKind: StagedKubernetesNetworkPolicyList
     plural: stagedkubernetesnetworkpolicies
@@ -16,7 +18,21 @@ spec:
     singular: stagedkubernetesnetworkpolicy
   scope: Namespaced
   versions:
-    - name: v3
+    - additionalPrinterColumns:
+        - jsonPath: .spec.podSelector
+          name: Pod Selector
+          type: string
+        - jsonPath: .spec.stagedAction
+          name: Action
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.policyTypes
+          name: Types
+          priority: 1
+          type: string
+      name: v3
       schema:
         openAPIV3Schema:
           description: |-

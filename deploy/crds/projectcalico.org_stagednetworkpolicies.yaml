@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: StagedNetworkPolicy
     listKind: StagedNetworkPolicyList
     plural: stagednetworkpolicies
@@ -24,6 +26,19 @@ spec:
         - jsonPath: .spec.order
           name: Order
           type: number
+        - jsonPath: .spec.selector
+          name: Selector
+          type: string
+        - jsonPath: .spec.stagedAction
+          name: Action
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .spec.types
+          name: Types
+          priority: 1
+          type: string
       name: v3
       schema:
         openAPIV3Schema:

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: projectcalico.org
   names:
+    categories:
+      - causeway
     kind: Tier
     listKind: TierList
     plural: tiers
@@ -23,6 +25,13 @@ spec:
           type: string
         - jsonPath: .status.conditions[?(@.type=='Ready')].reason
           name: Status
+          type: string
+        - jsonPath: .metadata.creationTimestamp
+          name: Age
+          type: date
+        - jsonPath: .status.conditions[?(@.type=='Ready')].message
+          name: Message
+          priority: 1
           type: string
       name: v3
       schema:

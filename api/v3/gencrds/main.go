@@ -75,6 +75,9 @@ func finish(path string) error {
 		}
 		set(items, "nullable", "true")
 	}
+	if err := addColumns(root); err != nil {
+		return err
+	}
 	var out bytes.Buffer
 	out.WriteString("---\n")
 	enc := yaml.NewEncoder(&out)

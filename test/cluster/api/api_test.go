@@ -327,21 +327,21 @@ func TestColumns(t *testing.T) {
 		row     []any // after the name, without the age
 	}{
 		"ippools":                       {"Name CIDR VXLAN IPIP NAT Allocatable Age", []any{"10.77.0.0/16", "Always", nil, true, nil}},
-		"tiers":                         {"Name Order DefaultAction Status", []any{7.0, "Deny", nil}},
-		"globalnetworkpolicies":         {"Name Tier Order Age", []any{"columns", 2.5}},
-		"bgppeers":                      {"Name Node-Selector Node Local-ASN Peer-Selector Peer-IP Peer-ASN", []any{nil, "node-1", nil, nil, "192.0.2.1", "64600"}},
-		"ipamblocks":                    {"Name CIDR Affinity ClaimTime", nil},
-		"bgpfilters":                    {"Name Age", nil},
-		"stagednetworkpolicies":         {"Name Tier Order", nil},
-		"hostendpoints":                 {"Name Node Interface", nil},
-		"caliconodestatuses":            {"Name Node Classes", nil},
-		"clusterinformations":           {"Name Version Ready Types", nil},
-		"felixconfigurations":           {"Name Age", nil},
-		"blockaffinities":               {"Name CIDR Node Type", nil},
-		"ipamhandles":                   {"Name ID", nil},
-		"globalnetworksets":             {"Name Age", nil},
-		"ipamconfigurations":            {"Name StrictAffinity MaxBlocksPerHost AutoAllocateBlocks", nil},
-		"kubecontrollersconfigurations": {"Name Age", nil},
+		"tiers":                         {"Name Order DefaultAction Status Age", []any{7.0, "Deny", nil}},
+		"globalnetworkpolicies":         {"Name Tier Order Age Selector", []any{"columns", 2.5}},
+		"bgppeers":                      {"Name Node-Selector Node Local-ASN Peer-Selector Peer-IP Peer-ASN Age", []any{nil, "node-1", nil, nil, "192.0.2.1", "64600"}},
+		"ipamblocks":                    {"Name CIDR Affinity ClaimTime Age", nil},
+		"bgpfilters":                    {"Name First-ExportV4 First-ImportV4 First-ExportV6 First-ImportV6 Age", nil},
+		"stagednetworkpolicies":         {"Name Tier Order Selector Action Age", nil},
+		"hostendpoints":                 {"Name Node Interface Expected-IPs Age", nil},
+		"caliconodestatuses":            {"Name Node Classes Up-V4 Down-V4 Up-V6 Down-V6 Updated Age", nil},
+		"clusterinformations":           {"Name Version Ready Types Age", nil},
+		"felixconfigurations":           {"Name Nftables Endpoint-To-Host IPIP VXLAN Age", nil},
+		"blockaffinities":               {"Name CIDR Node Type State Age", nil},
+		"ipamhandles":                   {"Name ID Age", nil},
+		"globalnetworksets":             {"Name Age First-Net", nil},
+		"ipamconfigurations":            {"Name StrictAffinity MaxBlocksPerHost AutoAllocateBlocks Age", nil},
+		"kubecontrollersconfigurations": {"Name Assign-IPs Host-Endpoints Age", nil},
 	} {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, config.Host+"/apis/projectcalico.org/v3/"+plural, nil)
 		if err != nil {
@@ -360,7 +360,9 @@ func TestColumns(t *testing.T) {
 		}
 		var names []string
 		for _, c := range table.ColumnDefinitions {
-			names = append(names, strings.ReplaceAll(c.Name, " ", "-"))
+			if c.Priority == 0 {
+				names = append(names, strings.ReplaceAll(c.Name, " ", "-"))
+			}
 		}
 		if got := strings.Join(names, " "); got != want.columns {
 			t.Errorf("%s: columns %q, want %q", plural, got, want.columns)

@@ -41,6 +41,7 @@ func TestKubectl(t *testing.T) {
 	if out, err := kubectl(t, "get", "ippools,bgpconfigs,gnp,cnp,hep,gns,kcc,clusterinfos,affinities,sknp,snp,sgnp,ipamconfig", "-A"); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
+	checkCategory(t)
 	if out, err := kubectl(t, "explain", "bgppeer.spec.ttlSecurity"); err != nil || !strings.Contains(out, "hops") {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -1,0 +1,39 @@
+package api_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/causeway-net/causeway/docs/compat"
+)
+
+// checkCategory checks that `kubectl get causeway` lists testdata/manifests.yaml with a table for each kind.
+func checkCategory(t *testing.T) {
+	t.Helper()
+	out, err := kubectl(t, "get", "causeway", "-A")
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, k := range compat.Kinds {
+		if !strings.Contains(out, " "+strings.ToLower(k.Name)+".projectcalico.org/") && !strings.Contains(out, "\n"+strings.ToLower(k.Name)+".projectcalico.org/") {
+			t.Errorf("no %s", k.Name)
+		}
+	}
+	if regexp.MustCompile(`NAME +AGE\n`).MatchString(out) {
+		t.Error("a kind has only name and age")
+	}
+	for _, row := range []string{
+		`bgpconfiguration.projectcalico.org/default +\d+ +(true|false) `,
+		`globalnetworkpolicy.projectcalico.org/before-dnat .* has\(host-endpoint\)`,
+		`networkset.projectcalico.org/\S+ +[\d.]+/\d+ `,
+		`bgpfilter.projectcalico.org/\S+ +(Accept|Reject) `,
+	} {
+		if !regexp.MustCompile(row).MatchString(out) {
+			t.Errorf("no row matches %s", row)
+		}
+	}
+	if t.Failed() {
+		t.Log("\n" + out)
+	}
+}
