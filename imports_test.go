@@ -54,7 +54,7 @@ var exact = []rule{
 // soleImporters names, for an outside module, the only packages that may import it.
 var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
-	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "cmd/causeway", "test"},
+	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/ctl/uninstall", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "cmd/causeway", "test"},
 	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/workload/limits", "felix/serviceguard", "test"},
 	"github.com/google/nftables":    {"felix/nftables", "test"},
 	"github.com/coreos/go-iptables": {"felix/iptables", "test"},

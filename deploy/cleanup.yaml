@@ -1,4 +1,4 @@
-# Removes all that Causeway made on one node, as a Job there; docs/install.md says when.
+# Removes all that Causeway made on one node, as a Job there. `kubectl causeway uninstall` does it for all nodes.
 # NODE stands for the node's name:
 #   sed 's/NODE$/node1/' deploy/cleanup.yaml | kubectl create -f -
 # The DaemonSet must be gone, its ServiceAccount and rights must not.

@@ -79,6 +79,7 @@ func command(plugin bool) *cobra.Command {
 	fleet.wrap(root.Commands()...)
 	root.AddCommand(ipamCommand(fleet), explainCommand(fleet), hopCommand(&socket), bundleCommand(fleet), fabricCommand(fleet))
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
+	root.AddCommand(uninstallCommand(fleet))
 	return root
 }
 

@@ -8,10 +8,16 @@ import (
 	"github.com/causeway-net/causeway/test/cluster"
 )
 
-// TestUninstall removes Causeway as it was installed, all but the CRDs and what users keep
+// TestUninstall removes Causeway in both ways, and installs it again after each.
+func TestUninstall(t *testing.T) {
+	t.Run("reinstall", testReinstall)
+	t.Run("command", testUninstallCommand)
+}
+
+// testReinstall removes Causeway as it was installed, all but the CRDs and what users keep
 // in them, and installs it again. The removal leaves no object behind, running pods reach
 // each other all the time, and pods of later talk to them.
-func TestUninstall(t *testing.T) {
+func testReinstall(t *testing.T) {
 	ns := namespace(t)
 	before := daemonSet(t, ns, "before")
 	stop := streams(t, crossRack(t, before)...)

@@ -1,0 +1,6 @@
+package fleet
+
+import "k8s.io/client-go/rest"
+
+// RESTConfig returns the loaded kubeconfig, for commands that have their own clients.
+func (f *Fleet) RESTConfig() *rest.Config { return rest.CopyConfig(f.rest) }

@@ -1,0 +1,199 @@
+package uninstall
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/plural"
+)
+
+var crdResource = v1("apiextensions.k8s.io", "customresourcedefinitions")
+
+// finalizers are those of Causeway's controller.
+var finalizers = []string{"projectcalico.org/ippool-finalizer", "projectcalico.org/tier-controller"}
+
+// crd is a CRD of Causeway with its objects.
+type crd struct {
+	*unstructured.Unstructured
+	resource schema.GroupVersionResource
+	items    []unstructured.Unstructured
+}
+
+// earlierDescriptions identify the CRDs of the releases without the category causeway, which `helm upgrade` leaves in
+// place. Each is the start of the SHA-256 of a kind's description. Calico's CRDs have the same names and other texts.
+const earlierDescriptions = `
+6e957e8b170b 0ebd822b959e 1f144be49b62 9fb504bec926 053f0cb0489d ffdf9ba23aa8 9f0013a74813 a1a3e6cb2c47 31d120294700
+e706fc8a3267 28fa2e35d1f5 87142afb5361 316c5d3d2da4 62b9a20e5fa1 f18f762ee965 f25c94b1d0f4 d0d02313bcf6 9ed1e4f35054
+db740e3f9205 11a770dbeaf9 bf08cd2e7e01 9d4efc01f4da 2b9687b52fae 11036fdb9cfa 83945eba006a 6005c23a1aa9 a7fe3cc1141b
+52c7d44e42ba 0d81b052922a 407b5d31ff57 965fb6248ea7 d06598eb78d3 f07006702571 30d3052c1cea 58635b20748a 4b3ec5bfad97
+7edc58aa0ccc`
+
+func isOwnCRD(o *unstructured.Unstructured) bool {
+	if categories, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "names", "categories"); slices.Contains(categories, "causeway") {
+		return true
+	}
+	versions, _, _ := unstructured.NestedSlice(o.Object, "spec", "versions")
+	if len(versions) != 1 {
+		return false
+	}
+	version, _ := versions[0].(map[string]any)
+	description, _, _ := unstructured.NestedString(version, "schema", "openAPIV3Schema", "description")
+	sum := sha256.Sum256([]byte(description))
+	return slices.Contains(strings.Fields(earlierDescriptions), hex.EncodeToString(sum[:6]))
+}
+
+// findCalico finds the nodes that run Calico. Its chains and Node annotations have the same names as Causeway's, so a
+// cleanup would remove them.
+func (p *Plan) findCalico(ctx context.Context) error {
+	pods, err := p.core.CoreV1().Pods("").List(ctx, metav1.ListOptions{LabelSelector: "k8s-app in (calico-node,canal)"})
+	if err != nil {
+		return err
+	}
+	p.calico = map[string]bool{}
+	for _, pod := range pods.Items {
+		p.calico[pod.Spec.NodeName] = true
+	}
+	return nil
+}
+
+// findCRDs finds Causeway's CRDs. It finds none if Calico serves or uses the API group.
+func (p *Plan) findCRDs(ctx context.Context) error {
+	group := v3.SchemeGroupVersion.Group
+	api, err := p.dynamic.Resource(v1("apiregistration.k8s.io", "apiservices")).Get(ctx, v3.SchemeGroupVersion.Version+"."+group, metav1.GetOptions{})
+	if ignoreNotFound(err) != nil {
+		return err
+	}
+	if err == nil {
+		if service, _, _ := unstructured.NestedMap(api.Object, "spec", "service"); service != nil {
+			p.shared = true
+			p.notef("The CRDs and objects of %s stay, because Calico's API server serves that group.", group)
+			return nil
+		}
+	}
+	all, err := p.clients.Metadata.Resource(crdResource).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	if len(p.calico) > 0 && !slices.ContainsFunc(all.Items, func(c metav1.PartialObjectMetadata) bool { return c.Name == "ippools.crd."+group }) {
+		p.shared = true
+		p.notef("The CRDs and objects of %s stay, because Calico runs and has no other CRDs.", group)
+		return nil
+	}
+	var foreign []string
+	for _, meta := range all.Items {
+		resource, of, _ := strings.Cut(meta.Name, ".")
+		if of != group {
+			continue
+		}
+		o, err := p.dynamic.Resource(crdResource).Get(ctx, meta.Name, metav1.GetOptions{})
+		switch {
+		case apierrors.IsNotFound(err):
+			continue
+		case err != nil:
+			return err
+		case !isOwnCRD(o):
+			foreign = append(foreign, meta.Name)
+			continue
+		}
+		c := crd{Unstructured: o, resource: v3.SchemeGroupVersion.WithResource(resource)}
+		if c.items, err = p.list(ctx, c.resource); err != nil {
+			return err
+		}
+		if resource == "hostendpoints" && len(c.items) > 0 {
+			p.notef("The policies of HostEndpoints will no longer protect the nodes.")
+		}
+		p.crds = append(p.crds, c)
+	}
+	if len(foreign) > 0 {
+		p.notef("These CRDs are not Causeway's, and stay with their objects: %s.", abbreviate(foreign))
+	}
+	return nil
+}
+
+// list returns the objects of a resource, or none if its CRD is gone.
+func (p *Plan) list(ctx context.Context, resource schema.GroupVersionResource) ([]unstructured.Unstructured, error) {
+	list, err := p.dynamic.Resource(resource).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, ignoreNotFound(err)
+	}
+	return list.Items, nil
+}
+
+// listOwn returns the current objects of a resource of projectcalico.org, or none if its CRD is not Causeway's.
+func (p *Plan) listOwn(ctx context.Context, resource string) ([]unstructured.Unstructured, error) {
+	for _, c := range p.crds {
+		if c.resource.Resource == resource {
+			return p.list(ctx, c.resource)
+		}
+	}
+	return nil, nil
+}
+
+// deleteCRDs deletes the CRDs, and the API server deletes their objects. Finalizers of other controllers are kept.
+func (p *Plan) deleteCRDs(ctx context.Context) error {
+	if len(p.crds) == 0 {
+		return nil
+	}
+	p.logf("Deleting %s", plural.Count(len(p.crds), "CRD", "CRDs"))
+	for _, c := range p.crds {
+		if c.GetDeletionTimestamp() != nil {
+			continue
+		}
+		if err := p.dynamic.Resource(crdResource).Delete(ctx, c.GetName(), metav1.DeleteOptions{}); ignoreNotFound(err) != nil {
+			return err
+		}
+	}
+	return p.wait(ctx, func() (pending []string, err error) {
+		for _, c := range p.crds {
+			if _, err := p.clients.Metadata.Resource(crdResource).Get(ctx, c.GetName(), metav1.GetOptions{}); apierrors.IsNotFound(err) {
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+			held, err := p.removeFinalizers(ctx, c.resource)
+			if err != nil {
+				return nil, err
+			}
+			pending = append(append(held, pending...), c.GetName())
+		}
+		return pending, nil
+	})
+}
+
+// removeFinalizers removes Causeway's finalizers from all objects of a resource. It returns the objects that have others.
+func (p *Plan) removeFinalizers(ctx context.Context, resource schema.GroupVersionResource) (held []string, err error) {
+	items, err := p.list(ctx, resource)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range items {
+		others := slices.DeleteFunc(o.GetFinalizers(), func(f string) bool { return slices.Contains(finalizers, f) })
+		if len(others) > 0 {
+			held = append(held, fmt.Sprintf("the finalizer %s of %s %s", others[0], o.GetKind(), key(&o)))
+		}
+		if len(others) == len(o.GetFinalizers()) {
+			continue
+		}
+		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": o.GetResourceVersion(), "finalizers": others}})
+		if err != nil {
+			return nil, err
+		}
+		_, err = p.dynamic.Resource(resource).Namespace(o.GetNamespace()).Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
+		if ignoreNotFound(err) != nil && !apierrors.IsConflict(err) { // the caller retries
+			return nil, err
+		}
+	}
+	return held, nil
+}
