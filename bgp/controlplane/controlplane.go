@@ -80,6 +80,9 @@ type Config struct {
 const (
 	// labelsTimeout limits how long a restarted agent waits for the labels of pods that may be peers.
 	labelsTimeout = 10 * time.Second
+	// addressesTimeout is how long after the start a missing peer is not reported. During an install, the agents are
+	// still publishing their nodes' addresses.
+	addressesTimeout = 10 * time.Second
 	// leaveTimeout limits the graceful shutdown. The agent's pod has a grace period of 15 s.
 	leaveTimeout = drain.ConvergenceDelay + 4*time.Second
 )

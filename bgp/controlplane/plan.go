@@ -175,6 +175,16 @@ func (p *plan) markSynced() bool {
 	return true
 }
 
+// uncarried returns a warning if no session is configured for a family of the node's pods.
+func (p *plan) uncarried() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.speaker == nil {
+		return nil
+	}
+	return bgp.Uncarried(p.snap, p.node, p.speaker)
+}
+
 type planStatus struct {
 	problems []model.Problem
 	adverts  []netip.Prefix

@@ -36,9 +36,12 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 	}
 }
 
-// Warnings returns the faults of Service advertisement and of BFD.
+// Warnings returns the faults of Service advertisement and of BFD, and the families that no session carries.
 func (c *ControlPlane) Warnings() []string {
 	out := slices.Concat(c.services.Status().Warnings, status.Messages(c.watchdog.Err()))
+	if time.Since(c.started) > addressesTimeout {
+		out = append(c.plan.uncarried(), out...)
+	}
 	if c.watchdog.NoRealtime() {
 		out = append(out, "`causeway bfd` has no real-time priority, so BFD sessions may go down while all CPUs are busy; its log has the cause")
 	}

@@ -119,7 +119,7 @@ func TestCluster(t *testing.T) {
 		}},
 		{"peers", []string{"NODE | PEER", "b | 192.0.2.1 | 65001 | tor | Active", "c | - | - | spare | None | - | - | - | - | .spec.password: there is no Secret", "a | 192.0.2.1 | 65001 | tor | Established", "a | 2 nodes | - | mesh | Established", "c | ", "No answer"}},
 		{"addresses", []string{"NODE | ADDRESSES", "b | 10.1.0.2 | shop/web-b", "c | 10.1.0.2 | shop/web-c", "a | 10.1.0.1 | shop/web-a", "No answer"}},
-		{"problems", []string{"EFFECT", "Not applied | all 3 | IPPool", "Not applied | c | BGPPeer spare", "No answer"}},
+		{"problems", []string{"EFFECT", "Warning | b | the disk is full", "Not applied | all 3 | IPPool", "Not applied | c | BGPPeer spare", "No answer"}},
 		{"routes 10.1.0.0/26", []string{
 			"PREFIX", "10.1.0.0/26 | b | kernel | not installed | no next hop is reachable", "10.1.0.0/26 | all 3 | to 192.0.2.1 | not told | BGPFilter tor: .spec.exportV4[1], Reject",
 			"10.1.0.0/26 | a, c | kernel | installed, owner bgp | 10.1.0.0/26 via 192.0.2.1 dev eth0", "No answer",

@@ -228,6 +228,9 @@ func sortedNodes(m map[string]any) []string {
 // clusterProblems lists each problem once, with the nodes that report it.
 func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*clusterTable, error) {
 	return queryAll(cmd, f, "EFFECT\tNODES\tPROBLEM", statusArgs, func(_ string, st status.Status, add func(int, string)) {
+		for _, text := range st.Warnings {
+			add(3, "Warning\t"+nodesPlaceholder+"\t"+oneCell(text))
+		}
 		for _, p := range st.Problems {
 			severity, effect := 2, "Not applied"
 			if p.Ignored {
