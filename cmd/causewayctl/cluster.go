@@ -226,8 +226,9 @@ func nodesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "nodes", Short: "List the nodes of a cluster, unhealthy ones first", Args: cobra.NoArgs,
 		Long: `List the nodes of a cluster, unhealthy ones first. Each node's blocks are compared with the other nodes' routes.
-A node whose pods are unreachable has the cause in its note, and the remedy is below the table. No packet is sent, and
-the routers' own tables are not read. With --node, routes are not compared.`,
+A node whose pods are unreachable has the cause in its note, and the remedy is below the table. Static routes
+are not visible in BGP, so a missing route is first confirmed with a traceroute to a pod. With --node, routes are not
+compared. kubectl causeway test checks all paths with real packets.`,
 		RunE: func(*cobra.Command, []string) error {
 			return errors.New("nodes needs a cluster: select one with --kubeconfig")
 		},

@@ -19,7 +19,7 @@ type Reachability struct {
 }
 
 // Reachability compares the blocks in statuses with the nodes' routes. If there are findings, it repeats the
-// comparison after settle and returns those that persist.
+// comparison after settle and returns those that persist and that no probe refutes.
 func (f *Fleet) Reachability(ctx context.Context, statuses map[string]status.Status, settle time.Duration) (Reachability, error) {
 	first, err := f.compareRoutes(ctx, statuses)
 	if err != nil || len(first.Findings) == 0 {
@@ -35,7 +35,9 @@ func (f *Fleet) Reachability(ctx context.Context, statuses map[string]status.Sta
 		return Reachability{}, err
 	}
 	second, err := f.compareRoutes(ctx, statuses)
-	second.Findings = reach.Persistent(first.Findings, second.Findings)
+	if err == nil {
+		second.Findings, err = f.confirm(ctx, statuses, reach.Persistent(first.Findings, second.Findings))
+	}
 	for _, s := range silent {
 		if slices.ContainsFunc(first.Findings, func(x reach.Finding) bool { return x.Node == s.Node }) {
 			second.NotCompared = append(second.NotCompared, s)

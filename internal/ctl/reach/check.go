@@ -35,6 +35,9 @@ func (x Finding) String() string {
 	return fmt.Sprintf("%s unreachable from %s: %s", pods, from, x.Cause)
 }
 
+// AtRouter reports whether the nodes have routes, which end at a router that has none.
+func (x Finding) AtRouter() bool { return x.Cause == acrossSubnets.cause }
+
 type diagnosis struct{ cause, remedy string }
 
 // Check returns the findings, sorted by node. responses has the results of Queries by node, and may be incomplete.

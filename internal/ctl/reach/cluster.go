@@ -6,7 +6,7 @@
 // The routers' own tables are not visible here. Missing or inconclusive data never produces a finding.
 //
 // The session counters in the statuses settle most blocks. Queries lists the route queries for the remaining ones,
-// and Check evaluates the responses.
+// and Check evaluates the responses. Probes lists the packets that can refute its findings, and Confirm applies the results.
 package reach
 
 import (
