@@ -7,6 +7,9 @@
 #
 # Kubernetes cannot limit pods/exec to the agents' pods: this role allows commands in every pod of the namespace,
 # which is equivalent to root on all nodes.
+#
+# `causewayctl test` needs a cluster administrator. RBAC cannot limit the right to create and delete namespaces and pods
+# to the test's own, so these roles do not have it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

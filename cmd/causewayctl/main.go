@@ -77,6 +77,7 @@ func command(plugin bool) *cobra.Command {
 	fleet := &cluster{socket: &socket, json: &asJSON, plugin: plugin}
 	fleet.flags(root.PersistentFlags())
 	fleet.wrap(root.Commands()...)
+	root.AddCommand(testCommand(fleet), probeCommand())
 	root.AddCommand(ipamCommand(fleet), explainCommand(fleet), hopCommand(&socket), bundleCommand(fleet), fabricCommand(fleet))
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
 	root.AddCommand(uninstallCommand(fleet))
@@ -103,7 +104,12 @@ var views = []struct {
 	{"status", "Show a summary of the node, with its errors and warnings", printStatus},
 	{"peers", "List BGP sessions", printPeers},
 	{"addresses", "List address blocks and pod addresses", printAddresses},
-	{"problems", "List objects and fields that are rejected or ignored", printProblems},
+	{"problems", "List warnings, and objects and fields that are rejected or ignored", func(w io.Writer, st status.Status) {
+		for _, text := range st.Warnings {
+			fmt.Fprintf(w, "Warning\t%s\n", oneCell(text))
+		}
+		printProblems(w, st)
+	}},
 }
 
 func printStatus(w io.Writer, st status.Status) {

@@ -20,10 +20,7 @@ import (
 func TestOperator(t *testing.T) {
 	ns := namespace(t)
 	web := daemonSet(t, ns, "web")
-	bin := filepath.Join(t.TempDir(), "kubectl-causeway")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "github.com/causeway-net/causeway/cmd/causewayctl").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	bin := buildPlugin(t)
 	rights, err := os.ReadFile("../../../deploy/operator.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -42,18 +39,7 @@ func TestOperator(t *testing.T) {
 	})
 	kubeconfig := kubeconfigOf(t, strings.TrimSpace(kubectl(t, "-n", ns, "create", "token", "operator")))
 
-	causeway := func(args ...string) (string, error) {
-		var out, stderr strings.Builder
-		cmd := exec.CommandContext(t.Context(), bin, append(args, "--kubeconfig", kubeconfig, "--timeout", "1m")...)
-		cmd.Stdout, cmd.Stderr = &out, &stderr
-		if err := c.StartKubectl(cmd); err != nil {
-			return "", err
-		}
-		if err := cmd.Wait(); err != nil {
-			return out.String(), fmt.Errorf("%v: %w: %s", args, err, stderr.String())
-		}
-		return out.String(), nil
-	}
+	causeway := func(args ...string) (string, error) { return runPlugin(t, bin, kubeconfig, args...) }
 	awaitOutput := func(want string, args ...string) string {
 		t.Helper()
 		var out string
@@ -90,6 +76,10 @@ func TestOperator(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 
+	if _, err := causeway("test"); err == nil || !strings.Contains(err.Error(), "cluster administrator") {
+		t.Errorf("test without the right to create a namespace: %v", err)
+	}
+
 	// Explain a connection from a pod to a pod in the other rack and to a Service, without and with a policy.
 	apply(t, `apiVersion: v1
 kind: Service
@@ -122,6 +112,30 @@ spec: {podSelector: {}, policyTypes: [Ingress]}
 	if err != nil || !strings.Contains(string(list), "nodes/"+pair[0].Node.Name()+".tar.gz") {
 		t.Errorf("the bundle has %s, %v", list, err)
 	}
+}
+
+// buildPlugin builds the kubectl plugin and returns its path.
+func buildPlugin(t *testing.T) string {
+	t.Helper()
+	bin := filepath.Join(t.TempDir(), "kubectl-causeway")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "github.com/causeway-net/causeway/cmd/causewayctl").CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
+	return bin
+}
+
+// runPlugin runs the kubectl plugin and returns its standard output.
+func runPlugin(t *testing.T, bin, kubeconfig string, args ...string) (string, error) {
+	var out, stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), bin, append(args, "--kubeconfig", kubeconfig, "--timeout", "1m")...)
+	cmd.Stdout, cmd.Stderr = &out, &stderr
+	if err := c.StartKubectl(cmd); err != nil {
+		return "", err
+	}
+	if err := cmd.Wait(); err != nil {
+		return out.String(), fmt.Errorf("%v: %w: %s", args, err, stderr.String())
+	}
+	return out.String(), nil
 }
 
 // kubeconfigOf writes a kubeconfig with the bearer token and returns its path.
