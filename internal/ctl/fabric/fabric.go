@@ -22,6 +22,7 @@ type node struct {
 	address string // with prefix length
 	status.Outline
 	reported bool
+	findings []status.Trouble // why other nodes cannot reach its pods
 
 	reflector string                         // route reflector cluster ID
 	history   map[netip.Addr]*sessionHistory // by peer; only sessions with recent outages

@@ -58,7 +58,7 @@ func (s *State) troubles() []Trouble {
 			all.add(Silent, name, "No answer: "+n.Unreachable)
 			continue
 		}
-		for _, t := range n.Troubles {
+		for _, t := range slices.Concat(n.findings, n.Troubles) {
 			all.add(t.Severity, name, t.Text)
 		}
 		for _, p := range n.Problems {

@@ -116,6 +116,7 @@ func (s *Server) subscribe() (chan []byte, *State) {
 		state := NewState(s.rack)
 		var group sync.WaitGroup
 		group.Go(func() { follow(ctx, s.fleet, state) })
+		group.Go(func() { compareRoutes(ctx, s.fleet, state) })
 		group.Go(func() { s.broadcast(ctx, state) })
 		s.state, s.stop = state, func() { cancel(); group.Wait() }
 	}

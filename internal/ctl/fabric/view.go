@@ -163,7 +163,7 @@ func (s *State) view(n *node) Node {
 		names[p] = struct{}{}
 	}
 	out.Pods = len(names)
-	for _, t := range n.Troubles {
+	for _, t := range slices.Concat(n.findings, n.Troubles) {
 		out.Severity, out.Troubles = max(out.Severity, t.Severity), append(out.Troubles, t.Text)
 	}
 	for _, a := range slices.SortedFunc(maps.Keys(n.Peers), netip.Addr.Compare) {
