@@ -126,7 +126,7 @@ func (p *prediction) addPath(path *explain.Path, encapsulated bool) {
 			p.tunnel = cmp.Or(p.tunnel, leg.Hop.Next.Tunnel)
 		}
 		for _, s := range leg.Hop.Steps {
-			s.What = testObject.ReplaceAllString(s.What, "(test)")
+			s.What = testObject.ReplaceAllString(s.What, namePrefix+"*/"+objectName)
 			switch {
 			case s.Verdict == explain.Stops && p.drop.verdict == "":
 				p.drop = fromStep(s, encapsulated).on(leg.Hop.Node)
@@ -140,8 +140,10 @@ func (p *prediction) addPath(path *explain.Path, encapsulated bool) {
 func fromStep(s explain.Step, encapsulated bool) diagnosis {
 	d := diagnosis{verdict: cmp.Or(verdicts[s.Place], Lost), cause: s.What, remedy: cmp.Or(s.Remedy, "kubectl causeway explain shows the path between two pods of these nodes")}
 	switch {
-	case encapsulated:
+	case encapsulated: // the remedy names the nodes' addresses
 		d.verdict, d.cause = Tunnel, "the encapsulated packet is blocked: "+d.cause
+	case d.verdict == Firewall:
+		d.remedy = "let the host's firewall accept packets from and to the CIDRs of the IPPools"
 	case d.verdict == Policy:
 		d.remedy = "correct the policy; if it is intended, allow the traffic of pods with the label " + Label + " to test the rest of the network"
 	}

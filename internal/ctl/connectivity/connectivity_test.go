@@ -67,7 +67,7 @@ func TestCauses(t *testing.T) {
 		{change: func(st *status.Status) {
 			st.Peers = []status.Peer{{Address: router, Resource: "tor", State: "Active", Error: "bad peer AS"}}
 		}, want: "no route [b] the BGP session with 192.0.2.254 (tor) is down: bad peer AS"},
-		{path: stop("policy", "ingress of causeway-test-x7k2p/probe-1 denies"), want: "denied by policy [b] ingress of (test) denies"},
+		{path: stop("policy", "ingress of causeway-test-x7k2p/probe-1 denies"), want: "denied by policy [b] ingress of causeway-test-*/probe denies"},
 		{path: stop("firewall", "chain FORWARD drops it"), want: "host firewall [b] chain FORWARD"},
 		{path: tunnel(stop("firewall", "chain INPUT drops it")), want: "tunnel blocked [b] the encapsulated packet is blocked: chain INPUT"},
 		{path: tunnel(&explain.Path{}), want: "tunnel blocked [a c] packets through vxlan.calico are lost between the nodes: allow UDP port 4789"},
@@ -109,7 +109,7 @@ func TestDiagnoseStart(t *testing.T) {
 		Terminated: &corev1.ContainerStateTerminated{Message: `causewayctl: unknown command "probe"`},
 	}}}}
 	for want, got := range map[string]diagnosis{
-		"no address: the pod gets no address: pool is full":                            diagnoseStart(corev1.PodStatus{}, []corev1.Event{sandbox, {Reason: "FailedAddress", Message: "pool is full"}}),
+		"no address: the pod gets no address: pool is full":                            diagnoseStart(corev1.PodStatus{}, []corev1.Event{sandbox, {Reason: "FailedAddress", Message: "assign " + strings.Repeat("a", 64) + "/eth0: pool is full"}}),
 		"pod not started: the pod does not start: FailedCreatePodSandBox: sandbox: no": diagnoseStart(corev1.PodStatus{}, []corev1.Event{sandbox}),
 		"pod not started: the pod does not start: too many pods":                       diagnoseStart(corev1.PodStatus{Message: "too many pods"}, nil),
 		"pod not started: the pod did not start in time":                               diagnoseStart(corev1.PodStatus{}, nil),

@@ -24,6 +24,7 @@ type evidence struct {
 	findings map[string][]reach.Finding // by the node whose pods are unreachable
 	checks   map[checkKey]*check
 	answers  map[*check]*explain.Answer // has an entry for each check that was selected for explain; nil if that failed
+	policies map[string]string          // by node: the policies that select its pod, if policy drops a packet there
 	broken   map[Family]bool            // small packets between some pods fail
 }
 
@@ -36,7 +37,7 @@ type checkKey struct {
 func newEvidence(nodes map[string]*node, checks []*check) *evidence {
 	e := &evidence{
 		nodes: nodes, findings: map[string][]reach.Finding{}, checks: map[checkKey]*check{},
-		answers: map[*check]*explain.Answer{}, broken: map[Family]bool{},
+		answers: map[*check]*explain.Answer{}, policies: map[string]string{}, broken: map[Family]bool{},
 	}
 	for _, c := range checks {
 		e.checks[checkKey{c.kind, c.family, c.from, c.to}] = c
@@ -52,6 +53,7 @@ func (t *test) diagnose(ctx context.Context, w *workload, checks []*check) {
 	if len(lost) > 0 {
 		t.compareRoutes(ctx, e)
 		t.explain(ctx, w, e, slices.DeleteFunc(lost, func(c *check) bool { return e.fromBGP(c).verdict != "" }))
+		t.findPolicies(ctx, w, e)
 	}
 	e.addTo(t.report, checks)
 }
@@ -119,6 +121,33 @@ func (t *test) explainCheck(ctx context.Context, w *workload, c *check) (*explai
 	return nil, err
 }
 
+// findPolicies sets e.policies. A tier that denies by default has no rule that explain could name.
+func (t *test) findPolicies(ctx context.Context, w *workload, e *evidence) {
+	denies := map[string]bool{}
+	for _, a := range e.answers {
+		if d := predict(a).drop; d.verdict == Policy {
+			denies[d.node] = true
+		}
+	}
+	pods := slices.DeleteFunc(slices.Clone(w.pods), func(p *pod) bool { return !denies[p.node] })
+	endpoints := make([]status.PolicyEndpoint, len(pods))
+	forEach(len(pods), func(i int) {
+		// Without a response, the cause lacks only the names.
+		_ = t.fleet.QueryNode(ctx, t.nodes[pods[i].node].Node, []string{"--json", "endpoint", w.namespace + "/" + pods[i].name}, &endpoints[i])
+	})
+	for i, p := range pods {
+		var names []string
+		for _, path := range endpoints[i].Paths {
+			for _, tier := range path.Tiers {
+				for _, id := range tier.Policies {
+					names = insert(names, id.String())
+				}
+			}
+		}
+		e.policies[p.node] = firstFew(names)
+	}
+}
+
 // followsFromPods reports whether a Service works for some backends, while packets between pods fail too.
 func (e *evidence) followsFromPods(c *check) bool {
 	return c.kind == PodToService && e.broken[c.family] && (c.TCP || c.UDP > 0)
@@ -167,6 +196,9 @@ func (e *evidence) cause(c *check) diagnosis {
 	switch {
 	case c.kind == PodToService && d.verdict != NoServiceProxy && e.broken[c.family]:
 		return diagnosis{}
+	case d.verdict == Policy && e.policies[d.node] != "":
+		d.cause += "; the pod is selected by " + e.policies[d.node]
+		return d
 	case d.verdict != "":
 		return d
 	case !explained:

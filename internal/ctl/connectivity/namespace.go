@@ -89,7 +89,9 @@ func (n *namespace) deleteAbandoned(ctx context.Context) error {
 			return
 		}
 		err := api.Delete(ctx, other.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: &other.ResourceVersion}})
-		if err != nil && !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) {
+		if err == nil {
+			errs[i] = n.awaitDeletion(ctx, other.Name)
+		} else if !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) {
 			errs[i] = fmt.Errorf("cannot delete namespace %s of an earlier test: %w", other.Name, err)
 		}
 	})
@@ -113,17 +115,22 @@ func (n *namespace) remove(ctx context.Context) error {
 	if err := api.Namespaces().Delete(request, n.name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("cannot delete namespace %s; the next test deletes it: %w", n.name, err)
 	}
-	// The namespace controller would delete the pods too, but only after a delay and with a second pass.
-	_ = api.Pods(n.name).DeleteCollection(request, metav1.DeleteOptions{}, metav1.ListOptions{})
+	return n.awaitDeletion(ctx, n.name)
+}
+
+// awaitDeletion deletes the pods of a terminating namespace, and waits until it is gone or ctx is cancelled.
+func (n *namespace) awaitDeletion(ctx context.Context, name string) error {
+	api := n.fleet.CoreV1()
 	waiting, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
+	_ = api.Pods(name).DeleteCollection(waiting, metav1.DeleteOptions{}, metav1.ListOptions{}) // the namespace controller does it too, but later
 	for sleep(waiting, pollInterval) {
-		if _, err := api.Namespaces().Get(waiting, n.name, metav1.GetOptions{}); apierrors.IsNotFound(err) {
+		if _, err := api.Namespaces().Get(waiting, name, metav1.GetOptions{}); apierrors.IsNotFound(err) {
 			return nil
 		}
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
-	return fmt.Errorf("namespace %s is still terminating; kubectl describe namespace %[1]s shows why", n.name)
+	return fmt.Errorf("namespace %s is still terminating; kubectl describe namespace %[1]s shows why", name)
 }

@@ -87,9 +87,10 @@ type Warning struct {
 	Text  string   `json:"text"`
 }
 
-// fail adds a failure, or extends the one with the same cause. c is optional.
+// fail adds a failure, or extends the one with the same cause, whose remedy then stands for all. c is optional.
 func (r *Report) fail(d diagnosis, c *Check) {
-	i := slices.IndexFunc(r.Failures, func(f Failure) bool { return f.Verdict == d.verdict && f.Cause == d.cause && f.Remedy == d.remedy })
+	d.cause = withoutNode(d.cause, d.node)
+	i := slices.IndexFunc(r.Failures, func(f Failure) bool { return f.Verdict == d.verdict && f.Cause == d.cause })
 	if i < 0 {
 		i, r.Failures = len(r.Failures), append(r.Failures, Failure{Verdict: d.verdict, Cause: d.cause, Remedy: d.remedy})
 	}
@@ -99,7 +100,13 @@ func (r *Report) fail(d diagnosis, c *Check) {
 	}
 }
 
+// withoutNode removes the node's name from an IPAM error, so that the texts of several nodes are equal.
+func withoutNode(text, node string) string {
+	return strings.ReplaceAll(text, " on node "+node+":", ":")
+}
+
 func (r *Report) warn(node, text string) {
+	text = withoutNode(text, node)
 	i := slices.IndexFunc(r.Warnings, func(w Warning) bool { return w.Text == text })
 	if i < 0 {
 		i, r.Warnings = len(r.Warnings), append(r.Warnings, Warning{Text: text})
@@ -144,7 +151,7 @@ func (r *Report) Print(w io.Writer) {
 		fmt.Fprintf(w, "Note\t%s\n", oneLine(text))
 	}
 	if omitted > 0 {
-		fmt.Fprintf(w, "Note\t--json shows %d more failures or warnings\n", omitted)
+		fmt.Fprintf(w, "Note\t--json shows %s\n", plural.Count(omitted, "more entry", "more entries"))
 	}
 	if r.Passed {
 		fmt.Fprintf(w, "\nAll %d checks on %s passed.\n", len(r.Checks), plural.Count(r.Nodes, "node", "nodes"))

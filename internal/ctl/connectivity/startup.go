@@ -73,15 +73,15 @@ func runningAddrs(st *corev1.PodStatus) []netip.Addr {
 	return parseAddrs(texts)
 }
 
-// sandboxID matches the part of kubelet's message that differs between attempts.
-var sandboxID = regexp.MustCompile(` "[0-9a-f]{64}"`)
+// sandboxID matches the part of kubelet's and the agent's messages that differs between attempts.
+var sandboxID = regexp.MustCompile(` "[0-9a-f]{64}"|assign [0-9a-f]{64}/\w+: `)
 
 // diagnoseStart returns why a pod does not run, from its status and its warning events.
 func diagnoseStart(st corev1.PodStatus, events []corev1.Event) diagnosis {
 	detail := ""
 	for _, e := range events {
 		if e.Reason == "FailedAddress" { // the agent's event
-			return diagnosis{verdict: NoAddress, cause: "the pod gets no address: " + e.Message,
+			return diagnosis{verdict: NoAddress, cause: "the pod gets no address: " + sandboxID.ReplaceAllString(e.Message, ""),
 				remedy: "add or enable an IPPool that selects the node and has free addresses; kubectl causeway ipam check shows the pools' usage"}
 		}
 		detail = e.Reason + ": " + sandboxID.ReplaceAllString(e.Message, "")

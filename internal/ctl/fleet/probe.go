@@ -27,7 +27,7 @@ func (f *Fleet) ProbeFromPod(ctx context.Context, namespace, pod string, r probe
 
 func (f *Fleet) probe(ctx context.Context, namespace string, a agent, r probe.Request) (out []probe.Result, err error) {
 	other := *f
-	other.cfg.Namespace, other.cfg.Each = namespace, f.cfg.Each+r.Settle+probe.Overtime
+	other.cfg.Namespace, other.cfg.Each = namespace, f.cfg.Each+r.Timeout()
 	if err = other.query(ctx, a, r.Args(), &out); err == nil && len(out) != len(r.Targets) {
 		err = fmt.Errorf("the response has %d results for %d targets", len(out), len(r.Targets))
 	}

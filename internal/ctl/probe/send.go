@@ -69,10 +69,16 @@ const (
 	maxHops     = 12
 	maxSilent   = 3     // consecutive hops without a response that end a trace
 	maxPacket   = 65535 // bytes
-
-	// Overtime is the longest time that Send needs in addition to Request.Settle.
-	Overtime = 4*flowTimeout + 16*stepTimeout
+	maxSearches = 3     // for the path MTU
 )
+
+// Timeout returns the longest time that Send needs for the request.
+func (r Request) Timeout() time.Duration {
+	if slices.ContainsFunc(r.Targets, func(t Target) bool { return t.FullSize }) {
+		return r.Settle + 4*flowTimeout + maxSearches*(16*stepTimeout+flowTimeout)
+	}
+	return r.Settle + 2*flowTimeout + maxHops*stepTimeout
+}
 
 // Send probes all targets concurrently.
 func Send(ctx context.Context, r Request) []Result {
@@ -141,20 +147,26 @@ func (t Target) sendLarge(ctx context.Context, r *Result) {
 		return
 	}
 	r.MTU, r.Largest = mtu, mtu
-	for range 2 {
-		if t.sendFlows(ctx, mtu, flowTimeout, r) == Flows {
+	if t.sendFlows(ctx, mtu, flowTimeout, r) == Flows {
+		return
+	}
+	r.Largest = headersLen(t.To.Addr()) + headerLen
+	for range maxSearches {
+		for fails := mtu; fails-r.Largest > 1 && ctx.Err() == nil; {
+			if size := (r.Largest + fails) / 2; t.sendFlows(ctx, size, stepTimeout, r) == Flows {
+				r.Largest = size
+			} else {
+				fails = size
+			}
+		}
+		// A late reply ends the search too low, so the limit is confirmed with the long timeout.
+		if t.sendFlows(ctx, r.Largest+1, flowTimeout, r) < Flows {
+			return
+		}
+		if r.Largest++; r.Largest == mtu {
 			return
 		}
 	}
-	passes, fails := headersLen(t.To.Addr())+headerLen, mtu
-	for fails-passes > 1 && ctx.Err() == nil {
-		if size := (passes + fails) / 2; t.sendFlows(ctx, size, stepTimeout, r) == Flows {
-			passes = size
-		} else {
-			fails = size
-		}
-	}
-	r.Largest = passes
 }
 
 func (t Target) trace(ctx context.Context) (out Trace) {
