@@ -79,6 +79,8 @@ type Wirer struct {
 	sys   string        // where sysctls are: "/proc/sys", or where a container has the host's
 	ipv6  bool          // the kernel has IPv6
 	names keylock.Locks // one change at a time for each host end's name
+
+	deletions chan struct{} // one element for each request of deleteLink in progress
 }
 
 // New makes a Wirer of the calling thread's network namespace. procSys is the folder of the
@@ -93,7 +95,7 @@ func New(procSys string) (*Wirer, error) {
 		return nil, fmt.Errorf("own network namespace: %w", err)
 	}
 	_, err = os.Stat(filepath.Join(procSys, "net/ipv6"))
-	return &Wirer{host: host, sys: procSys, ipv6: err == nil}, nil
+	return &Wirer{host: host, sys: procSys, ipv6: err == nil, deletions: make(chan struct{}, maxDeletions)}, nil
 }
 
 // Close frees the descriptor of the host's network namespace.
@@ -200,7 +202,7 @@ func (w *Wirer) reuse(host *socket, s *Spec) (netlink.Link, error) {
 	case hostEnd != nil && podEnd != nil && hostEnd.Attrs().Alias == s.Owner.String() && arePair(hostEnd, podEnd):
 		return hostEnd, nil
 	case hostEnd != nil:
-		if err := host.LinkDel(hostEnd); err != nil && !gone(err) {
+		if err := w.deleteLink(hostEnd.Attrs().Index); err != nil && !gone(err) {
 			return nil, fmt.Errorf("removing the existing link of that name: %w", err)
 		}
 		if podEnd == nil || arePair(hostEnd, podEnd) {
@@ -237,7 +239,7 @@ func (w *Wirer) Remove(hostName string, owner Owner) error {
 	if link == nil || link.Type() != "veth" || (link.Attrs().Alias != "" && link.Attrs().Alias != owner.String()) {
 		return nil
 	}
-	if err := host.LinkDel(link); err != nil && !gone(err) {
+	if err := w.deleteLink(link.Attrs().Index); err != nil && !gone(err) {
 		return fmt.Errorf("link %s: removing it: %w", hostName, err)
 	}
 	return nil
