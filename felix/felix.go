@@ -197,6 +197,7 @@ func (d *Dataplane) buildLinks() (err error) {
 	d.overlay, err = overlay.New(overlay.Config{
 		Log: cfg.Log, Node: cfg.Node, Routes: d.routes, Devices: d.tunnels, Probes: new(probe.Prober), Restarted: cfg.RunDir.Restarted(),
 		Addresses: cfg.IPAM.SetTunnels, Guard: d.filter.SetGuard, Guarded: d.filter.Guard.Wait,
+		KernelRoutes: func() ([]model.Route, error) { return overlay.KernelRoutes(route.DefaultProtocol) },
 	})
 	if err != nil {
 		return err

@@ -170,7 +170,8 @@ func (o *Overlay) deferrals(want *dataplane.Overlay) deferred {
 			// If this agent created the device, no route has used the tunnel yet. A node that reports that it is not
 			// ready then delays the change, also after a restart.
 			notReady := !n.inherited[t] && (r.state == probe.Draining || r.state == probe.Drained)
-			unconfirmed := (h.strict && r.state != probe.Active || notReady) && time.Since(h.since) < o.cfg.Timeout && h.previous.IsNode(p.Underlay)
+			strict := h.strict || n.inherited[t] && n.unmoved[p.Underlay]
+			unconfirmed := (strict && r.state != probe.Active || notReady) && time.Since(h.since) < o.cfg.Timeout && h.previous.IsNode(p.Underlay)
 			previous := cmp.Or(n.deferred[p.Underlay], h.previous)
 			if (absent || unconfirmed) && !o.oldDeviceGone(previous, t, p.Underlay) {
 				out[p.Underlay] = previous

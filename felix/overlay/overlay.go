@@ -67,6 +67,8 @@ type Config struct {
 	Timeout time.Duration
 	// Restarted means that an agent has run since the host's boot.
 	Restarted bool
+	// KernelRoutes returns the routes that the previous agent left. Optional; with it an unfinished change is resumed.
+	KernelRoutes func() ([]model.Route, error)
 }
 
 // patience bounds each wait for another part; what is not done by then is tried again.

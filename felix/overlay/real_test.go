@@ -171,6 +171,7 @@ func (r *racks) start(i int, snap *model.Snapshot) {
 		Addresses: func([]model.Tunnel) {}, Guard: func(model.EncapGuard, model.EncapGuard) {},
 		Lead: 300 * time.Millisecond, Linger: 300 * time.Millisecond,
 		Probes: new(probe.Prober), Restarted: restarted,
+		KernelRoutes: func() ([]model.Route, error) { return KernelRoutes(route.DefaultProtocol) },
 	})
 	if err != nil {
 		r.t.Fatal(err)

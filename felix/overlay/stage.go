@@ -20,7 +20,8 @@ type stage struct {
 	have   tunnels // devices that stand; a superset, never less
 	held   tunnels // wanted and impossible: what would go through them stays as it was
 
-	inherited tunnels // devices that existed when this agent started
+	inherited tunnels             // devices that existed when this agent started
+	unmoved   map[netip.Addr]bool // nodes whose routes did not use those devices yet
 
 	guard     *[2]model.EncapGuard // as last told; nil: nothing was
 	addresses *tunnels             // as last told; nil: nothing was
@@ -84,6 +85,7 @@ func (o *Overlay) steps(ctx context.Context, in input) (waiting string, err erro
 			return "", err
 		}
 		o.bypassMissing(in, wants)
+		o.resume(in, wants)
 	}
 	o.tellGuard(in.want, wants.and(n.have))
 	o.tellAddresses(wants.and(n.have))

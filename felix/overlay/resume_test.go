@@ -1,0 +1,113 @@
+package overlay
+
+import (
+	"testing"
+
+	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/felix/tunnel/probe"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// TestInheritedDevice restarts the agent twice while node c is not ready: before any route to c has used the new VXLAN
+// device, and afterwards. The routes to c must keep their path both times.
+func TestInheritedDevice(t *testing.T) {
+	const vxlan = model.TunnelVXLAN4
+	b, c, blockOfC := addr("192.0.2.2"), addr("198.51.100.3"), prefix("10.1.2.0/26")
+	for name, tt := range map[string]struct {
+		ipip  model.EncapMode
+		state probe.State // 0 means no reply
+	}{
+		"c has no tunnel address":            {never, probe.Draining},
+		"c has no tunnel address, from IPIP": {always, probe.Draining},
+		"c is silent":                        {never, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+			restarted := false
+			n.configure = func(cfg *Config) {
+				cfg.Probes, cfg.Restarted = others, restarted
+				cfg.KernelRoutes = func() (routes []model.Route, _ error) {
+					n.mu.Lock()
+					defer n.mu.Unlock()
+					for p, hop := range n.routes {
+						routes = append(routes, model.Route{Prefix: p, NextHops: []model.NextHop{hop}})
+					}
+					return routes, nil
+				}
+			}
+			before, after := cluster(tt.ipip, never), cluster(never, always)
+			after.Pools[1].VXLANMode = never
+			want := dataplane.NewOverlay(after, "a")
+			others.set(vxlan, b, probe.Active)
+			others.set(vxlan, c, tt.state)
+			others.set(model.TunnelIPIP, b, probe.Drained)
+			routeToC := func() model.NextHop {
+				n.mu.Lock()
+				defer n.mu.Unlock()
+				return n.routes[blockOfC]
+			}
+			a := n.start()
+			a.tell()
+			a.Overlay.Set(before)
+			a.idle(dataplane.NewOverlay(before, "a"), "")
+			old := routeToC()
+			a.Overlay.Set(after)
+			a.idle(want, "the tunnel device on c;")
+			restart := func() {
+				a.stop()
+				restarted = true
+				a = n.start()
+				a.Overlay.Set(after)
+			}
+
+			restart()
+			if tt.state == 0 {
+				a.idle(want, "the other nodes' devices")
+			} else {
+				a.idle(want, "the tunnel device on c;")
+			}
+			a.tell()
+			if got := routeToC(); got != old {
+				t.Fatalf("BGP's route to c is %+v, want %+v", got, old)
+			}
+			a.idle(want, "the tunnel device on c;")
+			if got := routeToC(); got != old {
+				t.Fatalf("the route to c is %+v, want %+v", got, old)
+			}
+			others.set(vxlan, c, probe.Active)
+			others.set(model.TunnelIPIP, c, probe.Drained)
+			a.idle(want, "")
+			n.check("after c has confirmed", after)
+
+			others.set(vxlan, c, probe.Draining) // as a restarted agent reports until IPAM has its address
+			restart()
+			a.idle(want, "")
+			a.tell()
+			n.check("after a restart with the tunnel in use", after)
+		})
+	}
+}
+
+// TestKernelRoutes reads real routes. Only c has a route that bypasses the tunnel; its gateways are routers.
+func TestKernelRoutes(t *testing.T) {
+	t.Parallel()
+	ns := newNetNS(t)
+	for _, command := range []string{
+		"link add up0 up type veth peer name far0", "link set far0 up", "addr add 192.0.2.1/24 dev up0",
+		"link add vxlan.calico up type vxlan id 4096 dstport 4789",
+		"route add 10.1.1.0/26 via 10.1.1.1 dev vxlan.calico onlink proto 82",
+		"route add 10.1.2.0/26 proto 82 nexthop via 192.0.2.253 nexthop via 192.0.2.254",
+		"route add 10.1.2.9 via 10.1.2.1 dev vxlan.calico onlink proto static",
+	} {
+		ns.ip(command)
+	}
+	var routes []model.Route
+	ns.run(func() (err error) { routes, err = KernelRoutes(route.DefaultProtocol); return err })
+	snap := cluster(never, always)
+	got := unmovedNodes(routes, dataplane.NewOverlay(snap, "a"), dataplane.PreviousOverlay(snap, "a", tunnels{}), tunnels{model.TunnelVXLAN4: true})
+	if len(routes) != 2 || len(got) != 1 || !got[addr("198.51.100.3")] {
+		t.Errorf("unmoved nodes %v of the routes %+v, want only c", got, routes)
+	}
+}
