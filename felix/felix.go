@@ -193,7 +193,7 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 // buildLinks builds the parts that manage uplinks and tunnels.
 func (d *Dataplane) buildLinks() (err error) {
 	cfg := &d.cfg
-	d.tunnels = tunnel.New(tunnel.Config{Log: cfg.Log, Resync: cfg.Resync, ProcSys: cfg.ProcSys})
+	d.tunnels = tunnel.New(tunnel.Config{Log: cfg.Log, Resync: cfg.Resync, ProcSys: cfg.ProcSys, NATFile: cfg.RunDir.Path("vxlan-nat")})
 	d.overlay, err = overlay.New(overlay.Config{
 		Log: cfg.Log, Node: cfg.Node, Routes: d.routes, Devices: d.tunnels, Probes: new(probe.Prober), Restarted: cfg.RunDir.Restarted(),
 		Addresses: cfg.IPAM.SetTunnels, Guard: d.filter.SetGuard, Guarded: d.filter.Guard.Wait,

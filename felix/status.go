@@ -175,6 +175,7 @@ func encapStatus(o overlay.Status, devices []tunnel.Status) status.Encapsulation
 		if i := slices.IndexFunc(devices, func(d tunnel.Status) bool { return d.Device == t.Device }); i >= 0 {
 			d := devices[i]
 			st.MTU, st.Peers, st.PeersWanted, st.Errors, st.ErrorCount = d.MTU, d.Peers, d.PeersWanted, d.Errors, d.ErrorCount
+			st.ChecksumOffload, st.ChecksumOffloadReason = d.Offload, d.OffloadReason
 		}
 		out.Tunnels = append(out.Tunnels, st)
 	}

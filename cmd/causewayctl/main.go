@@ -164,6 +164,9 @@ func printTunnels(w io.Writer, e status.Encapsulation) {
 			fmt.Fprintf(w, ", %d of %s", t.Peers, plural.Count(t.PeersWanted, "node", "nodes"))
 		}
 		fmt.Fprintln(w)
+		if t.ChecksumOffload != "" {
+			fmt.Fprintf(w, "\tchecksum offload %s\n", strings.TrimSuffix(t.ChecksumOffload+": "+t.ChecksumOffloadReason, ": "))
+		}
 		for _, s := range t.Errors {
 			fmt.Fprintf(w, "\t%s\n", s)
 		}

@@ -30,6 +30,7 @@ type Overlay struct {
 	podsIPIP  bool
 	podsVXLAN bool
 	offload   bool
+	detect    bool // offload is not configured
 }
 
 // families are IPv4 (0) and IPv6 (1).
@@ -78,6 +79,7 @@ func NewOverlay(snap *model.Snapshot, node string) *Overlay {
 		node: node, mtu: f.TunnelMTU, external: f.ExternalNodes,
 		vni: cmp.Or(f.VXLANVNI, model.DefaultVXLANVNI), port: cmp.Or(f.VXLANPort, model.DefaultVXLANPort),
 		podsIPIP: f.PodsIPIP, podsVXLAN: f.PodsVXLAN, offload: f.ChecksumOffload,
+		detect: !f.ChecksumOffload && !f.ChecksumOffloadBroken,
 	}
 	if n := snap.Node(node); n != nil {
 		o.own = [families]netip.Prefix{n.IPv4, n.IPv6}
@@ -375,7 +377,7 @@ func (o *Overlay) Devices(mtu int, own [model.Tunnels]netip.Addr) []model.Tunnel
 		d := model.TunnelDevice{Tunnel: t, Node: o.node, MTU: tunnelMTU(t, mtu, o.mtu), Addr: own[t]}
 		if t != model.TunnelIPIP {
 			d.Local, d.VNI, d.Port, d.ChecksumOffload = o.own[familyOf(t)].Addr(), o.vni, o.port, o.offload
-			d.Peers = o.peers(t)
+			d.DetectOffload, d.Peers = o.detect, o.peers(t)
 		}
 		out = append(out, d)
 	}
@@ -455,7 +457,7 @@ func (n overlayNode) alike(m overlayNode) bool {
 // SameDevices reports whether Devices of both answers alike, always.
 func (o *Overlay) SameDevices(p *Overlay) bool {
 	return o.node == p.node && o.own == p.own && o.wants == p.wants && slices.EqualFunc(o.nodes, p.nodes, overlayNode.alike) &&
-		o.mtu == p.mtu && o.vni == p.vni && o.port == p.port && o.offload == p.offload
+		o.mtu == p.mtu && o.vni == p.vni && o.port == p.port && o.offload == p.offload && o.detect == p.detect
 }
 
 // Equal reports whether both say the same of everything.

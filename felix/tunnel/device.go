@@ -42,6 +42,7 @@ type target struct {
 	mac      mac
 	vxlan    vxlan
 	offload  bool
+	detect   bool   // detectOffload sets offload
 	peers    []peer // valid and no two alike, by name
 	fdb      map[mac]netip.Addr
 	neigh    map[netip.Addr]mac
@@ -89,7 +90,7 @@ func minMTU(k model.Tunnel) int {
 
 // compile checks d.
 func compile(d model.TunnelDevice) *target {
-	t := &target{kind: d.Tunnel, name: d.Tunnel.Device(), mtu: d.MTU, addr: d.Addr, offload: d.ChecksumOffload}
+	t := &target{kind: d.Tunnel, name: d.Tunnel.Device(), mtu: d.MTU, addr: d.Addr, offload: d.ChecksumOffload, detect: d.DetectOffload}
 	wrong := func(format string, args ...any) {
 		t.broken = true
 		t.problems = append(t.problems, fmt.Errorf(t.name+": "+format, args...))

@@ -13,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
@@ -36,7 +37,7 @@ const answerTime = 10 * time.Second
 // rtnetlink is the kernel of the network namespace of the thread that opened it.
 type rtnetlink struct {
 	h   *netlink.Handle
-	tx  ethtool
+	tx  ethtool.Socket
 	sys string
 }
 
@@ -49,7 +50,7 @@ func openRtnetlink(procSys string) (kernel, error) {
 		h.Close()
 		return nil, fmt.Errorf("netlink socket: %w", err)
 	}
-	tx, err := openEthtool()
+	tx, err := ethtool.Open()
 	if err != nil {
 		h.Close()
 		return nil, err
@@ -59,7 +60,7 @@ func openRtnetlink(procSys string) (kernel, error) {
 
 func (r *rtnetlink) close() {
 	r.h.Close()
-	r.tx.close()
+	r.tx.Close()
 }
 
 func (r *rtnetlink) link(name string) (*linkState, error) {
@@ -72,7 +73,7 @@ func (r *rtnetlink) link(name string) (*linkState, error) {
 	}
 	s := toLinkState(l)
 	if s.kind == "vxlan" {
-		if s.offload, err = r.tx.checksum(name); errors.Is(err, unix.ENODEV) {
+		if s.offload, err = r.tx.Checksum(name); errors.Is(err, unix.ENODEV) {
 			return nil, nil // gone meanwhile; a notification comes
 		} else if err != nil {
 			return nil, fmt.Errorf("read transmit checksum offload: %w", err)
@@ -169,7 +170,7 @@ func (r *rtnetlink) do(o *op) error {
 	case linkDown:
 		return r.h.LinkSetDown(at)
 	case offload:
-		return r.tx.setChecksum(o.kind.Device(), o.on)
+		return r.tx.SetChecksum(o.kind.Device(), o.on)
 	case sysctl:
 		return r.setSysctl(o.name, o.value)
 	case addrAdd:

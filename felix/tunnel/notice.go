@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/nodeaddr"
 )
 
 // eventBuffer is the size in bytes of the notification socket's buffer: some 20,000 entries.
@@ -29,6 +30,8 @@ type inbox struct {
 	neigh [kinds][]notice
 	waits int // notices in neigh
 	lost  bool
+
+	underlayWatched, underlayChanged bool // see watchUnderlay
 }
 
 // notice is a change of a neighbour or FDB entry.
@@ -66,7 +69,9 @@ func (in *inbox) put(typ uint16, body []byte) bool {
 				name = unix.ByteSliceToString(data)
 			}
 		}
-		return in.raise(doubtLink, int(int32(binary.NativeEndian.Uint32(body[4:]))), name)
+		underlay := in.underlayWatched && !nodeaddr.Ours(name)
+		in.underlayChanged = in.underlayChanged || underlay
+		return in.raise(doubtLink, int(int32(binary.NativeEndian.Uint32(body[4:]))), name) || underlay
 	case unix.RTM_NEWADDR, unix.RTM_DELADDR:
 		if len(body) < unix.SizeofIfAddrmsg {
 			return false
@@ -119,6 +124,7 @@ func (in *inbox) raise(part doubt, index int, name string) (ours bool) {
 // lose is called with mu held: notifications were lost.
 func (in *inbox) lose() {
 	in.lost, in.waits, in.neigh = true, 0, [kinds][]notice{}
+	in.underlayChanged = true
 }
 
 // overrun says that the kernel dropped notifications.

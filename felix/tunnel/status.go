@@ -16,6 +16,9 @@ type Status struct {
 	Local  string `json:"local,omitempty"` // VXLAN: where outer packets come from
 	VNI    int    `json:"vni,omitempty"`
 	Port   int    `json:"port,omitempty"`
+	// Offload is the transmit checksum offload of a VXLAN link, "on" or "off".
+	Offload       string `json:"offload,omitempty"`
+	OffloadReason string `json:"offloadReason,omitempty"`
 	// Peers have both their entries in the kernel; PeersWanted should. IPIP has none.
 	Peers       int `json:"peers"`
 	PeersWanted int `json:"peersWanted"`
@@ -47,6 +50,7 @@ func (dev *device) status(errs []error) Status {
 			s.Local = l.vxlan.local.String()
 		}
 	}
+	s.Offload, s.OffloadReason = dev.offloadStatus()
 	if dev.want == nil {
 		return s
 	}

@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	txoffload "github.com/causeway-net/causeway/felix/tunnel/offload"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
@@ -28,6 +29,7 @@ type Config struct {
 	Log     *slog.Logger  // required
 	Resync  time.Duration // longest time between two full readings; default reconcile's
 	ProcSys string        // the folder of the sysctls; default /proc/sys
+	NATFile string        // see offload.Detector; optional
 }
 
 // Devices is the desired and the actual state of the encapsulation devices of the network
@@ -51,8 +53,9 @@ type Devices struct {
 	ended  reconcile.Cond // a round
 
 	// What follows belongs to the goroutine in Run.
-	kernel  kernel
-	devices [kinds]device
+	kernel   kernel
+	devices  [kinds]device
+	detector txoffload.Detector
 }
 
 // device is what the loop knows of one device.
@@ -61,6 +64,8 @@ type device struct {
 	want  *target
 	got   state
 	doubt doubt
+
+	detected detection
 }
 
 // doubt says which parts of a device must be read again.
@@ -86,6 +91,7 @@ func New(cfg Config) *Devices {
 	for k := range d.devices {
 		d.devices[k] = device{kind: model.Tunnel(k), doubt: doubtAll}
 	}
+	d.detector.NATFile = cfg.NATFile
 	d.ended.L = &d.mu
 	d.loop = (&reconcile.Loop{Name: "tunnel", Log: cfg.Log, Apply: d.apply, Resync: cfg.Resync}).Init()
 	return d
@@ -208,6 +214,7 @@ func (d *Devices) apply(ctx context.Context, resync bool) error {
 	}
 	var errs [kinds][]error
 	d.inbox.take(&d.devices)
+	d.detectOffload(&want, resync)
 	// Wanted devices come first: traffic moves to one before another is taken away.
 	for _, wanted := range []bool{true, false} {
 		for k := range d.devices {

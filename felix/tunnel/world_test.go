@@ -209,7 +209,7 @@ func (n *netns) dump() []string {
 		}
 		n.run(func() {
 			if k != model.TunnelIPIP {
-				s.offload, _ = n.k.(*rtnetlink).tx.checksum(l.Name)
+				s.offload, _ = n.k.(*rtnetlink).tx.Checksum(l.Name)
 			}
 			for _, x := range sysctls(k) {
 				out = append(out, "sysctl "+x.name+"="+n.k.sysctl(x.name))
