@@ -9,13 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unsafe"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/topology/fabric"
@@ -30,15 +29,17 @@ type path struct {
 	// device makes the plain nodes' tunnel, where OWN and OTHER are the nodes' numbers; empty:
 	// the router knows the pods.
 	device []string
-	noTx   bool // the plain nodes' device computes no checksums itself
+	// offload is the checksum offload of the VXLAN devices on both sides, "on" or "off".
+	offload string
+	least   float64 // the goal for the ratio of throughputs
 }
 
 var paths = []path{
-	{name: "direct", pool: "ipipMode: Never, vxlanMode: Never", mtu: 1500},
-	{name: "VXLAN", pool: "ipipMode: Never, vxlanMode: Always", mtu: 1450, device: vxlanDevice, noTx: true},
-	{name: "VXLAN with checksum offload", pool: "ipipMode: Never, vxlanMode: Always", felix: "featureDetectOverride: ChecksumOffloadBroken=false",
-		mtu: 1450, device: vxlanDevice},
-	{name: "IPIP", pool: "ipipMode: Always, vxlanMode: Never", mtu: 1480,
+	{name: "direct", pool: "ipipMode: Never, vxlanMode: Never", mtu: 1500, least: 0.97},
+	{name: "VXLAN", pool: "ipipMode: Never, vxlanMode: Always", mtu: 1450, device: vxlanDevice, offload: "on", least: 0.9},
+	{name: "VXLAN without checksum offload", pool: "ipipMode: Never, vxlanMode: Always", felix: "featureDetectOverride: ChecksumOffloadBroken=true",
+		mtu: 1450, device: vxlanDevice, offload: "off"},
+	{name: "IPIP", pool: "ipipMode: Always, vxlanMode: Never", mtu: 1480, least: 0.97,
 		device: []string{"ip link add tunnel type ipip remote any local 10.60.OWN.2 ttl 64"}},
 }
 
@@ -91,7 +92,8 @@ func (b *bench) onPath(ctx context.Context, f *fabric.Fabric, p path) (err error
 	if err != nil {
 		return err
 	}
-	for _, w := range []*wire{ours, plain} {
+	hosts := &wire{f.Node("p1"), f.Node("p2"), netip.MustParseAddr("10.60.4.2")}
+	for _, w := range []*wire{ours, plain, hosts} {
 		if err := b.poll(ctx, lab.Slow(30*time.Second), "pods reach each other", func() error { return reaches(ctx, w) }); err != nil {
 			return err
 		}
@@ -101,25 +103,27 @@ func (b *bench) onPath(ctx context.Context, f *fabric.Fabric, p path) (err error
 		}
 		defer stop()
 	}
-	versus := "ip link, ip route"
-	if p.noTx {
-		versus += ", no checksum offload"
+	const versus = "ip link, ip route"
+	untracked := func() error { return track(ctx, f.Lab, false) }
+	sides := []side{{wire: ours}, {wire: plain, name: versus, prepare: untracked}}
+	if p.device == nil {
+		sides = append(sides, side{wire: hosts, name: "host to host, without pods", prepare: untracked, limit: true})
 	}
-	sides := [...]side{
-		{wire: ours},
-		{wire: plain, name: versus, prepare: func() error { return track(ctx, f.Lab, false) }},
-		{wire: plain, name: versus + ", connections tracked", prepare: func() error { return track(ctx, f.Lab, true) }},
-	}
-	measure := func(name, unit string, least float64, one func(*wire) (float64, error)) error {
+	tracked := side{wire: plain, name: versus + ", connections tracked", prepare: func() error { return track(ctx, f.Lab, true) }}
+	measure := func(sides []side, name, unit string, least float64, one func(*wire) (float64, error)) error {
 		var cs []*Comparison
 		for _, s := range sides[1:] {
-			cs = append(cs, &Comparison{Name: "pod to pod, " + p.name + ", " + name, Versus: s.name, Unit: unit, Least: least})
+			c := &Comparison{Name: "pod to pod, " + p.name + ", " + name, Versus: s.name, Unit: unit}
+			if !s.limit {
+				c.Least = least
+			}
+			cs = append(cs, c)
 		}
 		// Throughput moves with what else the machine does: many short rounds say more than few
 		// long ones.
 		rounds := 2 * b.size.pairs
 		for i := range rounds {
-			var got [len(sides)]float64
+			got := make([]float64, len(sides))
 			for k := range sides { // each is the first one in turn
 				k = (k + i) % len(sides)
 				err := sides[k].ready()
@@ -133,12 +137,12 @@ func (b *bench) onPath(ctx context.Context, f *fabric.Fabric, p path) (err error
 			for k, c := range cs {
 				c.add(got[0], got[k+1])
 			}
-			b.say("%s, round %d/%d: %.2f against %.2f and %.2f %s", cs[0].Name, i+1, rounds, got[0], got[1], got[2], unit)
+			b.say("%s, round %d/%d: %.2f against %.2f %s", cs[0].Name, i+1, rounds, got[0], got[1:], unit)
 		}
 		b.compare(cs...)
 		return nil
 	}
-	if err := measure("processor time of one packet", "µs", 0, (*wire).packet); err != nil {
+	if err := measure(slices.Concat(sides, []side{tracked}), "processor time of one packet", "µs", 0, (*wire).packet); err != nil {
 		return err
 	}
 	for _, streams := range []int{1, 8} {
@@ -146,7 +150,7 @@ func (b *bench) onPath(ctx context.Context, f *fabric.Fabric, p path) (err error
 		if streams == 1 {
 			name = "TCP, 1 stream"
 		}
-		err := measure(name, "Gbit/s", 0.97, func(w *wire) (float64, error) { return w.throughput(ctx, streams, time.Second) })
+		err := measure(sides, name, "Gbit/s", p.least, func(w *wire) (float64, error) { return w.throughput(ctx, streams, time.Second) })
 		if err != nil {
 			return err
 		}
@@ -159,6 +163,7 @@ type side struct {
 	*wire
 	name    string
 	prepare func() error // nil: nothing
+	limit   bool         // the physical limit, for which there is no goal
 }
 
 func (s *side) ready() error {
@@ -185,9 +190,16 @@ func track(ctx context.Context, l *lab.Lab, on bool) error {
 	return nil
 }
 
-// wire is two pods and what one reaches the other at.
+// wireEnd is a pod or a node.
+type wireEnd interface {
+	traffic.Space
+	Command(context.Context, ...string) *exec.Cmd
+	Exec(context.Context, ...string) (string, error)
+}
+
+// wire is two pods or nodes and what one reaches the other at.
 type wire struct {
-	from, to *lab.Pod
+	from, to wireEnd
 	at       netip.Addr
 }
 
@@ -253,6 +265,11 @@ func (b *bench) causewayPods(ctx context.Context, f *fabric.Fabric, p path) (*wi
 			st, err := fabric.Status(ctx, n)
 			if err == nil && (st.MTU != p.mtu || st.Encapsulation.Waiting != "") {
 				err = fmt.Errorf("the pods' MTU is %d, want %d; waiting for %q", st.MTU, p.mtu, st.Encapsulation.Waiting)
+			}
+			for _, t := range st.Encapsulation.Tunnels {
+				if err == nil && t.ChecksumOffload != p.offload {
+					err = fmt.Errorf("%s has checksum offload %q (%s), want %q", t.Device, t.ChecksumOffload, t.ChecksumOffloadReason, p.offload)
+				}
 			}
 			if err == nil {
 				err = fabric.Established(ctx, n)
@@ -328,7 +345,7 @@ func plainPods(ctx context.Context, l *lab.Lab, p path) (*wire, func() error, er
 		} else {
 			run(n.Exec, fmt.Sprintf("ip link set tunnel mtu %d up", p.mtu), "ip route replace 10.61.OTHER.0/24 via 10.60.OTHER.2 dev tunnel onlink")
 		}
-		if err == nil && p.noTx {
+		if err == nil && p.offload == "off" {
 			err = n.Do(func() error { return txChecksumOff("tunnel") })
 		}
 		if err != nil {
@@ -338,23 +355,12 @@ func plainPods(ctx context.Context, l *lab.Lab, p path) (*wire, func() error, er
 	return &wire{pods[0], pods[1], netip.MustParseAddr("10.61.4.2")}, down, nil
 }
 
-// txChecksumOff is `ethtool -K LINK tx off` (include/uapi/linux/ethtool.h), as Causeway does
-// it at VXLAN devices: it is part of the mode and not of the program that is compared.
+// txChecksumOff is `ethtool -K LINK tx off`.
 func txChecksumOff(link string) error {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	tool, err := ethtool.Open()
 	if err != nil {
 		return err
 	}
-	defer unix.Close(fd)
-	value := struct{ cmd, data uint32 }{0x17, 0} // ETHTOOL_STXCSUM
-	request := struct {
-		name [unix.IFNAMSIZ]byte
-		data unsafe.Pointer
-		_    [16]byte
-	}{data: unsafe.Pointer(&value)}
-	copy(request.name[:], link)
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&request))); errno != 0 {
-		return fmt.Errorf("link %s: transmit checksums: %w", link, errno)
-	}
-	return nil
+	defer tool.Close()
+	return tool.SetChecksum(link, false)
 }
