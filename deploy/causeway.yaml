@@ -1,6 +1,87 @@
 # Causeway: kubectl apply --server-side -f causeway.yaml
 # Made by `make manifests` from deploy/helm/causeway and deploy/crds; edit those.
 ---
+# Not generated. internal/nodeshard has the Go types.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: nodeshards.causeway-net.github.io
+spec:
+  group: causeway-net.github.io
+  names:
+    kind: NodeShard
+    listKind: NodeShardList
+    plural: nodeshards
+    singular: nodeshard
+  scope: Cluster
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      additionalPrinterColumns:
+        - {name: Shards, type: integer, jsonPath: .index.shards}
+        - {name: Nodes, type: integer, jsonPath: .index.nodes}
+        - {name: Renewed, type: date, jsonPath: .index.renewTime}
+        - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+      schema:
+        openAPIV3Schema:
+          description: |-
+            NodeShard is a copy of the parts of Nodes that Causeway's agents read. Only Causeway's controller writes it.
+            Deleting it is safe, and it needs no backup.
+          type: object
+          properties:
+            apiVersion: {type: string}
+            kind: {type: string}
+            metadata:
+              type: object
+              properties:
+                name:
+                  type: string
+                  pattern: ^(index|shard-([0-9]|[1-9][0-9]|[1-4][0-9][0-9]|50[0-9]|51[01]))$
+            nodes:
+              description: Names, labels, addresses and annotations of nodes, as a JSON array, compressed with gzip, in base64.
+              type: string
+              maxLength: 699052
+            index:
+              description: Commits the shards. Only the object "index" has it.
+              type: object
+              required: [format, shards, nodes, digest, nodesVersion, renewTime, renewSeconds]
+              properties:
+                format:
+                  description: The version of the shards' content. Agents ignore a format that they do not know.
+                  type: integer
+                shards:
+                  description: The number of shards.
+                  type: integer
+                  minimum: 1
+                  maximum: 512
+                nodes:
+                  description: The number of nodes.
+                  type: integer
+                  minimum: 0
+                digest:
+                  description: A hash of all shards. Agents ignore shards that do not match it.
+                  type: string
+                  maxLength: 64
+                nodesVersion:
+                  description: A resourceVersion of Nodes. The shards contain every change up to it.
+                  type: string
+                  maxLength: 64
+                renewTime:
+                  description: The time of this write.
+                  type: string
+                  format: date-time
+                renewSeconds:
+                  description: The longest time between two writes.
+                  type: integer
+                  minimum: 1
+                  maximum: 60
+                empty:
+                  description: Resources that have no objects. Agents do not watch some of them.
+                  type: array
+                  maxItems: 32
+                  items: {type: string, maxLength: 63}
+---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -7723,6 +7804,7 @@ rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # get: --cleanup
   - {apiGroups: [""], resources: [nodes/status], verbs: [patch]}
   - {apiGroups: [""], resources: [namespaces, pods, serviceaccounts, services], verbs: [list, watch]}
+  - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [get, list, watch, create, update, delete]}
@@ -7760,13 +7842,14 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
   - {apiGroups: [""], resources: [services], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services/status], verbs: [patch]}
+  - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, create, update, delete]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [servicecidrs], verbs: [list]}
   - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch]}
   - {apiGroups: [projectcalico.org], resources: [ippools/status], verbs: [patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [list, watch, create, update, delete]}
   - apiGroups: [projectcalico.org]
-    resources: [ipamconfigurations, ipreservations, kubecontrollersconfigurations]
+    resources: [bfdconfigurations, ipamconfigurations, ipreservations, kubecontrollersconfigurations]
     verbs: [list, watch]
   - apiGroups: [projectcalico.org] # the objects "default"
     resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
@@ -8459,6 +8542,25 @@ spec:
         && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
         && variables.changed.all(k, k in ['causeway-net.github.io/ip-autodetection-method', 'causeway-net.github.io/ip6-autodetection-method'])
       message: the controller may change the annotations of a Node that hold the autodetection methods, and nothing else
+---
+# NodeShards. Agents read the addresses and labels of other nodes from them, so only the controller may write them. This
+# policy applies to all other users: a role with wildcards does not suffice. Deleting a NodeShard is harmless.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-nodeshards
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [causeway-net.github.io], apiVersions: ["*"], resources: [nodeshards], operations: [CREATE, UPDATE]}
+  matchConditions:
+    - name: not-the-controller
+      expression: request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller'
+  validations:
+    - expression: request.operation == 'UPDATE' && dyn(object).?index == dyn(oldObject).?index && dyn(object).?nodes == dyn(oldObject).?nodes
+      message: only Causeway's controller may write NodeShards; it copies them from the Nodes, so change the Node
 ---
 # Implements Calico's "Configure RBAC for tiered policies". In addition to access to the policy's kind,
 # a user needs `get` on the Tier, and the verb (create, update, delete) on tier.KIND of projectcalico.org,
@@ -9187,6 +9289,15 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 spec:
   policyName: causeway-controller-nodes
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-nodeshards
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-nodeshards
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/autodetection"
 	"github.com/causeway-net/causeway/internal/controller/defaultconfig"
 	"github.com/causeway-net/causeway/internal/controller/defaulttiers"
+	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/task"
@@ -118,6 +119,7 @@ func controllerLoops(o controllerOptions) ([]controller.Loop, error) {
 		autodetection.Loop,
 		defaultconfig.Loop,
 		defaulttiers.Loop,
+		nodeshards.Loop{},
 		policystatus.Loop,
 	}, nil
 }

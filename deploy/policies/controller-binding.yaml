@@ -120,3 +120,31 @@ metadata:
 spec:
   policyName: causeway-controller-nodes
   validationActions: [Deny]
+---
+# NodeShards. Agents read the addresses and labels of other nodes from them, so only the controller may write them. This
+# policy applies to all other users: a role with wildcards does not suffice. Deleting a NodeShard is harmless.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-nodeshards
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [causeway-net.github.io], apiVersions: ["*"], resources: [nodeshards], operations: [CREATE, UPDATE]}
+  matchConditions:
+    - name: not-the-controller
+      expression: request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller'
+  validations:
+    - expression: request.operation == 'UPDATE' && dyn(object).?index == dyn(oldObject).?index && dyn(object).?nodes == dyn(oldObject).?nodes
+      message: only Causeway's controller may write NodeShards; it copies them from the Nodes, so change the Node
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-nodeshards
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-nodeshards
+  validationActions: [Deny]

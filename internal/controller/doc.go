@@ -21,6 +21,7 @@
 //	  core                 pods                               list
 //	  core                 services                           list, watch
 //	  core                 services/status                    patch
+//	  causeway-net.github.io  nodeshards                      list, create, update, delete
 //	  events.k8s.io        events                             create, patch
 //	  networking.k8s.io    servicecidrs                       list
 //	  networking.k8s.io    networkpolicies                    list, watch
@@ -29,6 +30,7 @@
 //	  projectcalico.org    ippools                            list, watch, create, patch
 //	  projectcalico.org    ippools/status                     patch
 //	  projectcalico.org    ipamblocks                         list, watch, create, update, delete
+//	  projectcalico.org    bfdconfigurations                  list, watch
 //	  projectcalico.org    bgpconfigurations                  create
 //	  projectcalico.org    felixconfigurations                create
 //	  projectcalico.org    ipamconfigurations                 list, watch, create

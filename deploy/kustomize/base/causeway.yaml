@@ -36,6 +36,7 @@ rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # get: --cleanup
   - {apiGroups: [""], resources: [nodes/status], verbs: [patch]}
   - {apiGroups: [""], resources: [namespaces, pods, serviceaccounts, services], verbs: [list, watch]}
+  - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [get, list, watch, create, update, delete]}
@@ -73,13 +74,14 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
   - {apiGroups: [""], resources: [services], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services/status], verbs: [patch]}
+  - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, create, update, delete]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [servicecidrs], verbs: [list]}
   - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch]}
   - {apiGroups: [projectcalico.org], resources: [ippools/status], verbs: [patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [list, watch, create, update, delete]}
   - apiGroups: [projectcalico.org]
-    resources: [ipamconfigurations, ipreservations, kubecontrollersconfigurations]
+    resources: [bfdconfigurations, ipamconfigurations, ipreservations, kubecontrollersconfigurations]
     verbs: [list, watch]
   - apiGroups: [projectcalico.org] # the objects "default"
     resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]

@@ -28,6 +28,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/autodetection"
 	"github.com/causeway-net/causeway/internal/controller/defaultconfig"
 	"github.com/causeway-net/causeway/internal/controller/defaulttiers"
+	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	ipamcontroller "github.com/causeway-net/causeway/ipam/controller"
@@ -241,7 +242,7 @@ func (c *cluster) replica(set ...func(*replicaConfig)) replica {
 	}
 	ipamLoop, err := ipamcontroller.New(cfg.ipam)
 	c.must(err)
-	cfg.Loops = []controller.Loop{ipamLoop, announcekey.Loop, autodetection.Loop, defaultconfig.Loop, defaulttiers.Loop, policystatus.Loop}
+	cfg.Loops = []controller.Loop{ipamLoop, announcekey.Loop, autodetection.Loop, defaultconfig.Loop, defaulttiers.Loop, nodeshards.Loop{RenewSeconds: 1}, policystatus.Loop}
 	r, err := controller.New(cfg.Config)
 	c.must(err)
 	ctx, cancel := context.WithCancel(c.ctx)
