@@ -42,6 +42,7 @@ var Fields = []Field{
 	{Name: "Ready", InStatus: true, Column: 1, Format: formatReady, Cell: readyCell},
 	{Name: "Warning", InStatus: true, Format: func(st *Status) []string { return st.Warnings }},
 	{Name: "Datastore", InStatus: true, OnPage: true, Format: formatDatastore},
+	{Name: "Other nodes", InStatus: true, Format: formatOtherNodes},
 	{Name: "Addresses", InStatus: true, Format: ofNetwork(formatAddresses)},
 	{Name: "NetworkUnavailable", InStatus: true, Format: ofNetwork(func(n *Network) []string { return row("%s", n.Condition) })},
 	{InStatus: true, Format: ofNetwork(func(n *Network) []string { return rowIfSet("%s", n.Unavailable) })},
@@ -188,6 +189,13 @@ func formatDatastore(st *Status) []string {
 		return row("%s, unreachable: %s", st.Source.Datastore, st.Source.Error)
 	}
 	return rowIfSet("%s", st.Source.Datastore)
+}
+
+func formatOtherNodes(st *Status) []string {
+	if st.Source.NodesFault != "" {
+		return row("from %s; %s", st.Source.Nodes, st.Source.NodesFault)
+	}
+	return rowIfSet("from %s", st.Source.Nodes)
 }
 
 func formatAddresses(n *Network) []string {

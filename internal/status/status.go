@@ -53,6 +53,9 @@ type Status struct {
 type Source struct {
 	Datastore string `json:"datastore"`       // as --datastore names it
 	Error     string `json:"error,omitempty"` // why what is in force may be old
+	// Nodes is the kind from which the agent reads the other nodes: "NodeShards" or "Nodes". It is empty for a directory.
+	Nodes      string `json:"nodes,omitempty"`
+	NodesFault string `json:"nodesFault,omitempty"` // why the NodeShards are not used, or are not current
 }
 
 // Network says what other programs of Kubernetes are told of this node.

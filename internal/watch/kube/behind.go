@@ -43,10 +43,10 @@ func (g *gap) opened(now time.Time, o metav1.ListOptions) {
 func (s *Source) behind(now time.Time) bool {
 	f := s.policy
 	missing := func(x *feed) bool {
-		return !x.synced.IsZero() && !x.absent() && (x.gap.open || now.Before(x.gap.closed))
+		return !x.synced.IsZero() && !x.ended && !x.absent() && (x.gap.open || now.Before(x.gap.closed))
 	}
 	switch {
-	case !slices.ContainsFunc(f.existing, missing) && !slices.ContainsFunc(f.feeds(), missing):
+	case !slices.ContainsFunc(f.existing, missing) && !slices.ContainsFunc(f.feeds(), missing) && !s.nodes.behind(now, missing):
 		f.behindSince = time.Time{}
 		return false
 	case s.podFeed.gap.open: // no new pods arrive, so maxBehind need not apply

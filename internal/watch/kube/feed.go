@@ -57,6 +57,7 @@ type feed struct {
 	contents contents
 	onChange func() // after a change of contents; also of health for whoever waits; the mutex is held
 	lastWait time.Duration
+	demand   *demand       // nil for a feed that always runs
 	tried    chan struct{} // closed when the server answered once, or could not be reached
 
 	// The Source's mutex guards these.
@@ -84,6 +85,15 @@ func refused(err error) bool {
 
 // run reads the server until ctx is cancelled.
 func (f *feed) run(ctx context.Context) {
+	if f.demand != nil {
+		f.runOnDemand(ctx)
+	} else {
+		f.read(ctx)
+	}
+}
+
+// read lists and watches until ctx is cancelled.
+func (f *feed) read(ctx context.Context) {
 	logger := logr.FromSlogHandler(debugOnly{f.s.log.Handler()})
 	ctx = klog.NewContext(ctx, logger)
 	r := cache.NewReflectorWithOptions(f, f.sample, f, cache.ReflectorOptions{
@@ -96,10 +106,15 @@ func (f *feed) run(ctx context.Context) {
 		if err := r.ListAndWatchWithContext(ctx); err != nil && ctx.Err() == nil && !f.noted(err) {
 			f.failed(err)
 		}
+		if ctx.Err() != nil {
+			return
+		}
+		f.interrupted()
 		if time.Since(start) > time.Minute {
 			delay = firstWait
 		}
 		f.wait(ctx, delay+rand.N(delay))
+		f.delayRelist(ctx)
 		delay = min(2*delay, f.lastWait)
 	}
 }
@@ -119,6 +134,9 @@ func (f *feed) wait(ctx context.Context, d time.Duration) {
 	back := f.s.back
 	if !f.awayCounted {
 		back = nil
+	}
+	if !refused(f.failing) && d > 2*lastWait {
+		d = lastWait + rand.N(lastWait) // lastIgnoredWait is for a refusal; after an outage the NodeShards must return in time
 	}
 	if f.gap.open && refused(f.failing) && time.Since(f.failingSince) < maxBehind {
 		d = min(d, 2*firstWait) // a server that starts refuses what it will allow a moment later, and new pods wait for it

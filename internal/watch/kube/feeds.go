@@ -93,15 +93,6 @@ func (s *Source) addFeeds() {
 		source: typed(core.Nodes(), byField("metadata.name", s.cfg.Node)), sample: &corev1.Node{}, strip: stripNode,
 		contents: entries(watch.KindNode, s.opt),
 	})
-	// Of other Nodes the metadata: their agents write their addresses there, each knows best
-	// which it is reached at, and the status that kubelets write every five minutes brings 8 kB
-	// and more to everybody (measured, of 50 images), where metadata are 0.5 kB.
-	add(&feed{
-		name: "other nodes", resource: "nodes", needed: true,
-		source: metadataOf(s.cfg.Clients, corev1.SchemeGroupVersion.WithResource("nodes"), without(s.cfg.Node)),
-		sample: &metav1.PartialObjectMetadata{}, strip: stripOtherNode,
-		contents: entries(watch.KindNode, s.opt),
-	})
 	calico := func(kind, resource, part string, make func() metav1.Object, narrow func(*metav1.ListOptions)) *feed {
 		resource, plural := resource+"."+v3.GroupName, resource
 		return add(&feed{

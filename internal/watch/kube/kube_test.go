@@ -40,6 +40,9 @@ func source(t testing.TB, publish func(*model.Snapshot)) *Source {
 }
 
 func (s *Source) feed(name string) *feed {
+	if name == otherNodesName {
+		return s.nodes.watch.feed
+	}
 	return s.feeds[slices.IndexFunc(s.feeds, func(f *feed) bool { return f.name == name })]
 }
 
@@ -72,7 +75,8 @@ func filled(t testing.TB, publish func(*model.Snapshot)) *Source {
 	for i := range 4 {
 		blocks = append(blocks, block(i, 1, "n0"))
 	}
-	for _, f := range s.feeds {
+	s.nodes.watch = s.nodes.newWatch()
+	for _, f := range append(s.feeds, s.nodes.watch.feed) {
 		var err error
 		switch f.name {
 		case "other nodes":

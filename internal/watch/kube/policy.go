@@ -34,7 +34,6 @@ type policyFeeds struct {
 	problems  map[model.Object][]model.Problem
 	pods      *dynamicFeed // of other nodes; nil while nothing asks for them
 	accounts  *dynamicFeed
-	nodeIPs   *dynamicFeed // the addresses of other nodes
 	services  map[model.ServiceID]*dynamicFeed
 	wantsPods bool
 	unwanted  time.Time // since when pods are not asked for
@@ -76,8 +75,8 @@ func (s *Source) Needs(pods bool, service func(model.ServiceID) bool) (known boo
 	}
 	f.wantsPods = pods
 	nodes := f.policies.NeedsNodeIPs(pods)
-	known = (!pods || f.pods.read()) && (!nodes || f.nodeIPs.read()) && (!accounts || f.accounts.read())
-	look := pods && f.pods == nil || nodes && f.nodeIPs == nil || accounts && f.accounts == nil || len(services) != len(f.services)
+	known = (!pods || f.pods.read()) && (!nodes || s.nodes.haveIPs) && (!accounts || f.accounts.read())
+	look := pods && f.pods == nil || nodes && !s.nodes.wantIPs || accounts && f.accounts == nil || len(services) != len(f.services)
 	f.wanted = make(map[model.ServiceID]bool, len(services))
 	for _, id := range services {
 		f.wanted[id] = true
@@ -99,6 +98,7 @@ func (s *Source) addPolicy(publish func(*watch.PolicyUpdate)) {
 		policies: watch.NewPolicies(s.opt, publish, s.changed), problems: map[model.Object][]model.Problem{}, services: map[model.ServiceID]*dynamicFeed{},
 	}
 	s.policy = f
+	s.nodes.table.moved = func(_ string, old, now *entry) { f.object(old, now) }
 	// What is kept for snapshots is told to policy, too.
 	for _, feed := range s.feeds {
 		switch contents := feed.contents.(type) {
@@ -222,7 +222,7 @@ func (f *policyFeeds) feeds() []*feed {
 	for _, d := range f.services {
 		out = append(out, d.feed)
 	}
-	for _, d := range []*dynamicFeed{f.pods, f.accounts, f.nodeIPs} {
+	for _, d := range []*dynamicFeed{f.pods, f.accounts} {
 		if d != nil {
 			out = append(out, d.feed)
 		}
@@ -232,7 +232,7 @@ func (f *policyFeeds) feeds() []*feed {
 
 // tellPending says which watches were not read yet, and whether others have to catch up. s.mu is held.
 func (s *Source) tellPending() {
-	var names []string
+	names := s.nodes.pending()
 	for _, x := range slices.Concat(s.policy.existing, s.policy.feeds()) {
 		if x.synced.IsZero() && !x.absent() {
 			names = append(names, x.name)
@@ -296,13 +296,7 @@ func (s *Source) watchPolicy(ctx context.Context, running *sync.WaitGroup) {
 		end(f.accounts)
 		f.accounts = nil
 	}
-	switch nodes := f.policies.NeedsNodeIPs(f.wantsPods); {
-	case nodes && f.nodeIPs == nil:
-		f.nodeIPs = start(s.addressesOfNodes())
-	case !nodes && f.nodeIPs != nil:
-		end(f.nodeIPs)
-		f.nodeIPs = nil
-	}
+	s.nodes.setWantIPs(f.policies.NeedsNodeIPs(f.wantsPods))
 	for id, d := range f.services {
 		if !f.wanted[id] {
 			end(d)

@@ -324,21 +324,15 @@ func TestAddressesOfNodes(t *testing.T) {
 	if s.Needs(false, none) {
 		t.Error("the policy would be in force without the nodes' addresses")
 	}
-	feed := s.addressesOfNodes()
-	s.mu.Lock()
-	s.policy.nodeIPs = feed
-	for _, f := range s.feeds { // the other nodes' metadata
-		if f.name == "other nodes" {
-			f.contents.set(&metav1.PartialObjectMetadata{ObjectMeta: node.ObjectMeta})
-		}
-	}
-	stripped, err := feed.strip(node)
+	s.nodes.watch = s.nodes.newWatch()
+	s.nodes.setWantIPs(true)
+	stripped, err := s.nodes.watch.strip(node)
 	if err != nil {
 		t.Fatal(err)
 	}
-	feed.contents.set(stripped.(metav1.Object))
-	feed.synced = time.Now()
-	s.mu.Unlock()
+	if err := s.nodes.watch.Replace([]any{stripped}, ""); err != nil {
+		t.Fatal(err)
+	}
 	if !s.Needs(false, none) {
 		t.Error("all was read, and something is waited for")
 	}

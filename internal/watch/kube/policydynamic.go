@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -166,41 +165,6 @@ func (s *Source) serviceAccounts() *dynamicFeed {
 				out := &metav1.PartialObjectMetadata{ObjectMeta: bare(&m.ObjectMeta)}
 				out.Labels = m.Labels
 				return out, nil
-			},
-		},
-		forget: func() { contents.replace(nil) },
-	}
-}
-
-// addressesOfNodes makes the feed of what the status of other Nodes says of their addresses. It costs what the feed of
-// their metadata saves, so that it is there only while a policy asks for it.
-func (s *Source) addressesOfNodes() *dynamicFeed {
-	policies := s.policy.policies
-	type node struct {
-		name             string
-		internal, others []netip.Addr
-	}
-	contents := newTable(func(old node, obj metav1.Object) (node, bool) {
-		internal, others := watch.NodeIPs(obj.(*corev1.Node))
-		return node{obj.GetName(), internal, others}, !slices.Equal(old.internal, internal) || !slices.Equal(old.others, others)
-	})
-	contents.moved = func(_ string, old, now *node) {
-		if now == nil {
-			policies.RemoveNodeIPs(old.name)
-		} else {
-			policies.SetNodeIPs(now.name, now.internal, now.others)
-		}
-	}
-	return &dynamicFeed{
-		feed: &feed{
-			name: "addresses of other nodes", resource: "nodes", needed: true, contents: contents, sample: &corev1.Node{},
-			source: typed(s.cfg.Clients.Core.CoreV1().Nodes(), without(s.cfg.Node)),
-			strip: func(obj any) (any, error) {
-				n, ok := obj.(*corev1.Node)
-				if !ok {
-					return obj, nil
-				}
-				return &corev1.Node{ObjectMeta: bare(&n.ObjectMeta), Status: corev1.NodeStatus{Addresses: n.Status.Addresses}}, nil
 			},
 		},
 		forget: func() { contents.replace(nil) },

@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -75,6 +76,9 @@ type Source struct {
 	namespaces *table[namespace]
 	nsFeed     *feed
 	policy     *policyFeeds // nil without Config.Policy
+	nodes      *otherNodes
+	onDemand   []*feed // of feeds and policy.static
+	offset     float64 // from 0 to 1: this agent's position in each spread period
 
 	mu      sync.Mutex // guards what follows, and the state of all feeds and tables
 	secrets map[string]*secretFeed
@@ -86,6 +90,8 @@ type Source struct {
 	arrived   chan struct{} // closed when a pod, a namespace or their watch changed
 	away      int           // feeds that get no answer
 	back      chan struct{} // closed when one of them gets an answer again
+	urgedAt   time.Time     // of the last call of Workload
+	urged     chan struct{} // closed at the next one
 }
 
 // New makes a Source. It sends nothing yet.
@@ -114,13 +120,16 @@ func New(cfg Config) (*Source, error) {
 		wake: make(chan struct{}, 1), secrets: map[string]*secretFeed{}, arrived: make(chan struct{}), back: make(chan struct{}),
 	}
 	s.publisher = &watch.Publisher{Options: s.opt, Log: s.log, Publish: cfg.Publish}
+	s.offset, s.urged = rand.Float64(), make(chan struct{})
 	s.addFeeds()
+	s.nodes = s.newOtherNodes()
 	if cfg.AnnounceKey != nil {
 		s.addAnnounceKey(cfg.AnnounceKey)
 	}
 	if cfg.Policy != nil {
 		s.addPolicy(cfg.Policy)
 	}
+	s.markOnDemand()
 	return s, nil
 }
 
@@ -145,6 +154,7 @@ func (s *Source) Run(ctx context.Context) error {
 	for _, f := range s.feeds[1:] {
 		running.Go(func() { f.run(ctx) })
 	}
+	running.Go(func() { s.nodes.run(ctx) })
 	if s.policy != nil {
 		for _, f := range s.policy.static {
 			running.Go(func() { f.run(ctx) })
@@ -218,7 +228,7 @@ func (s *Source) update(ctx context.Context, running *sync.WaitGroup) {
 // input is what the feeds that every agent has say; synced tells that all that are needed
 // were read at least once. s.mu is held.
 func (s *Source) input() (in watch.Input, synced bool) {
-	synced = true
+	synced = s.nodes.addTo(&in)
 	seen := map[model.Object]bool{}
 	for _, f := range s.feeds {
 		synced = synced && (!f.needed || !f.synced.IsZero())

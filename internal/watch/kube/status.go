@@ -18,7 +18,17 @@ type Status struct {
 	Answering bool `json:"answering"`
 	// Watches, sorted by name.
 	Watches []WatchStatus `json:"watches"`
+	// Nodes is the source of the other nodes: NodesFromShards, NodesFromWatch, or empty before they were read.
+	Nodes string `json:"nodes,omitempty"`
+	// NodesFault is why the NodeShards are not used, or are not current.
+	NodesFault string `json:"nodesFault,omitempty"`
 }
+
+// The values of Status.Nodes.
+const (
+	NodesFromShards = "NodeShards"
+	NodesFromWatch  = "Nodes"
+)
 
 // WatchStatus is the state of one watch.
 type WatchStatus struct {
@@ -37,14 +47,16 @@ func (s *Source) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := Status{Synced: !s.ready.IsZero(), Since: s.ready, Revision: s.revision, Answering: s.away == 0}
-	for _, f := range s.feeds {
-		out.Watches = append(out.Watches, f.status())
-	}
+	feeds := s.feeds
 	if s.policy != nil {
-		for _, f := range s.policy.feeds() {
+		feeds = slices.Concat(feeds, s.policy.feeds())
+	}
+	for _, f := range feeds {
+		if !f.ended {
 			out.Watches = append(out.Watches, f.status())
 		}
 	}
+	s.nodes.addStatus(&out)
 	if s.allBlocks != nil {
 		out.Watches = append(out.Watches, s.allBlocks.status())
 	}

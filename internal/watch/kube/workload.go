@@ -23,6 +23,7 @@ type Workload = model.PodMetadata
 // tell: what is known is returned, and what is not, at once as not Known. The error is that
 // of ctx, or of a server that answered and refused.
 func (s *Source) Workload(ctx context.Context, namespace, name, uid string) (Workload, error) {
+	s.urge()
 	timeout := time.NewTimer(s.cfg.PodWait)
 	defer timeout.Stop()
 	for {

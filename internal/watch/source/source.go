@@ -201,6 +201,10 @@ func watchError(st kube.Status) error {
 // AddStatus fills st.Source.
 func (s *Source) AddStatus(st *status.Status, _ bool) {
 	st.Source.Datastore = s.cfg.Name
+	if s.kube != nil {
+		watches := s.kube.Status()
+		st.Source.Nodes, st.Source.NodesFault = watches.Nodes, watches.NodesFault
+	}
 	if err := s.Err(); err != nil {
 		st.Source.Error = err.Error()
 	}

@@ -112,7 +112,7 @@ func TestAgents(t *testing.T) {
 
 	step("the operator's view", func(t *testing.T) {
 		out := strings.Join(strings.Fields(c.run(filepath.Join(c.bin, "causewayctl"), "--socket", n1.path("run", "agent.sock"), "status")), " ")
-		for _, want := range []string{"Datastore kubernetes ", "NetworkUnavailable False", "192.0.2.11/24", "1 of 1 established"} {
+		for _, want := range []string{"Datastore kubernetes ", "Other nodes from Nodes; the controller has published no NodeShard index", "NetworkUnavailable False", "192.0.2.11/24", "1 of 1 established"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("causewayctl status lacks %q:\n%s", want, out)
 			}

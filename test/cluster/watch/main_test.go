@@ -24,6 +24,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/nodeshard"
 	"github.com/causeway-net/causeway/internal/watch/kube"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -58,7 +59,7 @@ func clear(t *testing.T) {
 	calico := func(resource string) schema.GroupVersionResource { return v3.SchemeGroupVersion.WithResource(resource) }
 	for _, r := range []schema.GroupVersionResource{
 		calico("ippools"), calico("bgpconfigurations"), calico("bgppeers"), calico("ipamconfigurations"), calico("felixconfigurations"), calico("ipreservations"), calico("ipamblocks"), calico("bgpfilters"), calico("caliconodestatuses"),
-		{Version: "v1", Resource: "nodes"},
+		{Version: "v1", Resource: "nodes"}, nodeshard.Resource,
 	} {
 		if err := c.Metadata.Resource(r).DeleteCollection(ctx, now, metav1.ListOptions{}); err != nil && !apierrors.IsNotFound(err) {
 			t.Fatal(err)

@@ -1,0 +1,58 @@
+package kube
+
+import (
+	"context"
+	"time"
+)
+
+// After a restart the API server has no history, so every watch of every agent needs a new list. Each agent delays its
+// lists by a random time that grows with the cluster. The first lists of an agent are never delayed, and neither are
+// those of an agent with a pod to attach.
+
+const (
+	// relistSpread times the number of nodes is the period over which the agents spread their lists; maxRelistSpread at most.
+	relistSpread, maxRelistSpread = 4 * time.Millisecond, 20 * time.Second
+	// urgentFor is how long lists are not delayed after a CNI ADD.
+	urgentFor = time.Minute
+)
+
+// spread returns this agent's delay within a period of perNode for each other node. The caller holds s.mu.
+func (s *Source) spread(perNode, limit time.Duration) time.Duration {
+	return time.Duration(s.offset * float64(min(time.Duration(s.nodes.table.len())*perNode, limit)))
+}
+
+// urge ends the delay of all lists, because a new pod may be waiting for them.
+func (s *Source) urge() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.urgedAt = time.Now()
+	close(s.urged)
+	s.urged = make(chan struct{})
+}
+
+// interrupted records that the feed misses events until its next list.
+func (f *feed) interrupted() {
+	f.s.mu.Lock()
+	defer f.s.mu.Unlock()
+	if !f.gap.open && !f.ended {
+		f.gap.open = true
+		f.onChange()
+	}
+}
+
+// delayRelist waits before a list that is not the feed's first.
+func (f *feed) delayRelist(ctx context.Context) {
+	s := f.s
+	s.mu.Lock()
+	delay, urged := s.spread(relistSpread, maxRelistSpread), s.urged
+	skip := f.synced.IsZero() || time.Since(s.urgedAt) < urgentFor
+	s.mu.Unlock()
+	if skip {
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-urged:
+	case <-time.After(delay):
+	}
+}
