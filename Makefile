@@ -88,9 +88,9 @@ test-upgrade: deps build kubernetes
 bench-cluster: kubernetes image plugins
 	$(GO) run ./test/cluster/bench --command 'make bench-cluster'
 
-## bench-watchers: measure the API server load from the watches of 1,000 agents and from one ADD (10 minutes, 6 GB)
+## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/benchmarks.md (8 minutes, 8 GB)
 bench-watchers: kubernetes
-	$(GO) run ./test/bench/watchers
+	$(GO) run ./test/bench/watchers --write docs/benchmarks.md $(ARGS)
 
 ## conformance: run the upstream networking and policy conformance suites, and update docs/conformance.md (an hour);
 ## ARGS='-suites netpol -policy iptables -short' for a part, ARGS=-help for more

@@ -252,24 +252,7 @@ func label(metric, name string) string {
 }
 
 // rate is what happens in a second without any event.
-type rate struct{ bytes, cpu float64 }
-
-const idleTime = 10 * time.Second
-
-func (c *cluster) idle(ctx context.Context, a *agents) (rate, error) {
-	before, err := c.meter(ctx, a)
-	if err != nil {
-		return rate{}, err
-	}
-	select {
-	case <-ctx.Done():
-		return rate{}, ctx.Err()
-	case <-time.After(idleTime):
-	}
-	after, err := c.meter(ctx, a)
-	s := idleTime.Seconds()
-	return rate{float64(after.bytes-before.bytes) / s, (after.cpu - before.cpu) / s}, err
-}
+type rate struct{ cpu float64 }
 
 // hear does the same thing some times, one by one. It counts the agents that receive
 // something each time, and the bytes that these receive for one. Bookmarks and the

@@ -1,6 +1,7 @@
 // Command watchers measures what the agents of a cluster cost its API server: it runs the
 // watches of 1,000 agents (internal/watch/kube, each with a connection of its own) against a
-// real kube-apiserver, and does what happens in a cluster, one thing at a time.
+// real kube-apiserver, and does what happens in a cluster, one thing at a time. It repeats that
+// with 100 agents, and extrapolates from the two sizes.
 //
 // It needs root, for a network namespace of its own, and the programs of `make kubernetes`.
 package main
@@ -10,7 +11,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"os/exec"
@@ -23,9 +23,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/kubeapi"
-	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch/kube"
-	"github.com/causeway-net/causeway/test/cluster/apiserver"
 )
 
 // inside marks the process that runs in the namespace.
@@ -33,12 +31,17 @@ const inside = "CAUSEWAY_BENCH_WATCHERS_NETNS"
 
 func main() {
 	var o options
-	flag.IntVar(&o.agents, "agents", 1000, "agents that watch")
-	flag.IntVar(&o.times, "times", 100, "how often each thing is done")
+	flag.IntVar(&o.agents, "agents", 1000, "agents in the large cluster; the small one has a tenth")
+	flag.IntVar(&o.pods, "pods", 10000, "pods in the rollout")
+	flag.IntVar(&o.selecting, "selecting", 20, "agents whose policies select the pods of other nodes")
+	flag.DurationVar(&o.rest, "rest", time.Minute, "duration of the measurement at rest; a minute has one bookmark for each watch")
+	flag.IntVar(&o.times, "times", 50, "how often each single event is repeated")
+	flag.BoolVar(&o.controller, "controller", true, "publish NodeShards; without them the agents watch all Nodes")
+	flag.StringVar(&o.write, "write", "", "document in which to replace the results; empty: only print")
 	flag.StringVar(&o.crds, "crds", "deploy/crds", "directory of the CRDs")
 	flag.Parse()
-	if o.agents < 2 || o.times < 1 || flag.NArg() > 0 {
-		fmt.Fprintln(os.Stderr, "watchers: --agents must be at least 2 and --times at least 1; there are no arguments")
+	if o.agents < 20 || o.pods < 50 || o.selecting < 1 || o.rest <= 0 || o.times < 1 || flag.NArg() > 0 {
+		fmt.Fprintln(os.Stderr, "watchers: --agents must be at least 20, --pods at least 50, and --selecting, --rest and --times positive; there are no arguments")
 		os.Exit(2)
 	}
 	if os.Getenv(inside) == "" {
@@ -72,8 +75,10 @@ func enter() int {
 }
 
 type options struct {
-	agents, times int
-	crds          string
+	agents, pods, selecting, times int
+	rest                           time.Duration
+	controller                     bool
+	crds, write                    string
 }
 
 func nodeName(i int) string { return fmt.Sprintf("node-%04d", i) }
@@ -90,65 +95,20 @@ func run(ctx context.Context, o options) error {
 			return fmt.Errorf("%d open files: %w", limit.Cur, err)
 		}
 	}
-	dir, err := os.MkdirTemp("", "causeway-watchers-")
+	small, err := measureCluster(ctx, o, o.agents/10)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	server, err := apiserver.Start(dir)
-	if err != nil {
-		return fmt.Errorf("kube-apiserver: %w", err)
-	}
-	defer server.Stop()
-	if err := apiserver.Apply(ctx, server.Config, o.crds); err != nil {
-		return err
-	}
-	c, err := newCluster(ctx, server.Config, o.agents)
+	large, err := measureCluster(ctx, o, o.agents)
 	if err != nil {
 		return err
 	}
-
-	before, err := c.meter(ctx, nil)
-	if err != nil {
-		return err
+	text := report(o, small, large)
+	fmt.Printf("%s\n%s", large.events, text)
+	if o.write == "" {
+		return nil
 	}
-	agents, wait, err := startAgents(ctx, server.Config, o.agents)
-	if err != nil {
-		return err
-	}
-	defer wait()
-	begin := time.Now()
-	if err := agents.synced(ctx); err != nil {
-		return err
-	}
-	took := time.Since(begin)
-	if err := agents.quiet(ctx); err != nil {
-		return err
-	}
-	after, err := c.meter(ctx, agents)
-	if err != nil {
-		return err
-	}
-	watches := agents.watches()
-	fmt.Printf("%d agents with %d watches in %d connections; all were synced after %.1f s, with %.1f s of the API server's CPU and %s to all of them.\n",
-		o.agents, watches, agents.connections(), took.Seconds(), after.cpu-before.cpu, size(float64(after.bytes)))
-	fmt.Printf("The API server's memory grew by %s, %s for each watch.\n\n", size(after.memory-before.memory), size((after.memory-before.memory)/float64(watches)))
-
-	idle, err := c.idle(ctx, agents)
-	if err != nil {
-		return err
-	}
-	fmt.Printf("Idle, all agents together: %s a second, %.1f %% of one CPU.\n\n", size(idle.bytes), idle.cpu*100)
-	fmt.Println("| event | API requests | agents notified | bytes to all agents | API server CPU |")
-	fmt.Println("|---|---|--:|--:|--:|")
-	for _, e := range c.events() {
-		r, err := c.measure(ctx, agents, idle, o.times, e)
-		if err != nil {
-			return fmt.Errorf("%s: %w", e.name, err)
-		}
-		fmt.Printf("| %s | %s | %d | %s | %.1f ms |\n", e.name, r.requests, r.hearers, size(r.bytes), r.cpu*1000)
-	}
-	return nil
+	return writeResults(o.write, text)
 }
 
 func size(bytes float64) string {
@@ -167,12 +127,13 @@ func size(bytes float64) string {
 type agents struct {
 	sources  []*kube.Source
 	received []atomic.Int64 // bytes, by agent
-	conns    atomic.Int64   // that are open
+	states   []agentState
 }
 
-// startAgents starts them; wait ends them and returns when they have ended.
-func startAgents(ctx context.Context, cfg *rest.Config, n int) (a *agents, wait func(), err error) {
-	a = &agents{received: make([]atomic.Int64, n)}
+// startAgents starts them, startBatch at a time, and returns when all are synced; wait ends them and returns when they
+// have ended. With selecting, their policies need the pods of other nodes.
+func startAgents(ctx context.Context, cfg *rest.Config, n int, selecting bool) (a *agents, wait func(), err error) {
+	a = &agents{received: make([]atomic.Int64, n), states: make([]agentState, n)}
 	for i := range n {
 		own := rest.CopyConfig(cfg)
 		own.QPS, own.Burst = 100, 200 // as kubeapi.Load has it
@@ -181,14 +142,13 @@ func startAgents(ctx context.Context, cfg *rest.Config, n int) (a *agents, wait 
 			if err != nil {
 				return nil, err
 			}
-			a.conns.Add(1)
-			return &countedConn{Conn: c, received: &a.received[i], conns: &a.conns}, nil
+			return &countedConn{Conn: c, received: &a.received[i]}, nil
 		}
 		clients, err := kubeapi.New(own)
 		if err != nil {
 			return nil, nil, err
 		}
-		s, err := kube.New(kube.Config{Clients: clients, Node: nodeName(i), Log: slog.New(slog.DiscardHandler), Publish: func(*model.Snapshot) {}})
+		s, err := a.states[i].newSource(clients, nodeName(i), selecting)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -196,30 +156,29 @@ func startAgents(ctx context.Context, cfg *rest.Config, n int) (a *agents, wait 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
-	for _, s := range a.sources {
+	wait = func() { cancel(); all.Wait() }
+	for i, s := range a.sources {
 		all.Go(func() { s.Run(ctx) })
+		if started := i + 1; started%startBatch == 0 || started == n {
+			if err := a.synced(ctx, started); err != nil {
+				wait()
+				return nil, nil, err
+			}
+		}
 	}
-	return a, func() { cancel(); all.Wait() }, nil
+	return a, wait, nil
 }
 
 // countedConn counts what arrives, as it is on the wire: encrypted.
 type countedConn struct {
 	net.Conn
-	received, conns *atomic.Int64
-	closed          atomic.Bool
+	received *atomic.Int64
 }
 
 func (c *countedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.received.Add(int64(n))
 	return n, err
-}
-
-func (c *countedConn) Close() error {
-	if c.closed.CompareAndSwap(false, true) {
-		c.conns.Add(-1)
-	}
-	return c.Conn.Close()
 }
 
 // patience bounds every wait.
@@ -239,19 +198,19 @@ func poll(ctx context.Context, what string, ok func() bool) error {
 	return nil
 }
 
-func (a *agents) synced(ctx context.Context) error {
+func (a *agents) synced(ctx context.Context, n int) error {
 	done := 0
 	err := poll(ctx, "agents synced", func() bool {
-		for done < len(a.sources) && whole(a.sources[done].Status()) {
+		for done < n && a.states[done].complete.Load() && whole(a.sources[done].Status()) {
 			done++
 		}
-		return done == len(a.sources)
+		return done == n
 	})
 	if err == nil {
 		return nil
 	}
 	missing := map[string]int{}
-	for _, s := range a.sources {
+	for _, s := range a.sources[:n] {
 		for _, w := range s.Status().Watches {
 			if w.Synced.IsZero() {
 				missing[w.Name+" "+w.Failing]++
@@ -283,8 +242,6 @@ func (a *agents) watches() int {
 	return n
 }
 
-func (a *agents) connections() int64 { return a.conns.Load() }
-
 func (a *agents) bytes() []int64 {
 	out := make([]int64, len(a.received))
 	for i := range out {
@@ -304,7 +261,7 @@ func (a *agents) quiet(ctx context.Context) error {
 	last, since := total(), time.Now()
 	return poll(ctx, "silence", func() bool {
 		// Bookmarks and the connections' own frames never end.
-		if n := total(); n-last > int64(len(a.received))*20 {
+		if n := total(); n-last > int64(len(a.received))*100 {
 			last, since = n, time.Now()
 		}
 		return time.Since(since) > 300*time.Millisecond

@@ -1,0 +1,314 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/nodeshard"
+	"github.com/causeway-net/causeway/internal/watch/kube"
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
+)
+
+const (
+	// podsPerBlockWrite is the number of ADDs that share one write of an IPAMBlock in a rollout.
+	podsPerBlockWrite = 5
+	// selectedShare is the divisor of --pods for the second rollout, which every selecting agent receives.
+	selectedShare = 5
+	labelChanges  = 3
+	minHeartbeats = 500
+)
+
+// cost is the traffic to all agents in bytes, and the API server's CPU time in seconds.
+type cost struct{ bytes, cpu float64 }
+
+func (c cost) times(x float64) cost { return cost{c.bytes * x, c.cpu * x} }
+func (c cost) per(n int) cost       { return c.times(1 / float64(n)) }
+func (c cost) plus(d cost) cost     { return cost{c.bytes + d.bytes, c.cpu + d.cpu} }
+func (c cost) minus(d cost) cost    { return cost{max(0, c.bytes-d.bytes), max(0, c.cpu-d.cpu)} }
+
+// figures are the results for one cluster size. The CPU time of an event includes the write itself, and excludes the
+// CPU time at rest. Bytes include the traffic at rest.
+type figures struct {
+	agents, watches int
+	memory          float64 // the growth of the API server's resident memory at the agents' start, in bytes
+	start           cost    // of all agents
+	rest            cost    // per second
+	heartbeat       cost    // of one status update of a kubelet
+	label           cost    // of one label change of a Node
+	pod             cost    // of one pod in the rollout
+	listedPod       cost    // of one existing pod for one selecting agent at its start
+	selectedPod     cost    // of one new pod for one selecting agent, in addition to pod
+	restart         cost    // of all agents, with the start of the API server itself
+	recovery        time.Duration
+	watchingNodes   int    // the most agents that watched all Nodes after any scenario
+	events          string // the table of single events
+}
+
+// bench is one cluster under measurement.
+type bench struct {
+	options
+	*cluster
+	server *apiserver.Server
+	all    *agents
+	f      figures
+}
+
+// measureCluster runs all scenarios on a new cluster of n nodes.
+func measureCluster(ctx context.Context, o options, n int) (*figures, error) {
+	dir, err := os.MkdirTemp("", "causeway-watchers-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	b := &bench{options: o, f: figures{agents: n}}
+	if b.server, err = apiserver.Start(dir); err != nil {
+		return nil, fmt.Errorf("kube-apiserver: %w", err)
+	}
+	defer b.server.Stop()
+	if err := apiserver.Apply(ctx, b.server.Config, o.crds); err != nil {
+		return nil, err
+	}
+	if b.cluster, err = newCluster(ctx, b.server.Config, n); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel(nil)
+	if o.controller {
+		running.Go(func() { cancel(runController(ctx, b.server.Config)) })
+		err := poll(ctx, "the NodeShard index", func() bool {
+			_, err := b.clients.Metadata.Resource(nodeshard.Resource).Get(ctx, nodeshard.IndexName, metav1.GetOptions{})
+			return err == nil
+		})
+		if err != nil {
+			return nil, errors.Join(err, context.Cause(ctx))
+		}
+	}
+
+	before, err := b.meter(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	var stop func()
+	if b.all, stop, err = startAgents(ctx, b.server.Config, n, false); err != nil {
+		return nil, err
+	}
+	defer stop()
+	after, err := b.meter(ctx, b.all)
+	if err != nil {
+		return nil, err
+	}
+	b.f.start, b.f.memory, b.f.watches = cost{float64(after.bytes), after.cpu - before.cpu}, after.memory-before.memory, b.all.watches()
+
+	for _, scenario := range []struct {
+		name string
+		run  func(context.Context) error
+	}{
+		{"at rest", b.atRest}, {"heartbeats", b.heartbeats}, {"labels", b.labels}, {"single events", b.singleEvents},
+		{"rollout", b.rollout}, {"rollout with selecting agents", b.selectedRollout}, {"API server restart", b.restart},
+	} {
+		begin := time.Now()
+		if err := scenario.run(ctx); err != nil {
+			return nil, fmt.Errorf("%d agents, %s: %w", n, scenario.name, err)
+		}
+		b.f.watchingNodes = max(b.f.watchingNodes, b.all.watchingNodes())
+		fmt.Fprintf(os.Stderr, "%d agents, %s: %.0f s\n", n, scenario.name, time.Since(begin).Seconds())
+	}
+	f := b.f
+	return &f, nil
+}
+
+// costOf returns the cost of do for the agents a.
+func (b *bench) costOf(ctx context.Context, a *agents, do func() error) (cost, error) {
+	before, err := b.meter(ctx, a)
+	if err != nil {
+		return cost{}, err
+	}
+	begin := time.Now()
+	if err := do(); err != nil {
+		return cost{}, err
+	}
+	if err := a.quiet(ctx); err != nil {
+		return cost{}, err
+	}
+	idle := cost{cpu: b.f.rest.cpu * time.Since(begin).Seconds()}
+	after, err := b.meter(ctx, a)
+	return cost{float64(after.bytes - before.bytes), after.cpu - before.cpu}.minus(idle), err
+}
+
+// parallel calls do for 0 to n-1 from several goroutines.
+func parallel(n int, do func(i int) error) error {
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	errs := make([]error, 8)
+	for w := range errs {
+		workers.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n && errs[w] == nil; i = int(next.Add(1)) - 1 {
+				errs[w] = do(i)
+			}
+		})
+	}
+	workers.Wait()
+	return errors.Join(errs...)
+}
+
+func (b *bench) atRest(ctx context.Context) error {
+	begin := time.Now()
+	c, err := b.costOf(ctx, b.all, func() error {
+		select {
+		case <-ctx.Done():
+		case <-time.After(b.rest):
+		}
+		return ctx.Err()
+	})
+	b.f.rest = c.times(1 / time.Since(begin).Seconds())
+	return err
+}
+
+// heartbeats lets every kubelet update its Node's status at least once.
+func (b *bench) heartbeats(ctx context.Context) error {
+	n := max(b.f.agents, minHeartbeats)
+	c, err := b.costOf(ctx, b.all, func() error {
+		return parallel(n, func(i int) error {
+			patch := fmt.Sprintf(`{"status":{"conditions":[{"type":"Ready","lastHeartbeatTime":%q}]}}`, time.Unix(int64(1600000000+i), 0).UTC().Format(time.RFC3339))
+			_, err := b.clients.Core.CoreV1().Nodes().Patch(ctx, nodeName(i%b.f.agents), types.StrategicMergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
+			return err
+		})
+	})
+	b.f.heartbeat = c.per(n)
+	return err
+}
+
+// labels changes a label of a Node, and waits until every agent has it.
+func (b *bench) labels(ctx context.Context) error {
+	c, err := b.costOf(ctx, b.all, func() error {
+		for i := range labelChanges {
+			value := strconv.Itoa(i)
+			patch := fmt.Sprintf(`{"metadata":{"labels":{%q:%q}}}`, probeLabel, value)
+			if _, err := b.clients.Core.CoreV1().Nodes().Patch(ctx, nodeName(0), types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err != nil {
+				return err
+			}
+			if err := b.all.await(ctx, "the label", func(st *agentState, _ *kube.Source) bool { return st.probe.Load() == value }); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	b.f.label = c.per(labelChanges)
+	return err
+}
+
+// singleEvents measures only in the large cluster.
+func (b *bench) singleEvents(ctx context.Context) error {
+	if b.f.agents < b.options.agents {
+		return nil
+	}
+	var table strings.Builder
+	table.WriteString("| event | API requests | agents notified | bytes to all agents | API server CPU |\n|---|---|--:|--:|--:|\n")
+	for _, e := range b.events() {
+		r, err := b.measure(ctx, b.all, rate{b.f.rest.cpu}, b.times, e)
+		if err != nil {
+			return fmt.Errorf("%s: %w", e.name, err)
+		}
+		fmt.Fprintf(&table, "| %s | %s | %d | %s | %s |\n", e.name, r.requests, r.hearers, size(r.bytes), seconds(r.cpu))
+	}
+	b.f.events = table.String()
+	return nil
+}
+
+// createPods creates pods on all nodes, with the writes of the kubelets and of the agents.
+func (b *bench) createPods(ctx context.Context, app string, n int) error {
+	pods := b.clients.Core.CoreV1().Pods(metav1.NamespaceDefault)
+	blocks := make([]sync.Mutex, b.f.agents)
+	return parallel(n, func(i int) error {
+		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("%s-5d4f8c7b9-%05d", app, i), Labels: map[string]string{"app": app, "pod-template-hash": "5d4f8c7b9"}}}
+		node := i / podsPerBlockWrite % b.f.agents
+		p.Spec = corev1.PodSpec{NodeName: nodeName(node), Containers: []corev1.Container{{Name: "c", Image: "registry.example.org/team/image:v1.2.3"}}}
+		p, err := pods.Create(ctx, p, metav1.CreateOptions{})
+		if err != nil {
+			return err
+		}
+		p.Status.Phase, p.Status.PodIP = corev1.PodRunning, blockCIDR(i).Addr().Next().String()
+		if _, err := pods.UpdateStatus(ctx, p, metav1.UpdateOptions{}); err != nil || i%podsPerBlockWrite != 0 {
+			return err
+		}
+		blocks[node].Lock()
+		defer blocks[node].Unlock()
+		block, err := b.blocks.Get(ctx, v3.BlockName(blockCIDR(node)), metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		allocate(block, p.Name)
+		_, err = b.blocks.Update(ctx, block, metav1.UpdateOptions{})
+		return err
+	})
+}
+
+func (b *bench) rollout(ctx context.Context) error {
+	c, err := b.costOf(ctx, b.all, func() error { return b.createPods(ctx, "first", b.pods) })
+	b.f.pod = c.per(b.pods)
+	return err
+}
+
+// selectedRollout adds a few agents that watch all pods. The cost of each is independent of the others, and 1,000 of
+// them would need more CPU time than the whole benchmark has.
+func (b *bench) selectedRollout(ctx context.Context) error {
+	n, pods := min(b.selecting, b.f.agents), b.pods/selectedShare
+	before, err := b.meter(ctx, nil)
+	if err != nil {
+		return err
+	}
+	selecting, stop, err := startAgents(ctx, b.server.Config, n, true)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	after, err := b.meter(ctx, selecting)
+	if err != nil {
+		return err
+	}
+	b.f.listedPod = cost{float64(after.bytes), after.cpu - before.cpu}.per(n).minus(b.f.start.per(b.f.agents)).per(b.pods)
+	c, err := b.costOf(ctx, selecting, func() error { return b.createPods(ctx, "second", pods) })
+	b.f.selectedPod = c.per(pods).minus(cost{cpu: b.f.pod.cpu}).per(n)
+	return err
+}
+
+// restart kills the API server and waits until no agent would delay a new pod.
+func (b *bench) restart(ctx context.Context) error {
+	before, err := b.meter(ctx, b.all)
+	if err != nil {
+		return err
+	}
+	b.server.StopAPI()
+	if err := b.all.await(ctx, "the outage", func(st *agentState, _ *kube.Source) bool { return !st.complete.Load() }); err != nil {
+		return err
+	}
+	if err := b.server.StartAPI(); err != nil {
+		return err
+	}
+	begin := time.Now()
+	err = b.all.await(ctx, "the recovery", func(st *agentState, s *kube.Source) bool { return st.complete.Load() && s.Status().Answering })
+	if err != nil {
+		return err
+	}
+	b.f.recovery = time.Since(begin)
+	if err := b.all.quiet(ctx); err != nil {
+		return err
+	}
+	after, err := b.meter(ctx, b.all)
+	b.f.restart = cost{float64(after.bytes - before.bytes), after.cpu} // the new process counts from zero
+	return err
+}
