@@ -29,7 +29,9 @@ func (d *Diagnostics) Denied() status.Denied {
 	}
 	d.cfg.Policy.Name(names)
 	for i := range flows {
-		out.Flows[i] = deniedFlow(&flows[i], names)
+		f := flows[i]
+		f.Index = d.cfg.Policy.WrittenIndex(f.Rule, f.Index)
+		out.Flows[i] = deniedFlow(&f, names)
 	}
 	return out
 }

@@ -35,7 +35,11 @@ func (d *Diagnostics) Policies(ctx context.Context) status.PolicyDetail {
 			direction := policy.Direction(dir)
 			for i, action := range actions {
 				n := sums[rule{policy.ChainID{Policy: p.ID, Direction: direction}, i}]
-				to.Rules = append(to.Rules, status.PolicyRule{Direction: direction.String(), Index: i, Action: action.String(), Packets: n.Packets, Bytes: n.Bytes})
+				if i == 0 || p.Written[dir][i] != p.Written[dir][i-1] {
+					to.Rules = append(to.Rules, status.PolicyRule{Direction: direction.String(), Index: p.Written[dir][i], Action: action.String()})
+				}
+				last := &to.Rules[len(to.Rules)-1]
+				last.Packets, last.Bytes = last.Packets+n.Packets, last.Bytes+n.Bytes
 			}
 		}
 		out.Policies = append(out.Policies, to)

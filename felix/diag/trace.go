@@ -55,8 +55,9 @@ func (d *Diagnostics) Trace(ctx context.Context, q status.Question) ([]status.An
 			}
 			for _, h := range s.Hits {
 				hit := status.Hit{Tier: h.Tier, Policy: h.Chain.Policy, Direction: h.Chain.Direction.String(), Index: h.Index, Action: h.Action.String(), Staged: h.Chain.Policy.Kind.Staged()}
-				if p, is := staged[h.Chain.Policy]; is && h.Index < len(p.Rules[h.Chain.Direction]) {
-					hit.Action = p.Rules[h.Chain.Direction][h.Index].String()
+				p := staged[h.Chain.Policy]
+				if n := slices.Index(p.Written[h.Chain.Direction], h.Index); n >= 0 {
+					hit.Action = p.Rules[h.Chain.Direction][n].String()
 				}
 				stage.Hits = append(stage.Hits, hit)
 			}

@@ -157,7 +157,7 @@ func (e *Enforcer) Counters(ctx context.Context) ([]policy.Counter, error) {
 }
 
 // Trace evaluates the programmed rules for a packet. For rules that almost match, the result has the selectors as the
-// user wrote them and the labels that do not match.
+// user wrote them and the labels that do not match. The indexes of rules are those of the user's objects.
 func (e *Enforcer) Trace(p trace.Packet) trace.Result {
 	r := e.judge.Trace(p)
 	e.mu.Lock()
@@ -176,8 +176,23 @@ func (e *Enforcer) Trace(p trace.Packet) trace.Result {
 			m.Wants = "to " + selects
 		}
 	}
+	for i, m := range r.Near {
+		r.Near[i].Index = e.engine.WrittenIndex(m.Chain, m.Index)
+	}
 	r.Near = slices.Compact(r.Near) // one rule of a policy can be several rules in the kernel
+	for _, s := range r.Stages {
+		for i, h := range s.Hits {
+			s.Hits[i].Index = e.engine.WrittenIndex(h.Chain, h.Index)
+		}
+	}
 	return r
+}
+
+// WrittenIndex converts a policy.Rule.Index to the index of the rule in the user's object.
+func (e *Enforcer) WrittenIndex(chain policy.ChainID, index int) int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.engine.WrittenIndex(chain, index)
 }
 
 // Rules hands over the rules that stand in the kernel, which are not to be changed, nor kept.

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -45,6 +46,7 @@ type ruleForm struct {
 	protocol, notProtocol uint8
 	icmp, notICMP         *ICMPMatch
 	src, dst              peerForm
+	written               int // index in the user's object
 }
 
 // peerForm is one end of a rule.
@@ -185,7 +187,9 @@ func (c *compiler) accounts(field, text string) *selector.Selector {
 func (c *compiler) rules(d Direction, rules []model.Rule, staged bool) []ruleForm {
 	out := make([]ruleForm, len(rules))
 	for i := range rules {
-		out[i] = c.rule(fmt.Sprintf(".spec.%s[%d]", d, i), d, &rules[i], staged)
+		written := cmp.Or(rules[i].Position, i+1) - 1
+		out[i] = c.rule(fmt.Sprintf(".spec.%s[%d]", d, written), d, &rules[i], staged)
+		out[i].written = written
 	}
 	return out
 }

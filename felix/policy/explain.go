@@ -34,6 +34,16 @@ func (e *Engine) ExplainPeer(chain ChainID, index int, addr netip.Addr) (selects
 	return selects, peer.mismatch(name, g)
 }
 
+// WrittenIndex converts a Rule.Index to the index of the rule in the user's object. They differ in Kubernetes policies,
+// where one rule becomes a rule for each peer and protocol.
+func (e *Engine) WrittenIndex(chain ChainID, index int) int {
+	p := e.policies[chain.Policy]
+	if p == nil || p.shown == nil || index >= len(p.shown.rules[chain.Direction]) {
+		return index
+	}
+	return p.shown.rules[chain.Direction][index].written
+}
+
 // describePeer formats the selectors and networks of one end of a rule.
 func describePeer(id model.PolicyID, r *model.EntityRule) string {
 	with := func(noun, text string) string {

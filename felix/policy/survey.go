@@ -20,6 +20,8 @@ type Standing struct {
 	// a staged policy's, what they would do.
 	Holds [2]bool
 	Rules [2][]Action
+	// Written has, for each of Rules, its index in the user's object.
+	Written [2][]int
 }
 
 // Policies lists the policies in force, whether they hold for an endpoint of this node or not, in the
@@ -38,6 +40,7 @@ func (e *Engine) Policies() []Standing {
 		for d, rules := range p.now.rules {
 			for j := range rules {
 				out[i].Rules[d] = append(out[i].Rules[d], rules[j].would)
+				out[i].Written[d] = append(out[i].Written[d], rules[j].written)
 			}
 		}
 	}

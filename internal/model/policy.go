@@ -164,6 +164,9 @@ type Rule struct {
 	// HTTP: the rule looks into requests, which nothing here does. With Allow or Pass it
 	// denies all that the rest of it matches; Deny and Log do not look at HTTP.
 	HTTP bool `json:"HTTP"`
+	// Position is the rule's position in the user's object, from 1. It is set only for Kubernetes policies, whose rules
+	// become one Rule for each peer and protocol. Files of earlier releases do not have it.
+	Position int `json:"Position,omitempty"`
 }
 
 // ICMPMatch matches an ICMP or ICMPv6 message.

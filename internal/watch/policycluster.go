@@ -48,7 +48,7 @@ func (c *checker) clusterPolicy(id model.PolicyID, s *cnpv1alpha2.ClusterNetwork
 			field, p := at(field+".from", j), &r.From[j]
 			b.peer(field, p.Namespaces, p.Pods, nil)
 		}
-		out.Ingress = append(out.Ingress, b.rules(len(r.From), field+".from", func(peer, self model.EntityRule) (source, destination model.EntityRule) {
+		out.Ingress = append(out.Ingress, b.rules(i+1, len(r.From), field+".from", func(peer, self model.EntityRule) (source, destination model.EntityRule) {
 			return peer, self
 		})...)
 	}
@@ -59,7 +59,7 @@ func (c *checker) clusterPolicy(id model.PolicyID, s *cnpv1alpha2.ClusterNetwork
 			field, p := at(field+".to", j), &r.To[j]
 			b.peer(field, p.Namespaces, p.Pods, p)
 		}
-		out.Egress = append(out.Egress, b.rules(len(r.To), field+".to", func(peer, ports model.EntityRule) (source, destination model.EntityRule) {
+		out.Egress = append(out.Egress, b.rules(i+1, len(r.To), field+".to", func(peer, ports model.EntityRule) (source, destination model.EntityRule) {
 			peer.Ports = ports.Ports
 			return model.EntityRule{}, peer
 		})...)
@@ -212,14 +212,14 @@ func (b *clusterRule) peer(field string, namespaces *metav1.LabelSelector, pods 
 
 // rules makes one rule for each peer and protocol. ends says which end the peer is, and which
 // the ports belong to.
-func (b *clusterRule) rules(peers int, field string, ends func(peer, ports model.EntityRule) (source, destination model.EntityRule)) []model.Rule {
+func (b *clusterRule) rules(position, peers int, field string, ends func(peer, ports model.EntityRule) (source, destination model.EntityRule)) []model.Rule {
 	if peers == 0 {
 		b.unknown(field, "is empty; must have at least one peer")
 	}
 	var out []model.Rule
 	ingress := strings.HasSuffix(field, ".from")
 	b.c.allow(field, b.peers, b.protocols, func(peer model.EntityRule, p protocolPorts) {
-		r := model.Rule{Action: b.action, Protocol: p.protocol}
+		r := model.Rule{Action: b.action, Protocol: p.protocol, Position: position}
 		r.Source, r.Destination = ends(peer, model.EntityRule{Ports: p.ports})
 		if !ingress && len(p.ports) > 0 && p.ports[0].Name != "" && peer.Selector == "" {
 			b.unknown(field, "uses a named port with peers that have none; destinationNamedPort works only with namespaces and pods")
@@ -233,5 +233,5 @@ func (b *clusterRule) rules(peers int, field string, ends func(peer, ports model
 	case b.action == model.RuleAllow:
 		return nil
 	}
-	return []model.Rule{{Action: model.RuleDeny}}
+	return []model.Rule{{Action: model.RuleDeny, Position: position}}
 }

@@ -88,14 +88,14 @@ func (c *checker) kubernetesPolicy(id model.PolicyID, s *networkingv1.NetworkPol
 	for i := range s.Ingress {
 		field, r := at(".spec.ingress", i), &s.Ingress[i]
 		c.allow(field, c.kubernetesPeers(field+".from", r.From), c.kubernetesPorts(field+".ports", r.Ports), func(peer model.EntityRule, p protocolPorts) {
-			out.Ingress = append(out.Ingress, model.Rule{Action: model.RuleAllow, Protocol: p.protocol, Source: peer, Destination: model.EntityRule{Ports: p.ports}})
+			out.Ingress = append(out.Ingress, model.Rule{Action: model.RuleAllow, Protocol: p.protocol, Source: peer, Destination: model.EntityRule{Ports: p.ports}, Position: i + 1})
 		})
 	}
 	for i := range s.Egress {
 		field, r := at(".spec.egress", i), &s.Egress[i]
 		c.allow(field, c.kubernetesPeers(field+".to", r.To), c.kubernetesPorts(field+".ports", r.Ports), func(peer model.EntityRule, p protocolPorts) {
 			peer.Ports = p.ports
-			out.Egress = append(out.Egress, model.Rule{Action: model.RuleAllow, Protocol: p.protocol, Destination: peer})
+			out.Egress = append(out.Egress, model.Rule{Action: model.RuleAllow, Protocol: p.protocol, Destination: peer, Position: i + 1})
 		})
 	}
 	return out
