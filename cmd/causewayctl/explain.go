@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"net/url"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/release"
 	"github.com/causeway-net/causeway/internal/status"
@@ -28,7 +30,8 @@ func explainCommand(c *cluster) *cobra.Command {
 routes, tunnels, policies, firewall rules and MTUs. No packet is sent.
 
 A and B are pods (NAMESPACE/NAME), nodes or addresses, and B may be a Service. Without a port, an ICMP echo request
-is traced, or the first port of a Service.
+is traced, or the first port of a Service. If A is outside the cluster and B is a Service or one of its addresses, the
+trace starts at the nodes that advertise the address. The last step checks that B listens on the port.
 
 On a node, only that node is checked. kubectl causeway explain checks every node on the path. Segments that no node
 can inspect, such as routers, are shown as "not checked".`,
@@ -97,17 +100,41 @@ func (n *oneNode) Find(ctx context.Context, name string) (explain.Place, error) 
 }
 
 func (n *oneNode) Hop(ctx context.Context, node string, q explain.HopRequest) (*explain.Hop, error) {
-	if n.name == "" {
-		st, err := status.Fetch(ctx, n.socket)
-		if err != nil {
-			return nil, err
-		}
-		n.name = st.Node
+	if err := n.readName(ctx); err != nil {
+		return nil, err
 	}
 	if node != n.name {
-		return nil, errors.New("not queried; run kubectl causeway explain to include other nodes")
+		return nil, errors.New(notQueried)
 	}
 	return status.FetchHop(ctx, n.socket, q.Values())
+}
+
+const notQueried = "not queried; run kubectl causeway explain to include other nodes"
+
+func (n *oneNode) readName(ctx context.Context) error {
+	if n.name != "" {
+		return nil
+	}
+	st, err := status.Fetch(ctx, n.socket)
+	if err == nil {
+		n.name = st.Node
+	}
+	return err
+}
+
+func (n *oneNode) Advertisements(ctx context.Context, a netip.Addr) (explain.Advertisements, error) {
+	if err := n.readName(ctx); err != nil {
+		return explain.Advertisements{}, err
+	}
+	list, err := status.FetchRoutes(ctx, n.socket, routeValues("", []string{a.String()}))
+	return explain.Advertisements{
+		Routes: map[string][]model.RouteReasons{n.name: list.Routes}, Unreachable: map[string]string{"other than " + n.name: notQueried},
+	}, err
+}
+
+// WhyNotAdvertised returns nothing, because an agent finds a Service only by its name.
+func (n *oneNode) WhyNotAdvertised(context.Context, netip.Addr) (string, map[string]string) {
+	return "", nil
 }
 
 // printExplained prints the findings for each path, followed by all of its steps.

@@ -58,7 +58,7 @@ func TestExplain(t *testing.T) {
 			"request | a | route | passes | 10.1.0.8/29 via 192.0.2.2 dev eth0", "request | b | route | passes", "request | b | policy | stops | workload ingress",
 		},
 		"explain shop/web shop/lost": {
-			"ping 10.1.0.1 > 10.1.0.17: passes all checked steps", "DIRECTION", "request | a | route | passes", "request | - | - | not checked | node gone: no agent answers",
+			"ping 10.1.0.1 > 10.1.0.17: uncertain: node gone: no agent answers", "DIRECTION", "request | a | route | passes", "request | - | - | not checked | node gone: no agent answers",
 			"reply | a | route | passes", "reply | a | to | passes | Pod shop/web",
 		},
 	} {

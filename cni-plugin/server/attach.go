@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/podns"
 )
 
 // add attaches a pod. Each step is durable or visible in the kernel before the next one
@@ -69,6 +70,7 @@ func (s *Server) add(ctx context.Context, r *request) (_ []byte, err error) {
 	if ep.NetNSInode, err = r.inode(); err != nil {
 		return nil, err
 	}
+	ep.NetNSHandle = podns.Handle(r.ns)
 	u.ep = ep
 	wired := time.Now()
 	if err := s.IPAM.Wired(ctx, ep); err != nil {

@@ -65,7 +65,7 @@ func (d *Diagnostics) AddHandlers(to *status.Config) {
 	host := d.cfg.Host
 	node := hop.New(hop.Config{
 		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables,
-		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables,
+		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables, Attached: host.Endpoints,
 	})
 	to.Policy, to.Explain, to.Denied, to.Hop, to.Find = d.Policies, d.Trace, d.Denied, node.Evaluate, node.Find
 }

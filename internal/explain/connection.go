@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,10 @@ type Place struct {
 	Endpoints []netip.Addr `json:"endpoints,omitempty"`
 	// Unserved explains why a Service has no usable backend. It is nil if there is one, or if that is unknown.
 	Unserved *Step `json:"unserved,omitempty"`
+	// External has the LoadBalancer addresses and external IPs of a Service, which a client outside the cluster uses.
+	External []netip.Addr `json:"external,omitempty"`
+	// Pending is set for a LoadBalancer Service that has no such address yet.
+	Pending bool `json:"pending,omitempty"`
 }
 
 // Port is a port of a Service.
@@ -80,6 +85,9 @@ func TraceConnection(ctx context.Context, f Fabric, c Connection) ([]*Answer, er
 	if err := c.setDefaults(to); err != nil {
 		return nil, err
 	}
+	if from.Node == "" && len(to.External) > 0 {
+		to.Addresses = to.External
+	}
 	var out []*Answer
 	for _, v6 := range []bool{false, true} {
 		a, b := ofFamily(from, v6), ofFamily(to, v6)
@@ -100,7 +108,7 @@ func TraceConnection(ctx context.Context, f Fabric, c Connection) ([]*Answer, er
 			return nil, err
 		}
 		if len(to.Ports) > 0 {
-			answer.checkService(from.Node, to)
+			answer.checkService(cmp.Or(from.Node, answer.Trips[0].Entry), to)
 		}
 		out = append(out, answer)
 	}
@@ -113,20 +121,50 @@ func TraceConnection(ctx context.Context, f Fabric, c Connection) ([]*Answer, er
 // checkService compares the traced paths with the Service's endpoints. If no rule translated the Service address, the
 // trace followed ordinary routes, which is misleading. It is then replaced by one step with the cause.
 func (a *Answer) checkService(node string, service Place) {
-	if a.Trips[0].Request.To != a.To {
-		for i := range a.Trips {
-			a.Trips[i].Request.flagStaleBackend(node, service)
+	if node == "" { // no node advertises the address
+		if service.Pending {
+			h := &Hop{}
+			h.Stop(PlaceService, "kubectl causeway service "+strings.TrimPrefix(service.Name, "Service ")+" shows why", "%s has no LoadBalancer address yet", service.Name)
+			a.Trips[0].Request.Legs = slices.Insert(a.Trips[0].Request.Legs, 0, Leg{Hop: h})
+			a.Verdict, a.Trips[0].Request.Verdict = Stops, Stops
 		}
-		a.Verdict = ofBackends(a.Trips)
 		return
 	}
-	h := &Hop{Node: node}
-	if service.Unserved != nil {
-		h.Steps = []Step{*service.Unserved}
-	} else {
-		h.Stop("Service", "check that kube-proxy runs on this node, and read its log", "no kube-proxy rule forwards the packet to a pod of %s", service.Name)
+	for i := range a.Trips {
+		t := &a.Trips[i]
+		at, first := cmp.Or(t.Entry, node), t.Request.firstHop()
+		switch {
+		case t.Request.To != a.To:
+			t.Request.flagStaleBackend(at, service)
+		case service.Unserved != nil:
+			t.replace(&Hop{Node: at, Steps: []Step{*service.Unserved}})
+		case first != nil && !slices.ContainsFunc(first.Steps, func(s Step) bool { return s.Place == PlaceService }):
+			t.untranslated(at, service.Name)
+		}
 	}
-	a.Verdict, a.Trips = Stops, []Trip{{Request: &Path{Packet: a.Packet, Verdict: Stops, Legs: []Leg{{Hop: h}}}}}
+	a.Verdict = ofBackends(a.Trips)
+}
+
+// firstHop returns the result of the first node that was queried, or nil.
+func (w *Path) firstHop() *Hop {
+	for _, l := range w.Legs {
+		if l.Hop != nil && l.Hop.Node != "" {
+			return l.Hop
+		}
+	}
+	return nil
+}
+
+// replace replaces the trip by one hop that drops the packet.
+func (t *Trip) replace(h *Hop) {
+	t.Request, t.Reply = &Path{Packet: t.Request.Packet, Verdict: Stops, Legs: []Leg{{Hop: h}}}, nil
+}
+
+// untranslated replaces the trip by the finding that the node has no rule for a Service.
+func (t *Trip) untranslated(node, service string) {
+	h := &Hop{Node: node}
+	h.Stop(PlaceService, "check that kube-proxy runs on this node, and that the Service has this port", "no kube-proxy rule forwards the packet to a pod of %s", service)
+	t.replace(h)
 }
 
 // flagStaleBackend adds a warning if kube-proxy's rules lead to a pod that is no longer an endpoint of the Service.

@@ -78,7 +78,16 @@ type Hop struct {
 	// neither is set.
 	End  string `json:"end,omitempty"`
 	Next *Next  `json:"next,omitempty"`
+	// Unchecked is set if the node cannot check that the recipient listens on the port. It has the reason, and does not
+	// affect the verdict.
+	Unchecked string `json:"unchecked,omitempty"`
 }
+
+// Values of Step.Place that this package evaluates.
+const (
+	PlaceService = "Service"
+	PlaceSocket  = "socket"
+)
 
 // Next is the next hop of a forwarded packet.
 type Next struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 )
 
 // Fabric provides access to the nodes.
@@ -22,12 +23,17 @@ type Answer struct {
 	// Trips has one entry, or one for each traced backend of a Service. More counts the backends that were not traced.
 	Trips []Trip `json:"trips"`
 	More  int    `json:"more,omitempty"`
+	// Entries are the nodes that advertise the destination to a client outside the cluster. The first maxEntries of them
+	// have trips.
+	Entries []string `json:"entries,omitempty"`
 }
 
 // Trip has the paths of the first packet and of the reply. Back is nil if the first packet does not arrive.
 type Trip struct {
 	Request *Path `json:"there"`
 	Reply   *Path `json:"back,omitempty"`
+	// Entry is the node of Answer.Entries at which the trip starts, or empty.
+	Entry string `json:"entry,omitempty"`
 }
 
 // Verdict returns the worse verdict of the two paths.
@@ -54,6 +60,8 @@ type Leg struct {
 	Hop       *Hop   `json:"hop,omitempty"`
 	Tunnel    *Path  `json:"tunnel,omitempty"`
 	Unchecked string `json:"unseen,omitempty"`
+	// Unreachable is set if the segment is a node whose agent could not be queried.
+	Unreachable bool `json:"unreachable,omitempty"`
 }
 
 // maxBackends is the maximum number of backends of a Service that are traced.
@@ -61,40 +69,50 @@ const maxBackends = 5
 
 // Follow traces a connection through the nodes on its path. node is the source node, or empty for an external source.
 func Follow(ctx context.Context, f Fabric, node string, p Packet) (*Answer, error) {
-	out := &Answer{Packet: p}
-	w := newWalk(f)
+	s := start{node: node, limit: maxBackends}
 	if node == "" {
 		to, err := f.Find(ctx, p.To.String())
 		if err != nil {
 			return nil, err
 		}
 		if to.Node == "" {
-			return nil, fmt.Errorf("neither %s nor %s is on a node of the cluster, so there is nothing to trace", p.From, p.To)
+			return followAdvertised(ctx, f, p)
 		}
-		node, w.outside = to.Node, true
+		s.node, s.outside = to.Node, true
 	}
-	q := HopRequest{Packet: p}
-	first, err := w.query(ctx, node, q)
+	first, err := f.Hop(ctx, s.node, HopRequest{Packet: p})
 	if err != nil {
-		return nil, fmt.Errorf("query the first node, %s: %w", node, err)
+		return nil, fmt.Errorf("query the first node, %s: %w", s.node, err)
 	}
-	if len(first.Backends) == 0 {
-		w.first = first
-		out.Trips = []Trip{w.trip(ctx, node, q)}
-		out.Verdict = out.Trips[0].Verdict()
-		return out, nil
-	}
-	for i, to := range first.Backends {
-		if i == maxBackends {
-			out.More = len(first.Backends) - i
+	s.first = first
+	out := &Answer{Packet: p}
+	out.follow(ctx, f, s)
+	return out, nil
+}
+
+// start is the first node of a connection.
+type start struct {
+	node    string
+	outside bool // the source is outside the cluster
+	first   *Hop // result of the node, if already fetched
+	// limit is the number of backends to trace, and offset is the index of the first.
+	limit, offset int
+}
+
+// follow adds a trip for each backend, or one trip if no node translates the destination.
+func (a *Answer) follow(ctx context.Context, f Fabric, s start) {
+	q := HopRequest{Packet: a.Packet}
+	known := map[nodeRequest]*Hop{{s.node, q}: s.first}
+	for i := 0; ; i++ {
+		w := newWalk(f)
+		w.outside, w.known, w.pick = s.outside, known, s.offset+i
+		a.Trips = append(a.Trips, w.trip(ctx, s.node, q))
+		if left := w.service.backends - (i + 1); left <= 0 || i+1 == s.limit {
+			a.More = max(a.More, left)
 			break
 		}
-		q := HopRequest{Packet: p, First: netip.AddrPortFrom(p.To, p.Port)}
-		q.To, q.Port = to.Addr(), to.Port()
-		out.Trips = append(out.Trips, newWalk(f).trip(ctx, node, q))
 	}
-	out.Verdict = ofBackends(out.Trips)
-	return out, nil
+	a.Verdict = ofBackends(a.Trips)
 }
 
 // ofBackends returns the common verdict of all backends of a Service, or Unknown if they differ.
@@ -112,10 +130,27 @@ func ofBackends(trips []Trip) Verdict {
 type walk struct {
 	f       Fabric
 	outside bool // the source is outside the cluster
-	first   *Hop // result of the first node, if already fetched
+	// known has the results that the trips of one connection share.
+	known   map[nodeRequest]*Hop
+	pick    int // index of the backend to trace
+	service translation
 	// sources maps a node and a SNAT address to the original source address.
 	sources   map[source]netip.Addr
 	untracked map[string]bool // nodes on which the connection bypasses conntrack
+}
+
+type nodeRequest struct {
+	node string
+	q    HopRequest
+}
+
+// translation is the DNAT of a Service address.
+type translation struct {
+	node        string // empty if no node translates the destination
+	address     netip.AddrPort
+	backends    int
+	masqueraded bool
+	reversed    bool // the reply has passed the node
 }
 
 type source struct {
@@ -124,7 +159,7 @@ type source struct {
 }
 
 func newWalk(f Fabric) *walk {
-	return &walk{f: f, sources: map[source]netip.Addr{}, untracked: map[string]bool{}}
+	return &walk{f: f, known: map[nodeRequest]*Hop{}, sources: map[source]netip.Addr{}, untracked: map[string]bool{}}
 }
 
 func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, error) {
@@ -137,17 +172,21 @@ func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, erro
 		}
 		q.Reply = !w.untracked[node]
 	}
-	h, err := w.first, error(nil)
-	if w.first = nil; h == nil {
+	h, err := w.known[nodeRequest{node, q}], error(nil)
+	if h == nil {
 		h, err = w.f.Hop(ctx, node, q)
 	}
 	if err != nil {
 		return nil, err
 	}
+	if len(h.Backends) > 0 {
+		w.known[nodeRequest{node, q}] = h
+	}
 	if !q.Reply {
 		w.untracked[node] = w.untracked[node] || h.Untracked
 		if h.Source.IsValid() {
 			w.sources[source{node, h.Source}] = q.From
+			w.service.masqueraded = w.service.masqueraded || node == w.service.node
 		}
 	}
 	return h, nil
@@ -164,7 +203,37 @@ func (w *walk) trip(ctx context.Context, node string, q HopRequest) Trip {
 		From: end.packet.To, To: end.packet.From, Protocol: q.Protocol, Port: end.packet.FromPort, FromPort: end.packet.Port,
 	}}
 	t.Reply, _ = w.tracePath(ctx, end.node, back)
+	w.checkReversed(t.Reply, end)
 	return t
+}
+
+// checkReversed stops a reply that bypasses the node that translated the request. The client does not accept it,
+// because its source is not the address that the client connected to.
+func (w *walk) checkReversed(reply *Path, backend end) {
+	s := w.service
+	if s.node == "" || s.reversed || s.masqueraded || reply.Verdict == Stops || slices.ContainsFunc(reply.Legs, func(l Leg) bool { return l.Unreachable }) {
+		return
+	}
+	h := &Hop{Node: backend.node}
+	h.Stop(PlaceService, "connect to the Service's cluster IP, or set externalTrafficPolicy: Cluster",
+		"the reply bypasses %s, which translated %s without masquerading: the client ignores a reply from %s", s.node, s.address, backend.packet.To)
+	reply.Legs, reply.Verdict = append(reply.Legs, Leg{Hop: h}), Stops
+}
+
+// selectBackend returns the request for one of the backends that a node reported.
+func (w *walk) selectBackend(out *Path, node string, q HopRequest, backends []netip.AddrPort) HopRequest {
+	to := backends[w.pick%len(backends)]
+	q.First = netip.AddrPortFrom(q.To, q.Port)
+	q.To, q.Port = to.Addr(), to.Port()
+	if w.service.node != "" {
+		out.addUnchecked("%s translates %s again; only %s is traced", node, q.First, to)
+		return q
+	}
+	w.service = translation{node: node, address: q.First, backends: len(backends)}
+	if !slices.ContainsFunc(out.Legs, func(l Leg) bool { return l.Hop != nil }) {
+		out.Packet = q.Packet
+	}
+	return q
 }
 
 // end is the last node of a path, with the packet after any NAT.
@@ -187,16 +256,14 @@ func (w *walk) tracePath(ctx context.Context, node string, q HopRequest) (*Path,
 	for range maxHops {
 		h, err := w.query(ctx, node, q)
 		if err != nil {
-			out.addUnchecked("node %s: %v", node, err)
+			out.addUnreachable(node, err.Error())
 			if node, q = w.skipToDestination(ctx, node, q); node == "" {
 				return out, last
 			}
 			continue
 		}
-		if len(h.Backends) > 0 { // a node other than the source translates the Service address
-			out.addUnchecked("%s forwards the packet to one of %d backends of %s; only the first is traced", node, len(h.Backends), q.To)
-			q.First = netip.AddrPortFrom(q.To, q.Port)
-			q.To, q.Port = h.Backends[0].Addr(), h.Backends[0].Port()
+		if len(h.Backends) > 0 {
+			q = w.selectBackend(out, node, q, h.Backends)
 			continue
 		}
 		routed := len(out.Legs) > 0 && out.Legs[len(out.Legs)-1].Unchecked != ""
@@ -204,6 +271,9 @@ func (w *walk) tracePath(ctx context.Context, node string, q HopRequest) (*Path,
 		size.hop(h, routed)
 		if h.Source.IsValid() {
 			q.From = h.Source
+		}
+		if q.Reply && node == w.service.node {
+			q.From, q.FromPort, w.service.reversed = w.service.address.Addr(), w.service.address.Port(), true
 		}
 		last = end{node, q.Packet}
 		if h.Next == nil || out.Verdict == Stops {
@@ -222,6 +292,12 @@ func (w *walk) tracePath(ctx context.Context, node string, q HopRequest) (*Path,
 // addUnchecked appends a segment that no node can inspect.
 func (w *Path) addUnchecked(format string, args ...any) {
 	w.Legs, w.Verdict = append(w.Legs, Leg{Unchecked: fmt.Sprintf(format, args...)}), worst(w.Verdict, Unknown)
+}
+
+// addUnreachable appends a node whose agent could not be queried.
+func (w *Path) addUnreachable(node, why string) {
+	w.addUnchecked("node %s: %s", node, why)
+	w.Legs[len(w.Legs)-1].Unreachable = true
 }
 
 // next returns the next node and the request for it. The node is empty if the trace cannot continue.
@@ -251,6 +327,11 @@ func (w *walk) next(ctx context.Context, out *Path, size *pathMTU, h *Hop, q Hop
 // skipToDestination continues at the destination's node after a segment that cannot be checked.
 func (w *walk) skipToDestination(ctx context.Context, from string, q HopRequest) (string, HopRequest) {
 	q.At, q.Tunnel = netip.Addr{}, ""
+	for s := range w.sources { // Find does not know every address that a node masquerades to
+		if q.Reply && s.addr == q.To && s.node != from {
+			return s.node, q
+		}
+	}
 	to, err := w.f.Find(ctx, q.To.String())
 	if err != nil || to.Node == from {
 		return "", q

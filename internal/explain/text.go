@@ -1,8 +1,8 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 )
@@ -36,11 +36,7 @@ type Line struct {
 
 // Text formats the answer for display.
 func (a *Answer) Text() Text {
-	out := Text{Connection: a.Packet.String(), Verdict: a.Verdict, More: a.More}
-	out.Summary = map[Verdict]string{Passes: "arrives", Stops: "does not arrive", Unknown: "passes all checked steps"}[a.Verdict]
-	if a.Verdict == Unknown && slices.ContainsFunc(a.Trips, func(t Trip) bool { return t.Verdict() == Stops }) {
-		out.Summary = "depends on the selected backend"
-	}
+	out := Text{Connection: a.Packet.String(), Verdict: a.Verdict, Summary: a.headline(), More: a.More}
 	for i := range a.Trips {
 		var l Lines
 		l.add("request", a.Trips[i].Request)
@@ -48,6 +44,14 @@ func (a *Answer) Text() Text {
 		out.Trips = append(out.Trips, l)
 	}
 	return out
+}
+
+// onNode prefixes a finding with its node, if it has one.
+func onNode(on, node, text string) string {
+	if node == "" {
+		return text
+	}
+	return on + " " + node + " " + text
 }
 
 func (l *Lines) add(name string, way *Path) {
@@ -73,7 +77,7 @@ func (l *Lines) addFindings(way *Path) {
 			if s.Remedy != "" {
 				text += ". Remedy: " + s.Remedy
 			}
-			l.Troubles = append(l.Troubles, fmt.Sprintf("On %s %s", leg.Hop.Node, text))
+			l.Troubles = append(l.Troubles, onNode("On", leg.Hop.Node, text))
 		}
 	}
 	if way.Lost != "" {
@@ -90,7 +94,10 @@ func (l *Lines) addSteps(name string, way *Path) {
 			l.Steps = append(l.Steps, Line{name, "-", "-", "not checked", leg.Unchecked})
 		default:
 			for _, s := range leg.Hop.Steps {
-				l.Steps = append(l.Steps, Line{name, leg.Hop.Node, s.Place, string(s.Verdict), s.What})
+				l.Steps = append(l.Steps, Line{name, cmp.Or(leg.Hop.Node, "-"), s.Place, string(s.Verdict), s.What})
+			}
+			if leg.Hop.Unchecked != "" {
+				l.Steps = append(l.Steps, Line{name, leg.Hop.Node, PlaceSocket, "not checked", leg.Hop.Unchecked})
 			}
 			if leg.Hop.End != "" {
 				l.Steps = append(l.Steps, Line{name, leg.Hop.Node, "to", string(leg.Hop.Verdict()), strings.TrimSpace(leg.Hop.End)})

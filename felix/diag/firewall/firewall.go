@@ -22,6 +22,10 @@ import (
 type Finding struct {
 	Where string // "table inet firewalld, chain filter_FORWARD"
 	Drops bool   // false if the result depends on an unsupported match or an unspecified packet field
+	// Refusal is set if a rule of kube-proxy certainly drops the packet.
+	Refusal Refusal
+	// BeforeDNAT is set if the chain sees the destination before it is translated.
+	BeforeDNAT bool
 }
 
 // Rules holds the host firewall's chains for forwarded, incoming and outgoing packets.
@@ -33,6 +37,9 @@ type Rules struct {
 	allHooks bool // includes prerouting and postrouting
 	// tables has the nftables tables that contain chains, by family and name.
 	tables map[[2]string]bool
+	// nat has the native nftables base chains of type nat, without kube-proxy's. Translate reads their rules.
+	nat      []nft.Chain
+	proxyNAT []*chain // kube-proxy's base chains of type nat
 
 	// Returned is set if our iptables rules return, rather than accept, packets from pods to the host.
 	Returned bool
@@ -40,6 +47,8 @@ type Rules struct {
 	NoHostEndpoints bool
 	// Established evaluates packets with conntrack state established instead of new.
 	Established bool
+	// Masqueraded is set if the packet has kube-proxy's masquerade mark.
+	Masqueraded bool
 	// ReturnInterface is the interface of the route to the packet's source, or empty if unknown.
 	ReturnInterface string
 }
@@ -50,6 +59,7 @@ type chain struct {
 	Prio                int
 	program             string // such as iptables-nft; empty for a native nftables chain
 	rules               [][]statement
+	load                func() error // reads rules on first use; nil once they are read
 }
 
 // statement is a statement of a rule in the form of libnftables-json(5).
@@ -62,6 +72,11 @@ func (c *chain) sibling(name string) [4]string { return [4]string{c.program, c.F
 func (c *chain) beforeDNAT() bool {
 	const dstnat = -100 // NF_IP_PRI_NAT_DST, linux/netfilter_ipv4.h
 	return (c.Hook == "prerouting" || c.Hook == "output") && c.Prio < dstnat
+}
+
+// sees reports whether a base chain is on the hook, for the packet's IP family.
+func (c *chain) sees(hook string, p *trace.Packet) bool {
+	return c.Hook == hook && c.Family != map[bool]string{true: "ip6", false: "ip"}[p.Src.Is4()]
 }
 
 func (c *chain) String() string {
@@ -79,6 +94,7 @@ func Read(ctx context.Context, own ...string) (*Rules, error) {
 }
 
 // ReadAllHooks is like Read for one IP family, but includes prerouting, postrouting and the raw and mangle tables.
+// It also includes kube-proxy's nftables table, which is read on demand: use the result in the same network namespace.
 func ReadAllHooks(ctx context.Context, v6 bool, own ...string) (*Rules, error) {
 	r := &Rules{chains: map[[4]string]*chain{}, allHooks: true}
 	family := iptables.IPv4
@@ -103,8 +119,15 @@ func (r *Rules) read(ctx context.Context, families []iptables.Family, of []iptab
 	if err := r.readIPTables(ctx, families, of); err != nil {
 		return err
 	}
+	if r.allHooks {
+		r.addKubeProxy(chains)
+		own = append(slices.Clone(own), kubeProxyTable)
+	}
 	tables := map[nft.Table]bool{}
 	for _, c := range chains {
+		if c.Type == "nat" && !slices.Contains(own, c.Table.Name) && !r.byIPTables(newChain(c)) {
+			r.nat = append(r.nat, c)
+		}
 		routed := c.Hook == "forward" || c.Hook == "input" || c.Hook == "output"
 		looked := c.Type == "filter" && (routed || r.allHooks && (c.Hook == "prerouting" || c.Hook == "postrouting")) && !slices.Contains(own, c.Table.Name)
 		if looked && !r.byIPTables(newChain(c)) {
@@ -138,7 +161,7 @@ func (r *Rules) Evaluate(p trace.Packet) []Finding {
 	var out []Finding
 	for _, hook := range r.hooksOf(p) {
 		for _, c := range r.bases {
-			if c.Hook != hook || p.Src.Is4() && c.Family == "ip6" || p.Src.Is6() && c.Family == "ip" {
+			if !c.sees(hook, &p) {
 				continue
 			}
 			at := p
@@ -147,7 +170,11 @@ func (r *Rules) Evaluate(p trace.Packet) []Finding {
 			}
 			w := walk{rules: r, pkt: &at}
 			if end, sure := w.evaluate(c); end == drops || !sure {
-				out = append(out, Finding{Where: c.String(), Drops: sure})
+				f := Finding{Where: c.String(), Drops: sure, BeforeDNAT: c.beforeDNAT()}
+				if sure {
+					f.Refusal = w.refusal
+				}
+				out = append(out, f)
 			}
 		}
 	}

@@ -234,7 +234,7 @@ TCP  [fd96:0000:0000:0000:0000:0000:0000:0001]:0050 rr
 		{6, "10.96.0.1:80", "[10.245.0.1:8080 10.245.1.2:8080]"}, {17, "10.96.0.1:80", "[]"}, {6, "10.96.0.1:81", "[]"}, {6, "[fd96::1]:80", "[[fd00::1]:81]"},
 	} {
 		to := netip.MustParseAddrPort(c.to)
-		if got := fmt.Sprint(parseIPVS(list, trace.Packet{Protocol: c.protocol, Dst: to.Addr(), DstPort: to.Port()})); got != c.want {
+		if got, _ := parseIPVS(list, trace.Packet{Protocol: c.protocol, Dst: to.Addr(), DstPort: to.Port()}); fmt.Sprint(got) != c.want {
 			t.Errorf("%d %s: %s, want %s", c.protocol, c.to, got, c.want)
 		}
 	}

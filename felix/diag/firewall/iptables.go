@@ -16,7 +16,7 @@ import (
 var hooks = map[string]string{"INPUT": "input", "FORWARD": "forward", "OUTPUT": "output", "PREROUTING": "prerouting", "POSTROUTING": "postrouting"}
 
 // priorities has the hook priorities of the tables that run before filter (linux/netfilter_ipv4.h).
-var priorities = map[iptables.Table]int{iptables.Raw: -300, iptables.Mangle: -150}
+var priorities = map[iptables.Table]int{iptables.Raw: -300, iptables.Mangle: -150, iptables.NAT: -100}
 
 // readIPTables adds the given tables of both iptables backends, because a packet traverses both.
 func (r *Rules) readIPTables(ctx context.Context, families []iptables.Family, tables []iptables.Table) error {
@@ -55,7 +55,7 @@ func (r *Rules) readTable(ctx context.Context, cache optionCache, f iptables.Fam
 	for name, s := range saved {
 		c := &chain{Family: family, Table: string(t), Name: name, program: program, Hook: hooks[name], Prio: priorities[t], Policy: strings.ToLower(s.Default)}
 		for _, rule := range s.Rules {
-			c.rules = append(c.rules, cache.translate(family, rule))
+			c.rules = append(c.rules, cache.translate(family, name, rule))
 		}
 		r.chains[c.sibling(name)] = c
 		if c.Hook != "" {
@@ -66,23 +66,24 @@ func (r *Rules) readTable(ctx context.Context, cache optionCache, f iptables.Fam
 }
 
 // plainModules are the match modules that have no effect apart from their options.
-var plainModules = []string{"addrtype", "comment", "conntrack", "multiport", "state", "tcp", "udp"}
+var plainModules = []string{"addrtype", "comment", "conntrack", "mark", "multiport", "nfacct", "recent", "sctp", "set", "state", "statistic", "tcp", "udp"}
 
 // nonTerminating are the targets after which evaluation continues with the next rule.
 var nonTerminating = []string{"LOG", "NFLOG", "MARK", "CONNMARK", "SET", "TRACE", "ULOG", "AUDIT"}
 
 // option is one option of an iptables rule, with its value.
 type option struct {
-	family, name, value string
-	not, ours           bool
+	family, module, name, value string
+	not, ours                   bool
+	service                     bool // the rule is in one of kube-proxy's chains of a Service or an endpoint
 }
 
 // optionCache holds translated options. In large rulesets most rules differ only in their addresses.
 type optionCache map[option][]statement
 
 // translate converts an iptables rule to nftables statements.
-func (s optionCache) translate(family string, r iptables.SavedRule) (out []statement) {
-	o := option{family: family, ours: r.Ours}
+func (s optionCache) translate(family, chain string, r iptables.SavedRule) (out []statement) {
+	o := option{family: family, ours: r.Ours, service: isServiceChain(chain)}
 	for i := 0; i < len(r.Args); i++ {
 		o.name, o.value = r.Args[i], ""
 		if o.name == "!" {
@@ -91,6 +92,14 @@ func (s optionCache) translate(family string, r iptables.SavedRule) (out []state
 		}
 		if o.name == "-j" && i+1 < len(r.Args) && r.Args[i+1] == "DNAT" {
 			return append(out, dnat(r.Args[i+2:]))
+		}
+		if o.name == "--match-set" && i+2 < len(r.Args) {
+			out = append(out, statement{"ipset": fmt.Appendf(nil, `{"set": %q, "flags": %q, "not": %t}`, r.Args[i+1], r.Args[i+2], o.not)})
+			i, o.not = i+2, false
+			continue
+		}
+		if o.name == "-m" && i+1 < len(r.Args) {
+			o.module = r.Args[i+1]
 		}
 		if i+1 < len(r.Args) && o.name != "--comment" {
 			o.value = r.Args[i+1]
@@ -128,7 +137,9 @@ func dnat(options []string) statement {
 
 // takesValue reports whether the option is supported and consumes the next argument.
 func (o option) takesValue() bool {
-	return slices.Contains([]string{"-i", "-o", "-s", "-d", "-p", "--dport", "--dports", "--ctstate", "--state", "--dst-type", "--comment", "-m"}, o.name)
+	return slices.Contains([]string{
+		"-i", "-o", "-s", "-d", "-p", "--dport", "--dports", "--ctstate", "--state", "--dst-type", "--src-type", "--comment", "-m", "--mark", "--nfacct-name",
+	}, o.name)
 }
 
 // statements converts the option to nftables statements.
@@ -147,6 +158,13 @@ func (o option) statements() (out []statement) {
 		return object{"payload": object{"protocol": protocol, "field": field}}
 	}
 	list := func(values string) any { return object{"set": strings.Split(strings.ToLower(values), ",")} }
+	if o.service && (o.module == "statistic" || o.module == "recent") && o.name != "-j" {
+		// kube-proxy selects an endpoint at random, or by session affinity. --set only records the client.
+		if o.name == "--mode" || o.name == "--rcheck" {
+			add("choice", nil)
+		}
+		return out
+	}
 	switch o.name {
 	case "-i", "-o":
 		match(meta(map[string]string{"-i": "iifname", "-o": "oifname"}[o.name]), strings.Replace(o.value, "+", "*", 1))
@@ -163,9 +181,11 @@ func (o option) statements() (out []statement) {
 		}
 	case "--ctstate", "--state":
 		match(object{"ct": object{"key": "state"}}, list(o.value))
-	case "--dst-type":
-		match(object{"fib": object{"result": "type", "flags": []string{"daddr"}}}, strings.ToLower(o.value))
-	case "--comment":
+	case "--dst-type", "--src-type":
+		match(object{"fib": object{"result": "type", "flags": map[string]string{"--dst-type": "daddr", "--src-type": "saddr"}[o.name]}}, list(o.value))
+	case "--mark":
+		add("mark", nil)
+	case "--comment", "--nfacct-name":
 	case "-m":
 		if !slices.Contains(plainModules, o.value) {
 			add(o.value, nil)

@@ -60,6 +60,11 @@ func decodeTable(conn *nft.Conn, t nft.Table) (out []*chain, err error) {
 	if err != nil {
 		return nil, err
 	}
+	return out, decodeRules(conn, t, "", sets, byName)
+}
+
+// decodeRules appends the rules of the named chain, or of all chains if the name is empty, to the chains in byName.
+func decodeRules(conn *nft.Conn, t nft.Table, name string, sets map[string]nft.Set, byName map[string]*chain) error {
 	var failed error
 	anonymous := func(name string) (nft.Set, []nft.Element) {
 		if sets[name].Flags&unix.NFT_SET_ANONYMOUS == 0 || failed != nil {
@@ -69,8 +74,8 @@ func decodeTable(conn *nft.Conn, t nft.Table) (out []*chain, err error) {
 		elements, failed = conn.Elements(t, name)
 		return sets[name], elements
 	}
-	err = conn.Rules(t, "", func(rule nft.Rule) {
-		d := decoder{family: t.Family, anonymous: anonymous, registers: map[uint32]operand{}}
+	err := conn.Rules(t, name, func(rule nft.Rule) {
+		d := decoder{family: t.Family, anonymous: anonymous, registers: map[uint32]operand{}, proxy: t.Name == kubeProxyTable}
 		for e := range rule.Exprs() {
 			d.decode(e.Name, e.Attrs())
 		}
@@ -78,7 +83,7 @@ func decodeTable(conn *nft.Conn, t nft.Table) (out []*chain, err error) {
 			c.rules = append(c.rules, d.out)
 		}
 	})
-	return out, errors.Join(err, failed)
+	return errors.Join(err, failed)
 }
 
 type object = map[string]any
@@ -90,6 +95,7 @@ type decoder struct {
 	anonymous func(name string) (nft.Set, []nft.Element)
 	registers map[uint32]operand
 	out       []statement
+	proxy     bool // the table is kube-proxy's, whose named sets are evaluated
 }
 
 // register returns the number of a 32-bit register. The older numbers 1 to 4 each name four of them.
@@ -157,7 +163,11 @@ func (d *decoder) decode(name string, a nft.Attrs) {
 		o := get(unix.NFTA_RANGE_SREG)
 		d.match(o, o.between(a.Data(unix.NFTA_RANGE_FROM_DATA).Value, a.Data(unix.NFTA_RANGE_TO_DATA).Value), a.U32(unix.NFTA_RANGE_OP) == unix.NFT_RANGE_NEQ)
 	case "lookup":
-		d.lookup(get(unix.NFTA_LOOKUP_SREG), a)
+		if !d.namedLookup(a) {
+			d.lookup(get(unix.NFTA_LOOKUP_SREG), a)
+		}
+	case "redir", "tproxy", "queue":
+		d.add("jump", object{"target": ""}) // the packet leaves the rules, like in a chain that cannot be read
 	case "nat":
 		if a.U32(unix.NFTA_NAT_TYPE) != unix.NFT_NAT_DNAT {
 			d.add("snat", nil)
@@ -167,6 +177,9 @@ func (d *decoder) decode(name string, a nft.Attrs) {
 	case "counter", "log", "notrack", "reject":
 		d.add(name, nil)
 	default:
+		if d.proxy && (name == "dynset" || name == "objref") { // session affinity and counters
+			break
+		}
 		clear(d.registers) // it may have written to any of them
 		d.add("expression "+name, nil)
 	}

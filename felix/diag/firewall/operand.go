@@ -18,6 +18,7 @@ type operand struct {
 	left   any // the packet's property, as the left side of a match
 	size   int // of the property, in bytes
 	format func(value []byte) any
+	field  string // name of the property in the key of a named set; see setKey
 	// ordered: values are addresses or numbers in network byte order, so ranges have a meaning.
 	ordered bool
 	name    bool              // the property is an interface name
@@ -35,7 +36,7 @@ const protocolNumber = "l4proto-number"
 
 func meta(key string) object { return object{"meta": object{"key": key}} }
 
-var protocolOperand = operand{left: meta(protocolNumber), size: 1, format: number, ordered: true}
+var protocolOperand = operand{left: meta(protocolNumber), size: 1, format: number, ordered: true, field: "l4proto"}
 
 var metaOperands = map[uint32]operand{
 	unix.NFT_META_IIFNAME: {left: meta("iifname"), size: unix.IFNAMSIZ, format: interfaceName, name: true},
@@ -62,7 +63,7 @@ func flagsOperand(key string, flags map[uint32]string) operand {
 // for a prefix.
 func payloadOperand(family nft.Family, a nft.Attrs) operand {
 	field := func(protocol, name string, size int, format func([]byte) any) operand {
-		return operand{left: object{"payload": object{"protocol": protocol, "field": name}}, size: size, format: format, ordered: true}
+		return operand{left: object{"payload": object{"protocol": protocol, "field": name}}, size: size, format: format, ordered: true, field: name}
 	}
 	var o operand
 	switch base, offset := a.U32(unix.NFTA_PAYLOAD_BASE), a.U32(unix.NFTA_PAYLOAD_OFFSET); {
@@ -85,8 +86,9 @@ func payloadOperand(family nft.Family, a nft.Attrs) operand {
 func fibOperand(a nft.Attrs) operand {
 	flags := a.U32(unix.NFTA_FIB_FLAGS)
 	switch result := a.U32(unix.NFTA_FIB_RESULT); {
-	case result == unix.NFT_FIB_RESULT_ADDRTYPE && flags&unix.NFTA_FIB_F_DADDR != 0:
-		return operand{left: object{"fib": object{"result": "type", "flags": "daddr"}}, size: 4, format: func(b []byte) any {
+	case result == unix.NFT_FIB_RESULT_ADDRTYPE && (flags&unix.NFTA_FIB_F_DADDR != 0 || flags == unix.NFTA_FIB_F_SADDR):
+		of := map[bool]string{true: "saddr", false: "daddr"}[flags == unix.NFTA_FIB_F_SADDR]
+		return operand{left: object{"fib": object{"result": "type", "flags": of}}, size: 4, format: func(b []byte) any {
 			return map[uint32]string{unix.RTN_LOCAL: "local", unix.RTN_UNICAST: "unicast"}[binary.NativeEndian.Uint32(b)]
 		}}
 	case result == unix.NFT_FIB_RESULT_OIF && flags&unix.NFTA_FIB_F_IIF != 0: // 0, or the incoming interface

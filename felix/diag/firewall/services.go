@@ -1,12 +1,13 @@
 package firewall
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
+	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
@@ -19,105 +20,89 @@ type Backend struct {
 	Masqueraded bool // masqueraded to a node address
 }
 
-// Backends returns the possible DNAT destinations of p, from IPVS, the iptables nat table and kube-proxy's nftables
-// table. The kernel usually selects one of them at random.
-func (r *Rules) Backends(ctx context.Context, p trace.Packet) ([]Backend, error) {
-	s := &services{}
-	for _, to := range IPVSBackends(p) {
-		s.found = append(s.found, Backend{To: to})
-	}
-	r = &Rules{chains: map[[4]string]*chain{}, tables: r.tables}
-	hook, family := "prerouting", iptables.IPv4
+// Translation is the result of the DNAT rules for the first packet of a connection.
+type Translation struct {
+	// Backends are the possible destinations. The kernel usually selects one of them at random.
+	Backends []Backend
+	// Doubt names a chain with a rule that cannot be evaluated and that may change the destination or the masquerading.
+	Doubt string
+	// IPVS is set if the destination is an IPVS virtual service. It may have no backends.
+	IPVS bool
+	// Admitted is set if the packet passed kube-proxy's iptables rules for loadBalancerSourceRanges, or there are none.
+	Admitted bool
+}
+
+// Translate evaluates the nat chains of iptables and nftables, and IPVS. r must come from ReadAllHooks.
+func (r *Rules) Translate(ctx context.Context, p trace.Packet) (Translation, error) {
+	servers, virtual := ipvsService(p)
+	return r.translate(ctx, p, servers, virtual)
+}
+
+func (r *Rules) translate(ctx context.Context, p trace.Packet, servers []netip.AddrPort, virtual bool) (Translation, error) {
+	s, hook := &services{}, "prerouting"
 	if p.In == "" {
 		hook = "output"
 	}
-	if p.Dst.Is6() {
-		family = iptables.IPv6
+	nat, err := r.readNAT(ctx, hook, &p)
+	if err != nil {
+		return Translation{}, err
 	}
-	for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {
-		if err := r.readTable(ctx, optionCache{}, family, b, iptables.NAT); err != nil && !errors.Is(err, iptables.ErrForeign) {
-			return nil, err
+	if len(nat.foreign) > 0 {
+		s.Doubt = "table " + nat.foreign[0][0] + " nat"
+	}
+	for _, c := range nat.bases {
+		s.base, s.skipped = c.String(), ""
+		(&walk{rules: nat, pkt: &p, services: s}).chain(c, 0)
+		if len(s.Backends) > 0 && s.Doubt == "" { // only the first translation applies
+			return s.Translation, nil
 		}
 	}
-	for _, c := range r.bases {
-		if c.Hook == hook {
-			(&walk{rules: r, pkt: &p, services: s}).chain(c, 0)
-		}
+	s.IPVS = virtual
+	for _, to := range servers {
+		s.addBackend(&p, to)
 	}
-	if err := s.kubeProxy(r, &p); err != nil {
+	if virtual {
+		s.Doubt = cmp.Or(s.Doubt, s.markDoubt)
+	}
+	return s.Translation, nil
+}
+
+// readNAT returns the nat chains of a hook in the order of their priorities.
+func (r *Rules) readNAT(ctx context.Context, hook string, p *trace.Packet) (*Rules, error) {
+	nat := &Rules{chains: maps.Clone(r.chains), tables: r.tables, bases: slices.Clone(r.proxyNAT), NoHostEndpoints: true}
+	family := map[bool]iptables.Family{true: iptables.IPv4, false: iptables.IPv6}[p.Dst.Is4()]
+	if err := nat.readIPTables(ctx, []iptables.Family{family}, []iptables.Table{iptables.NAT}); err != nil {
 		return nil, err
 	}
-	return s.found, nil
-}
-
-// kubeProxyTable is kube-proxy's table in nftables mode.
-const kubeProxyTable = "kube-proxy"
-
-// kubeProxy evaluates only the chain of the packet's Service, which it looks up in kube-proxy's verdict maps
-// (pkg/proxy/nftables/README.md of Kubernetes).
-func (s *services) kubeProxy(r *Rules, p *trace.Packet) error {
-	table := nft.Table{Family: nft.IP, Name: kubeProxyTable}
-	if p.Dst.Is6() {
-		table.Family = nft.IP6
-	}
-	if !r.tables[[2]string{table.Family.String(), table.Name}] {
-		return nil
-	}
-	port := []byte{p.Protocol, 0, 0, 0, byte(p.DstPort >> 8), byte(p.DstPort), 0, 0} // each field fills whole registers
-	maps := map[string][]byte{"service-ips": append(p.Dst.AsSlice(), port...)}
-	if p.Out == "" { // the destination is a host address
-		maps["service-nodeports"] = port
-	}
-	for name, key := range maps {
-		to := lookup(table, name, key)
-		if to == nil || to.Verdict == nil || to.Verdict.Chain == "" {
-			continue // no Service matches
+	read := map[nft.Table]bool{}
+	for _, base := range r.nat {
+		c := newChain(base)
+		if !c.sees(hook, p) {
+			continue
 		}
-		if _, err := r.readNFTable(table); err != nil {
-			return err
-		}
-		start := &chain{Family: table.Family.String(), Table: table.Name}
-		w := &walk{rules: r, pkt: p, services: s}
-		s.masquerade = w.masqueradesClusterIP(table, r.chains[start.sibling("services")])
-		w.chain(r.chains[start.sibling(to.Verdict.Chain)], 0)
-		s.masquerade = false
-	}
-	return nil
-}
-
-// lookup returns an element of a set, or nil if it cannot be read.
-func lookup(table nft.Table, set string, key []byte) (e *nft.Element) {
-	_ = nft.With(func(conn *nft.Conn) (err error) {
-		e, err = conn.Lookup(table, set, key)
-		return err
-	})
-	return e
-}
-
-// masqueradesClusterIP reports whether kube-proxy's services chain masquerades the packet, as it does for traffic to a
-// cluster IP from outside the pod network. Before Kubernetes 1.37 that rule is in each Service's chain instead.
-func (w *walk) masqueradesClusterIP(table nft.Table, services *chain) bool {
-	if services == nil || lookup(table, "cluster-ips", w.pkt.Dst.AsSlice()) == nil {
-		return false
-	}
-	return slices.ContainsFunc(services.rules, func(rule []statement) bool {
-		marks, from := false, no
-		for _, s := range rule {
-			if _, ok := s["mangle"]; ok {
-				marks = true
-			}
-			if m, ok := s["match"]; ok && bytes.Contains(m, []byte(`"saddr"`)) {
-				from = w.match(m)
+		if !read[base.Table] {
+			read[base.Table] = true
+			if _, err := nat.readNFTable(base.Table); err != nil {
+				return nil, err
 			}
 		}
-		return marks && from == yes
-	})
+		if c = nat.chains[c.sibling(c.Name)]; c != nil {
+			nat.bases = append(nat.bases, c)
+		}
+	}
+	nat.bases = slices.DeleteFunc(nat.bases, func(c *chain) bool { return !c.sees(hook, p) })
+	slices.SortStableFunc(nat.bases, func(a, b *chain) int { return cmp.Compare(a.Prio, b.Prio) })
+	return nat, nil
 }
 
 // services collects the DNAT destinations that a walk encounters. A nil *services collects nothing.
 type services struct {
-	found      []Backend
+	Translation
+	base       string // the base chain that is being evaluated
 	masquerade bool
+	// The following fields name a chain with a rule that cannot be evaluated, or are empty. The walk is inside the
+	// verdict of that rule, is past a verdict that may have ended it, or is past a possible masquerade mark.
+	inside, skipped, markDoubt string
 }
 
 // destination is the argument of a dnat statement. Addr is a string or, for random selection, a map whose values are
@@ -150,37 +135,71 @@ func (d *destination) all() (out []netip.AddrPort) {
 	return out
 }
 
+// add records the destinations of a dnat statement.
 func (s *services) add(p *trace.Packet, arg json.RawMessage) {
 	var d destination
 	if s == nil || json.Unmarshal(arg, &d) != nil {
 		return
 	}
-	for _, to := range d.all() {
-		if !to.Addr().IsValid() {
-			continue
-		}
-		if to.Port() == 0 {
-			to = netip.AddrPortFrom(to.Addr(), p.DstPort)
-		}
-		// Hairpin traffic is masqueraded, because a pod drops packets that arrive with its own source address.
-		b := Backend{To: to, Masqueraded: s.masquerade || to.Addr() == p.Src}
-		if !slices.Contains(s.found, b) {
-			s.found = append(s.found, b)
-		}
+	all := slices.DeleteFunc(d.all(), func(to netip.AddrPort) bool { return !to.Addr().IsValid() })
+	if len(all) == 0 { // a range, or a named map
+		s.unreadable()
+	}
+	s.Doubt = cmp.Or(s.Doubt, s.inside, s.skipped, s.markDoubt)
+	if s.inside != "" {
+		return
+	}
+	for _, to := range all {
+		s.addBackend(p, netip.AddrPortFrom(to.Addr(), cmp.Or(to.Port(), p.DstPort)))
 	}
 }
 
-// masqueradeChains are kube-proxy's chains that mark a packet for masquerading.
-var masqueradeChains = []string{"KUBE-MARK-MASQ", "mark-for-masquerade"}
-
-// enter records a jump to a chain. The returned function restores the masquerade flag, so that one backend's mark does
-// not apply to the next. After a jump to one of masqueradeChains it sets the flag instead.
-func (s *services) enter(chain string) (leave func()) {
-	if s == nil {
-		return func() {}
+func (s *services) addBackend(p *trace.Packet, to netip.AddrPort) {
+	// Hairpin traffic is masqueraded, because a pod drops packets that arrive with its own source address.
+	b := Backend{To: to, Masqueraded: s.masquerade || to.Addr() == p.Src}
+	if !slices.Contains(s.Backends, b) {
+		s.Backends = append(s.Backends, b)
 	}
-	before := s.masquerade || slices.Contains(masqueradeChains, chain)
-	return func() { s.masquerade = before }
+}
+
+// unreadable records a chain, target or map that may translate the packet and cannot be evaluated.
+func (s *services) unreadable() {
+	if s != nil {
+		s.Doubt = cmp.Or(s.Doubt, s.inside, s.base)
+	}
+}
+
+// enter starts a statement of a rule in c. The rule may be uncertain, or apply to a random share of the connections. In
+// both cases its masquerade mark does not apply to the rules that follow. The argument of leave is true if the
+// statement ends the chain.
+func (s *services) enter(c *chain, uncertain, random bool) (leave func(over bool)) {
+	if s == nil || !uncertain && !random {
+		return func(bool) {}
+	}
+	masquerade, inside := s.masquerade, s.inside
+	if uncertain {
+		s.inside = cmp.Or(inside, c.String())
+	}
+	return func(over bool) {
+		if uncertain && over {
+			s.skipped = cmp.Or(s.skipped, s.inside)
+		}
+		if uncertain && s.masquerade != masquerade {
+			s.markDoubt = cmp.Or(s.markDoubt, s.inside)
+		}
+		s.masquerade, s.inside = masquerade, inside
+	}
+}
+
+// masqueradeChains mark a packet for masquerading: kube-proxy's, and that of the CNI plugin portmap.
+var masqueradeChains = []string{"KUBE-MARK-MASQ", "CNI-HOSTPORT-SETMARK"}
+
+// jumped records a jump to a chain.
+func (s *services) jumped(chain string) {
+	if s != nil {
+		s.masquerade = s.masquerade || slices.Contains(masqueradeChains, chain)
+		s.Admitted = s.Admitted || strings.HasPrefix(chain, "KUBE-EXT-")
+	}
 }
 
 // marked records that a rule set the packet mark. In kube-proxy's table that always means masquerading.
@@ -190,22 +209,29 @@ func (s *services) marked(c *chain) {
 	}
 }
 
-// followAllBranches evaluates every branch of a verdict map whose key is a random number or a hash. It reports whether
-// arg is such a map.
-func (s *services) followAllBranches(w *walk, c *chain, arg json.RawMessage, level int) bool {
-	var m struct {
-		Key  struct{ Numgen, Jhash json.RawMessage }
-		Data struct{ Set [][2]json.RawMessage }
-	}
-	if s == nil || json.Unmarshal(arg, &m) != nil || m.Key.Numgen == nil && m.Key.Jhash == nil {
-		return false
-	}
+// choiceMap is a verdict map whose key is a random number or a hash.
+type choiceMap struct {
+	Key  struct{ Numgen, Jhash json.RawMessage }
+	Data struct{ Set [][2]json.RawMessage }
+}
+
+// isChoice reports whether the argument of a vmap statement is a choiceMap.
+func (s *services) isChoice(arg json.RawMessage) bool {
+	var m choiceMap
+	return s != nil && json.Unmarshal(arg, &m) == nil && (m.Key.Numgen != nil || m.Key.Jhash != nil)
+}
+
+// followAllBranches evaluates every branch of a choiceMap.
+func (s *services) followAllBranches(w *walk, c *chain, arg json.RawMessage, level int) {
+	var m choiceMap
+	_ = json.Unmarshal(arg, &m) // isChoice has parsed it
 	for _, pair := range m.Data.Set {
 		var to statement
 		_ = json.Unmarshal(pair[1], &to)
 		for name, target := range to {
-			w.verdict(c, name, target, level)
+			leave := s.enter(c, false, true)
+			_, over := w.verdict(c, name, target, level)
+			leave(over)
 		}
 	}
-	return true
 }

@@ -77,18 +77,56 @@ table ip kube-proxy {
 EOF`
 )
 
+// netns returns a network namespace in which a shell script has run.
+func netns(t *testing.T, script string) string {
+	ns := sandbox.NetNS(t)
+	kerneltest.Must(t, sandbox.Do(ns, func() error {
+		if text, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, text)
+		}
+		return nil
+	}))
+	return ns
+}
+
+// connection is a TCP connection with the expected result of outcome.
+type connection struct{ name, from, in, to, out, want string }
+
+// outcome describes the translation of a connection in ns, and kube-proxy's refusals. servers are those of IPVS.
+func (c connection) outcome(t *testing.T, ns string, servers ...netip.AddrPort) string {
+	to := netip.MustParseAddrPort(c.to)
+	p := trace.Packet{Src: netip.MustParseAddr(c.from), Dst: to.Addr(), DstPort: to.Port(), Protocol: 6, In: c.in, Out: c.out}
+	var words []string
+	kerneltest.Must(t, sandbox.Do(ns, func() error {
+		r, err := ReadAllHooks(t.Context(), false)
+		if err != nil {
+			return err
+		}
+		got, err := r.translate(t.Context(), p, servers, len(servers) > 0)
+		for _, b := range got.Backends {
+			words = append(words, b.To.String())
+			if b.Masqueraded {
+				words = append(words, "masked")
+			}
+		}
+		if got.Doubt != "" {
+			words = append(words, "doubt: "+got.Doubt)
+		}
+		for _, f := range r.Evaluate(p) {
+			words = append(words, fmt.Sprintf("refusal %d", f.Refusal))
+		}
+		return err
+	}))
+	return strings.Join(words, " ")
+}
+
 // TestBackends checks the backends and masquerade flags that are found in each kind of kube-proxy rules.
+// test/topology/reach compares more cases with a running kube-proxy.
 func TestBackends(t *testing.T) {
 	const plain, masked = "10.244.0.1:8080 10.244.0.2:8080", "10.244.0.1:8080 masked 10.244.0.2:8080 masked"
 	for mode, rules := range map[string]string{"iptables": byIPTables, "nftables": byNFTables, "nftables137": byNFTables137} {
-		ns := sandbox.NetNS(t)
-		kerneltest.Must(t, sandbox.Do(ns, func() error {
-			if text, err := exec.Command("sh", "-ec", rules).CombinedOutput(); err != nil {
-				return fmt.Errorf("%w: %s", err, text)
-			}
-			return nil
-		}))
-		for _, c := range []struct{ name, from, in, to, out, want string }{
+		ns := netns(t, rules)
+		for _, c := range []connection{
 			{"a pod", "10.244.7.7", "cali1", "10.96.0.1:80", "*", plain},
 			{"a pod behind it", "10.244.0.1", "cali1", "10.96.0.1:80", "*", "10.244.0.1:8080 masked 10.244.0.2:8080"},
 			{"the host", "10.0.0.1", "", "10.96.0.1:80", "*", masked},
@@ -97,28 +135,98 @@ func TestBackends(t *testing.T) {
 			{"the port of the node", "192.0.2.1", "eth0", "10.0.0.1:30080", "", masked},
 			{"the same port elsewhere", "192.0.2.1", "eth0", "10.0.0.2:30080", "*", ""},
 		} {
-			t.Run(mode+"/"+c.name, func(t *testing.T) {
-				to := netip.MustParseAddrPort(c.to)
-				var got []Backend
-				kerneltest.Must(t, sandbox.Do(ns, func() error {
-					r, err := Read(t.Context())
-					if err != nil {
-						return err
-					}
-					got, err = r.Backends(t.Context(), trace.Packet{Src: netip.MustParseAddr(c.from), Dst: to.Addr(), DstPort: to.Port(), Protocol: 6, In: c.in, Out: c.out})
-					return err
-				}))
-				var words []string
-				for _, b := range got {
-					words = append(words, b.To.String())
-					if b.Masqueraded {
-						words = append(words, "masked")
-					}
-				}
-				if text := strings.Join(words, " "); text != c.want {
-					t.Errorf("%q, want %q", text, c.want)
-				}
-			})
+			if got := c.outcome(t, ns); got != c.want {
+				t.Errorf("%s, %s: %q, want %q", mode, c.name, got, c.want)
+			}
+		}
+	}
+}
+
+// TestUnknownNAT checks that a nat rule that cannot be evaluated is a doubt only if it may change the result.
+func TestUnknownNAT(t *testing.T) {
+	ns := netns(t, byIPTables+`
+iptables -t nat -I KUBE-SERVICES -d 10.96.0.2 -m ttl --ttl-eq 3 -j DNAT --to-destination 10.244.0.9
+iptables -t nat -I KUBE-SERVICES -s 10.244.7.1 -m ttl --ttl-eq 3 -j RETURN
+iptables -t nat -I KUBE-SERVICES -s 10.244.7.2 -m ttl --ttl-eq 3 -j KUBE-MARK-MASQ
+iptables -t nat -I PREROUTING -d 10.96.0.3 -p tcp -j REDIRECT --to-ports 81
+nft 'table ip other { chain c { type nat hook prerouting priority -110; ip daddr 10.96.0.4 dnat to 10.244.0.4; }; }'`)
+	const plain, doubt = "10.244.0.1:8080 10.244.0.2:8080 ", "doubt: iptables-nft, table nat, chain "
+	for _, c := range []connection{
+		{"possible DNAT", "10.244.7.7", "cali1", "10.96.0.2:80", "*", doubt + "KUBE-SERVICES"},
+		{"possible return", "10.244.7.1", "cali1", "10.96.0.1:80", "*", plain + doubt + "KUBE-SERVICES"},
+		{"possible return without effect", "10.244.7.1", "cali1", "10.96.0.9:80", "*", ""},
+		{"possible masquerading", "10.244.7.2", "cali1", "10.96.0.1:80", "*", plain + doubt + "KUBE-SERVICES"},
+		{"unknown target", "10.244.7.7", "cali1", "10.96.0.3:80", "*", doubt + "PREROUTING"},
+		{"a foreign table", "10.244.7.7", "cali1", "10.96.0.4:80", "*", "10.244.0.4:80"},
+	} {
+		if got := c.outcome(t, ns); got != c.want {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// byIPVS has the ipsets and rules of kube-proxy's IPVS mode. 192.0.2.2 and port 30002 have traffic policy Local, and
+// 192.0.2.1 has source ranges.
+const byIPVS = `ipset restore <<'EOF'
+create KUBE-CLUSTER-IP hash:ip,port
+add KUBE-CLUSTER-IP 10.96.0.1,tcp:80
+create KUBE-LOAD-BALANCER hash:ip,port
+add KUBE-LOAD-BALANCER 192.0.2.1,tcp:80
+add KUBE-LOAD-BALANCER 192.0.2.2,tcp:80
+create KUBE-LOAD-BALANCER-LOCAL hash:ip,port
+add KUBE-LOAD-BALANCER-LOCAL 192.0.2.2,tcp:80
+create KUBE-LOAD-BALANCER-FW hash:ip,port
+add KUBE-LOAD-BALANCER-FW 192.0.2.1,tcp:80
+create KUBE-LOAD-BALANCER-SOURCE-CIDR hash:ip,port,net
+add KUBE-LOAD-BALANCER-SOURCE-CIDR 192.0.2.1,tcp:80,198.51.100.0/24
+create KUBE-NODE-PORT-TCP bitmap:port range 0-65535
+add KUBE-NODE-PORT-TCP 30001
+add KUBE-NODE-PORT-TCP 30002
+create KUBE-NODE-PORT-LOCAL-TCP bitmap:port range 0-65535
+add KUBE-NODE-PORT-LOCAL-TCP 30002
+EOF
+iptables-restore <<'EOF'
+*nat
+:KUBE-SERVICES - [0:0]
+:KUBE-LOAD-BALANCER - [0:0]
+:KUBE-NODE-PORT - [0:0]
+:KUBE-MARK-MASQ - [0:0]
+-A PREROUTING -j KUBE-SERVICES
+-A KUBE-MARK-MASQ -j MARK --or-mark 0x4000
+-A KUBE-SERVICES -m set --match-set KUBE-LOAD-BALANCER dst,dst -j KUBE-LOAD-BALANCER
+-A KUBE-SERVICES ! -s 10.244.0.0/16 -m set --match-set KUBE-CLUSTER-IP dst,dst -j KUBE-MARK-MASQ
+-A KUBE-SERVICES -m addrtype --dst-type LOCAL -j KUBE-NODE-PORT
+-A KUBE-SERVICES -m set --match-set KUBE-CLUSTER-IP dst,dst -j ACCEPT
+-A KUBE-LOAD-BALANCER -m set --match-set KUBE-LOAD-BALANCER-LOCAL dst,dst -j RETURN
+-A KUBE-LOAD-BALANCER -j KUBE-MARK-MASQ
+-A KUBE-NODE-PORT -p tcp -m set --match-set KUBE-NODE-PORT-LOCAL-TCP dst -j RETURN
+-A KUBE-NODE-PORT -p tcp -m set --match-set KUBE-NODE-PORT-TCP dst -j KUBE-MARK-MASQ
+COMMIT
+*filter
+:KUBE-PROXY-FIREWALL - [0:0]
+:KUBE-SOURCE-RANGES-FIREWALL - [0:0]
+-A INPUT -j KUBE-PROXY-FIREWALL
+-A KUBE-PROXY-FIREWALL -m set --match-set KUBE-LOAD-BALANCER-FW dst,dst -j KUBE-SOURCE-RANGES-FIREWALL
+-A KUBE-SOURCE-RANGES-FIREWALL -m set --match-set KUBE-LOAD-BALANCER-SOURCE-CIDR dst,dst,src -j RETURN
+-A KUBE-SOURCE-RANGES-FIREWALL -j DROP
+COMMIT
+EOF`
+
+// TestIPVSRules checks masquerading and source ranges in IPVS mode. The test supplies the real server.
+func TestIPVSRules(t *testing.T) {
+	ns := netns(t, byIPVS)
+	const plain, masked = "10.244.0.1:8080", "10.244.0.1:8080 masked"
+	for _, c := range []connection{
+		{"a pod", "10.244.7.7", "cali1", "10.96.0.1:80", "", plain},
+		{"not a pod", "198.51.100.1", "eth0", "10.96.0.1:80", "", masked},
+		{"in the source ranges", "198.51.100.1", "eth0", "192.0.2.1:80", "", masked},
+		{"outside the source ranges", "203.0.113.1", "eth0", "192.0.2.1:80", "", fmt.Sprintf("%s refusal %d", masked, SourceRanges)},
+		{"policy Local", "203.0.113.1", "eth0", "192.0.2.2:80", "", plain},
+		{"a node port", "203.0.113.1", "eth0", "10.0.0.1:30001", "", masked},
+		{"a node port with policy Local", "203.0.113.1", "eth0", "10.0.0.1:30002", "", plain},
+	} {
+		if got := c.outcome(t, ns, netip.MustParseAddrPort(plain)); got != c.want {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -37,6 +38,7 @@ type walk struct {
 	// mayAccept and mayDrop record the verdicts of rules whose match was uncertain.
 	mayAccept, mayDrop bool
 	services           *services // nil unless DNAT destinations are collected
+	refusal            Refusal   // of the last drop verdict
 }
 
 // evaluate returns the verdict of a base chain, and whether it is certain.
@@ -60,51 +62,65 @@ func (w *walk) markUncertain(end verdict) {
 const maxJumpDepth = 16
 
 func (w *walk) chain(c *chain, level int) verdict {
-	if c == nil || level > maxJumpDepth {
+	if c != nil && c.load != nil && c.load() == nil {
+		c.load = nil
+	}
+	if c == nil || c.load != nil || level > maxJumpDepth {
 		w.markUncertain(continues)
+		w.services.unreadable()
 		return continues
 	}
 	for _, rule := range c.rules {
-		matches := yes
-		for _, s := range rule {
-			for name, arg := range s {
-				switch name {
-				case "match":
-					matches = min(matches, w.match(arg))
-				case "vmap":
-					if w.services.followAllBranches(w, c, arg, level) {
-						continue
-					}
-					v, target, sure := w.vmap(arg)
-					matches = min(matches, sure)
-					name, arg = v, target
-				case "mangle":
-					if matches == yes {
-						w.services.marked(c)
-					}
-				case "counter", "log", "comment", "notrack":
-				case "accept", "drop", "reject", "return", "jump", "goto", "policy", "dnat":
-				default: // limit, xt, …
-					matches = min(matches, unsure)
-				}
-				if matches == no {
-					break
-				}
-				end, over := w.verdict(c, name, arg, level)
-				switch {
-				case !over:
-				case matches == yes:
-					return end
-				case end != continues || name == "return" || name == "goto":
-					w.markUncertain(end)
-				}
-			}
-			if matches == no {
-				break
-			}
+		if end, over := w.rule(c, rule, level); over {
+			return end
 		}
 	}
 	return continues
+}
+
+// rule evaluates one rule. over is true if the rule certainly ends the evaluation of its chain.
+func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bool) {
+	matches, random := yes, false // random: the rule matches only some of the connections
+	for _, s := range rule {
+		for name, arg := range s {
+			sure := yes
+			switch name {
+			case "match":
+				sure = w.match(arg)
+			case "lookup":
+				name, arg, sure = w.lookup(c, arg)
+			case "ipset":
+				sure = w.ipset(arg)
+			case "mark":
+				sure = w.mark(c)
+			case "choice":
+				random = true
+			case "vmap":
+				if w.services.isChoice(arg) {
+					name = "branches"
+				} else {
+					name, arg, sure = w.vmap(arg)
+				}
+			case "counter", "log", "comment", "notrack", "mangle":
+			case "accept", "drop", "reject", "return", "jump", "goto", "policy", "dnat":
+			default: // limit, xt, …
+				sure = unsure
+			}
+			if matches = min(matches, sure); matches == no {
+				return continues, false
+			}
+			leave := w.services.enter(c, matches == unsure, random)
+			end, over := w.verdict(c, name, arg, level)
+			leave(over)
+			if over && matches == yes && !random {
+				return end, true
+			}
+			if over {
+				w.markUncertain(end)
+			}
+		}
+	}
+	return continues, false
 }
 
 // verdict executes a verdict statement. over is false if evaluation continues with the chain's next rule.
@@ -113,7 +129,13 @@ func (w *walk) verdict(c *chain, name string, arg json.RawMessage, level int) (e
 	case "accept":
 		return accepts, true
 	case "drop", "reject":
+		w.refusal = refusalOf(c, name)
 		return drops, true
+	case "mangle":
+		w.services.marked(c)
+	case "branches":
+		w.services.followAllBranches(w, c, arg, level)
+		return accepts, true
 	case "return":
 		return continues, true
 	case "dnat":
@@ -132,9 +154,8 @@ func (w *walk) verdict(c *chain, name string, arg json.RawMessage, level int) (e
 	case "jump", "goto":
 		var to struct{ Target string }
 		_ = json.Unmarshal(arg, &to)
-		leave := w.services.enter(to.Target)
+		w.services.jumped(to.Target)
 		end = w.chain(w.rules.chains[c.sibling(to.Target)], level+1)
-		leave()
 		return end, end != continues || name == "goto"
 	}
 	return continues, false
@@ -154,6 +175,9 @@ func (w *walk) match(arg json.RawMessage) truth {
 		return unsure
 	}
 	t := equal(is, m.Right)
+	if w.pkt.FirstDst.IsValid() && !w.rules.Established && bytes.Contains(m.Left, []byte(`"ct"`)) {
+		t = max(t, equal("dnat", m.Right)) // iptables lists it among the states
+	}
 	switch m.Op {
 	case "==", "in":
 		return t
@@ -175,6 +199,7 @@ func (w *walk) vmap(arg json.RawMessage) (name string, target json.RawMessage, s
 	}
 	if !known {
 		w.markUncertain(continues)
+		w.services.unreadable()
 		return "", nil, no
 	}
 	for _, pair := range m.Data.Set {
@@ -208,6 +233,8 @@ func (w *walk) value(left json.RawMessage) (is string, known bool) {
 		return map[bool]string{false: "new", true: "established"}[w.rules.Established], true
 	case l.Ct != nil && l.Ct.Key == "status":
 		return "none", !p.FirstDst.IsValid()
+	case l.Fib != nil && l.Fib.Result == "type" && strings.Contains(fmt.Sprint(l.Fib.Flags), "saddr"):
+		return map[bool]string{true: "local", false: "unicast"}[p.In == ""], true
 	case l.Fib != nil && l.Fib.Result == "type" && strings.Contains(fmt.Sprint(l.Fib.Flags), "daddr"):
 		return map[bool]string{true: "local", false: "unicast"}[p.Out == ""], true
 	case l.Fib != nil && l.Fib.Result == "oif" && strings.Contains(fmt.Sprint(l.Fib.Flags), "iif"): // reverse path check
@@ -256,6 +283,8 @@ func protocol(p uint8) (name string, known bool) {
 		return "tcp", true
 	case model.ProtocolUDP:
 		return "udp", true
+	case model.ProtocolSCTP:
+		return "sctp", true
 	case model.ProtocolICMPv6:
 		return "ipv6-icmp", true
 	}

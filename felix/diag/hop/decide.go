@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
@@ -54,10 +56,27 @@ func (p *packet) route(ctx context.Context) (err error) {
 	}
 	p.Pass("route", "%s", where+p.missing(w.Route))
 	p.checkRouter(foreign, advertisers)
+	if err := p.checkRules(); err != nil {
+		return err
+	}
 	if w.NeighbourFailed {
 		p.Warn("link", fmt.Sprintf("check that it is up and connected to %s: ip neighbour show %s", w.Name, w.Neighbour), "the last ARP or NDP resolution of %s failed", w.Neighbour)
 	}
 	return nil
+}
+
+// checkRules warns of routing rules that divert the packet, or that may do so. Causeway adds none on the host.
+func (p *packet) checkRules() error {
+	list := map[bool]string{true: "ip rule", false: "ip -6 rule"}[p.q.To.Is4()]
+	remedy := "check that the rule is meant for this traffic: " + list
+	if p.fib.Table != 0 {
+		p.Warn("route", remedy, "a foreign ip rule routes the packet to %s by table %d instead of the main table", p.q.To, p.fib.Table)
+	}
+	rules, err := p.kernel.UnevaluatedRules(lookup.Flow{From: p.q.From, To: p.q.To, In: p.In, Protocol: p.q.Protocol, Port: p.q.Port})
+	for _, r := range rules {
+		p.Warn("route", remedy, "the foreign ip rule %d may divert or drop the packet: its match on %s is not evaluated", r.Priority, r.Selector)
+	}
+	return err
 }
 
 func from(peers []netip.Addr) string {
@@ -82,6 +101,8 @@ func (p *packet) checkRouter(foreign bool, advertisers []netip.Addr) {
 	switch {
 	case foreign && w.Route.Bits() == 0:
 		p.Warn("route", p.noRouteRemedy(), "no BGP peer advertised a route to %s: the router %s needs a route to it", p.q.To, w.Neighbour)
+	case foreign:
+		p.Warn("route", fmt.Sprintf("check that the route is intended: ip route show %s", w.Route), "a foreign route sends the packet to the router %s, which needs a route to %s", w.Neighbour, p.q.To)
 	case len(advertisers) > 0 && !slices.ContainsFunc(advertisers, func(a netip.Addr) bool { return !isNode(a) }):
 		p.Warn("route", "add a BGPPeer for the router, or set vxlanMode: CrossSubnet in the IPPool", "only nodes advertised a route to %s: the router %s needs a route to it too", p.q.To, w.Neighbour)
 	}
@@ -213,19 +234,28 @@ func remedy(s *trace.Stage) string {
 	return ""
 }
 
-// firewall evaluates the host's firewall.
-func (p *packet) firewall(context.Context) error {
-	p.rules.Established = p.q.Reply
+// findings returns the chains that drop or may drop a packet.
+func (p *packet) findings(t trace.Packet) []firewall.Finding {
+	p.rules.Established, p.rules.Masqueraded = p.q.Reply, p.masquerade
 	if back, err := p.kernel.Route(netip.Addr{}, p.q.From, ""); err == nil && back.NextHops == 1 {
 		p.rules.ReturnInterface = back.Name
 	}
 	p.rules.NoHostEndpoints = !slices.ContainsFunc(p.endpoints, func(ep policy.Endpoint) bool { return ep.ID.Kind == model.EndpointHost })
-	for _, f := range p.rules.Evaluate(p.traced()) {
+	return p.rules.Evaluate(t)
+}
+
+// firewall evaluates the host's firewall.
+func (p *packet) firewall(context.Context) error {
+	for _, f := range p.findings(p.traced()) {
+		if f.Refusal != 0 {
+			p.refuse(f.Refusal)
+			return nil
+		}
 		if f.Drops {
 			p.stop("firewall", "add a rule to the host's firewall that accepts packets "+p.accept(), "%s drops it", f.Where)
 			return nil
 		}
-		p.Warn("firewall", "", "%s may drop it: some of its rules cannot be evaluated", f.Where)
+		p.Warn("firewall", "read its rules, or check their counters while the client connects", "%s may drop it: some of its rules cannot be evaluated", f.Where)
 	}
 	return nil
 }

@@ -44,6 +44,8 @@ type Config struct {
 	IgnoredTables []string
 	// Tables returns the state of the conntrack and neighbour tables. Optional.
 	Tables func() []capacity.Table
+	// Attached returns the attached pods, for their network namespaces. Optional.
+	Attached func() []model.Endpoint
 }
 
 // Node evaluates packets on this node.
@@ -63,6 +65,7 @@ type packet struct {
 	from, to   *policy.Endpoint // local source and destination pods, or nil
 	fib        lookup.Result
 	masquerade bool // kube-proxy masquerades the packet
+	nat        firewall.Translation
 	stopped    bool
 }
 
@@ -78,7 +81,7 @@ func (n *Node) Evaluate(ctx context.Context, q explain.HopRequest) (*explain.Hop
 	if p.rules, err = firewall.ReadAllHooks(ctx, q.To.Is6(), n.cfg.IgnoredTables...); err != nil {
 		return nil, fmt.Errorf("read the host's firewall: %w", err)
 	}
-	for _, step := range []func(context.Context) error{p.enter, p.routeToService, p.service, p.route, p.guard, p.policy, p.fullTables, p.firewall, p.leave} {
+	for _, step := range []func(context.Context) error{p.enter, p.routeToService, p.service, p.route, p.guard, p.policy, p.fullTables, p.firewall, p.leave, p.socket} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

@@ -71,7 +71,11 @@ ip route add 10.2.0.0/26 via 10.0.0.2
 ip route add 10.2.1.0/26 via 10.0.0.254
 ip route add unreachable 10.4.0.0/26
 ip route add unreachable 10.6.0.0/26
-ip route add default via 10.0.0.254`)
+ip route add default via 10.0.0.254
+ip route add 10.7.0.0/26 via 10.0.0.254
+ip route add default via 10.0.0.2 table 7
+ip rule add to 10.2.0.7 table 7
+ip rule add to 10.2.0.8 fwmark 1 prohibit priority 50`)
 	n := New(Config{
 		Name: "n1", Policy: rules{}, Routes: table{}, ReceivedFrom: func(context.Context, netip.Prefix) []netip.Addr { return []netip.Addr{addr("10.0.0.2")} },
 		Snapshot: func() *model.Snapshot {
@@ -98,8 +102,11 @@ ip route add default via 10.0.0.254`)
 		{"to a pod that is gone", "10.0.0.2", "10.1.0.5", 80, "stops no pod of this node has the address, which is in its block 10.1.0.0/26"},
 		{"a route that is not in the kernel", "10.1.0.1", "10.3.0.9", 80, "0.0.0.0/0 via 10.0.0.254 dev eth0, not installed by Causeway; 10.3.0.0/26 is not in the kernel: no next hop is reachable"},
 		{"a foreign route", "10.1.0.1", "10.4.0.9", 80, "stops |unreachable 10.4.0.0/26|remove the route; Causeway did not install it"},
+		{"a foreign route to a router", "10.1.0.1", "10.7.0.9", 80, "unknown a foreign route sends the packet to the router 10.0.0.254"},
+		{"a foreign rule", "10.1.0.1", "10.2.0.7", 80, "unknown a foreign ip rule routes the packet to 10.2.0.7 by table 7"},
+		{"a rule with a mark", "10.1.0.1", "10.2.0.8", 80, "unknown the foreign ip rule 50 may divert or drop the packet: its match on fwmark"},
 		{"natOutgoing", "10.1.0.1", "203.0.113.9", 80, "the source is translated to 10.0.0.1|> 10.0.0.254 "},
-		{"to the node", "10.0.0.2", "10.0.0.1", 179, "to the node itself|node n1"},
+		{"to the node", "10.0.0.2", "10.0.0.1", 179, "to the node itself|socket stops nothing listens on TCP port 179 in node n1"},
 		{"VXLAN of a node", "10.0.0.2", "10.0.0.1", 4789, "tunnel traffic between nodes|node n1"},
 		{"VXLAN from an unknown source", "10.0.0.3", "10.0.0.1", 4789, "stops encapsulated packets from 10.0.0.3 are dropped|externalNodesList"},
 	} {
@@ -131,8 +138,8 @@ func TestFind(t *testing.T) {
 		return &model.Snapshot{Nodes: []model.Node{{Name: "n2", IPv4: prefix("10.0.0.2/24")}}}
 	}})
 	for name, want := range map[string]string{
-		"shop/web": "{Pod shop/web n1 [10.1.0.1] [] [] <nil>} true", "10.1.0.1": "{Pod shop/web n1 [10.1.0.1] [] [] <nil>} true", "n2": "{Node n2 n2 [10.0.0.2] [] [] <nil>} true",
-		"10.0.0.2": "{Node n2 n2 [10.0.0.2] [] [] <nil>} true", "10.0.0.3": "{10.0.0.3  [10.0.0.3] [] [] <nil>} true", "shop/nobody": "{shop/nobody  [invalid IP] [] [] <nil>} false",
+		"shop/web": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false} true", "10.1.0.1": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false} true", "n2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false} true",
+		"10.0.0.2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false} true", "10.0.0.3": "{10.0.0.3  [10.0.0.3] [] [] <nil> [] false} true", "shop/nobody": "{shop/nobody  [invalid IP] [] [] <nil> [] false} false",
 	} {
 		if p, ok := n.Find(name); fmt.Sprint(p, ok) != want {
 			t.Errorf("%s: %v %t, want %s", name, p, ok, want)

@@ -45,29 +45,91 @@ func (p *packet) service(ctx context.Context) error {
 	if _, own, err := p.kernel.LocalLink(original.Dst); err != nil || own {
 		original.Out = ""
 	}
-	found, err := p.rules.Backends(ctx, original)
-	if err != nil {
+	var err error
+	if p.nat, err = p.rules.Translate(ctx, original); err != nil {
 		return fmt.Errorf("read the Service rules: %w", err)
 	}
-	if !p.q.First.IsValid() {
-		for _, b := range found {
-			p.Backends = append(p.Backends, b.To)
+	if p.nat.Doubt != "" {
+		p.Warn("Service", "read its rules, or check the result with conntrack -L while the client connects",
+			"%s may translate the packet differently: some of its rules cannot be evaluated", p.nat.Doubt)
+	}
+	if p.q.First.IsValid() {
+		p.checkBackend()
+		return nil
+	}
+	if p.checkRefusal(original); p.stopped {
+		return nil
+	}
+	for _, b := range p.nat.Backends {
+		if !slices.Contains(p.Backends, b.To) {
+			p.Backends, p.stopped = append(p.Backends, b.To), true
 		}
-		p.stopped = len(found) > 0
-		return nil
 	}
-	to := netip.AddrPortFrom(p.q.To, p.q.Port)
-	i := slices.IndexFunc(found, func(b firewall.Backend) bool { return b.To == to })
-	if i < 0 {
-		p.stop("Service", "run the command again: the Service's backends changed", "%s is no longer translated to %s", p.q.First, to)
-		return nil
-	}
-	p.masquerade = found[i].Masqueraded
-	p.Pass("Service", "%s is translated to %s, one of %d backends", p.q.First, to, len(found))
 	return nil
 }
 
-// inPool reports whether an address is in an enabled IP pool.
+// checkRefusal stops a packet that kube-proxy drops instead of translating it. It runs before the route lookup, because
+// a missing route to the Service's address would hide the cause.
+func (p *packet) checkRefusal(original trace.Packet) {
+	if p.nat.IPVS && original.In == "" {
+		original.Out = "lo" // the address is local, and the packet passes the output hook before IPVS
+	}
+	untranslated := p.nat.IPVS || len(p.nat.Backends) == 0 && p.nat.Doubt == ""
+	for _, f := range p.findings(original) {
+		if f.Refusal != 0 && (f.BeforeDNAT || untranslated) {
+			p.refuse(f.Refusal)
+			return
+		}
+	}
+	if p.nat.IPVS && len(p.nat.Backends) == 0 {
+		p.stop("Service", "check that the Service has a ready pod. With traffic policy Local, IPVS needs one on this node, also for clients in the cluster",
+			"IPVS has no backend for %s", netip.AddrPortFrom(p.q.To, p.q.Port))
+	}
+}
+
+// refuse records that kube-proxy drops the packet.
+func (p *packet) refuse(why firewall.Refusal) {
+	to := p.q.First
+	if !to.IsValid() {
+		to = netip.AddrPortFrom(p.q.To, p.q.Port)
+	}
+	if why == firewall.SourceRanges && p.nat.Admitted {
+		why = firewall.NoLocalEndpoints // in iptables mode the same rule drops every packet that was not translated
+	}
+	switch why {
+	case firewall.NoEndpoints:
+		p.stop("Service", "check the Service's selector, and that its pods are ready", "kube-proxy rejects the packet: the Service at %s has no ready endpoint", to)
+	case firewall.NoLocalEndpoints:
+		p.stop("Service", "run one of its pods on this node, connect through a node that has one, or set the traffic policy to Cluster",
+			"kube-proxy drops the packet: the Service at %s has traffic policy Local and no ready endpoint on this node", to)
+	case firewall.SourceRanges:
+		p.stop("Service", "add the client's address to loadBalancerSourceRanges", "kube-proxy drops the packet: %s is not in the loadBalancerSourceRanges of the Service at %s", p.q.From, to)
+	case firewall.NoSuchPort:
+		p.stop("Service", "use a port and protocol of the Service; Services do not answer pings", "kube-proxy rejects the packet: the Service at %s has no such port", to.Addr())
+	case firewall.NoSuchService:
+		p.stop("Service", "use the address of a Service; see kubectl get services --all-namespaces", "kube-proxy drops the packet: no Service has the address %s", to.Addr())
+	}
+}
+
+// checkBackend checks that the request's destination is still a backend, and sets whether the packet is masqueraded.
+func (p *packet) checkBackend() {
+	to, found := netip.AddrPortFrom(p.q.To, p.q.Port), p.nat.Backends
+	i := slices.IndexFunc(found, func(b firewall.Backend) bool { return b.To == to })
+	if i < 0 {
+		p.stop("Service", "run the command again: the Service's backends changed", "%s is no longer translated to %s", p.q.First, to)
+		return
+	}
+	p.masquerade = found[i].Masqueraded
+	p.Pass("Service", "%s is translated to %s, one of %d backends", p.q.First, to, len(found))
+	if p.nat.IPVS {
+		p.Warn("Service", "check this node's rules with causewayctl trace, to the Service's address",
+			"IPVS passes the packet through the input and output hooks, but policy and firewall are evaluated as for a forwarded packet")
+	}
+}
+
+// inPool reports whether an address is in an enabled IP pool that has no addresses of Services.
 func (p *packet) inPool(a netip.Addr) bool {
-	return slices.ContainsFunc(p.cfg.Snapshot().Pools, func(pool model.Pool) bool { return pool.CIDR.Contains(a) && !pool.Disabled })
+	return slices.ContainsFunc(p.cfg.Snapshot().Pools, func(pool model.Pool) bool {
+		return pool.CIDR.Contains(a) && !pool.Disabled && !pool.Allows(model.UseLoadBalancer)
+	})
 }

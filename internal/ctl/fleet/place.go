@@ -79,7 +79,23 @@ func (f *Fleet) service(ctx context.Context, namespace, name string) (explain.Pl
 		return out, fmt.Errorf("the Service has no cluster IP or no ports: specify one of its pods")
 	}
 	out.Endpoints, out.Unserved = f.endpoints(ctx, s)
+	out.External = externalAddresses(s)
+	out.Pending = s.Spec.Type == corev1.ServiceTypeLoadBalancer && len(out.External) == 0
 	return out, nil
+}
+
+// externalAddresses returns the LoadBalancer addresses of a Service, followed by its external IPs.
+func externalAddresses(s *corev1.Service) (out []netip.Addr) {
+	var all []string
+	for _, in := range s.Status.LoadBalancer.Ingress {
+		all = append(all, in.IP)
+	}
+	for _, text := range append(all, s.Spec.ExternalIPs...) {
+		if a, err := netip.ParseAddr(text); err == nil {
+			out = append(out, a)
+		}
+	}
+	return out
 }
 
 // endpoints returns the ready or serving endpoints of a Service, or a step that explains why there are none. Both are
@@ -173,20 +189,26 @@ func (f *Fleet) findAddress(ctx context.Context, a netip.Addr) (explain.Place, e
 }
 
 // nodeOf returns the node to which address a is allocated, which may have borrowed it. For an unallocated address it
-// returns the block's owner. first is the block's first address.
+// returns the block's owner. It returns "" for a block of LoadBalancer addresses. first is the block's first address.
 func nodeOf(b *v3.IPAMBlockSpec, first, a netip.Addr) string {
-	for _, n := range b.Allocations {
-		if first == a && n != nil && *n >= 0 && *n < len(b.Attributes) {
-			if node := b.Attributes[*n].ActiveOwnerAttrs["node"]; node != "" {
-				return node
-			}
-		}
-		first = first.Next()
+	if node := ownerOf(b, first, a)["node"]; node != "" {
+		return node
 	}
-	if b.Affinity == nil {
+	if b.Affinity == nil || !strings.HasPrefix(*b.Affinity, "host:") {
 		return ""
 	}
 	return strings.TrimPrefix(*b.Affinity, "host:")
+}
+
+// ownerOf returns the attributes of the owner of address a, or nil if it is not allocated.
+func ownerOf(b *v3.IPAMBlockSpec, first, a netip.Addr) map[string]string {
+	for _, n := range b.Allocations {
+		if first == a && n != nil && *n >= 0 && *n < len(b.Attributes) {
+			return b.Attributes[*n].ActiveOwnerAttrs
+		}
+		first = first.Next()
+	}
+	return nil
 }
 
 // Hop evaluates a packet on a node's agent.

@@ -22,7 +22,7 @@ import (
 // places returns a cluster with one object for each kind of name.
 func places() *fleettest.Cluster {
 	object := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "shop", Name: name} }
-	lent, own := 0, "host:a"
+	lent, own, virtual := 0, "host:a", "virtual:load-balancer"
 	return &fleettest.Cluster{
 		Nodes: []string{"a", "b"}, Addresses: map[string][]string{"a": {"192.0.2.1", "fd00::1"}, "b": {"192.0.2.2"}},
 		Pods: []corev1.Pod{
@@ -33,11 +33,18 @@ func places() *fleettest.Cluster {
 			{ObjectMeta: object("front"), Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.1"}, Ports: []corev1.ServicePort{{Port: 80}, {Port: 53, Protocol: corev1.ProtocolUDP}}}},
 			{ObjectMeta: object("typo"), Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.2"}, Ports: []corev1.ServicePort{{Port: 80}}, Selector: map[string]string{"app": "wbe"}}},
 			{ObjectMeta: object("sick"), Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.3"}, Ports: []corev1.ServicePort{{Port: 80}}, Selector: map[string]string{"app": "sick"}}},
+			{
+				ObjectMeta: object("lb"), Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIPs: []string{"10.96.0.4"}, Ports: []corev1.ServicePort{{Port: 80}}},
+				Status: corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: "198.51.100.1"}}}},
+			},
 			{ObjectMeta: object("headless"), Spec: corev1.ServiceSpec{ClusterIPs: []string{"None"}, Ports: []corev1.ServicePort{{Port: 80}}}},
 		},
 		Slices: []discoveryv1.EndpointSlice{slice("front", true), slice("front", false), slice("sick", false)},
 		Blocks: []v3.IPAMBlock{{Spec: v3.IPAMBlockSpec{
 			CIDR: "10.1.0.0/30", Affinity: &own, Allocations: []*int{nil, nil, &lent, nil}, Attributes: []v3.AllocationAttribute{{ActiveOwnerAttrs: map[string]string{"node": "b"}}},
+		}}, {Spec: v3.IPAMBlockSpec{
+			CIDR: "198.51.100.0/31", Affinity: &virtual, Allocations: []*int{nil, &lent},
+			Attributes: []v3.AllocationAttribute{{ActiveOwnerAttrs: map[string]string{"namespace": "shop", "service": "lb"}}},
 		}}},
 	}
 }
@@ -63,8 +70,8 @@ func TestUnserved(t *testing.T) {
 func TestFind(t *testing.T) {
 	f := open(t, places(), time.Minute)
 	for name, want := range map[string]string{
-		"shop/web": "{Pod shop/web a [10.1.0.1 fd01::1] [] [] <nil>}", "shop/front": "{Service shop/front  [10.96.0.1] [{6 80} {17 53}] [10.1.0.9] <nil>}", "a": "{Node a a [192.0.2.1 fd00::1] [] [] <nil>}",
-		"192.0.2.2": "{Node b b [192.0.2.2] [] [] <nil>}", "10.1.0.1": "{10.1.0.1 a [10.1.0.1] [] [] <nil>}", "10.1.0.2": "{10.1.0.2 b [10.1.0.2] [] [] <nil>}", "203.0.113.1": "{203.0.113.1  [203.0.113.1] [] [] <nil>}",
+		"shop/web": "{Pod shop/web a [10.1.0.1 fd01::1] [] [] <nil> [] false}", "shop/front": "{Service shop/front  [10.96.0.1] [{6 80} {17 53}] [10.1.0.9] <nil> [] false}", "a": "{Node a a [192.0.2.1 fd00::1] [] [] <nil> [] false}",
+		"192.0.2.2": "{Node b b [192.0.2.2] [] [] <nil> [] false}", "10.1.0.1": "{10.1.0.1 a [10.1.0.1] [] [] <nil> [] false}", "10.1.0.2": "{10.1.0.2 b [10.1.0.2] [] [] <nil> [] false}", "203.0.113.1": "{203.0.113.1  [203.0.113.1] [] [] <nil> [] false}",
 	} {
 		if p, err := f.Find(t.Context(), name); err != nil || fmt.Sprint(p) != want {
 			t.Errorf("%s: %v %v, want %s", name, p, err, want)

@@ -102,6 +102,10 @@ func run(t *testing.T, stream uint64, nftables, vxlan, nat string) {
 	}
 	t.Run("before and after translation", f.translated)
 	t.Run("services", f.services)
+	t.Run("sockets", f.sockets)
+	t.Run("kube-proxy", func(t *testing.T) {
+		f.kubeProxy(t, map[string]string{"Disabled": "iptables", "Enabled": "nftables"}[nftables])
+	})
 	t.Run("sizes", f.sizes)
 }
 
@@ -142,7 +146,10 @@ func (f *fabric) addPlaces(t *testing.T) {
 
 var ports = []uint16{8080, 9090}
 
-// listen accepts connections until the test ends.
+// closedPort has no listener.
+const closedPort = 7070
+
+// listen accepts connections until the test ends. It sends each client the addresses that it sees.
 func (p place) listen(t *testing.T, port uint16) {
 	var l net.Listener
 	err := p.do(func() (err error) { l, err = net.Listen("tcp", fmt.Sprintf(":%d", port)); return err })
@@ -156,6 +163,7 @@ func (p place) listen(t *testing.T, port uint16) {
 			if err != nil {
 				return
 			}
+			fmt.Fprint(c, c.RemoteAddr().(*net.TCPAddr).IP, " > ", c.LocalAddr())
 			c.Close()
 		}
 	}()
@@ -301,6 +309,9 @@ func (f *fabric) attempt() attempt {
 		a := attempt{from: f.places[f.rng.IntN(len(f.places))], to: f.places[f.rng.IntN(len(f.places))], v6: f.rng.IntN(3) == 0, port: append(ports, 0)[f.rng.IntN(len(ports)+1)]}
 		if f.rng.IntN(4) == 0 { // this may be the pod's own Service
 			a.to, a.v6, a.port = f.fronts[f.rng.IntN(len(f.fronts))], false, 80
+		}
+		if !a.to.behind.IsValid() && f.rng.IntN(10) == 0 {
+			a.port = closedPort
 		}
 		if a.from.name != a.to.name {
 			return a

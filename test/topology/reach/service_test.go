@@ -140,7 +140,7 @@ func (f *fabric) prints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{fmt.Sprintf("> %s:8080: passes all checked steps", to), " via 10.10.0.12 dev ", "run kubectl causeway explain to include other nodes"} {
+	for _, want := range []string{fmt.Sprintf("> %s:8080: uncertain: node n2: not queried", to), " via 10.10.0.12 dev ", "run kubectl causeway explain to include other nodes"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("causewayctl explain lacks %q:\n%s", want, out)
 		}

@@ -117,6 +117,9 @@ spec:
             - {name: cni-conf, mountPath: /host/etc/cni/net.d}
             - {name: sysctl-net, mountPath: /host/proc/sys/net}
             - {name: xtables-lock, mountPath: /run/xtables.lock}
+            {{- if .Values.agent.mountNetNS }}
+            - {name: netns, mountPath: /run/netns, readOnly: true, mountPropagation: HostToContainer}
+            {{- end }}
       volumes:
         - {name: run, hostPath: {path: /run/causeway, type: DirectoryOrCreate}}
         - {name: state, hostPath: {path: /var/lib/causeway, type: DirectoryOrCreate}}
@@ -125,3 +128,6 @@ spec:
         # of the network namespace of the thread that opens a file there: the host's or a pod's
         - {name: sysctl-net, hostPath: {path: /proc/sys/net, type: Directory}}
         - {name: xtables-lock, hostPath: {path: /run/xtables.lock, type: FileOrCreate}}
+        {{- if .Values.agent.mountNetNS }}
+        - {name: netns, hostPath: {path: /run/netns, type: DirectoryOrCreate}}
+        {{- end }}
