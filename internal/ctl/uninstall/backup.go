@@ -26,7 +26,7 @@ func (p *Plan) backup(context.Context) error {
 	var config, state []any
 	for _, c := range p.crds {
 		for _, o := range c.items {
-			if slices.Contains(stateResources, c.resource.Resource) {
+			if c.resource.Group == ownGroup.Group || slices.Contains(stateResources, c.resource.Resource) {
 				state = append(state, o.Object)
 			} else {
 				config = append(config, applicable(&o))

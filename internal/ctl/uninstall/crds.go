@@ -21,6 +21,9 @@ import (
 
 var crdResource = v1("apiextensions.k8s.io", "customresourcedefinitions")
 
+// ownGroup has the kinds that only Causeway writes and reads.
+var ownGroup = schema.GroupVersion{Group: "causeway-net.github.io", Version: "v1"}
+
 // finalizers are those of Causeway's controller.
 var finalizers = []string{"projectcalico.org/ippool-finalizer", "projectcalico.org/tier-controller"}
 
@@ -68,8 +71,8 @@ func (p *Plan) findCalico(ctx context.Context) error {
 	return nil
 }
 
-// findCRDs finds Causeway's CRDs. It finds none if Calico serves or uses the API group.
-func (p *Plan) findCRDs(ctx context.Context) error {
+// findSharing sets p.shared if Calico serves or uses projectcalico.org. all are the cluster's CRDs.
+func (p *Plan) findSharing(ctx context.Context, all []metav1.PartialObjectMetadata) error {
 	group := v3.SchemeGroupVersion.Group
 	api, err := p.dynamic.Resource(v1("apiregistration.k8s.io", "apiservices")).Get(ctx, v3.SchemeGroupVersion.Version+"."+group, metav1.GetOptions{})
 	if ignoreNotFound(err) != nil {
@@ -82,19 +85,29 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 			return nil
 		}
 	}
+	if len(p.calico) > 0 && !slices.ContainsFunc(all, func(c metav1.PartialObjectMetadata) bool { return c.Name == "ippools.crd."+group }) {
+		p.shared = true
+		p.notef("The CRDs and objects of %s stay, because Calico runs and has no other CRDs.", group)
+	}
+	return nil
+}
+
+// findCRDs finds Causeway's CRDs with their objects.
+func (p *Plan) findCRDs(ctx context.Context) error {
 	all, err := p.clients.Metadata.Resource(crdResource).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return err
 	}
-	if len(p.calico) > 0 && !slices.ContainsFunc(all.Items, func(c metav1.PartialObjectMetadata) bool { return c.Name == "ippools.crd."+group }) {
-		p.shared = true
-		p.notef("The CRDs and objects of %s stay, because Calico runs and has no other CRDs.", group)
-		return nil
+	if err := p.findSharing(ctx, all.Items); err != nil {
+		return err
 	}
 	var foreign []string
 	for _, meta := range all.Items {
-		resource, of, _ := strings.Cut(meta.Name, ".")
-		if of != group {
+		resource, group, _ := strings.Cut(meta.Name, ".")
+		version := v3.SchemeGroupVersion
+		if group == ownGroup.Group {
+			version = ownGroup
+		} else if group != version.Group || p.shared {
 			continue
 		}
 		o, err := p.dynamic.Resource(crdResource).Get(ctx, meta.Name, metav1.GetOptions{})
@@ -103,11 +116,11 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 			continue
 		case err != nil:
 			return err
-		case !isOwnCRD(o):
+		case version != ownGroup && !isOwnCRD(o):
 			foreign = append(foreign, meta.Name)
 			continue
 		}
-		c := crd{Unstructured: o, resource: v3.SchemeGroupVersion.WithResource(resource)}
+		c := crd{Unstructured: o, resource: version.WithResource(resource)}
 		if c.items, err = p.list(ctx, c.resource); err != nil {
 			return err
 		}

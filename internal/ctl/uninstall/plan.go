@@ -213,7 +213,7 @@ func (p *Plan) Print(w io.Writer) {
 		for _, c := range p.crds {
 			count += len(c.items)
 		}
-		fmt.Fprintf(w, "  delete %s of projectcalico.org with %s\n", plural.Count(len(p.crds), "CRD", "CRDs"), plural.Count(count, "object", "objects"))
+		fmt.Fprintf(w, "  delete %s with %s\n", plural.Count(len(p.crds), "CRD", "CRDs"), plural.Count(count, "object", "objects"))
 	}
 	objects(otherKinds)
 	for _, name := range slices.Sorted(maps.Keys(p.skipped)) {

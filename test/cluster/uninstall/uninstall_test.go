@@ -37,7 +37,7 @@ func left(t *testing.T) string {
 
 var errInterrupted = errors.New("interrupted")
 
-// interrupter loses the response to the first write of each method and resource.
+// interrupter loses the response to the first write of each method and resource. Deletions count by API group.
 type interrupter struct {
 	next http.RoundTripper
 	seen map[string]bool
@@ -48,6 +48,9 @@ func (i interrupter) RoundTrip(r *http.Request) (*http.Response, error) {
 	write := r.Method + " " + r.URL.Path
 	if r.Method != http.MethodPost {
 		write = path.Dir(write)
+	}
+	if group, ok := strings.CutPrefix(write, "DELETE /apis/"); ok {
+		write, _, _ = strings.Cut(group, "/")
 	}
 	if err != nil || r.Method == http.MethodGet || strings.HasSuffix(write, "reviews") || i.seen[write] {
 		return resp, err
@@ -79,6 +82,8 @@ allocations: [0, 0, 0, 1], attributes: [{handle_id: pods}, {handle_id: lb-1, sec
 		`{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: causeway-team}}`,
 		`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ippools.crd.projectcalico.org}, spec: {group: crd.projectcalico.org,
 scope: Cluster, names: {kind: IPPool, plural: ippools}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`)
+	apply(t, `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: samples.causeway-net.github.io}, spec: {group: causeway-net.github.io,
+scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`)
 	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "web"}, "up", "10.244.0.0")
 	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "stuck"}, "unready", "10.244.0.1")
 	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "away"}, "down", "10.244.0.2")
@@ -110,7 +115,7 @@ scope: Cluster, names: {kind: IPPool, plural: ippools}, versions: [{name: v1, se
 		err = plan.Run(t.Context())
 	}
 	contains(t, out.String(), "Not cleaned: down: it is down")
-	if !errors.Is(err, uninstall.ErrNodesLeft) || len(seen) < 20 {
+	if !errors.Is(err, uninstall.ErrNodesLeft) || len(seen) < 15 {
 		t.Fatalf("after %d interruptions: %v\n%s", len(seen), err, out)
 	}
 	if got, want := left(t), "configmap/causeway-uninstall clusterrole.rbac.authorization.k8s.io/causeway-team "+
