@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/ctl/bundle"
 	"github.com/causeway-net/causeway/internal/release"
 	"github.com/causeway-net/causeway/internal/status"
@@ -89,7 +88,7 @@ func nodeParts(socket string) []bundle.Part {
 	} {
 		parts = append(parts, bundle.Command(c[0], c[1:]...))
 	}
-	parts = append(parts, bundle.Rules("kernel", nft.Tables)...)
+	parts = append(parts, bundle.Rules("kernel", nftTables)...)
 	parts = append(parts, bundle.Part{Name: "kernel/sysctls.txt", Read: sysctls})
 	if _, err := exec.LookPath("journalctl"); err == nil { // container logs come from the API server instead
 		parts = append(parts, bundle.Command("log.txt", "journalctl", "--no-pager", "--lines=5000", "--unit=causeway", "--unit=causeway-bfd"))

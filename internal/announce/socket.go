@@ -89,7 +89,7 @@ func bind(at netip.AddrPort) (*socket, error) {
 	// it is read is told again.
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
-			if unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) != nil {
+			if unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, forceReceiveBuffer, receiveBuffer) != nil {
 				_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer)
 			}
 		})

@@ -105,6 +105,6 @@ func printOf(st fs.FileInfo) fingerprint {
 	sys := st.Sys().(*syscall.Stat_t)
 	return fingerprint{
 		dev: uint64(sys.Dev), ino: sys.Ino, size: st.Size(),
-		mtime: st.ModTime().UnixNano(), ctime: sys.Ctim.Nano(),
+		mtime: st.ModTime().UnixNano(), ctime: ctime(sys),
 	}
 }

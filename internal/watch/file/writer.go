@@ -1,41 +1,14 @@
 package file
 
 import (
-	"errors"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
-	"golang.org/x/sys/unix"
 )
 
 // writerTime is how long removals are delayed for an unchanged file that is still open for writing. `command > file`
 // truncates the file long before the command prints. The delay is unlimited while the file has no document.
 const writerTime = time.Minute
-
-// openForWriting reports whether a process has the file open for writing: the kernel refuses a read lease then
-// (fcntl(2), Leases). It returns false where that cannot be known: for a file of another user without CAP_LEASE, and on
-// network file systems, which refuse leases for other reasons too (fs/nfs/nfs4proc.c, fs/smb/client/cifsfs.c).
-func openForWriting(path string) bool {
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return false
-	}
-	defer unix.Close(fd)
-	var fs unix.Statfs_t
-	if unix.Fstatfs(fd, &fs) != nil {
-		return false
-	}
-	switch uint32(fs.Type) {
-	case unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC:
-		return false
-	}
-	if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_RDLCK); err != nil {
-		return errors.Is(err, unix.EAGAIN)
-	}
-	// Close is not enough while a child that was just forked shares the descriptor.
-	_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
-	return false
-}
 
 // awaitsWriter reports whether removals are due in a file whose writer has not finished. It is called before the file
 // is read: afterwards the writer may just have closed it.
