@@ -11,7 +11,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 KUBERNETES_PACKAGES := gcc libc6-dev busybox-static runc iproute2 iptables nftables ipset conntrack iputils-ping iputils-arping tcpdump procps frr \
   curl netcat-openbsd socat bind9-dnsutils iperf
-PACKAGES := gcc libc6-dev help2man iproute2 iptables nftables ipset conntrack ipvsadm iputils-ping tcpdump procps bird2 frr gobgpd graphviz iperf3 prometheus
+PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntrack ipvsadm iputils-ping tcpdump procps bird2 frr gobgpd graphviz iperf3 prometheus
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade
@@ -126,7 +126,30 @@ image-lab:
 ## deb: build a Debian package for hosts without Kubernetes into bin/
 deb:
 	@deploy/scripts/deps help2man
-	@VERSION=$(VERSION) deploy/scripts/deb
+	@VERSION=$(VERSION) deploy/scripts/package $(BIN) deb
+
+.PHONY: image-lock release snapshot test-release lint-workflows
+
+## image-lock: update deploy/image/packages.lock, the Debian packages of a release's images
+image-lock:
+	@deploy/scripts/deps debian-archive-keyring
+	deploy/image/lock
+
+## release: build all files of a release into dist/ (deploy/release/README.md); needs a clean tree at a tag vX.Y.Z
+## snapshot: the same from any tree, with the version v0.0.0-snapshot.TIME.COMMIT
+release snapshot:
+	@deploy/release/version $@ > /dev/null
+	@deploy/scripts/deps file help2man jq
+	deploy/release/build $@
+
+## test-release: run the binaries of dist/'s images, with qemu-user for the other architecture, and install its packages
+test-release:
+	@deploy/scripts/deps busybox-static qemu-user-static rpm
+	deploy/release/test
+
+## lint-workflows: check .github/workflows with actionlint
+lint-workflows:
+	deploy/scripts/tool actionlint
 
 clean:
-	rm -rf $(BIN)
+	rm -rf $(BIN) dist

@@ -35,11 +35,18 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// TestService runs the maintainer scripts as dpkg does (Debian Policy, section 6.5). The agent must be enabled and
+// TestService runs the maintainer scripts as dpkg (Debian Policy, section 6.5) and rpm do. The agent must be enabled and
 // running after an installation, an upgrade and a reinstallation, unless the operator has disabled it.
 func TestService(t *testing.T) {
 	const install, upgrade, remove = "./postinst configure ''", "./postinst configure 1.0", "./prerm remove; ./postrm remove"
+	// The last step of an erase is left out, because it removes this host's /var/lib/causeway.
+	const rpmInstall, rpmUpgrade, rpmErase = "./postinst 1", "./postinst 2; ./prerm 1; ./postrm 1", "./prerm 0"
 	for script, want := range map[string]string{
+		rpmInstall:                     "enabled running ",
+		rpmInstall + "; " + rpmUpgrade: "enabled running ",
+		rpmInstall + "; " + rpmErase:   "enabled ",
+		rpmInstall + "; systemctl disable causeway; systemctl stop causeway; " + rpmUpgrade: "",
+
 		install:                                  "enabled running ",
 		install + "; " + upgrade:                 "enabled running ",
 		install + "; " + remove:                  "enabled ",

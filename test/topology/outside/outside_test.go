@@ -91,8 +91,7 @@ type host1 struct {
 func newHost(t *testing.T) host1 {
 	t.Helper()
 	checkout, dir := root(t), t.TempDir()
-	env := []string{"VERSION=v0.0.1", "DPKG_DEB_COMPRESSOR_TYPE=none"} // xz takes a minute
-	output := strings.Split(run(t, checkout, env, "deploy/scripts/deb"), "\n")
+	output := strings.Split(run(t, checkout, []string{"VERSION=v0.0.1"}, "deploy/scripts/package", "bin", "deb"), "\n")
 	deb := filepath.Join(checkout, output[len(output)-1])
 	t.Cleanup(func() { os.Remove(deb) })
 	run(t, dir, nil, "cp", deb, "causeway.deb")
