@@ -6,6 +6,13 @@ import (
 	"strings"
 )
 
+// short removes from the names of rows what the page's Method section says once.
+var short = strings.NewReplacer(
+	"pod to pod, ", "", "TCP, ", "", "processor time of one packet", "one packet", "VXLAN without checksum offload", "VXLAN, offload off",
+	"CNI ", "", ", until the last is done", "", "kernel's default ", "", "99th percentile of ", "p99 of ", "ptp + host-local", "ptp",
+	" × 20 endpoints", "",
+)
+
 // page returns the results as docs/benchmarks.md shows them. Comparisons are grouped by their other side, and the
 // policy backends share rows.
 func (r *Report) page() string {
@@ -22,7 +29,7 @@ func (r *Report) page() string {
 	byBackend := newTable(append([]string{"measure"}, used...)...)
 	for _, f := range r.Figures {
 		value := strings.TrimSpace(number(f.Value) + " " + f.Unit)
-		if name, backend := cutBackend(f.Name); backend != "" {
+		if name, backend := cutBackend(short.Replace(f.Name)); backend != "" {
 			byBackend.row("", name)[1+slices.Index(used, backend)] = value
 		} else {
 			single.add("", name, value)
@@ -31,7 +38,7 @@ func (r *Report) page() string {
 	for _, c := range r.Comparisons {
 		value := number(c.MedianCauseway) + " " + c.Unit
 		ratio := fmt.Sprintf("**%s** (%s–%s)", number(c.Ratio), number(c.RatioLow), number(c.RatioHigh))
-		if name, backend := cutBackend(c.Name); backend != "" {
+		if name, backend := cutBackend(short.Replace(c.Name)); backend != "" {
 			byBackend.row(c.Versus, name)[1+slices.Index(used, backend)] = value + ", " + ratio
 		} else {
 			compared.add(c.Versus, name, value, number(c.MedianPeer), ratio)
