@@ -47,6 +47,8 @@ type Rules struct {
 	NoHostEndpoints bool
 	// Established evaluates packets with conntrack state established instead of new.
 	Established bool
+	// SkipOwn evaluates packets as if our iptables rules accepted none of them.
+	SkipOwn bool
 	// Masqueraded is set if the packet has kube-proxy's masquerade mark.
 	Masqueraded bool
 	// ReturnInterface is the interface of the route to the packet's source, or empty if unknown.

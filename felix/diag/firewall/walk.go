@@ -144,7 +144,7 @@ func (w *walk) verdict(c *chain, name string, arg json.RawMessage, level int) (e
 	case "policy": // a jump to our policy chains, which the caller has already evaluated as allowing the packet
 		switch workload := strings.HasPrefix(w.pkt.In, trace.WorkloadPrefix) || strings.HasPrefix(w.pkt.Out, trace.WorkloadPrefix); {
 		case c.Table != string(iptables.Filter): // outside the filter table they do not accept
-		case !workload && w.rules.NoHostEndpoints:
+		case w.rules.SkipOwn, !workload && w.rules.NoHostEndpoints:
 		case !workload:
 			w.markUncertain(accepts)
 		case w.pkt.In == "": // host-to-pod traffic continues to the following rules

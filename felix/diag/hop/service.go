@@ -75,11 +75,24 @@ func (p *packet) checkRefusal(original trace.Packet) {
 		original.Out = "lo" // the address is local, and the packet passes the output hook before IPVS
 	}
 	untranslated := p.nat.IPVS || len(p.nat.Backends) == 0 && p.nat.Doubt == ""
-	for _, f := range p.findings(original) {
-		if f.Refusal != 0 && (f.BeforeDNAT || untranslated) {
-			p.refuse(f.Refusal)
-			return
+	refusal := func(skipOwn bool) firewall.Refusal {
+		p.rules.SkipOwn = skipOwn
+		defer func() { p.rules.SkipOwn = false }()
+		for _, f := range p.findings(original) {
+			if f.Refusal != 0 && (f.BeforeDNAT || untranslated) {
+				return f.Refusal
+			}
 		}
+		return 0
+	}
+	// Our iptables rules may accept a pod's packet before kube-proxy's see it. It is then forwarded with the Service's
+	// address, and another node may translate it.
+	if why := refusal(true); why == firewall.NoEndpoints || why != 0 && refusal(false) != 0 {
+		p.refuse(why)
+		return
+	} else if why != 0 && original.Out != "" {
+		cause, remedy := p.describeRefusal(why)
+		p.Warn("Service", remedy, "the packet is forwarded untranslated: %s", cause)
 	}
 	if p.nat.IPVS && len(p.nat.Backends) == 0 {
 		p.stop("Service", "check that the Service has a ready pod. With traffic policy Local, IPVS needs one on this node, also for clients in the cluster",
@@ -89,6 +102,11 @@ func (p *packet) checkRefusal(original trace.Packet) {
 
 // refuse records that kube-proxy drops the packet.
 func (p *packet) refuse(why firewall.Refusal) {
+	cause, remedy := p.describeRefusal(why)
+	p.stop("Service", remedy, "kube-proxy does not forward the packet: %s", cause)
+}
+
+func (p *packet) describeRefusal(why firewall.Refusal) (cause, remedy string) {
 	to := p.q.First
 	if !to.IsValid() {
 		to = netip.AddrPortFrom(p.q.To, p.q.Port)
@@ -98,17 +116,16 @@ func (p *packet) refuse(why firewall.Refusal) {
 	}
 	switch why {
 	case firewall.NoEndpoints:
-		p.stop("Service", "check the Service's selector, and that its pods are ready", "kube-proxy rejects the packet: the Service at %s has no ready endpoint", to)
+		return fmt.Sprintf("the Service at %s has no ready endpoint", to), "check the Service's selector, and that its pods are ready"
 	case firewall.NoLocalEndpoints:
-		p.stop("Service", "run one of its pods on this node, connect through a node that has one, or set the traffic policy to Cluster",
-			"kube-proxy drops the packet: the Service at %s has traffic policy Local and no ready endpoint on this node", to)
+		return fmt.Sprintf("the Service at %s has traffic policy Local and no ready endpoint on this node", to),
+			"run one of its pods on this node, connect through a node that has one, or set the traffic policy to Cluster"
 	case firewall.SourceRanges:
-		p.stop("Service", "add the client's address to loadBalancerSourceRanges", "kube-proxy drops the packet: %s is not in the loadBalancerSourceRanges of the Service at %s", p.q.From, to)
+		return fmt.Sprintf("%s is not in the loadBalancerSourceRanges of the Service at %s", p.q.From, to), "add the client's address to loadBalancerSourceRanges"
 	case firewall.NoSuchPort:
-		p.stop("Service", "use a port and protocol of the Service; Services do not answer pings", "kube-proxy rejects the packet: the Service at %s has no such port", to.Addr())
-	case firewall.NoSuchService:
-		p.stop("Service", "use the address of a Service; see kubectl get services --all-namespaces", "kube-proxy drops the packet: no Service has the address %s", to.Addr())
+		return fmt.Sprintf("the Service at %s has no such port", to.Addr()), "use a port and protocol of the Service; Services do not answer pings"
 	}
+	return fmt.Sprintf("no Service has the address %s", to.Addr()), "use the address of a Service; see kubectl get services --all-namespaces"
 }
 
 // checkBackend checks that the request's destination is still a backend, and sets whether the packet is masqueraded.

@@ -67,7 +67,7 @@ func (f *fabric) kubeProxy(t *testing.T, mode string) {
 	f.runKubeProxy(t, mode, services)
 	f.advertise(t, services)
 	sw := f.Node("sw")
-	mustRun(t, sw, "ip address add 10.10.0.1/24 dev br0")
+	mustRun(t, sw, "ip address add 10.10.0.1/24 dev br0 && sysctl -qw net.ipv4.conf.br0.forwarding=0")
 	outside := place{name: "outside", addrs: []netip.Addr{netip.MustParseAddr("10.10.0.1")}, do: sw.Do, node: sw}
 	port := func(n place, s int) netip.AddrPort {
 		return netip.AddrPortFrom(n.addr(false), services[s-1].nodePort())
@@ -86,6 +86,10 @@ func (f *fabric) kubeProxy(t *testing.T, mode string) {
 		{call{outside, at("10.96.2.1", 80)}, "no node advertises 10.96.2.1"},
 		{call{n1, at("198.51.100.2", 80)}, ": passes"},
 		{call{n1, at("10.96.2.4", 80)}, "traffic policy Local and no ready endpoint on this node"},
+		{call{n1, at("198.51.100.1", 80)}, ": passes"},
+		{call{pod1, at("10.96.2.4", 80)}, "traffic policy Local and no ready endpoint on this node"},
+		{call{pod1, at("10.96.2.5", 80)}, "has no ready endpoint"},
+		{call{pod1, at("198.51.100.6", 80)}, "is not in the loadBalancerSourceRanges"},
 		{call{pod1, at("198.51.100.2", 80)}, pod1.addr(false).String() + " > " + pod2.addr(false).String()},
 		{call{pod1, port(n2, 3)}, ": stops"},          // the reply bypasses n2, or n2 treats the pod as external
 		{call{pod1, at("10.96.2.3", 80)}, ": passes"}, // one backend is the client itself
@@ -132,6 +136,9 @@ func (f *fabric) compare(t *testing.T, c call, want string) (answer *explain.Ans
 			predicted[trip.Entry] = append(predicted[trip.Entry], seenBy(trip))
 		}
 		text := fmt.Sprintf("%s\nentries %v, predicted %v\n%s", answer.Text().Summary, answer.Entries, predicted, describe(answer))
+		if strings.Contains(answer.Text().Summary, "forwarded untranslated") { // to the switch, which drops it
+			predicted[""], text = []string{failed}, describe(answer)
+		}
 		for part := range strings.SplitSeq(want, "|") {
 			if !strings.Contains(text, part) || strings.HasPrefix(text, "uncertain") {
 				return fmt.Errorf("the answer is uncertain or lacks %q: %s", part, text)

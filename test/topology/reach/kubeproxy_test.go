@@ -2,7 +2,6 @@ package reach
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -115,20 +114,22 @@ func serveAPI(t *testing.T, n place, services []*service) string {
 	return "http://" + l.Addr().String()
 }
 
-// runKubeProxy runs kube-proxy on every node until it has written the rules of the Services. The rules stay.
+// proxyHealth is the address of kube-proxy's health check in each node.
+const proxyHealth = "127.0.0.1:10256"
+
+// runKubeProxy runs kube-proxy on every node until the test ends, and waits for the rules of the Services.
 func (f *fabric) runKubeProxy(t *testing.T, mode string, services []*service) {
 	path := kubeProxyPath(t)
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx := t.Context()
 	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
+	t.Cleanup(wg.Wait)
 	for _, n := range f.places[f.pods:] {
-		mustRun(t, n.node, "iptables -t nat -D PREROUTING -j KUBE-SERVICES; iptables -t nat -D OUTPUT -j KUBE-SERVICES; iptables -t nat -F KUBE-SERVICES; iptables -t nat -F KUBE-POSTROUTING")
+		mustRun(t, n.node, "iptables -t nat -F KUBE-SERVICES; iptables -t nat -F KUBE-POSTROUTING; ip route del 10.96.0.0/16; ip route add default via 10.10.0.1")
 		url := serveAPI(t, n, services)
 		wg.Go(func() {
 			// The zeros keep kube-proxy from changing settings of the whole machine.
 			_, err := n.exec(ctx, path, "--master", url, "--hostname-override", n.name, "--proxy-mode", mode, "--cluster-cidr", "10.244.0.0/16", "--oom-score-adj", "0",
-				"--conntrack-max-per-core", "0", "--conntrack-tcp-timeout-established", "0", "--conntrack-tcp-timeout-close-wait", "0", "--healthz-bind-address", "127.0.0.1:10256")
+				"--conntrack-max-per-core", "0", "--conntrack-tcp-timeout-established", "0", "--conntrack-tcp-timeout-close-wait", "0", "--healthz-bind-address", proxyHealth)
 			if ctx.Err() == nil {
 				t.Errorf("kube-proxy on %s ended: %v", n.name, err)
 			}

@@ -87,6 +87,7 @@ func run(t *testing.T, stream uint64, nftables, vxlan, nat string) {
 	f.manifests.Write(t, "pools.yaml", pools.Replace(f.manifests.Read(t, "pools.yaml")))
 	ctx := scenario.Context(t, time.Minute)
 	for _, n := range f.Agents() {
+		n.Spec.Env["CAUSEWAY_SERVICE_PROXY_HEALTH"] = "http://" + proxyHealth + "/healthz"
 		if err := n.Start(ctx); err != nil {
 			t.Fatal(err)
 		}

@@ -31,13 +31,14 @@ ip route replace 10.96.0.0/16 dev eth1`
 func serviceRules(vip netip.Addr, pods ...netip.AddrPort) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "-A KUBE-SERVICES ! -s 10.244.0.0/16 -d %s/32 -p tcp -m tcp --dport 80 -j KUBE-MARK-MASQ\n", vip)
+	fmt.Fprintf(&b, ":KUBE-SVC-%[1]s - [0:0]\n-A KUBE-SERVICES -d %[1]s/32 -p tcp -m tcp --dport 80 -j KUBE-SVC-%[1]s\n", vip)
 	for i, pod := range pods {
 		chain, chosen := fmt.Sprintf("KUBE-SEP-%s-%d", vip, i), ""
 		if left := len(pods) - i; left > 1 {
 			chosen = fmt.Sprintf("-m statistic --mode random --probability %f ", 1/float64(left))
 		}
 		fmt.Fprintf(&b, `:%[1]s - [0:0]
--A KUBE-SERVICES -d %[2]s/32 -p tcp -m tcp --dport 80 %[3]s-j %[1]s
+-A KUBE-SVC-%[2]s %[3]s-j %[1]s
 -A %[1]s -s %[4]s/32 -j KUBE-MARK-MASQ
 -A %[1]s -p tcp -m tcp -j DNAT --to-destination %[5]s
 `, chain, vip, chosen, pod.Addr(), pod)
