@@ -91,7 +91,7 @@ func serveAPI(t *testing.T, n place, services []*service) string {
 		"/api/v1/nodes":                            list("v1", "Node", []object{node}),
 		"/api/v1/services":                         list("v1", "Service", all),
 		"/apis/discovery.k8s.io/v1/endpointslices": list("discovery.k8s.io/v1", "EndpointSlice", slices),
-		"/apis/networking.k8s.io/v1/servicecidrs":  list("networking.k8s.io/v1", "ServiceCIDR", nil),
+		"/apis/networking.k8s.io/v1/servicecidrs":  list("networking.k8s.io/v1", "ServiceCIDR", []object{{"metadata": object{"name": "kubernetes"}, "spec": object{"cidrs": []string{"10.96.0.0/16"}}}}),
 	}
 	var l net.Listener
 	if err := n.do(func() (err error) { l, err = net.Listen("tcp", "127.0.0.1:0"); return err }); err != nil {
