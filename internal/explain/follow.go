@@ -255,6 +255,9 @@ func (w *walk) tracePath(ctx context.Context, node string, q HopRequest) (*Path,
 	last := end{packet: q.Packet}
 	for range maxHops {
 		h, err := w.query(ctx, node, q)
+		if client, masqueraded := w.sources[source{node, q.To}]; masqueraded && q.Reply {
+			q.To = client
+		}
 		if err != nil {
 			out.addUnreachable(node, err.Error())
 			if node, q = w.skipToDestination(ctx, node, q); node == "" {

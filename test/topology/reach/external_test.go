@@ -86,6 +86,8 @@ func (f *fabric) kubeProxy(t *testing.T, mode string) {
 		{call{outside, at("10.96.2.1", 80)}, "no node advertises 10.96.2.1"},
 		{call{n1, at("198.51.100.2", 80)}, ": passes"},
 		{call{n1, at("10.96.2.4", 80)}, "traffic policy Local and no ready endpoint on this node"},
+		{call{n1, port(n2, 1)}, ": passes"},
+		{call{pod1, port(n2, 1)}, ": passes"},
 		{call{n1, at("198.51.100.1", 80)}, ": passes"},
 		{call{pod1, at("10.96.2.4", 80)}, "traffic policy Local and no ready endpoint on this node"},
 		{call{pod1, at("10.96.2.5", 80)}, "has no ready endpoint"},
