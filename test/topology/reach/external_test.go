@@ -138,8 +138,8 @@ func (f *fabric) compare(t *testing.T, c call, want string) (answer *explain.Ans
 			predicted[trip.Entry] = append(predicted[trip.Entry], seenBy(trip))
 		}
 		text := fmt.Sprintf("%s\nentries %v, predicted %v\n%s", answer.Text().Summary, answer.Entries, predicted, describe(answer))
-		if strings.Contains(answer.Text().Summary, "forwarded untranslated") { // to the switch, which drops it
-			predicted[""], text = []string{failed}, describe(answer)
+		if strings.Contains(answer.Text().Summary, "forwarded untranslated") { // an expected doubt
+			text = describe(answer)
 		}
 		for part := range strings.SplitSeq(want, "|") {
 			if !strings.Contains(text, part) || strings.HasPrefix(text, "uncertain") {
@@ -164,7 +164,8 @@ const failed = "failed"
 
 // seenBy returns the addresses that the server sees according to a trip.
 func seenBy(trip explain.Trip) string {
-	if trip.Verdict() == explain.Stops || trip.Reply == nil {
+	leaves := trip.Request.Legs[len(trip.Request.Legs)-1].Hop == nil // to the switch, which does not forward
+	if trip.Verdict() == explain.Stops || leaves {
 		return failed
 	}
 	return fmt.Sprint(trip.Reply.To, " > ", netip.AddrPortFrom(trip.Reply.From, trip.Reply.FromPort))
