@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/explain"
@@ -92,7 +93,7 @@ func (e *evidence) fromSessions(c *check) diagnosis {
 }
 
 // verdicts maps the place of a step that drops a packet to its verdict.
-var verdicts = map[string]Verdict{"policy": Policy, "firewall": Firewall, "tunnel": Tunnel, "Service": NoServiceProxy, "route": NoRoute}
+var verdicts = map[string]Verdict{"policy": Policy, "firewall": Firewall, "tunnel": Tunnel, explain.PlaceService: NoServiceProxy, "route": NoRoute}
 
 // testObject matches the name of a pod or of the Service.
 var testObject = regexp.MustCompile(namePrefix + `\w+/` + objectName + `(-\d+)?`)
@@ -130,7 +131,8 @@ func (p *prediction) addPath(path *explain.Path, encapsulated bool) {
 			switch {
 			case s.Verdict == explain.Stops && p.drop.verdict == "":
 				p.drop = fromStep(s, encapsulated).on(leg.Hop.Node)
-			case s.Verdict == explain.Unknown && s.Place != "route": // a trace shows more about routers
+			case s.Verdict == explain.Unknown && (s.Place != "route" || strings.Contains(s.What, "foreign")):
+				// The other doubts about routes concern the routers, which the trace has tested.
 				p.doubt = cmp.Or(p.doubt, fmt.Sprintf("on %s, %s", leg.Hop.Node, s.What))
 			}
 		}

@@ -63,6 +63,8 @@ func TestCauses(t *testing.T) {
 		{result: probe.Result{Trace: probe.Trace{Hops: []netip.Addr{router}}}, want: "router lacks pod routes [b] packets to its pods are lost at or after the router 192.0.2.254"},
 		{result: probe.Result{TCP: true, UDP: 5}, want: "packets lost [b] a route to its pods exists, but packets are lost on the way (TCP passes, and 5 of 8"},
 		{want: "packets lost [a c] packets leave the node"},
+		{path: &explain.Path{Legs: []explain.Leg{{Hop: &explain.Hop{Node: "b", Steps: []explain.Step{{Place: "route", What: "a foreign ip rule", Verdict: explain.Unknown}}}}}},
+			want: "packets lost [a c] packets leave the node, and the next hop does not respond; on b, a foreign ip rule"},
 		{change: func(st *status.Status) { st.Adverts = nil }, want: "no route [b] the node does not advertise"},
 		{change: func(st *status.Status) {
 			st.Peers = []status.Peer{{Address: router, Resource: "tor", State: "Active", Error: "bad peer AS"}}
