@@ -70,11 +70,10 @@ func whyNoSession(snap *model.Snapshot, self *model.Node, v6 bool) string {
 		applies := r.AppliesTo(self)
 		selected = selected || applies
 		switch {
-		case otherFamily(r.PeerIP, v6):
-		case applies:
-			unusable = append(unusable, r.Name)
-		default:
+		case !applies:
 			others = append(others, describeScope(r))
+		case !otherFamily(r.PeerIP, v6):
+			unusable = append(unusable, r.Name)
 		}
 	}
 	mesh := "the node mesh is off"
@@ -87,12 +86,12 @@ func whyNoSession(snap *model.Snapshot, self *model.Node, v6 bool) string {
 	switch {
 	case len(unusable) > 0:
 		return fmt.Sprintf("%s, and BGPPeer %s yields no %s session; check its peerIP or peerSelector", mesh, firstFew(unusable), name)
+	case selected:
+		return fmt.Sprintf("%s, and no BGPPeer that selects the node has an %s peerIP; add one with the router's %[2]s address, or correct its nodeSelector", mesh, name)
 	case len(others) > 0:
 		return fmt.Sprintf("%s, and the node is not selected by BGPPeer %s; correct the node's labels or the selector", mesh, firstFew(others))
-	case selected:
-		return fmt.Sprintf("%s, and no BGPPeer has an %s peerIP; add one with the router's %[2]s address", mesh, name)
 	}
-	return mesh + ", and no BGPPeer exists for the family; add one for the node's router"
+	return mesh + ", and no BGPPeer exists; add one for the node's router"
 }
 
 func otherFamily(peer netip.Addr, v6 bool) bool {

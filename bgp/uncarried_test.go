@@ -32,8 +32,9 @@ func TestUncarried(t *testing.T) {
 		{"router not discovered yet", []change{ipv4Only, func(s *model.Snapshot) { s.Peers[0].PeerIP, s.Peers[0].PeerInterface = netip.Addr{}, "eth0" }}, ""},
 		{"missing password", []change{ipv4Only, func(s *model.Snapshot) { s.BGP.Locked = []string{"tor6"} }}, ""},
 
-		{"mistyped label", []change{mistyped}, `IPv4 and IPv6 pod routes: the node mesh is off, and the node is not selected by BGPPeer tor4 (rack == "1")`},
-		{"no IPv6 peer", []change{ipv4Only}, "node's IPv6 pod routes: the node mesh is off, and no BGPPeer has an IPv6 peerIP"},
+		{"mistyped label", []change{mistyped}, `IPv4 and IPv6 pod routes: the node mesh is off, and the node is not selected by BGPPeer tor4 (rack == "1"), tor6 (rack == "1"); correct the node's labels or the selector. If`},
+		{"no IPv6 peer", []change{ipv4Only}, "node's IPv6 pod routes: the node mesh is off, and no BGPPeer that selects the node has an IPv6 peerIP"},
+		{"IPv6 peer of another rack", []change{func(s *model.Snapshot) { s.Peers[1].NodeSelector = rack2 }}, "no BGPPeer that selects the node has an IPv6 peerIP"},
 		{"block of a disabled pool", []change{ipv4Only, func(s *model.Snapshot) {
 			s.Pools[1].Disabled, s.Blocks = true, []model.Block{{CIDR: cidr("fd00::/122"), Node: "a"}}
 		}}, "IPv6 pod routes"},
