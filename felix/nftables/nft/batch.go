@@ -173,6 +173,8 @@ func (b *batch) command() {
 		named(unix.NFT_MSG_DELCHAIN, unix.NFTA_CHAIN_NAME)
 	case "add rule":
 		b.addRule()
+	case "add flowtable":
+		b.addFlowtable()
 	case "add set", "add map":
 		x := b.setDefinition(b.next())
 		b.sets[setName{b.table, x.name}] = x

@@ -32,6 +32,8 @@ func (r *rule) statement() {
 		r.expr("log", r.log)
 	case r.accept("update"):
 		r.update()
+	case r.accept("flow add"):
+		r.expr("flow_offload", r.flowAdd)
 	case r.accept("masquerade"):
 		r.masquerade()
 	case r.accept("snat"):
