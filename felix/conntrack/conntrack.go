@@ -37,15 +37,18 @@ type Flow struct {
 	ICMPType, ICMPCode uint8  // of ICMP and ICMPv6, of the original direction
 	Mark               uint32 // the connection's mark
 	Zone               uint16 // conntrack zone
+	Offloaded          bool   // the connection is in a flowtable
 	// FromHost and ToHost say that Source, or Destination, is an address of this host. Only
 	// the Cutter fills them in.
 	FromHost, ToHost bool
 
-	id uint32
+	id      uint32
+	timeout uint32 // in seconds; 0 while the connection is offloaded
 	// The kernel's own form of what names the flow: attributes with their headers. They lie in the
 	// buffer that was read, unless the Flow was cloned.
 	orig, reply []byte
 	master      []byte // content of CTA_TUPLE_MASTER; nil unless a helper expected the flow
+	protoInfo   []byte // content of CTA_PROTOINFO; nil in a clone
 }
 
 func (f *Flow) String() string {
@@ -67,6 +70,7 @@ func (f *Flow) Expected() bool { return f.master != nil }
 func (f *Flow) Clone() Flow {
 	c := *f
 	c.orig, c.reply, c.master = slices.Clone(f.orig), slices.Clone(f.reply), slices.Clone(f.master)
+	c.protoInfo = nil
 	return c
 }
 

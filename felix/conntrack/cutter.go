@@ -58,6 +58,8 @@ type Config struct {
 	// time, many times in a row.
 	Verdict func(*Flow) Verdict
 	Kernel  Kernel // optional: a Table of the network namespace that Run is called in
+	// Marked is called after flows were marked as forbidden. It must not block. Optional.
+	Marked func()
 	// Resync is how often all flows are judged without being asked for; default as in
 	// package reconcile.
 	Resync time.Duration
@@ -349,6 +351,9 @@ func (r *round) write() {
 		set, clear := r.set, r.clear
 		r.set, r.clear = nil, nil
 		others, err := r.c.kernel.Mark(r.ctx, r.c.cfg.Bit, set, clear)
+		if len(set) > 0 && r.c.cfg.Marked != nil { // also after an error, which may concern only some flows
+			r.c.cfg.Marked()
+		}
 		if err != nil {
 			r.errs = append(r.errs, err)
 			return

@@ -10,9 +10,6 @@ import (
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
-// NewTableIn makes a Table of the network namespace that enter runs functions in.
-func NewTableIn(enter func(func() error) error) *Table { return &Table{enter: enter} }
-
 // Create makes UDP entries by hand, for half an hour; replies come from where Destination says.
 func (t *Table) Create(flows []Flow) error {
 	s, err := t.open()
@@ -24,9 +21,8 @@ func (t *Table) Create(flows []Flow) error {
 	err = s.commands(context.Background(), len(flows), func(e *encoder, seq uint32, i int) {
 		f := &flows[i]
 		at := e.begin(cmdNew, unix.NLM_F_CREATE|unix.NLM_F_EXCL, seq, f.family())
-		e.tuple(attrOrig, f.Source, f.First)
-		e.tuple(attrReply, f.Destination, f.ReplyTo)
-		const attrTimeout = 7
+		e.tuple(attrOrig, unix.IPPROTO_UDP, f.Source, f.First)
+		e.tuple(attrReply, unix.IPPROTO_UDP, f.Destination, f.ReplyTo)
 		e.Big32(attrTimeout, 1800)
 		e.Big32(attrMark, f.Mark)
 		e.End(at)
@@ -34,7 +30,7 @@ func (t *Table) Create(flows []Flow) error {
 	return errors.Join(err, errors.Join(errs...))
 }
 
-func (e *encoder) tuple(typ uint16, from, to netip.AddrPort) {
+func (e *encoder) tuple(typ uint16, protocol uint8, from, to netip.AddrPort) {
 	at := e.BeginAttr(typ | nlmsg.Nested)
 	ip := e.BeginAttr(attrIP | nlmsg.Nested)
 	src, dst := uint16(attrSrc4), uint16(attrDst4)
@@ -45,7 +41,7 @@ func (e *encoder) tuple(typ uint16, from, to netip.AddrPort) {
 	e.Bytes(dst, to.Addr().AsSlice()...)
 	e.EndAttr(ip)
 	proto := e.BeginAttr(attrProto | nlmsg.Nested)
-	e.Bytes(attrProtoNum, unix.IPPROTO_UDP)
+	e.Bytes(attrProtoNum, protocol)
 	e.Big16(attrSrcPort, from.Port())
 	e.Big16(attrDstPort, to.Port())
 	e.EndAttr(proto)

@@ -137,6 +137,12 @@ func (f *Flow) parse(body []byte) error {
 			f.master = v
 		case attrMark:
 			f.Mark = nlmsg.Big(v)
+		case attrStatus:
+			f.Offloaded = nlmsg.Big(v)&statusOffload != 0
+		case attrTimeout:
+			f.timeout = nlmsg.Big(v)
+		case attrProtoInfo:
+			f.protoInfo = v
 		case attrID:
 			f.id = nlmsg.Big(v)
 		case attrZone:

@@ -46,6 +46,9 @@ type Table struct {
 // NewTable makes a Table.
 func NewTable() *Table { return &Table{} }
 
+// NewTableIn makes a Table of the network namespace that enter runs functions in.
+func NewTableIn(enter func(func() error) error) *Table { return &Table{enter: enter} }
+
 // Flows shows the flows that have one of addrs as Source or Destination; all flows when
 // addrs is nil. each must not keep the Flow, but may keep a Clone of it. A flow can be shown more
 // than once, and one that begins or ends meanwhile may or may not be shown.

@@ -59,6 +59,8 @@ type Config struct {
 	// Moved is called when pods of this node came or went, or may have other labels. It must not wait for the
 	// Enforcer, and may ask it. Optional.
 	Moved func()
+	// Marked is called after established connections were marked as forbidden. It must not block. Optional.
+	Marked func()
 	// Unidentified reports whether an endpoint without a pod name is a pod's. All its traffic is dropped, because
 	// the policies that select it are unknown. Optional: such an endpoint is a container outside Kubernetes.
 	Unidentified func(model.Endpoint) bool
@@ -126,7 +128,7 @@ func New(cfg Config) (*Enforcer, error) {
 	}
 	e.pods.unidentified = cfg.Unidentified
 	var err error
-	e.cutter, err = conntrack.New(conntrack.Config{Log: cfg.Log, Bit: cfg.Marks.Forbidden, Verdict: e.judge.Verdict, Kernel: cfg.Flows})
+	e.cutter, err = conntrack.New(conntrack.Config{Log: cfg.Log, Bit: cfg.Marks.Forbidden, Verdict: e.judge.Verdict, Kernel: cfg.Flows, Marked: cfg.Marked})
 	if err != nil {
 		return nil, err
 	}
