@@ -43,6 +43,9 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 	}
 	err = withTestbed(ctx, cfg.Setup, true, func(ctx context.Context, b *testbed) error {
 		random := rand.New(rand.NewPCG(cfg.Seed, cfg.Stream))
+		if err := b.checkOffload(ctx); err != nil {
+			return err
+		}
 		var failures []error
 		for round := 1; totals.Faults < cfg.Faults; round++ {
 			began := time.Now()
@@ -115,6 +118,7 @@ func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) er
 		func(ctx context.Context) error { return b.awaitConverged(ctx, repairTime) },
 		b.checkAddresses,
 		b.checkConnections,
+		b.checkOffload,
 		b.checkGrowth,
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
 		func(ctx context.Context) error { return b.checkFreshAgent(ctx, fresh) },

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/topology/fabric"
 )
 
 func dial(from *lab.Pod, network string, to netip.AddrPort) (conn net.Conn, err error) {
@@ -105,4 +106,24 @@ func (b *testbed) checkConnections(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// checkOffload waits until every node has offloaded the long flows between its own pods, if the lab uses the flowtable.
+func (b *testbed) checkOffload(ctx context.Context) error {
+	const localFlows = 4 // two servers, two families
+	if !b.FlowOffload {
+		return nil
+	}
+	return await(ctx, "offloaded connections", func() error {
+		for _, h := range b.hosts {
+			st, err := fabric.Status(ctx, h.node)
+			if err != nil {
+				return err
+			}
+			if o := st.FlowOffload; o == nil || o.Connections == nil || *o.Connections < localFlows {
+				return fmt.Errorf("%s has fewer than %d: %+v", h, localFlows, o)
+			}
+		}
+		return nil
+	})
 }

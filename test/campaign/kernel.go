@@ -217,6 +217,9 @@ func nftablesLines(text string) (out []string, _ error) {
 					position[chain]++
 					fields["position"] = position[chain]
 				}
+				if devices, ok := fields["dev"].([]any); ok { // a flowtable lists them in the order of their addition
+					slices.SortFunc(devices, func(a, b any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+				}
 				elements, _ := fields["elem"].([]any)
 				delete(fields, "elem")
 				if fields["name"] == "transaction" || strings.Contains(fmt.Sprint(fields["flags"]), "timeout") {

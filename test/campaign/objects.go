@@ -23,6 +23,7 @@ type settings struct {
 	largeSet     bool // some variants of the source set are large; off with an API server, which applies them too slowly
 	anySource    bool // Setup.AnySource
 	nftables     bool
+	flowOffload  bool
 	switchedOpen bool // the policy allows portSwitched
 	policy       int  // variant of the servers' policy
 	networkSet   int  // variant of the set of allowed sources
@@ -79,7 +80,8 @@ func (s settings) secondPool() object {
 }
 
 func (s settings) felix() object {
-	return newObject("FelixConfiguration", "default", "", "nftablesMode: %s", choose(s.nftables, "Enabled", "Disabled"))
+	return newObject("FelixConfiguration", "default", "", "nftablesMode: %s%s", choose(s.nftables, "Enabled", "Disabled"),
+		choose(s.flowOffload, ", nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth", ""))
 }
 
 const filterVariants = 4

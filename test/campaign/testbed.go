@@ -36,8 +36,10 @@ type Setup struct {
 	Deploy    string            // the repository's directory deploy; required with API
 	NFTables  bool              // the first backend is nftables
 	AnySource bool              // the policies use no set of prefixes
-	LogDir    string            // optional: receives the logs of all daemons after a failure
-	Out       io.Writer
+	// FlowOffload enables the flowtable on all interfaces. The kernel must have one.
+	FlowOffload bool
+	LogDir      string // optional: receives the logs of all daemons after a failure
+	Out         io.Writer
 }
 
 // testbed is a running lab with its pods, its probes and the history of its faults.
@@ -68,7 +70,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 		return err
 	}
 	defer os.RemoveAll(dir)
-	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables}}
+	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables, flowOffload: s.FlowOffload}}
 	topology, err := b.writeTopology(dir)
 	if err != nil {
 		return err

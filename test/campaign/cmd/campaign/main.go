@@ -32,6 +32,7 @@ var (
 	labs      = flag.String("labs", strings.Join(allLabs, ","), "labs to run at the same time: datastore and first backend")
 	kinds     = flag.String("kinds", "", "apply only these kinds of fault, of: "+strings.Join(campaign.Kinds(), ","))
 	keepGoing = flag.Bool("keep-going", false, "go on after a round with unexcused packets")
+	offload   = flag.Bool("flow-offload", false, "enable nftablesFlowTableOffload; needs a kernel with a flowtable")
 	bin       = flag.String("bin", "bin", "directory of the binaries")
 	logs      = flag.String("logs", filepath.Join(os.TempDir(), "causeway-campaign-logs"), "directory for the logs of a failed lab")
 	child     = flag.String("child", "", "internal: run this lab in this process")
@@ -118,7 +119,7 @@ func runOne(ctx context.Context) error {
 	cfg := campaign.Config{
 		Setup: campaign.Setup{
 			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
-			LogDir: filepath.Join(*logs, *child), Out: os.Stdout,
+			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload,
 		},
 		Seed: *seed, Stream: uint64(slices.Index(allLabs, *child)), Faults: *faults, KeepGoing: *keepGoing,
 		Kinds: strings.FieldsFunc(*kinds, func(r rune) bool { return r == ',' }),
