@@ -153,6 +153,7 @@ var samples = map[string]map[string]sample{
 		".spec.vxlanMTU":                             {set: `{spec: {vxlanMTU: 1400}}`},
 		".spec.vxlanMTUV6":                           {set: `{spec: {vxlanMTUV6: 1400}}`},
 		".spec.nftablesMode":                         {set: `{spec: {nftablesMode: Enabled}}`},
+		".spec.nftablesFlowTableOffload":             {set: `{spec: {nftablesFlowTableOffload: All}}`},
 		".spec.defaultEndpointToHostAction":          {set: `{spec: {defaultEndpointToHostAction: Drop}}`},
 		".spec.workloadSourceSpoofing":               {set: `{spec: {workloadSourceSpoofing: Any}}`},
 		".spec.logActionRateLimit":                   {set: `{spec: {logActionRateLimit: 10/second}}`},

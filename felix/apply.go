@@ -43,6 +43,7 @@ func (d *Dataplane) apply() {
 	}
 	// BGP has now reported which Service addresses are in use. The routes of the ranges depend on that.
 	d.setServiceRanges(snap)
+	d.offload.Set(snap.Felix)
 	// The first call selects the backend, which can be slow. The backend's first rules need the NAT from above.
 	d.filter.Set(snap)
 }
@@ -130,4 +131,5 @@ func (d *Dataplane) workloadsChanged() {
 		d.to.BGP.WorkloadsChanged()
 	}
 	d.limits.Changed()
+	d.offload.Changed()
 }

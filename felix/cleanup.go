@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
@@ -26,7 +27,9 @@ func Cleanup(ctx context.Context, log *slog.Logger, procSys string) (done []stri
 			done = append(done, fmt.Sprintf(format, args...))
 		}
 	}
-	removed, err := limits.Remove(ctx, log)
+	removed, err := flowtable.Remove(ctx)
+	report(removed, err, "table inet %s removed from nftables", flowtable.Table)
+	removed, err = limits.Remove(ctx, log)
 	report(removed, err, "limits of pods removed")
 	n, err := RemoveRoutes(RouteProtocol)
 	report(n > 0, err, "%d routes of protocol %d removed", n, RouteProtocol)

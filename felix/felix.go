@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag"
 	"github.com/causeway-net/causeway/felix/enforce"
+	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/link"
 	"github.com/causeway-net/causeway/felix/overlay"
@@ -117,6 +118,7 @@ type Dataplane struct {
 	policy    *enforce.Enforcer
 	workloads *workloads
 	limits    *limits.Limits
+	offload   *flowtable.Offload
 	peering   *peering.Addresses
 	sources   *peering.Sources
 	guard     *serviceguard.Guard
@@ -168,7 +170,7 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	}
 	d.policy, err = enforce.New(enforce.Config{
 		Log: cfg.Log, Marks: marks, Objects: cfg.Datastore.HasPods(), Needs: cfg.Datastore.Needs,
-		Routed: d.routes.Wait, Moved: d.workloadsChanged, Unidentified: cfg.Unidentified,
+		Routed: d.routes.Wait, Moved: d.workloadsChanged, Unidentified: cfg.Unidentified, Marked: func() { d.offload.Flush() },
 	})
 	if err != nil {
 		return err
@@ -185,6 +187,7 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 		return err
 	}
 	d.limits = limits.New(cfg.Log, cfg.Resync, d.policy.Limits)
+	d.offload = flowtable.New(flowtable.Config{Log: cfg.Log, Policy: d.policy, Forbidden: marks.Forbidden, Resync: cfg.Resync, ProcSys: cfg.ProcSys})
 	d.peering = peering.New(cfg.Log, cfg.Resync)
 	d.sources = peering.NewSources(cfg.Log, cfg.RunDir.Path("pod-routes"), d.policy.Grant)
 	return nil
@@ -214,5 +217,5 @@ func (d *Dataplane) Connect(to Consumers) { d.to = to }
 
 // Tasks returns the dataplane's long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
-	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.guard, d.tunnels, d.overlay, d.policy, d.tables, d.diag.Listener())
+	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.offload, d.guard, d.tunnels, d.overlay, d.policy, d.tables, d.diag.Listener())
 }

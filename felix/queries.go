@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
@@ -26,6 +27,10 @@ type diagHost struct{ *Dataplane }
 
 func (h diagHost) Endpoints() []model.Endpoint { return h.cfg.IPAM.Endpoints() }
 func (h diagHost) Guards() [2]model.EncapGuard { return h.filter.Guards() }
+
+func (h diagHost) ExplainOffload(ctx context.Context, p trace.Packet) string {
+	return h.offload.Explain(ctx, p)
+}
 
 func (h diagHost) BestPeers(ctx context.Context, p netip.Prefix) []netip.Addr {
 	return h.to.BGP.BestPeers(ctx, p)

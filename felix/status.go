@@ -79,7 +79,7 @@ func (d *Dataplane) Warnings() []string {
 	}
 	return slices.Concat(
 		status.Messages(d.links.Trouble()), d.tables.Warnings(), d.links.SourceWarnings(d.Snapshot().Felix), d.filter.Warnings(),
-		status.Messages(d.PolicyErr(), named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err())),
+		status.Messages(d.PolicyErr(), named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
 		d.diag.Warnings(), status.Messages(named(d.overlay, overlayErr)),
 	)
 }
@@ -113,12 +113,14 @@ func (d *Dataplane) AddStatus(st *status.Status, detailed bool) {
 	st.Routes = routeStatus(d.routes.Status())
 	st.Encapsulation = encapStatus(d.overlay.Status(), d.tunnels.Status())
 	st.Policy = d.policyStatus()
+	st.FlowOffload = d.offload.Status()
 	if !detailed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	st.Encapsulation.Dropped, st.Encapsulation.Strangers = d.filter.Guard.Dropped(ctx)
+	st.FlowOffload = d.offload.ReadStatus(ctx)
 	for _, t := range d.tables.Tables() {
 		st.KernelTables = append(st.KernelTables, status.KernelTable{Name: t.Name, Entries: t.Entries, Limit: t.Limit, Full: t.Full})
 	}

@@ -213,10 +213,6 @@ spec:
       message: spec.nftablesMangleAllowAction is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.nftablesMarkMask))'
       message: spec.nftablesMarkMask is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.nftablesFlowTableOffload) && object.spec.nftablesFlowTableOffload != ''Disabled'')'
-      message: spec.nftablesFlowTableOffload is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.nftablesFlowTableDataIfacePattern) && size(object.spec.nftablesFlowTableDataIfacePattern) > 0)'
-      message: spec.nftablesFlowTableDataIfacePattern is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.xdpEnabled) && object.spec.xdpEnabled)'
       message: spec.xdpEnabled is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.xdpRefreshInterval))'

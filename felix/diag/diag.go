@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-net/causeway/felix/diag/hop"
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/task"
@@ -25,6 +26,8 @@ type Host interface {
 	Endpoints() []model.Endpoint
 	// Guards returns the encapsulated traffic that the node accepts, for IPv4 and IPv6.
 	Guards() [2]model.EncapGuard
+	// ExplainOffload returns whether the flowtable forwards connections like the packet's, or "" if it does not apply.
+	ExplainOffload(context.Context, trace.Packet) string
 	// BestPeers returns the BGP peers whose paths to a prefix are in use.
 	BestPeers(context.Context, netip.Prefix) []netip.Addr
 }
@@ -64,7 +67,7 @@ func (d *Diagnostics) Listener() task.Task { return d.listener }
 func (d *Diagnostics) AddHandlers(to *status.Config) {
 	host := d.cfg.Host
 	node := hop.New(hop.Config{
-		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables,
+		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables, Offload: host.ExplainOffload,
 		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables, Attached: host.Endpoints,
 	})
 	to.Policy, to.Explain, to.Denied, to.Hop, to.Find = d.Policies, d.Trace, d.Denied, node.Evaluate, node.Find

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/serviceguard"
 	"github.com/causeway-net/causeway/felix/trace"
@@ -15,7 +16,7 @@ import (
 )
 
 // ignoredTables are the nftables tables that the firewall check skips: Causeway's and kube-proxy's.
-var ignoredTables = []string{nftables.TableName, serviceguard.Table, limits.Table, "kube-proxy"}
+var ignoredTables = []string{nftables.TableName, serviceguard.Table, limits.Table, flowtable.Table, "kube-proxy"}
 
 // Warnings reports kube-proxy's IPVS mode, and required traffic that the host's firewall drops.
 func (d *Diagnostics) Warnings() []string {

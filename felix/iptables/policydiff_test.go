@@ -16,3 +16,8 @@ func TestPolicyAgainstGoldenModel(t *testing.T) {
 		})
 	}
 }
+
+// TestOffloadAgainstGoldenModel uses legacy iptables, which shares no kernel code with the flowtable's rules.
+func TestOffloadAgainstGoldenModel(t *testing.T) {
+	kerneltest.DifferentialOffload(t, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return startPolicy(t, l, iptables.Legacy) })
+}

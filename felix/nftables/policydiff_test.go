@@ -17,3 +17,7 @@ func TestPolicyAgainstGoldenModel(t *testing.T) {
 }
 
 func TestPolicyScenarios(t *testing.T) { kerneltest.Scenarios(t, starting) }
+
+func TestOffloadAgainstGoldenModel(t *testing.T) {
+	kerneltest.DifferentialOffload(t, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return starting(t, l) })
+}

@@ -40,10 +40,9 @@ func (c *checker) felixConfiguration(f *v3.FelixConfiguration) felixConfiguratio
 }
 
 // felixAsIs are values of other fields, in JSON, that ask for what is so anyway: those that
-// the API server fills in (nftables), those that Calico writes into "default" unasked, and
+// Calico writes into "default" unasked, and
 // what is plainly switched off.
 var felixAsIs = map[string][]string{
-	"nftablesFlowTableOffload":       {`"Disabled"`},
 	"logSeverityScreen":              {`"Info"`, `"info"`, `"INFO"`},
 	"floatingIPs":                    {`"Disabled"`},
 	"reportingInterval":              {`"0s"`},

@@ -51,6 +51,8 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 		bind("featureDetectOverride", s.FeatureDetectOverride, parseChecksumOffload, &out.offloadBroken),
 		bind("iptablesBackend", s.IptablesBackend, parseIPTablesBackend, &d.IPTables),
 		bind("nftablesMode", s.NftablesMode, parseNFTablesMode, &out.nftablesMode),
+		bind("nftablesFlowTableOffload", s.NftablesFlowTableOffload, parseFlowOffload, &d.FlowOffload),
+		bind("nftablesFlowTableDataIfacePattern", s.NftablesFlowTableDataIfacePattern, parseInterfacePattern, &d.FlowOffloadLinks),
 		bind("routeRefreshInterval", s.RouteRefreshInterval, parseRefreshInterval, &d.RoutesResync),
 		bind("iptablesRefreshInterval", s.IptablesRefreshInterval, parseRefreshInterval, &d.RulesResync),
 

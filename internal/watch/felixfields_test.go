@@ -34,6 +34,8 @@ func TestFelixFieldsMerge(t *testing.T) {
 		"featureDetectOverride":              {"ChecksumOffloadBroken=false", "ChecksumOffloadBroken=true"},
 		"iptablesBackend":                    {"Legacy", "Auto"},
 		"nftablesMode":                       {"Enabled", "Auto"},
+		"nftablesFlowTableOffload":           {"All", "Disabled"},
+		"nftablesFlowTableDataIfacePattern":  {"eth.*", "bond.*"},
 		"routeRefreshInterval":               {"5s", "0s"},
 		"iptablesRefreshInterval":            {"5s", "0s"},
 		"failsafeInboundHostPorts":           {"[{port: 22}]", "[]"},

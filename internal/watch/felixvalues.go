@@ -174,6 +174,10 @@ func parseNFTablesMode(c *checker, path string, text *string) (string, bool) {
 	return enum(c, path, *text, "Auto", "Disabled", "Enabled"), *text != ""
 }
 
+func parseFlowOffload(c *checker, path string, text *string) (bool, bool) {
+	return enum(c, path, *text, "All", "Disabled") == "All", *text != ""
+}
+
 // parseRefreshInterval accepts 0 with a warning. It selects the agent's default interval.
 func parseRefreshInterval(c *checker, path string, d *metav1.Duration) (time.Duration, bool) {
 	switch {

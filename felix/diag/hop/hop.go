@@ -40,6 +40,8 @@ type Config struct {
 	ReceivedFrom func(context.Context, netip.Prefix) []netip.Addr
 	// Guards returns the filters for incoming encapsulated packets, for IPv4 and IPv6.
 	Guards func() [2]model.EncapGuard
+	// Offload returns whether the flowtable forwards connections like the packet's, or "" if it does not apply. Optional.
+	Offload func(context.Context, trace.Packet) string
 	// IgnoredTables lists the nftables tables that the firewall check skips.
 	IgnoredTables []string
 	// Tables returns the state of the conntrack and neighbour tables. Optional.
@@ -81,7 +83,7 @@ func (n *Node) Evaluate(ctx context.Context, q explain.HopRequest) (*explain.Hop
 	if p.rules, err = firewall.ReadAllHooks(ctx, q.To.Is6(), n.cfg.IgnoredTables...); err != nil {
 		return nil, fmt.Errorf("read the host's firewall: %w", err)
 	}
-	for _, step := range []func(context.Context) error{p.enter, p.routeToService, p.service, p.route, p.guard, p.policy, p.fullTables, p.firewall, p.leave, p.socket} {
+	for _, step := range []func(context.Context) error{p.enter, p.routeToService, p.service, p.route, p.guard, p.policy, p.fullTables, p.firewall, p.offload, p.leave, p.socket} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

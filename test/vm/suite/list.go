@@ -11,8 +11,10 @@ var List = []Entry{
 	{Package: "felix/iptables", Timeout: 20 * time.Minute, Modules: []string{
 		"ip_tables", "ip6_tables", "iptable_raw", "ip6table_raw", "iptable_nat", "ip6table_nat", "nf_tables", "nft_compat", "ip_vs"},
 		Shows: []string{"this kernel has ipip, and tunl0 sends"}},
-	// What needs IPVS; all else of this package any kernel shows.
-	{Package: "felix/nftables", Run: "TestPolicyScenarios/IPVS", Timeout: 10 * time.Minute, Modules: []string{"nf_tables", "ip_vs"}},
+	// What needs IPVS or a flowtable; all else of this package any kernel shows.
+	{Package: "felix/nftables", Run: "TestPolicyScenarios/IPVS|TestOffloadAgainstGoldenModel", Timeout: 10 * time.Minute,
+		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
+	{Package: "felix/flowtable", Slow: 3, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
 	{Package: "felix/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},
 	{Package: "felix/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},
 	{Package: "cni-plugin/veth", Modules: []string{"veth"}},

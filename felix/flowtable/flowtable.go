@@ -1,0 +1,305 @@
+// Package flowtable forwards the pods' established TCP and UDP connections through an nftables flowtable
+// (nftablesFlowTableOffload). It owns one table, which works beside either policy backend.
+//
+// The kernel takes an offloaded packet at the ingress hook of its interface, applies the connection's NAT, and
+// transmits it on a cached route. The packet bypasses conntrack and all other netfilter hooks. The kernel ends the
+// offload at FIN or RST, after 30 s without packets, when the route changes, when an interface goes down, and when the
+// conntrack entry is deleted (net/netfilter/nf_flow_table_core.c). It ignores changes of the entry's mark.
+//
+// No request removes a single flow and keeps its conntrack entry. To end an offload, this package therefore deletes the
+// table. All connections then continue on the normal path, where policy applies, and the allowed ones enter the next table.
+package flowtable
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+const (
+	// batchDelay collects changes of pods and links. It also keeps the transaction out of the pod's ADD.
+	batchDelay = 200 * time.Millisecond
+	// holdDown is the time between the deletion of the table and its creation. A burst of changes therefore costs one
+	// table a second. The kernel also needs that time to release the flows of the old table.
+	holdDown = time.Second
+	// maxTries bounds the immediate retries of a transaction that names a link which was just deleted.
+	maxTries = 3
+)
+
+// Policy is the part of enforce.Enforcer that this package uses.
+type Policy interface {
+	Endpoints() []policy.Endpoint
+	// Limits returns the pods' limits by interface. known is false until the datastore was read.
+	Limits() (limits map[string]model.Limits, known bool)
+}
+
+// Config holds the dependencies of an Offload. A field is required unless it is marked optional.
+type Config struct {
+	Log    *slog.Logger
+	Policy Policy
+	// Forbidden is the conntrack mark of connections that policy forbids (policy.Marks.Forbidden).
+	Forbidden uint32
+	// Resync is the interval of full reads of the kernel. Optional.
+	Resync time.Duration
+	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
+	ProcSys string
+	// Within calls a function in the node's network namespace. Optional: the process is in that namespace.
+	Within func(func() error) error
+}
+
+// settings are the fields of model.Felix that affect the table.
+type settings struct {
+	enabled   bool
+	pattern   string
+	vxlanPort int
+}
+
+// Offload reconciles the flowtable.
+type Offload struct {
+	cfg   Config
+	log   *slog.Logger
+	loop  *reconcile.Loop
+	flows *conntrack.Table
+
+	flush        atomic.Bool // the table must be deleted
+	linksChanged atomic.Bool
+	batching     atomic.Bool // a timer will poke the loop
+
+	mu       sync.Mutex // guards the fields below
+	settings settings
+	state    status.FlowOffload
+	err      error
+
+	// The remaining fields belong to the goroutine of Run.
+	applied      settings
+	pods         *pods  // the last known input; nil before the datastore was read
+	created      string // contents.layout of the table that this process created; empty if there is none
+	synced       bool   // the table matches applied and pods
+	unsupported  bool
+	deleted      time.Time
+	watchers     sync.WaitGroup
+	stopWatchers context.CancelFunc // nil while they do not run
+}
+
+// New returns a disabled Offload.
+func New(cfg Config) *Offload {
+	if cfg.Within == nil {
+		cfg.Within = func(f func() error) error { return f() }
+	}
+	o := &Offload{cfg: cfg, log: cfg.Log.With("reconciler", "flowtable"), flows: conntrack.NewTableIn(cfg.Within)}
+	o.state.Inactive = awaitingPolicy
+	o.loop = (&reconcile.Loop{Name: "flowtable", Log: cfg.Log, Apply: o.apply, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
+	return o
+}
+
+func (o *Offload) String() string { return "flowtable" }
+
+// Set applies the FelixConfiguration. It does not block.
+func (o *Offload) Set(f model.Felix) {
+	var s settings
+	if f.FlowOffload {
+		s = settings{enabled: true, pattern: f.FlowOffloadLinks, vxlanPort: f.VXLANPort}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if s != o.settings {
+		o.settings = s
+		o.loop.Poke()
+	}
+}
+
+func (o *Offload) wanted() settings {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.settings
+}
+
+// Changed schedules a reconciliation, because pods, their limits or host endpoints may have changed. It does not block.
+func (o *Offload) Changed() {
+	if o.wanted().enabled && o.batching.CompareAndSwap(false, true) {
+		time.AfterFunc(batchDelay, func() {
+			o.batching.Store(false)
+			o.loop.Poke()
+		})
+	}
+}
+
+// Flush returns all connections to the normal path without delay. It must be called after connections were marked as
+// forbidden (I2). It does not block.
+func (o *Offload) Flush() {
+	o.flush.Store(true)
+	o.loop.Poke()
+}
+
+// Run reconciles the table until ctx is cancelled, and then deletes it: the next agent may be of a release that cannot
+// end offloaded connections. Run also deletes the table of a previous agent, which may have crashed between marking a
+// connection and Flush. Neither deletion loses a packet (I3).
+func (o *Offload) Run(ctx context.Context) error {
+	err := o.loop.Run(ctx)
+	o.unwatch()
+	if o.created != "" {
+		if err := o.cfg.Within(func() error { return o.remove(context.WithoutCancel(ctx), "the agent stops") }); err != nil {
+			o.log.Warn("cannot delete the flowtable", "error", err)
+		}
+	}
+	return err
+}
+
+func (o *Offload) apply(ctx context.Context, resync bool) error {
+	err := o.cfg.Within(func() error { return o.reconcile(ctx, resync) })
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.err = err
+	return err
+}
+
+func (o *Offload) reconcile(ctx context.Context, resync bool) error {
+	s := o.wanted()
+	if err := o.removeOutdated(ctx, s, resync); err != nil {
+		return err
+	}
+	if !s.enabled {
+		o.unwatch()
+		o.pods = nil
+		return nil
+	}
+	if o.unsupported && !resync {
+		return nil
+	}
+	// The last known pods stay while the datastore is unreachable (I4).
+	if now, known := readPods(o.cfg.Policy); known && !reflect.DeepEqual(now, o.pods) {
+		o.pods, o.synced = now, false
+	}
+	if o.linksChanged.Swap(false) || resync {
+		o.synced = false
+	}
+	if o.pods == nil {
+		o.setInactive(awaitingPolicy)
+		return nil
+	}
+	if o.synced || time.Since(o.deleted) < holdDown {
+		return nil
+	}
+	if err := o.watch(ctx); err != nil {
+		return err
+	}
+	var err error
+	for range maxTries {
+		if err = o.sync(ctx); !linkVanished(err) {
+			break
+		}
+	}
+	if errors.Is(err, errUnsupported) {
+		o.unwatch()
+		if !o.unsupported {
+			o.log.Warn("flow offload is inactive; connections use the normal path", "error", err)
+		}
+		o.unsupported = true
+		o.setInactive(errUnsupported.Error())
+		return nil
+	}
+	if err != nil && o.created != "" { // the table may contain a link that must leave it
+		err = errors.Join(err, o.remove(ctx, "an update failed"))
+	}
+	return err
+}
+
+// removeOutdated deletes the table after Flush, after a change of the settings, and if this process did not create it.
+func (o *Offload) removeOutdated(ctx context.Context, s settings, resync bool) error {
+	var reason string
+	switch flush := o.flush.Swap(false); {
+	case s != o.applied:
+		reason = "the configuration changed"
+	case flush && o.created != "":
+		reason = "policy forbids an established connection"
+	case o.created == "" && (resync || o.failed()):
+		reason = "this agent did not create it"
+	default:
+		return nil
+	}
+	if err := o.remove(ctx, reason); err != nil {
+		o.flush.Store(true)
+		return err
+	}
+	if s != o.applied {
+		o.applied, o.unsupported = s, false
+	}
+	return nil
+}
+
+func (o *Offload) failed() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.err != nil
+}
+
+// remove deletes the table. If it existed, the hold-down begins.
+func (o *Offload) remove(ctx context.Context, reason string) error {
+	existed, err := Remove(ctx)
+	if err != nil {
+		return err
+	}
+	o.created, o.synced = "", false
+	if !existed {
+		return nil
+	}
+	o.log.Info("flowtable deleted; its connections continue on the normal path", "reason", reason)
+	o.deleted = time.Now()
+	time.AfterFunc(holdDown, o.loop.Poke)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.state = status.FlowOffload{Inactive: "paused for a second, because " + reason, Flushes: o.state.Flushes + 1}
+	return nil
+}
+
+// sync creates or updates the table. It deletes the table if a connection may have to leave it.
+func (o *Offload) sync(ctx context.Context) error {
+	// The table is read last. A pod that was deleted meanwhile is then absent from it, and causes no deletion.
+	links, err := readLinks()
+	if err != nil {
+		return err
+	}
+	want, excluded, err := selectMembers(o.pods, links, o.applied.pattern)
+	if err != nil {
+		return err
+	}
+	have, err := read()
+	switch {
+	case err != nil:
+		return err
+	case have.layout != "" && have.layout != o.created:
+		return o.remove(ctx, "another program changed the table")
+	case have.mustFlush(want, links):
+		return o.remove(ctx, "an interface or address is no longer eligible")
+	}
+	if have.layout == "" {
+		o.created = ""
+		if err := createTable(ctx, o.cfg.Forbidden, o.applied.vxlanPort); err != nil {
+			return err
+		}
+		if have, err = read(); err != nil {
+			return err
+		}
+		o.created = have.layout
+		o.log.Info("flowtable created", "interfaces", len(want.devices))
+	}
+	if err := errors.Join(o.acceptResets(), update(ctx, have.members, want)); err != nil {
+		return err
+	}
+	o.synced, o.unsupported = true, false
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.state = status.FlowOffload{Excluded: excluded, Flushes: o.state.Flushes}
+	setDevices(&o.state, want.devices)
+	return nil
+}

@@ -1,0 +1,154 @@
+package flowtable
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/causeway-net/causeway/felix/frame"
+	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// pods is the input from policy.
+type pods struct {
+	addresses map[string][]netip.Addr // by interface
+	limited   map[string]bool
+	// untracked is true if a host endpoint has doNotTrack policies. They apply to every packet, also to replies.
+	untracked bool
+}
+
+func readPods(from Policy) (p *pods, known bool) {
+	limits, known := from.Limits()
+	if !known {
+		return nil, false
+	}
+	p = &pods{addresses: map[string][]netip.Addr{}, limited: map[string]bool{}}
+	var hosts []policy.Endpoint
+	for _, ep := range from.Endpoints() {
+		if ep.ID.Kind == model.EndpointHost {
+			hosts = append(hosts, ep)
+		} else {
+			p.addresses[ep.Interface] = ep.Addresses
+		}
+	}
+	for name := range limits {
+		p.limited[name] = true
+	}
+	p.untracked = frame.FeaturesOf(hosts).Untracked
+	return p, true
+}
+
+// link is an interface in the kernel.
+type link struct {
+	up, loopback, bridgePort bool
+	qdisc                    string // the kind of a qdisc that can limit bandwidth, or ""
+}
+
+// podAddress is an address of a pod with the pod's interface.
+type podAddress struct {
+	link string
+	addr netip.Addr
+}
+
+// members are the interfaces and addresses whose connections are offloaded.
+type members struct {
+	devices map[string]bool // of the flowtable
+	others  map[string]bool // the devices that are not pods'
+	pods    map[podAddress]bool
+}
+
+func newMembers() members {
+	return members{devices: map[string]bool{}, others: map[string]bool{}, pods: map[podAddress]bool{}}
+}
+
+func isPod(name string) bool { return strings.HasPrefix(name, model.WorkloadPrefix) }
+
+func isTunnel(name string) bool {
+	for t := range model.Tunnel(model.Tunnels) {
+		if name == t.Device() {
+			return true
+		}
+	}
+	return false
+}
+
+// selectMembers returns the eligible interfaces that are up: those of pods, the tunnels, and those that match pattern.
+// excluded has the reason for each of these that is not eligible.
+func selectMembers(p *pods, links map[string]link, pattern string) (m members, excluded map[string]string, err error) {
+	data, err := regexp.Compile(pattern)
+	if err != nil {
+		return m, nil, fmt.Errorf("nftablesFlowTableDataIfacePattern: %w", err)
+	}
+	m, excluded = newMembers(), map[string]string{}
+	for name, l := range links {
+		candidate := isTunnel(name) || pattern != "" && data.MatchString(name)
+		if isPod(name) {
+			candidate = len(p.addresses[name]) > 0
+		}
+		if !candidate || !l.up || l.loopback {
+			continue
+		}
+		if reason := exclusion(p, name, l); reason != "" {
+			excluded[name] = reason
+			continue
+		}
+		m.devices[name] = true
+		if !isPod(name) {
+			m.others[name] = true
+			continue
+		}
+		for _, a := range p.addresses[name] {
+			m.pods[podAddress{name, a}] = true
+		}
+	}
+	return m, excluded, nil
+}
+
+// exclusion returns why the connections of an interface must use the normal path, or "".
+func exclusion(p *pods, name string, l link) string {
+	switch {
+	case p.limited[name]:
+		return "the pod has bandwidth, packet or connection limits"
+	case isPod(name) && l.qdisc != "":
+		return "the pod's interface has the qdisc " + l.qdisc
+	case !isPod(name) && p.untracked:
+		return "a host endpoint has doNotTrack policies, which apply to every packet"
+	case l.bridgePort:
+		// The kernel would cache the next hop's MAC address and ignore route changes (FLOW_OFFLOAD_XMIT_DIRECT).
+		return "it is a bridge port; match the bridge instead"
+	case slices.ContainsFunc([]byte(name), func(c byte) bool { return c == '"' || c == '*' || c == '\\' }):
+		return "nftables cannot match its name"
+	}
+	return ""
+}
+
+// maxAbsentDevices bounds the names of deleted interfaces in the flowtable. Recent kernels keep them, in case that the
+// interface returns.
+const maxAbsentDevices = 128
+
+// mustFlush reports whether the table can hold a connection that want does not permit. The kernel has already ended the
+// offload on interfaces that are down or deleted, so a pod's deletion leaves the other connections alone.
+func (m members) mustFlush(want members, links map[string]link) bool {
+	absent := 0
+	for name := range m.devices {
+		if _, exists := links[name]; !exists {
+			absent++
+		} else if links[name].up && !want.devices[name] {
+			return true
+		}
+	}
+	for name := range m.others {
+		if links[name].up && !want.others[name] {
+			return true
+		}
+	}
+	for a := range m.pods {
+		if links[a.link].up && !want.pods[a] {
+			return true
+		}
+	}
+	return absent > maxAbsentDevices
+}

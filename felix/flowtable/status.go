@@ -1,0 +1,68 @@
+package flowtable
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+const awaitingPolicy = "waiting for the datastore"
+
+// setDevices fills the fields that describe the flowtable's devices.
+func setDevices(st *status.FlowOffload, devices map[string]bool) {
+	st.Interfaces = slices.DeleteFunc(slices.Sorted(maps.Keys(devices)), isPod)
+	st.Pods = len(devices) - len(st.Interfaces)
+}
+
+func (o *Offload) setInactive(reason string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.state = status.FlowOffload{Inactive: reason, Flushes: o.state.Flushes}
+}
+
+// Status returns the result of the last reconciliation, or nil if offload is disabled. It reads only memory.
+func (o *Offload) Status() *status.FlowOffload {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case !o.settings.enabled:
+		return nil
+	case o.err != nil:
+		return &status.FlowOffload{Inactive: o.err.Error(), Flushes: o.state.Flushes}
+	}
+	st := o.state
+	return &st
+}
+
+// ReadStatus is Status with the current devices and connections of the kernel.
+func (o *Offload) ReadStatus(ctx context.Context) *status.FlowOffload {
+	st := o.Status()
+	if st == nil || st.Inactive != "" {
+		return st
+	}
+	var have contents
+	switch err := o.cfg.Within(func() (err error) { have, err = read(); return err }); {
+	case err != nil:
+		return &status.FlowOffload{Inactive: err.Error(), Flushes: st.Flushes}
+	case have.layout == "":
+		return &status.FlowOffload{Inactive: "the table was deleted; it returns at the next resync", Flushes: st.Flushes}
+	}
+	setDevices(st, have.devices)
+	if n, err := o.flows.CountOffloaded(ctx); err == nil {
+		st.Connections = &n
+	}
+	return st
+}
+
+// Err returns why the configured offload cannot work, or nil.
+func (o *Offload) Err() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.err == nil && o.settings.enabled && o.state.Inactive == errUnsupported.Error() {
+		return fmt.Errorf("nftablesFlowTableOffload has no effect: %w", errUnsupported)
+	}
+	return o.err
+}
