@@ -36,6 +36,7 @@ func (s *Server) add(ctx context.Context, r *request) (_ []byte, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("assigning an address: %w", err)
 	}
+	assigned := time.Now()
 	u := undo{s: s, ep: ep, owner: r.owner(), existed: existed}
 	defer func() {
 		if p := recover(); p != nil {
@@ -85,7 +86,7 @@ func (s *Server) add(ctx context.Context, r *request) (_ []byte, err error) {
 		return nil, err
 	}
 	s.Log.Info("pod attached", "attachment", r.key.String(), "pod", r.pod(), "addresses", ep.Addresses, "link", ep.HostInterface,
-		"took", time.Since(start), "tookToWire", wired.Sub(start))
+		"took", time.Since(start), "tookToAssign", assigned.Sub(start), "tookToWire", wired.Sub(start))
 	return out, nil
 }
 
