@@ -105,69 +105,6 @@ func common(have []actualRule, want []line) [][2]int {
 	return pairs
 }
 
-// hookLines are the rules wanted in one chain of others.
-type hookLines struct{ head, tail []line }
-
-func (h *hookLines) empty() bool { return h == nil || len(h.head)+len(h.tail) == 0 }
-
-// inPlace reports whether f holds exactly the hooks of h, where they belong.
-func (h *hookLines) inPlace(f *foreignChain) bool {
-	if h == nil {
-		return len(f.hooks) == 0
-	}
-	if len(f.hooks) != len(h.head)+len(h.tail) {
-		return false
-	}
-	for i, have := range f.hooks {
-		position := i
-		want := h.head
-		if i >= len(h.head) {
-			want, i = h.tail, i-len(h.head)
-			position = f.rules - len(h.tail) + i
-		}
-		if have.position != position || have.digest != want[i].digest {
-			return false
-		}
-	}
-	return true
-}
-
-// editHooks lists the commands that put the hooks of one chain of others right. Rules are
-// deleted by what they say and never by number: should somebody else have changed the
-// chain meanwhile, the command fails or still hits a rule of ours.
-func editHooks(chain string, f *foreignChain, h *hookLines) []string {
-	var commands []string
-	for _, old := range f.hooks {
-		commands = append(commands, "-D "+chain+" "+old.spec)
-	}
-	if h == nil {
-		return commands
-	}
-	for i, l := range h.head {
-		commands = append(commands, fmt.Sprintf("-I %s %d %s", chain, i+1, l.spec()))
-	}
-	for _, l := range h.tail {
-		commands = append(commands, "-A "+chain+" "+l.spec())
-	}
-	return commands
-}
-
-// after is what the chain is once editHooks's commands have run.
-func (h *hookLines) after(f *foreignChain) *foreignChain {
-	out := &foreignChain{rules: f.rules - len(f.hooks)}
-	if h == nil {
-		return out
-	}
-	out.rules += len(h.head) + len(h.tail)
-	for i, l := range h.head {
-		out.hooks = append(out.hooks, actualHook{i, l.digest, l.spec()})
-	}
-	for i, l := range h.tail {
-		out.hooks = append(out.hooks, actualHook{out.rules - len(h.tail) + i, l.digest, l.spec()})
-	}
-	return out
-}
-
 // script is the transaction of some parts, and who is to blame for each of its lines.
 func script(table Table, parts []part) (text []byte, owner map[int]int) {
 	owner = map[int]int{}

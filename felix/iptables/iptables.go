@@ -88,6 +88,9 @@ type Hook struct {
 	// Append puts the rule behind everybody's; otherwise it stands before them. Several
 	// hooks of one chain stand in the order in which TableState lists them.
 	Append bool
+	// AfterKubeProxy puts the rule behind the other hooks, and behind the jumps to kube-proxy's chains that directly
+	// follow them. All other rules come after it.
+	AfterKubeProxy bool
 }
 
 // TableState is all that is wanted in one table.

@@ -47,8 +47,10 @@ func (s *ruleset) base(e *edit, has frame.Features) {
 		case frame.Forward:
 			made.Rules = s.hoist(made.Rules, func(r Rule) { hook(Filter, "FORWARD", r) })
 			hook(Filter, "FORWARD", jump)
-			// What no rule has dropped passes the host's own rules, too.
-			made.Rules = append(made.Rules, Rule{Match: workloads("-i"), Action: Accept()}, Rule{Match: workloads("-o"), Action: Accept()})
+			// Allowed workload traffic skips the host's firewall, but not kube-proxy's rejections.
+			for _, flag := range []string{"-i", "-o"} {
+				hooks[Filter] = append(hooks[Filter], Hook{Chain: "FORWARD", Rule: Rule{Match: workloads(flag), Action: Accept()}, AfterKubeProxy: true})
+			}
 		case frame.Input, frame.Output:
 			chain, flag := "INPUT", "-i"
 			if c.Name.Kind == frame.Output {

@@ -427,7 +427,7 @@ func (r *Reconciler) finish(wanted uint64, b Backend, err error) {
 		for o, x := range t.refused {
 			s.Refused[o.String()] = x.err
 			if h := t.hooks[o.chain]; o.hooks && h != nil {
-				for _, l := range slices.Concat(h.head, h.tail) {
+				for _, l := range h.all() {
 					s.unhooked[l.callee] = x.err
 				}
 			}

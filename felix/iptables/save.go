@@ -46,6 +46,8 @@ type actualRule struct {
 type foreignChain struct {
 	rules int          // how many rules it has, ours among them
 	hooks []actualHook // ours, in order
+	// kubeProxy counts the jumps to kube-proxy's chains that precede all other foreign rules.
+	kubeProxy int
 }
 
 // actualHook is a rule of ours in a chain of others.
@@ -102,6 +104,9 @@ func (a *actual) add(chain, spec string) bool {
 	f := a.foreign[chain]
 	if f == nil {
 		return false
+	}
+	if f.rules == len(f.hooks)+f.kubeProxy && jumpsToKubeProxy(spec) {
+		f.kubeProxy++
 	}
 	f.rules++
 	if !strings.Contains(spec, Prefix) { // most of a busy table ends here

@@ -74,6 +74,8 @@ func compileHooks(hooks []Hook) map[string]*compiledHooks {
 			c.err = errors.Join(c.err, err)
 		case h.Append:
 			c.tail = append(c.tail, l)
+		case h.AfterKubeProxy:
+			c.middle = append(c.middle, l)
 		default:
 			c.head = append(c.head, l)
 		}
@@ -245,7 +247,7 @@ func (t *table) validate(now time.Time, retry time.Duration) {
 	for o := range t.dirty {
 		if o.hooks {
 			if h := t.hooks[o.chain]; h != nil {
-				if err := cmp.Or(h.err, t.missing(slices.Concat(h.head, h.tail))); err != nil {
+				if err := cmp.Or(h.err, t.missing(h.all())); err != nil {
 					t.refused[o] = refusal{err: err, what: h}
 				}
 			}

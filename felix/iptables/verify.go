@@ -80,8 +80,7 @@ func (t *table) wantedLines() map[string]line {
 		know(c.lines)
 	}
 	for _, h := range t.hooks {
-		know(h.head)
-		know(h.tail)
+		know(h.all())
 	}
 	return wanted
 }

@@ -99,7 +99,8 @@ const (
 		`
 	passage = `iptables-$B -A FORWARD -i cali+ -m comment --comment cali:0123456789abcdef -j ACCEPT
 		`
-	ruled = `iptables-$B -N cali-FORWARD; iptables-$B -I FORWARD -m comment --comment cali:0123456789abcdef -j cali-FORWARD
+	ruled = `iptables-$B -I FORWARD -i cali+ -m comment --comment cali:0123456789abcdef -j ACCEPT
+		iptables-$B -N cali-FORWARD; iptables-$B -I FORWARD -m comment --comment cali:0123456789abcdef -j cali-FORWARD
 		`
 )
 

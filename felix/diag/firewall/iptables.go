@@ -194,6 +194,8 @@ func (o option) statements() (out []statement) {
 		switch {
 		case o.ours && strings.HasPrefix(o.value, iptables.Prefix):
 			add("policy", nil)
+		case o.ours && o.value == "ACCEPT":
+			add("own accept", nil)
 		case slices.Contains([]string{"ACCEPT", "DROP", "REJECT", "RETURN"}, o.value):
 			add(strings.ToLower(o.value), nil)
 		case slices.Contains(nonTerminating, o.value):

@@ -102,7 +102,7 @@ func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bo
 					name, arg, sure = w.vmap(arg)
 				}
 			case "counter", "log", "comment", "notrack", "mangle":
-			case "accept", "drop", "reject", "return", "jump", "goto", "policy", "dnat":
+			case "accept", "drop", "reject", "return", "jump", "goto", "policy", "own accept", "dnat":
 			default: // limit, xt, …
 				sure = unsure
 			}
@@ -128,6 +128,10 @@ func (w *walk) verdict(c *chain, name string, arg json.RawMessage, level int) (e
 	switch name {
 	case "accept":
 		return accepts, true
+	case "own accept":
+		if !w.rules.SkipOwn {
+			return accepts, true
+		}
 	case "drop", "reject":
 		w.refusal = refusalOf(c, name)
 		return drops, true
@@ -147,8 +151,8 @@ func (w *walk) verdict(c *chain, name string, arg json.RawMessage, level int) (e
 		case w.rules.SkipOwn, !workload && w.rules.NoHostEndpoints:
 		case !workload:
 			w.markUncertain(accepts)
-		case w.pkt.In == "": // host-to-pod traffic continues to the following rules
-		case w.pkt.Out != "" || !w.rules.Returned:
+		case w.pkt.In == "", w.pkt.Out != "": // host-to-pod and forwarded traffic continues to the following rules
+		case !w.rules.Returned:
 			return accepts, true
 		}
 	case "jump", "goto":

@@ -138,9 +138,6 @@ func (f *fabric) compare(t *testing.T, c call, want string) (answer *explain.Ans
 			predicted[trip.Entry] = append(predicted[trip.Entry], seenBy(trip))
 		}
 		text := fmt.Sprintf("%s\nentries %v, predicted %v\n%s", answer.Text().Summary, answer.Entries, predicted, describe(answer))
-		if strings.Contains(answer.Text().Summary, "forwarded untranslated") { // an expected doubt
-			text = describe(answer)
-		}
 		for part := range strings.SplitSeq(want, "|") {
 			if !strings.Contains(text, part) || strings.HasPrefix(text, "uncertain") {
 				return fmt.Errorf("the answer is uncertain or lacks %q: %s", part, text)

@@ -7,12 +7,12 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -67,10 +67,9 @@ func (s *service) objects() (svc, slice object) {
 
 // kubeProxyPath returns the kube-proxy that `make kubernetes` builds. It skips the test if there is none.
 func kubeProxyPath(t *testing.T) string {
-	cache, _ := os.UserCacheDir() // without it the file is not found
-	path := filepath.Join(cmp.Or(os.Getenv("CAUSEWAY_KUBERNETES_BIN"), filepath.Join(cache, "causeway/kubernetes/bin")), "kube-proxy")
+	path := apiserver.Program("kube-proxy")
 	if _, err := os.Stat(path); err != nil {
-		t.Skipf("%v: run make kubernetes, or set CAUSEWAY_KUBERNETES_BIN", err)
+		t.Skipf("%v: make test-cluster builds kube-proxy and runs this test", err)
 	}
 	return path
 }
