@@ -4,8 +4,9 @@ GO ?= go
 BIN := bin
 export PATH := $(CURDIR)/$(BIN):/usr/sbin:/sbin:$(PATH)
 # One way to build for programs, linters and tests, so that each package is compiled once. The race detector needs cgo.
+# Without gRPC's tracing the linker drops unused methods, which is 22 MB of the agent.
 export CGO_ENABLED := 0
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=grpcnotrace
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
@@ -22,7 +23,7 @@ all: build
 
 ## build: build the static binaries into bin/
 build:
-	$(GO) build -tags grpcnotrace -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
+	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
 
 ## plugins: build the tools of go.mod (cnitool and the reference CNI plugins that the tests use) into bin/
 plugins:
