@@ -19,11 +19,16 @@ func TestAfterKubeProxy(t *testing.T) {
 	)
 	rigs(t, iptables.IPv4, func(t *testing.T, r *rig) {
 		r.must(t, "*filter\n:KUBE-SERVICES - [0:0]\n:KUBE-PROXY-FIREWALL - [0:0]\n:DOCKER - [0:0]\n-A FORWARD -j DROP\nCOMMIT\n")
-		rec, _ := r.start(t)
-		rec.Set(iptables.Filter, iptables.TableState{
-			Chains: []iptables.Chain{chain("cali-FORWARD")},
-			Hooks:  []iptables.Hook{hook("FORWARD", policy), {Chain: "FORWARD", Rule: rule(accept), AfterKubeProxy: true}},
-		})
+		start := func() (*iptables.Reconciler, func()) {
+			rec, stop := r.start(t)
+			rec.Set(iptables.Filter, iptables.TableState{
+				Chains: []iptables.Chain{chain("cali-FORWARD")},
+				Hooks:  []iptables.Hook{hook("FORWARD", policy), {Chain: "FORWARD", Rule: rule(accept), AfterKubeProxy: true}},
+			})
+			wait(t, rec)
+			return rec, stop
+		}
+		rec, stop := start()
 		for _, step := range []struct {
 			insert string
 			want   []string
@@ -36,15 +41,19 @@ func TestAfterKubeProxy(t *testing.T) {
 			if step.insert != "" {
 				r.must(t, fmt.Sprintf("*filter\n-I FORWARD 1 %s\nCOMMIT\n", step.insert))
 			}
-			for again := range 2 {
-				rec.PokeResync()
-				wait(t, rec)
+			rec.PokeResync()
+			poll.Eventually(t, func() string {
 				if got := r.chain(iptables.Filter, "FORWARD"); !slices.Equal(got, step.want) {
-					t.Fatalf("after inserting %q: FORWARD is %q, want %q", step.insert, got, step.want)
+					return fmt.Sprintf("after inserting %q: FORWARD is %q, want %q", step.insert, got, step.want)
 				}
-				if written := r.kernel.took(); again == 1 && len(written) != 0 {
-					t.Errorf("a resync without a change wrote\n%s", written)
-				}
+				return ""
+			})
+			// A new reconciler reads the chain, and must find the hooks in place.
+			stop()
+			r.kernel.took()
+			rec, stop = start()
+			if written := r.kernel.took(); len(written) != 0 {
+				t.Errorf("after inserting %q: a restart wrote\n%s", step.insert, written)
 			}
 		}
 	})
