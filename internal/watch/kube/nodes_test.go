@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -334,9 +335,34 @@ func TestRetryAfterOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newNodeRig(t, 0).n.shardFeed
 		f.failed(apierrors.NewTooManyRequests("storage is (re)initializing", 1))
-		start := time.Now()
-		if f.wait(t.Context(), 2*f.lastWait); time.Since(start) > 2*lastWait {
-			t.Errorf("the retry comes after %v", time.Since(start))
+		ctx, cancel := context.WithTimeout(t.Context(), 2*lastWait)
+		defer cancel()
+		if f.wait(ctx, 2*f.lastWait); ctx.Err() != nil {
+			t.Error("the retry waits as long as after a refusal")
 		}
 	})
+}
+
+func TestFirstSnapshotAwaitsOnDemand(t *testing.T) {
+	for _, empty := range []bool{true, false} {
+		r := newNodeRig(t, 1)
+		objects := r.objects(0)
+		if !empty {
+			indexOf(objects).Empty = nil
+		}
+		r.list(objects)
+		bfd := r.s.feed("bfdconfigurations.projectcalico.org")
+		for _, f := range r.s.feeds {
+			if f != bfd {
+				r.must(f.Replace(nil, ""))
+			}
+		}
+		if _, synced := r.s.input(); synced != empty || bfd.demand.wanted == empty {
+			t.Errorf("no BFDConfigurations %t: synced %t, watched %t", empty, synced, bfd.demand.wanted)
+		}
+		bfd.failed(apierrors.NewNotFound(nodeshard.Resource.GroupResource(), ""))
+		if _, synced := r.s.input(); !synced {
+			t.Error("a missing CRD delays the first snapshot")
+		}
+	}
 }

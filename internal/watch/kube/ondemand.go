@@ -62,6 +62,10 @@ func (s *Source) updateOnDemand() {
 	}
 }
 
+// awaited reports whether the first snapshot must wait for an on-demand feed. Such a feed starts after the others, so a
+// restarted agent would otherwise apply the default BFD timers for a moment.
+func (f *feed) awaited() bool { return f.demand != nil && f.synced.IsZero() && f.failing == nil }
+
 // runOnDemand reads the API server while the feed is wanted.
 func (f *feed) runOnDemand(ctx context.Context) {
 	for {

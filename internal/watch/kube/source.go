@@ -231,7 +231,7 @@ func (s *Source) input() (in watch.Input, synced bool) {
 	synced = s.nodes.addTo(&in)
 	seen := map[model.Object]bool{}
 	for _, f := range s.feeds {
-		synced = synced && (!f.needed || !f.synced.IsZero())
+		synced = synced && (!f.needed || !f.synced.IsZero()) && !f.awaited()
 		if p, ok := f.problem(); ok {
 			in.Problems = append(in.Problems, p)
 		}
