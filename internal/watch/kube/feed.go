@@ -114,7 +114,7 @@ func (f *feed) read(ctx context.Context) {
 			delay = firstWait
 		}
 		f.wait(ctx, delay+rand.N(delay))
-		f.delayRelist(ctx)
+		f.delayReconnect(ctx)
 		delay = min(2*delay, f.lastWait)
 	}
 }
@@ -200,6 +200,9 @@ func (f *feed) ListWithContext(ctx context.Context, o metav1.ListOptions) (runti
 
 // WatchWithContext opens a stream.
 func (f *feed) WatchWithContext(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {
+	if f.wasAway() {
+		f.delayReconnect(ctx)
+	}
 	f.s.mu.Lock()
 	f.gap.begin(time.Now())
 	f.s.mu.Unlock()

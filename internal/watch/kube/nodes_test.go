@@ -17,7 +17,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
 
+	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/nodeshard"
 	"github.com/causeway-net/causeway/internal/watch"
 )
@@ -314,7 +316,7 @@ func TestRelistSpread(t *testing.T) {
 		want := func(what string, want time.Duration) {
 			t.Helper()
 			start := time.Now()
-			if f.delayRelist(t.Context()); time.Since(start) != want {
+			if f.delayReconnect(t.Context()); time.Since(start) != want {
 				t.Errorf("%s is delayed by %v, want %v", what, time.Since(start), want)
 			}
 		}
@@ -323,9 +325,18 @@ func TestRelistSpread(t *testing.T) {
 		if f.interrupted(); !r.s.behind(time.Now()) {
 			t.Error("new pods do not wait for the delayed list")
 		}
-		want("a later list", 2*time.Second)
-		time.AfterFunc(time.Second, r.s.urge)
-		want("a list during an ADD", time.Second)
+		want("a later list", time.Second)
+
+		away := errors.New("connection refused")
+		f.failed(away)
+		start := time.Now()
+		f.source = kubeapi.NewListWatch(nil, func(context.Context, metav1.ListOptions) (apiwatch.Interface, error) { return nil, away })
+		if _, err := f.WatchWithContext(t.Context(), metav1.ListOptions{}); !errors.Is(err, away) || time.Since(start) != time.Second {
+			t.Errorf("a watch resumes after %v: %v", time.Since(start), err)
+		}
+
+		time.AfterFunc(time.Second/2, r.s.urge)
+		want("a list during an ADD", time.Second/2)
 		want("a list after an ADD", 0)
 	})
 }

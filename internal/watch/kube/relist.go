@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// After a restart the API server has no history, so every watch of every agent needs a new list. Each agent delays its
-// lists by a random time that grows with the cluster. The first lists of an agent are never delayed, and neither are
-// those of an agent with a pod to attach.
+// After a restart the API server has no history, so every watch of every agent needs a new list. Each agent delays
+// the attempt to resume a watch, and then the list, by a random time that grows with the cluster. The first lists of an
+// agent are never delayed, and neither are those of an agent with a pod to attach.
 
 const (
 	// relistSpread times the number of nodes is the period over which the agents spread their lists; maxRelistSpread at most.
-	relistSpread, maxRelistSpread = 4 * time.Millisecond, 20 * time.Second
+	relistSpread, maxRelistSpread = 2 * time.Millisecond, 10 * time.Second
 	// urgentFor is how long lists are not delayed after a CNI ADD.
 	urgentFor = time.Minute
 )
@@ -40,8 +40,8 @@ func (f *feed) interrupted() {
 	}
 }
 
-// delayRelist waits before a list that is not the feed's first.
-func (f *feed) delayRelist(ctx context.Context) {
+// delayReconnect waits before a request that follows an interruption.
+func (f *feed) delayReconnect(ctx context.Context) {
 	s := f.s
 	s.mu.Lock()
 	delay, urged := s.spread(relistSpread, maxRelistSpread), s.urged
