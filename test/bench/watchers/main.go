@@ -128,6 +128,7 @@ type agents struct {
 	sources  []*kube.Source
 	received []atomic.Int64 // bytes, by agent
 	states   []agentState
+	refused  atomic.Bool // new connections fail, as at a load balancer without a ready API server
 }
 
 // startAgents starts them, startBatch at a time, and returns when all are synced; wait ends them and returns when they
@@ -138,6 +139,9 @@ func startAgents(ctx context.Context, cfg *rest.Config, n int, selecting bool) (
 		own := rest.CopyConfig(cfg)
 		own.QPS, own.Burst = 100, 200 // as kubeapi.Load has it
 		own.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if a.refused.Load() {
+				return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", unix.ECONNREFUSED)}
+			}
 			c, err := (&net.Dialer{}).DialContext(ctx, network, address)
 			if err != nil {
 				return nil, err

@@ -54,9 +54,9 @@ func rows(o options, small, large *figures) []row {
 	// The lists of one agent grow with the cluster, so a start is extrapolated for one agent.
 	start := line(func(f *figures) cost { return f.start.per(f.agents) }).times(targetNodes)
 	pod := line(func(f *figures) cost { return f.pod })
-	// A restart repeats those lists, and lists each pod once. Its CPU time also has the API server's own start.
-	restart := line(func(f *figures) cost { return f.restart.minus(f.start) })
-	restart = start.plus(cost{cpu: restart.cpu}).plus(large.listedPod.times(targetPods))
+	// In a restart each agent also lists its own pods.
+	restart := line(func(f *figures) cost { return f.restart.minus(f.listedPod.times(float64(o.pods))).per(f.agents) })
+	restart = restart.times(targetNodes).plus(large.listedPod.times(targetPods))
 	return []row{
 		linear("at rest, per second", func(f *figures) cost { return f.rest }),
 		{

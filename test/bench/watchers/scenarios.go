@@ -50,7 +50,7 @@ type figures struct {
 	pod             cost    // of one pod in the rollout
 	listedPod       cost    // of one existing pod for one selecting agent at its start
 	selectedPod     cost    // of one new pod for one selecting agent, in addition to pod
-	restart         cost    // of all agents, with the start of the API server itself
+	restart         cost    // of all agents, from the time at which the API server is ready
 	recovery        time.Duration
 	watchingNodes   int    // the most agents that watched all Nodes after any scenario
 	events          string // the table of single events
@@ -288,10 +288,7 @@ func (b *bench) selectedRollout(ctx context.Context) error {
 
 // restart kills the API server and waits until no agent would delay a new pod.
 func (b *bench) restart(ctx context.Context) error {
-	before, err := b.meter(ctx, b.all)
-	if err != nil {
-		return err
-	}
+	b.all.refused.Store(true)
 	b.server.StopAPI()
 	if err := b.all.await(ctx, "the outage", func(st *agentState, _ *kube.Source) bool { return !st.complete.Load() }); err != nil {
 		return err
@@ -299,16 +296,13 @@ func (b *bench) restart(ctx context.Context) error {
 	if err := b.server.StartAPI(); err != nil {
 		return err
 	}
-	begin := time.Now()
-	err = b.all.await(ctx, "the recovery", func(st *agentState, s *kube.Source) bool { return st.complete.Load() && s.Status().Answering })
-	if err != nil {
+	var err error
+	b.f.restart, err = b.costOf(ctx, b.all, func() error {
+		begin := time.Now()
+		b.all.refused.Store(false)
+		err := b.all.await(ctx, "the recovery", func(st *agentState, s *kube.Source) bool { return st.complete.Load() && s.Status().Answering })
+		b.f.recovery = time.Since(begin)
 		return err
-	}
-	b.f.recovery = time.Since(begin)
-	if err := b.all.quiet(ctx); err != nil {
-		return err
-	}
-	after, err := b.meter(ctx, b.all)
-	b.f.restart = cost{float64(after.bytes - before.bytes), after.cpu} // the new process counts from zero
+	})
 	return err
 }
