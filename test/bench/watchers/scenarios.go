@@ -38,8 +38,8 @@ func (c cost) per(n int) cost       { return c.times(1 / float64(n)) }
 func (c cost) plus(d cost) cost     { return cost{c.bytes + d.bytes, c.cpu + d.cpu} }
 func (c cost) minus(d cost) cost    { return cost{max(0, c.bytes-d.bytes), max(0, c.cpu-d.cpu)} }
 
-// figures are the results for one cluster size. The CPU time of an event includes the write itself, and excludes the
-// CPU time at rest. Bytes include the traffic at rest.
+// figures are the results for one cluster size. The cost of an event includes the write itself, and excludes the
+// cost at rest.
 type figures struct {
 	agents, watches int
 	memory          float64 // the growth of the API server's resident memory at the agents' start, in bytes
@@ -144,7 +144,8 @@ func (b *bench) costOf(ctx context.Context, a *agents, do func() error) (cost, e
 	if err := a.quiet(ctx); err != nil {
 		return cost{}, err
 	}
-	idle := cost{cpu: b.f.rest.cpu * time.Since(begin).Seconds()}
+	idle := b.f.rest.times(time.Since(begin).Seconds())
+	idle.bytes *= float64(len(a.sources)) / float64(b.f.agents)
 	after, err := b.meter(ctx, a)
 	return cost{float64(after.bytes - before.bytes), after.cpu - before.cpu}.minus(idle), err
 }
