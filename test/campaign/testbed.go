@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -119,6 +120,8 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 
 // start fills the datastore, starts the agents, attaches the probes' pods and starts the probes.
 func (b *testbed) start(ctx context.Context) (err error) {
+	// The nodes set a sysctl of this module before a rule loads it. The command fails if the kernel has no modules.
+	_ = exec.CommandContext(ctx, "modprobe", "nf_conntrack").Run()
 	for _, i := range nodeNumbers {
 		b.hosts = append(b.hosts, newHost(b.lab.Node(fmt.Sprint("n", i)), b.settings.bfd))
 	}
