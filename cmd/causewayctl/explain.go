@@ -27,11 +27,12 @@ func explainCommand(c *cluster) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "explain A B[:PORT]", Short: "Trace a connection from A to B and back, and show where it is dropped and how to fix it", Args: cobra.ExactArgs(2),
 		Long: `Trace the first packet of a connection and its reply from node to node, using each kernel's current Service rules,
-routes, tunnels, policies, firewall rules and MTUs. No packet is sent.
+routes, tunnels, policies, firewall rules and MTUs.
 
 A and B are pods (NAMESPACE/NAME), nodes or addresses, and B may be a Service. Without a port, an ICMP echo request
 is traced, or the first port of a Service. If A is outside the cluster and B is a Service or one of its addresses, the
-trace starts at the nodes that advertise the address. The last step checks that B listens on the port.
+trace starts at the nodes that advertise the address. The last step checks that B listens on the port. That
+may take one SYN from the node to its pod; no other packet is sent.
 
 On a node, only that node is checked. kubectl causeway explain checks every node on the path. Segments that no node
 can inspect, such as routers, are shown as "not checked".`,

@@ -23,7 +23,7 @@ agent:
   ipAutodetectionMethod: ""
   ip6AutodetectionMethod: ""
   allowIPForwarding: false # pods may forward packets, as with Calico's allow_ip_forwarding
-  # Mounts /run/netns, so that explain sees the sockets of pods before Linux 6.18. The host's /run must be a shared mount.
+  # Mounts /run/netns, so that explain sees the sockets of pods, also those of UDP. The host's /run must be a shared mount.
   mountNetNS: false
   healthAddress: 127.0.0.1:9099 # on the host's loopback
   metricsAddress: "" # host:port for Prometheus; empty: no listener

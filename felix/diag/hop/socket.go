@@ -16,7 +16,7 @@ import (
 )
 
 // socket checks that the recipient of a request listens on the port.
-func (p *packet) socket(context.Context) error {
+func (p *packet) socket(ctx context.Context) error {
 	if tunnel, _ := p.encapsulated(); tunnel || p.End == "" || p.q.Reply || p.q.Port == 0 {
 		return nil
 	}
@@ -32,7 +32,9 @@ func (p *packet) socket(context.Context) error {
 	case p.fib.Local:
 		sockets, err = lookup.Sockets(p.q.Protocol)
 	default:
-		sockets, redirected, err = p.podSockets()
+		if sockets, redirected, err = p.podSockets(); err != nil && p.q.Protocol == model.ProtocolTCP && p.probePort(ctx) {
+			return nil
+		}
 	}
 	if err != nil {
 		p.Unchecked = fmt.Sprintf("whether %s listens on port %d: %v", p.End, p.q.Port, err)
@@ -50,6 +52,23 @@ func (p *packet) socket(context.Context) error {
 	p.End = ""
 	p.stop(explain.PlaceSocket, remedy, "%s", what)
 	return nil
+}
+
+// probePort tests the destination pod's TCP port with a SYN, and reports whether the pod replied. It is for pods whose
+// sockets cannot be read: the agent's container has no access to their namespaces by default.
+func (p *packet) probePort(ctx context.Context) bool {
+	open, err := lookup.Listens(ctx, netip.AddrPortFrom(p.q.To, p.q.Port))
+	switch pod := p.End; {
+	case err != nil:
+		return false
+	case open:
+		p.Pass(explain.PlaceSocket, "%s listens on TCP port %d", pod, p.q.Port)
+	default:
+		p.End = ""
+		p.stop(explain.PlaceSocket, "correct the port or the Service's targetPort, and check that the server runs and is not bound to a loopback address",
+			"nothing listens on TCP port %d at the address of %s", p.q.Port, pod)
+	}
+	return true
 }
 
 // maxPorts limits the number of open ports in a remedy.

@@ -1,5 +1,6 @@
 // Package lookup queries the kernel for the route, interface, neighbour and tunnel of a packet, like `ip route get`.
-// The result reflects routing rules, other tables and rp_filter. The package changes no kernel state.
+// The result reflects routing rules, other tables and rp_filter. The package changes no configuration, and only Listens
+// sends a packet.
 package lookup
 
 import (

@@ -89,6 +89,7 @@ spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}
 	pair := crossRack(t, web)[0]
 	client, server := ns+"/"+pair[0].Name, ns+"/"+pair[1].Name+":8080"
 	awaitOutput("passes all checked steps", "explain", client, server)
+	awaitOutput("is refused: nothing listens on TCP port 8099", "explain", client, ns+"/"+pair[1].Name+":8099")
 	awaitOutput(" backends", "explain", client, ns+"/web:80")
 	apply(t, `apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
