@@ -107,6 +107,7 @@ func nodeLine(st status.Status, unreachable []reach.Finding) (severity int, text
 	if more := len(notes) - maxNotes; more > 0 {
 		notes = append(notes[:maxNotes], fmt.Sprintf("and %d more: causewayctl status --node %s", more, st.Node))
 	}
+	st.Problems = slices.Concat(st.Problems, make([]model.Problem, len(unreachable))) // the column PROBLEMS counts both
 	note := cmp.Or(oneCell(strings.Join(notes, "; ")), "-")
 	return severity, strings.Join(append(st.Cells(), note), "\t")
 }

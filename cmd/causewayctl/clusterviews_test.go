@@ -53,7 +53,7 @@ func TestUnreachablePods(t *testing.T) {
 
 	out, err := run(args...)
 	for _, want := range []string{
-		"NOTE\nb | yes | v2 | 0 of 0 | 0 | 0 | 0 | IPv4 pods unreachable from a: the node has no BGP peer\na | yes | v2 | 1 of 1 | 0 | 0 | 0 | -\n",
+		"NOTE\nb | yes | v2 | 0 of 0 | 0 | 0 | 1 | IPv4 pods unreachable from a: the node has no BGP peer\na | yes | v2 | 1 of 1 | 0 | 0 | 0 | -\n",
 		"\n\nRemedy | b | compare the node's labels", "\nRoutes not compared | old | the agent's release cannot list routes\n",
 	} {
 		if err != nil || !strings.Contains(out, want) {
