@@ -56,7 +56,7 @@ type policyRun struct {
 
 // kubernetesThere says whether there is an API server to be had.
 func kubernetesThere() error {
-	if _, err := os.Stat(filepath.Join(apiserver.Bin(), "kube-apiserver")); err != nil {
+	if _, err := os.Stat(apiserver.Program("kube-apiserver")); err != nil {
 		return fmt.Errorf("%w: run `make kubernetes` first", err)
 	}
 	return nil

@@ -49,7 +49,7 @@ func startAPI(ctx context.Context, n *lab.Node) (*api, error) {
 		return nil, err
 	}
 	a := &api{cmd: n.Command(ctx, exe, apiCommand, dir)}
-	a.cmd.Env = append(a.cmd.Env, "CAUSEWAY_KUBERNETES_BIN="+apiserver.Bin())
+	a.cmd.Env = append(a.cmd.Env, "CAUSEWAY_KUBERNETES_BIN="+apiserver.Bin(), apiserver.PrebuiltVar+"="+os.Getenv(apiserver.PrebuiltVar))
 	a.cmd.Stderr = os.Stderr
 	in, err := a.cmd.StdinPipe()
 	if err != nil {
