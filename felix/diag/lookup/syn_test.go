@@ -11,7 +11,6 @@ import (
 
 func TestListens(t *testing.T) {
 	sandbox.Unshare(t)
-	sandbox.Run(t, "ip", "link", "set", "lo", "up")
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(host)})
 		if err != nil {
