@@ -74,7 +74,7 @@ cluster-down:
 	$(GO) run ./test/cluster/cmd/cluster down
 
 ## test-cluster: run the tests that need an API server, then the end-to-end suite on the test cluster
-test-cluster: kubernetes image plugins
+test-cluster: deps build kubernetes image plugins
 	deploy/scripts/test-cluster
 
 ## campaign: inject random, overlapping faults under traffic, with both datastores and both backends (test/campaign/README.md); ARGS=-help for the options
