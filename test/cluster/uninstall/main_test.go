@@ -52,9 +52,9 @@ func kubectl(t *testing.T, args ...string) string {
 		"--server", config.Host, "--token", config.BearerToken, "--insecure-skip-tls-verify", "--cache-dir", t.TempDir(), "--kubeconfig", "/dev/null")...)
 }
 
-func helm(t *testing.T, args ...string) string {
+func helm(t *testing.T, args ...string) {
 	t.Helper()
-	return run(t, root+"/deploy/scripts/helm", append(args,
+	run(t, root+"/deploy/scripts/helm", append(args,
 		"--kube-apiserver", config.Host, "--kube-token", config.BearerToken, "--kube-insecure-skip-tls-verify", "--kubeconfig", "/dev/null")...)
 }
 

@@ -44,8 +44,9 @@ type call struct {
 	to   netip.AddrPort
 }
 
-func at(address string, port uint16) netip.AddrPort {
-	return netip.AddrPortFrom(netip.MustParseAddr(address), port)
+// at returns the address with the port of the Services.
+func at(address string) netip.AddrPort {
+	return netip.AddrPortFrom(netip.MustParseAddr(address), 80)
 }
 
 // kubeProxy compares explain with real connections to the Services of a real kube-proxy. The switch is the client
@@ -77,31 +78,31 @@ func (f *fabric) kubeProxy(t *testing.T, mode string) {
 		call
 		want string
 	}{
-		{call{outside, at("198.51.100.2", 80)}, "entries [n2]|10.10.0.1 > " + pod2.addr(false).String()},
-		{call{outside, at("198.51.100.1", 80)}, "entries [n1 n2 n3]"},
+		{call{outside, at("198.51.100.2")}, "entries [n2]|10.10.0.1 > " + pod2.addr(false).String()},
+		{call{outside, at("198.51.100.1")}, "entries [n1 n2 n3]"},
 		{call{outside, port(n1, 2)}, "traffic policy Local and no ready endpoint on this node"},
 		{call{outside, port(n2, 2)}, "10.10.0.1 > " + pod2.addr(false).String()},
 		{call{outside, port(n1, 5)}, "has no ready endpoint"},
-		{call{outside, at("198.51.100.7", 80)}, "10.10.0.1 is not in the loadBalancerSourceRanges"},
-		{call{outside, at("10.96.2.1", 80)}, "no node advertises 10.96.2.1"},
-		{call{n1, at("198.51.100.2", 80)}, ": passes"},
-		{call{n1, at("10.96.2.4", 80)}, "traffic policy Local and no ready endpoint on this node"},
+		{call{outside, at("198.51.100.7")}, "10.10.0.1 is not in the loadBalancerSourceRanges"},
+		{call{outside, at("10.96.2.1")}, "no node advertises 10.96.2.1"},
+		{call{n1, at("198.51.100.2")}, ": passes"},
+		{call{n1, at("10.96.2.4")}, "traffic policy Local and no ready endpoint on this node"},
 		{call{n1, port(n2, 1)}, ": passes"},
 		{call{pod1, port(n2, 1)}, ": passes"},
-		{call{n1, at("198.51.100.1", 80)}, ": passes"},
-		{call{pod1, at("10.96.2.4", 80)}, "traffic policy Local and no ready endpoint on this node"},
-		{call{pod1, at("10.96.2.5", 80)}, "has no ready endpoint"},
-		{call{pod1, at("198.51.100.6", 80)}, "is not in the loadBalancerSourceRanges"},
-		{call{pod1, at("198.51.100.2", 80)}, pod1.addr(false).String() + " > " + pod2.addr(false).String()},
+		{call{n1, at("198.51.100.1")}, ": passes"},
+		{call{pod1, at("10.96.2.4")}, "traffic policy Local and no ready endpoint on this node"},
+		{call{pod1, at("10.96.2.5")}, "has no ready endpoint"},
+		{call{pod1, at("198.51.100.6")}, "is not in the loadBalancerSourceRanges"},
+		{call{pod1, at("198.51.100.2")}, pod1.addr(false).String() + " > " + pod2.addr(false).String()},
 		{call{pod1, port(f.places[f.pods+2], 2)}, ": stops"}, // the reply bypasses n3, or n3 treats the pod as external
-		{call{pod1, at("10.96.2.3", 80)}, ": passes"},        // one backend is the client itself
+		{call{pod1, at("10.96.2.3")}, ": passes"},        // one backend is the client itself
 	} {
 		f.compare(t, c.call, c.want)
 	}
 	for range *connections {
 		s := services[f.rng.IntN(len(services))]
 		c := call{from: []place{outside, f.places[f.rng.IntN(f.pods)], f.places[f.pods+f.rng.IntN(3)]}[f.rng.IntN(3)]}
-		c.to = []netip.AddrPort{at(s.clusterIP(), 80), at(s.loadBalancer(), 80), at(s.externalIP(), 80), port(f.places[f.pods+f.rng.IntN(3)], s.number)}[f.rng.IntN(4)]
+		c.to = []netip.AddrPort{at(s.clusterIP()), at(s.loadBalancer()), at(s.externalIP()), port(f.places[f.pods+f.rng.IntN(3)], s.number)}[f.rng.IntN(4)]
 		t.Logf("%s > %s, %s: %s", c.from.name, c.to, s, f.compare(t, c, "").Text().Summary)
 	}
 }
