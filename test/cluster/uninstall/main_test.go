@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -48,7 +47,7 @@ func run(t *testing.T, program string, args ...string) string {
 
 func kubectl(t *testing.T, args ...string) string {
 	t.Helper()
-	return run(t, filepath.Join(apiserver.Bin(), "kubectl"), append(args,
+	return run(t, apiserver.Program("kubectl"), append(args,
 		"--server", config.Host, "--token", config.BearerToken, "--insecure-skip-tls-verify", "--cache-dir", t.TempDir(), "--kubeconfig", "/dev/null")...)
 }
 
