@@ -95,7 +95,7 @@ func (f *fabric) kubeProxy(t *testing.T, mode string) {
 		{call{pod1, at("198.51.100.6")}, "is not in the loadBalancerSourceRanges"},
 		{call{pod1, at("198.51.100.2")}, pod1.addr(false).String() + " > " + pod2.addr(false).String()},
 		{call{pod1, port(f.places[f.pods+2], 2)}, ": stops"}, // the reply bypasses n3, or n3 treats the pod as external
-		{call{pod1, at("10.96.2.3")}, ": passes"},        // one backend is the client itself
+		{call{pod1, at("10.96.2.3")}, ": passes"},            // one backend is the client itself
 	} {
 		f.compare(t, c.call, c.want)
 	}
