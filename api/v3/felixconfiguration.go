@@ -375,6 +375,22 @@ type FelixConfigurationSpec struct {
 	// +kubebuilder:validation:Enum=DoNothing;Enable;Disable
 	AWSSrcDstCheck *string `json:"awsSrcDstCheck,omitempty"`
 
+	// EgressIPSupport selects the annotations that assign egress addresses. The egressIP fields are Calico Enterprise's.
+	// +kubebuilder:validation:Enum=Disabled;EnabledPerNamespace;EnabledPerNamespaceOrPerPod
+	EgressIPSupport string `json:"egressIPSupport,omitempty"`
+	// EgressIPVXLANPort is the UDP port of the tunnel to egress gateways.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	EgressIPVXLANPort *int `json:"egressIPVXLANPort,omitempty"`
+	// EgressIPVXLANVNI is the network identifier of that tunnel.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=16777200
+	EgressIPVXLANVNI *int `json:"egressIPVXLANVNI,omitempty"`
+	// EgressIPRoutingRulePriority is the priority of the routing rules for egress addresses.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=32765
+	EgressIPRoutingRulePriority *int `json:"egressIPRoutingRulePriority,omitempty"`
+
 	// WireguardEnabled encrypts IPv4 between nodes.
 	WireguardEnabled *bool `json:"wireguardEnabled,omitempty"`
 	// WireguardEnabledV6 encrypts IPv6 between nodes.

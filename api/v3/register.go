@@ -45,6 +45,7 @@ const (
 	KindStagedKubernetesNetworkPolicy = "StagedKubernetesNetworkPolicy"
 	KindNetworkSet                    = "NetworkSet"
 	KindGlobalNetworkSet              = "GlobalNetworkSet"
+	KindEgressGatewayPolicy           = "EgressGatewayPolicy"
 	KindHostEndpoint                  = "HostEndpoint"
 )
 
@@ -73,6 +74,7 @@ var schemeBuilder = runtime.NewSchemeBuilder(func(s *runtime.Scheme) error {
 		&NetworkSet{}, &NetworkSetList{},
 		&GlobalNetworkSet{}, &GlobalNetworkSetList{},
 		&HostEndpoint{}, &HostEndpointList{},
+		&EgressGatewayPolicy{}, &EgressGatewayPolicyList{},
 	)
 	metav1.AddToGroupVersion(s, SchemeGroupVersion)
 	return nil

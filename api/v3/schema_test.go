@@ -41,7 +41,7 @@ var deliberate = []struct {
 }
 
 // enterprise are the fields that Calico Enterprise has and Calico has not, and our own.
-var enterprise = re(`^BFDConfiguration( |$)|^BGPPeer .spec.(failureDetectionMode|peerInterface)$`)
+var enterprise = re(`^(BFDConfiguration|EgressGatewayPolicy)( |$)|^FelixConfiguration .spec.egressIP|^BGPPeer .spec.(failureDetectionMode|peerInterface)$`)
 
 func re(s string) *regexp.Regexp { return regexp.MustCompile(s) }
 
@@ -176,7 +176,7 @@ func TestEveryKindHasACRD(t *testing.T) {
 	}
 	want = slices.DeleteFunc(want, func(k string) bool { return k == "" })
 	slices.Sort(want)
-	if !slices.Equal(have, want) || len(have) != 23 {
+	if !slices.Equal(have, want) || len(have) != 24 {
 		t.Errorf("%d CRDs: %v, want those of the scheme: %v", len(have), have, want)
 	}
 }

@@ -363,6 +363,28 @@ spec:
                 disableConntrackInvalidCheck:
                   description: DisableConntrackInvalidCheck disables the dropping of packets in conntrack state INVALID.
                   type: boolean
+                egressIPRoutingRulePriority:
+                  description: EgressIPRoutingRulePriority is the priority of the routing rules for egress addresses.
+                  maximum: 32765
+                  minimum: 1
+                  type: integer
+                egressIPSupport:
+                  description: EgressIPSupport selects the annotations that assign egress addresses. The egressIP fields are Calico Enterprise's.
+                  enum:
+                    - Disabled
+                    - EnabledPerNamespace
+                    - EnabledPerNamespaceOrPerPod
+                  type: string
+                egressIPVXLANPort:
+                  description: EgressIPVXLANPort is the UDP port of the tunnel to egress gateways.
+                  maximum: 65535
+                  minimum: 1
+                  type: integer
+                egressIPVXLANVNI:
+                  description: EgressIPVXLANVNI is the network identifier of that tunnel.
+                  maximum: 16777200
+                  minimum: 1
+                  type: integer
                 endpointReportingDelay:
                   description: EndpointReportingDelay is the delay before the state of an endpoint is reported.
                   pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$

@@ -50,6 +50,7 @@ func TestKeywords(t *testing.T) {
 	known := map[string]bool{
 		"description": true, "type": true, "format": true, "nullable": true, "anyOf": true,
 		"x-kubernetes-int-or-string": true, "x-kubernetes-map-type": true, "x-kubernetes-validations": true,
+		"x-kubernetes-preserve-unknown-fields": true,
 	}
 	for field := range reflect.TypeFor[schema]().Fields() {
 		known[field.Tag.Get("json")] = true

@@ -38,7 +38,7 @@ var (
 )
 
 // columns are Causeway's own columns, by kind. They follow Calico's, which are markers in package v3 and keep their
-// positions. Only IPPool, Tier and CalicoNodeStatus have a status that shows whether the object is applied.
+// positions. Only IPPool, Tier, EgressGateway and CalicoNodeStatus have a status that shows whether the object is applied.
 var columns = map[string][]column{
 	"BFDConfiguration": {
 		text("Node Selector", ".spec.nodeSelector"), text("First Interface", ".spec.interfaces[0].matchPattern"),
@@ -63,6 +63,15 @@ var columns = map[string][]column{
 		date("Updated", ".status.lastUpdated"), age,
 	},
 	"ClusterInformation": {age},
+	"EgressGateway": {
+		text("First Address", ".status.addresses[0].address"), text("Nodes", ".status.addresses[0].nodes"),
+		text("Ready", ".status.conditions[?(@.type=='Ready')].status"), text("Reason", ".status.conditions[?(@.type=='Ready')].reason"), age,
+		wide(text("Addresses", ".status.addresses")), wide(text("Message", ".status.conditions[?(@.type=='Ready')].message")),
+	},
+	"EgressGatewayPolicy": {
+		text("First Destination", ".spec.rules[0].destination.cidr"), text("First Gateway", ".spec.rules[0].gateway.selector"), age,
+		wide(text("Rules", ".spec.rules")),
+	},
 	"FelixConfiguration": {
 		text("Nftables", ".spec.nftablesMode"), text("Endpoint To Host", ".spec.defaultEndpointToHostAction"),
 		boolean("IPIP", ".spec.ipipEnabled"), boolean("VXLAN", ".spec.vxlanEnabled"), age,

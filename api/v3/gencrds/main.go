@@ -1,5 +1,5 @@
-// Command gencrds generates the deep copies of package v3 and the CRD manifests in
-// deploy/crds out of its types, and adds what controller-gen has no marker for.
+// Command gencrds generates the deep copies of packages v3 and egress and the CRD manifests in
+// deploy/crds out of their types, and adds what controller-gen has no marker for.
 // `go generate ./api/v3` runs it.
 package main
 
@@ -27,7 +27,7 @@ func main() {
 // run works in the folder of package v3, where go generate starts it.
 func run() error {
 	const dir = "../../deploy/crds"
-	old, err := filepath.Glob(filepath.Join(dir, "projectcalico.org_*.yaml"))
+	old, err := generated(dir)
 	if err != nil {
 		return err
 	}
@@ -36,12 +36,12 @@ func run() error {
 			return err
 		}
 	}
-	cmd := exec.Command("go", "run", controllerGen, "object", "crd:allowDangerousTypes=true", "paths=.", "output:crd:artifacts:config="+dir)
+	cmd := exec.Command("go", "run", controllerGen, "object", "crd:allowDangerousTypes=true", "paths=.", "paths=../egress", "output:crd:artifacts:config="+dir)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("controller-gen: %w", err)
 	}
-	made, err := filepath.Glob(filepath.Join(dir, "projectcalico.org_*.yaml"))
+	made, err := generated(dir)
 	if err != nil {
 		return err
 	}
@@ -54,6 +54,16 @@ func run() error {
 		}
 	}
 	return nil
+}
+
+// generated lists the CRDs in dir that come from Go types. The CRD of NodeShard does not.
+func generated(dir string) ([]string, error) {
+	calico, err := filepath.Glob(filepath.Join(dir, "projectcalico.org_*.yaml"))
+	if err != nil {
+		return nil, err
+	}
+	own, err := filepath.Glob(filepath.Join(dir, "causeway-net.github.io_egress*.yaml"))
+	return append(calico, own...), err
 }
 
 // finish edits one CRD. The free addresses of a block are nulls in a list, and
