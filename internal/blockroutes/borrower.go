@@ -14,6 +14,14 @@ const BorrowerPrefix = "causeway-net.github.io/borrower-"
 // BorrowerLabel returns the key of a node's borrower label.
 func BorrowerLabel(node string) string { return BorrowerPrefix + model.NodeMark(node) }
 
+// BorrowerValue returns the value of a node's borrower label: its name, cut to the length of a label value.
+func BorrowerValue(node string) string {
+	if len(node) <= 63 {
+		return node
+	}
+	return node[:62] + "0" // the last character must be a letter or a digit
+}
+
 // Waiting returns the nodes that wait for an address in b, as sorted model.NodeMark values. A node is waiting if it
 // has a borrower label, does not own b, and has no address in b.
 func Waiting(labels map[string]string, b model.Block) []string {

@@ -73,7 +73,7 @@ func AssignIPs(kubeControllers cache.SharedIndexInformer) v3.AssignIPs {
 
 // NewInformer returns an informer that is not shared. The caller runs it, and other loops do not wait for it.
 func NewInformer(example runtime.Object, transform cache.TransformFunc, source *kubeapi.ListWatch) cache.SharedIndexInformer {
-	i := cache.NewSharedIndexInformerWithOptions(source, example, cache.SharedIndexInformerOptions{})
+	i := cache.NewSharedIndexInformerWithOptions(source, example, cache.SharedIndexInformerOptions{Indexers: cache.Indexers{}})
 	if err := i.SetTransform(transform); err != nil {
 		panic(err) // fails only for a running informer
 	}
@@ -102,6 +102,13 @@ func OnChange[T metav1.Object](i cache.SharedIndexInformer, f func(old, now T)) 
 		},
 	})
 	return err
+}
+
+// Cached returns the cached object with the given key, or nil.
+func Cached[T any](i cache.SharedIndexInformer, key string) *T {
+	o, _, _ := i.GetStore().GetByKey(key) // an informer's store never returns an error
+	t, _ := o.(*T)
+	return t
 }
 
 // Objects returns the cached objects of an informer, in no particular order.

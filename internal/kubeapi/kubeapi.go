@@ -5,6 +5,7 @@ package kubeapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -20,10 +21,11 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
 )
 
-// Scheme knows the kinds of projectcalico.org/v3.
+// Scheme knows the kinds of projectcalico.org/v3, and EgressGateway.
 var Scheme = runtime.NewScheme()
 
 var (
@@ -32,7 +34,7 @@ var (
 )
 
 func init() {
-	if err := v3.AddToScheme(Scheme); err != nil {
+	if err := errors.Join(v3.AddToScheme(Scheme), egress.AddToScheme(Scheme)); err != nil {
 		panic(err) // a programmer's mistake: two types of one name
 	}
 	metav1.AddToGroupVersion(Scheme, metav1.SchemeGroupVersion)
@@ -63,6 +65,9 @@ type Clients struct {
 	Core     kubernetes.Interface // protobuf
 	Metadata metadata.Interface   // objects' metadata only, of any kind, as protobuf
 	V3       rest.Interface       // projectcalico.org/v3, JSON
+	Egress   rest.Interface       // causeway-net.github.io/v1, JSON
+	// CalicoMinor is the minor version of Calico 3 whose objects the clients present during a takeover, or 0.
+	CalicoMinor int
 }
 
 // New makes the clients. Nothing is sent yet.
@@ -95,7 +100,18 @@ func newWith(cfg *rest.Config, h *http.Client) (*Clients, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes API: %w", err)
 	}
-	return &Clients{Core: core, Metadata: meta, V3: c}, nil
+	own = rest.CopyConfig(own)
+	own.GroupVersion = &egress.SchemeGroupVersion
+	gateways, err := rest.RESTClientForConfigAndClient(own, h)
+	if err != nil {
+		return nil, fmt.Errorf("kubernetes API: %w", err)
+	}
+	return &Clients{Core: core, Metadata: meta, V3: c, Egress: gateways}, nil
+}
+
+// EgressGateways returns the client of the EgressGateways in a namespace, or in all if it is empty.
+func (c *Clients) EgressGateways(namespace string) Resource[*egress.EgressGateway, *egress.EgressGatewayList] {
+	return NewResource[egress.EgressGateway, egress.EgressGatewayList](c.Egress, egress.Resource, namespace)
 }
 
 // object is a pointer to a kind of package v3.

@@ -30,6 +30,8 @@ type AddressRequest struct {
 	IPv4Pools, IPv6Pools []string
 	// SkipIPv4 and SkipIPv6 assign no address of that family, unless Addresses names one.
 	SkipIPv4, SkipIPv6 bool
+	// EachFamily fails the request if a family that is not skipped has no pool.
+	EachFamily bool
 }
 
 // Endpoint is one attached pod interface on this node: what was promised to the pod (the

@@ -65,4 +65,7 @@ type Felix struct {
 	// (routeRefreshInterval, iptablesRefreshInterval); 0: the agent's own.
 	RoutesResync time.Duration `json:"RoutesResync"`
 	RulesResync  time.Duration `json:"RulesResync"`
+
+	WireGuard WireGuard    `json:"WireGuard,omitzero"`
+	Egress    EgressConfig `json:"Egress,omitzero"`
 }

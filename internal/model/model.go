@@ -72,12 +72,18 @@ type Snapshot struct {
 	Nodes    []Node `json:"Nodes"`
 	Pools    []Pool `json:"Pools"`
 	// Blocks are those this node needs: its own, those it borrows from, and all of them where
-	// routes come from blocks (VXLAN).
+	// routes come from blocks (VXLAN, WireGuard).
 	Blocks []Block `json:"Blocks"`
 	// BlocksKnown: Blocks holds all that this node needs. While it does not, a block that is
 	// missing may be there, and no route that a block made may be taken for stale (I4).
 	BlocksKnown  bool           `json:"BlocksKnown"`
 	Reservations []netip.Prefix `json:"Reservations"`
+	// Saved is set if the snapshot comes from the previous agent's cache, which may be older than the kernel's state.
+	Saved bool `json:"-"`
+	// FelixUnknown is set if a FelixConfiguration of this node may exist without a valid version, or if Saved is set.
+	FelixUnknown bool `json:"-"`
+	// FelixDefault is set if the FelixConfiguration "default" has a valid version.
+	FelixDefault bool `json:"FelixDefault,omitempty"`
 	// Connected are subnets of this node's links that a pool touches (felix/link); no datastore knows them.
 	Connected []netip.Prefix `json:"-"`
 	IPAM      IPAMConfig     `json:"IPAM"`
@@ -86,8 +92,12 @@ type Snapshot struct {
 	Peers     []BGPPeer      `json:"Peers"`
 	BFD       []BFDTimers    `json:"BFD"` // for this node; the first entry that matches an interface applies
 	// Filters are those that Peers and BGP.MeshFilters name and of which a version is valid.
-	Filters  []BGPFilter `json:"Filters"`
-	Problems []Problem   `json:"Problems"`
+	Filters []BGPFilter `json:"Filters"`
+	// Egress are the egress addresses, sorted. While Felix.Egress is enabled and EgressKnown is not set, some may be
+	// missing (I4).
+	Egress      []EgressAddress `json:"Egress,omitempty"`
+	EgressKnown bool            `json:"EgressKnown,omitempty"`
+	Problems    []Problem       `json:"Problems"`
 }
 
 // Node returns the node with that name, or nil.
@@ -152,6 +162,8 @@ type Node struct {
 	Drain bool `json:"Drain"`
 	// Tunnels are the node's ends of the encapsulations, by Tunnel.
 	Tunnels [Tunnels]TunnelEnd `json:"Tunnels"`
+	// WireGuard are the node's WireGuard devices of IPv4 and IPv6.
+	WireGuard [2]WireGuardEnd `json:"WireGuard,omitzero"`
 }
 
 // Address is the address the node is reached at in one family; the zero Addr: it has none.
@@ -179,6 +191,7 @@ func (n *Node) Addresses() []netip.Addr {
 	for _, t := range n.Tunnels {
 		add(t.Addr)
 	}
+	add(n.WireGuard[0].Addr, n.WireGuard[1].Addr)
 	return out
 }
 
@@ -306,6 +319,9 @@ type BGPConfig struct {
 	WorkloadPeering6 netip.Addr `json:"WorkloadPeering6"`
 	// Services are the ranges whose Services are announced.
 	Services ServiceRanges `json:"Services"`
+	// PriorityAsLocalPref derives the default LOCAL_PREF of own routes from RoutePriority4 and RoutePriority6. It is set
+	// only beside Calico 3.32 or newer.
+	PriorityAsLocalPref bool `json:"PriorityAsLocalPref,omitempty"`
 }
 
 // RouterSession is the session of a node with the peerIP of a BGPPeer.

@@ -94,6 +94,8 @@ type Policy struct {
 	ID    PolicyID `json:"ID"`
 	Tier  string   `json:"Tier"`  // never empty
 	Order float64  `json:"Order"` // within the tier; math.Inf(1) when the object has none. A ClusterNetworkPolicy's is its priority
+	// SortKey orders policies of equal Order before PolicyID.Compare does. It is set only beside Calico 3.31 or older.
+	SortKey string `json:"SortKey,omitempty"`
 	// Subject selects the endpoints that the policy holds for.
 	Subject Subject `json:"Subject"`
 	// ForIngress and ForEgress are the directions it holds for, seen from the endpoint; at
@@ -382,6 +384,8 @@ type HostPolicy struct {
 	// packets it logs before that holds, at least 1. Empty: it logs each packet.
 	LogLimit string `json:"LogLimit"`
 	LogBurst int    `json:"LogBurst"`
+	// ExemptMark is a bit of the packet mark. The host's own packets with it pass host endpoints as on a failsafe port.
+	ExemptMark uint32 `json:"-"`
 }
 
 // FailsafePort is a port that host endpoints never close.

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 )
 
-// Tunnel is one of the three encapsulations. A node has at most one device of each.
+// Tunnel is an encapsulation. A node has at most one device of each.
 type Tunnel uint8
 
 // The encapsulations.
@@ -14,23 +14,28 @@ const (
 	TunnelIPIP   Tunnel = iota // IPv4 in IPv4, RFC 2003
 	TunnelVXLAN4               // RFC 7348 over IPv4, carrying IPv4
 	TunnelVXLAN6               // RFC 7348 over IPv6, carrying IPv6
+	TunnelWireGuard4
+	TunnelWireGuard6
 
-	Tunnels = 3 // how many there are
+	Tunnels          = 3 // the encapsulations that a pool can select; they come first
+	AddressedTunnels = 5 // all of them; IPAM gives an address to each
 )
 
 // Device is the name of the tunnel's link, as Calico has it.
 func (t Tunnel) Device() string {
-	return [Tunnels]string{"tunl0", "vxlan.calico", "vxlan-v6.calico"}[t]
+	return [AddressedTunnels]string{"tunl0", "vxlan.calico", "vxlan-v6.calico", "wireguard.cali", "wg-v6.cali"}[t]
 }
 
-func (t Tunnel) String() string { return [Tunnels]string{"ipip", "vxlan", "vxlan-v6"}[t] }
+func (t Tunnel) String() string {
+	return [AddressedTunnels]string{"ipip", "vxlan", "vxlan-v6", "wireguard", "wireguard-v6"}[t]
+}
 
 // Is4 reports whether the tunnel carries IPv4, in IPv4; otherwise it carries IPv6 in IPv6.
-func (t Tunnel) Is4() bool { return t != TunnelVXLAN6 }
+func (t Tunnel) Is4() bool { return t != TunnelVXLAN6 && t != TunnelWireGuard6 }
 
 // Overhead is what the outer headers take from the MTU of the link below, in bytes
-// (RFC 2003; RFC 7348 with Ethernet and UDP).
-func (t Tunnel) Overhead() int { return [Tunnels]int{20, 50, 70}[t] }
+// (RFC 2003; RFC 7348 with Ethernet and UDP; WireGuard with UDP).
+func (t Tunnel) Overhead() int { return [AddressedTunnels]int{20, 50, 70, 60, 80}[t] }
 
 // MAC is the address of a node's VXLAN device, derived from its name as Calico's
 // VXLANResolver does (felix/calc/vxlan_resolver.go): the letter "f" (66, a locally

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -79,6 +80,26 @@ func (d *Dir) MarkStarted() {
 	if !d.started.Swap(true) {
 		d.writeStarted()
 	}
+}
+
+// Inherit makes Restarted true, because Calico's BGP daemon has run on this host. No part of the agent may be running.
+func (d *Dir) Inherit() {
+	d.restarted = true
+	d.MarkStarted()
+}
+
+// Reset removes the state of earlier agents, except the entries in keep. No part of the agent may be running.
+func (d *Dir) Reset(keep ...string) error {
+	entries, err := os.ReadDir(d.path)
+	errs := []error{err}
+	for _, e := range entries {
+		if name := e.Name(); name != LockFile && !slices.Contains(keep, name) {
+			errs = append(errs, os.RemoveAll(d.Path(name)))
+		}
+	}
+	d.restarted = false
+	d.started.Store(false)
+	return errors.Join(errs...)
 }
 
 func (d *Dir) writeStarted() {

@@ -40,6 +40,7 @@ var Fields = []Field{
 		return row("%s", time.Since(st.Started).Round(time.Second))
 	}},
 	{Name: "Ready", InStatus: true, Column: 1, Format: formatReady, Cell: readyCell},
+	{Name: "Takeover", InStatus: true, OnPage: true, Format: formatTakeover},
 	{Name: "Warning", InStatus: true, Format: func(st *Status) []string { return st.Warnings }},
 	{Name: "Datastore", InStatus: true, OnPage: true, Format: formatDatastore},
 	{Name: "Other nodes", InStatus: true, Format: formatOtherNodes},
@@ -72,6 +73,9 @@ var Fields = []Field{
 	{Name: "Blocks", InStatus: true, Format: func(st *Status) []string { return row("%d", len(st.Blocks)) }},
 	{Name: "Routes", InStatus: true, Column: 5, Format: formatRoutes, Cell: routesCell},
 	{Name: "Services", InStatus: true, Format: func(st *Status) []string { return countIfSet("%s advertised", st.ServiceRoutes, "route", "routes") }},
+	{Name: "Encryption", InStatus: true, OnPage: true, Format: formatEncryption},
+	{Name: "Egress", InStatus: true, OnPage: true, Format: formatEgress},
+	{InStatus: true, Fault: Warned, Format: formatEgressFaults},
 	{Name: "Flow offload", InStatus: true, Format: formatFlowOffload},
 	{Name: "Problems", Column: 6, Format: func(st *Status) []string { return row("%d", len(st.Problems)) }},
 }
@@ -87,7 +91,7 @@ func (st *Status) Rows() []Row { return st.rows(func(f Field) bool { return f.In
 
 func (st *Status) rows(include func(Field) bool) (out []Row) {
 	for _, f := range Fields {
-		if !include(f) {
+		if !include(f) || st.omits(f) {
 			continue
 		}
 		for _, value := range f.Format(st) {
@@ -134,6 +138,10 @@ func (st *Status) Cells() (out []string) {
 		format := f.Cell
 		if format == nil {
 			format = f.Format
+		}
+		if st.omits(f) {
+			out = append(out, "-")
+			continue
 		}
 		out = append(out, cmp.Or(strings.Join(format(st), ", "), "-"))
 	}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -54,7 +55,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descTableEntries, descTableLimit, descTableFull} {
 		ch <- d
 	}
-	for _, d := range policyDescs {
+	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs) {
 		ch <- d
 	}
 }
@@ -122,6 +123,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descServices, float64(st.ServiceRoutes))
 	collectTables(ch, st.KernelTables)
 	collectPolicy(ch, st.Policy)
+	collectWireGuard(ch, st.Node, st.WireGuard)
+	collectEgress(ch, st.Node, st.Egress)
 	if c.policy != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), counting)
 		defer cancel()

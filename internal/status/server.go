@@ -48,6 +48,8 @@ type Config struct {
 	Find func(name string) (p explain.Place, ok bool)
 	// Drain begins and ends a drain of this node; optional.
 	Drain func(on bool) error
+	// RotateKeys replaces the node's private WireGuard keys; optional.
+	RotateKeys func() error
 	// Ready says why the agent cannot do its work, and Live why it should be started
 	// anew, or nil. Both must be quick: who probes has little patience. Required.
 	Ready, Live func() error
@@ -163,6 +165,9 @@ func (s *Server) handler() http.Handler {
 	if s.cfg.Drain != nil {
 		mux.HandleFunc("PUT /drain", s.drain)
 		mux.HandleFunc("DELETE /drain", s.drain)
+	}
+	if s.cfg.RotateKeys != nil {
+		mux.HandleFunc("POST /wireguard/rotate", s.rotateKeys)
 	}
 	return mux
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // Status is the state of one agent at one moment.
@@ -47,6 +48,12 @@ type Status struct {
 	Policy        Policy        `json:"policy,omitzero"`
 
 	FlowOffload *FlowOffload `json:"flowOffload,omitempty"` // nil: disabled
+	WireGuard   *WireGuard   `json:"wireGuard,omitempty"`   // nil: disabled
+	Egress      *Egress      `json:"egress,omitempty"`      // nil: disabled
+
+	Takeover *takeover.NodeStatus `json:"takeover,omitempty"` // nil: no takeover from Calico is in progress
+	// Passive is set while the agent only observes a node of Calico. It then has no speaker, routes or rules.
+	Passive bool `json:"passive,omitempty"`
 }
 
 // Source is the datastore as the agent sees it.

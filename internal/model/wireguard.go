@@ -1,0 +1,63 @@
+package model
+
+import (
+	"cmp"
+	"net/netip"
+	"time"
+)
+
+// WireGuard is the configuration of encryption between nodes. Its zero value is Calico's defaults.
+type WireGuard struct {
+	// Devices are those of IPv4 and IPv6.
+	Devices [2]WireGuardDevice `json:"Devices"`
+	// Required drops the packets between pods that cannot be encrypted. It implies that both devices are enabled.
+	Required     bool          `json:"Required"`
+	RulePriority int           `json:"RulePriority"` // 0: DefaultWireGuardRulePriority
+	KeepAlive    time.Duration `json:"KeepAlive"`    // 0: off
+	NoMetrics    bool          `json:"NoMetrics"`
+}
+
+// WireGuardDevice is the configuration of one IP family.
+type WireGuardDevice struct {
+	Enabled bool   `json:"Enabled"`
+	Name    string `json:"Name"` // empty: Tunnel.Device
+	Port    int    `json:"Port"` // 0: 51820 for IPv4, 51821 for IPv6
+	MTU     int    `json:"MTU"`  // 0: the uplink's MTU minus Tunnel.Overhead
+}
+
+// DefaultWireGuardRulePriority is the default of wireguardRoutingRulePriority.
+const DefaultWireGuardRulePriority = 99
+
+// WireGuardMark is the bit of a packet's mark that keeps the packet out of the tunnel. It is Calico's bit: the sixth of
+// iptablesMarkMask, of which policy uses five.
+const WireGuardMark = 0x200000
+
+// WireGuardTable is the routing table of both families. Calico uses 1 and 2, which hosts often use themselves.
+const WireGuardTable = 7179
+
+// WireGuardAlias begins the alias of the WireGuard devices, which marks them as Causeway's.
+const WireGuardAlias = "causeway wireguard"
+
+// Enabled reports whether WireGuard is enabled for any IP family.
+func (w *WireGuard) Enabled() bool { return w.Devices[0].Enabled || w.Devices[1].Enabled }
+
+// Device returns the configuration of a family (0 for IPv4, 1 for IPv6), with the default name and port filled in.
+func (w *WireGuard) Device(family int) WireGuardDevice {
+	d := w.Devices[family]
+	d.Name, d.Port = cmp.Or(d.Name, WireGuardTunnel(family).Device()), cmp.Or(d.Port, 51820+family)
+	return d
+}
+
+// MTU returns the MTU of a family's device on an uplink of the given MTU, in bytes.
+func (w *WireGuard) MTU(family, uplink int) int {
+	return cmp.Or(w.Devices[family].MTU, uplink-WireGuardTunnel(family).Overhead())
+}
+
+// WireGuardTunnel returns the Tunnel of a family (0 for IPv4, 1 for IPv6).
+func WireGuardTunnel(family int) Tunnel { return TunnelWireGuard4 + Tunnel(family) }
+
+// WireGuardEnd is what a node publishes about one of its WireGuard devices.
+type WireGuardEnd struct {
+	Key  string     `json:"Key"`  // the public key in base64; empty if the node has none
+	Addr netip.Addr `json:"Addr"` // the device's address, or the zero Addr
+}
