@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -30,7 +31,12 @@ var annotations = []string{
 	watch.AnnotationIPv4Address, watch.AnnotationIPv6Address, watch.AnnotationASNumber, watch.AnnotationRouteReflectorClusterID,
 	watch.AnnotationIPv4IPIPTunnelAddr, watch.AnnotationIPv4VXLANTunnelAddr, watch.AnnotationVXLANTunnelMACAddr,
 	watch.AnnotationIPv6VXLANTunnelAddr, watch.AnnotationVXLANTunnelMACAddrV6, watch.AnnotationDrain,
+	watch.AnnotationWireGuardKey, watch.AnnotationWireGuardKeyV6, watch.AnnotationWireGuardAddr, watch.AnnotationWireGuardAddrV6,
 }
+
+// withKeys is in the gzip comment of a shard whose controller copies the WireGuard annotations. Without it a node that
+// has no key looks like one whose key was omitted. Older agents ignore the comment, so Format is unchanged.
+const withKeys = "wireguard"
 
 // Node is the part of a Node object that the agents of other nodes read.
 type Node struct {
@@ -84,6 +90,7 @@ func encode(nodes []Node) (data []byte, decoded int, err error) {
 	}
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
+	w.Comment = withKeys
 	if _, err := w.Write(text); err != nil {
 		return nil, 0, err
 	}
@@ -98,6 +105,9 @@ func Decode(data []byte) ([]Node, error) {
 	r, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
 		return nil, err
+	}
+	if !slices.Contains(strings.Fields(r.Comment), withKeys) {
+		return nil, errors.New("the controller is of an older release, which omits WireGuard keys")
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxDecoded+1))
 	if err != nil {

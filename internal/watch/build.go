@@ -9,6 +9,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/watch/egressresolver"
 )
 
 // Sourced is an object and where it was read.
@@ -30,7 +31,11 @@ type Input struct {
 	BlocksPending bool
 	// Unread are Secrets, by name, that objects refer to and of which nothing is known.
 	Unread map[string]Unread
+	// GatewaysRead and EgressPoliciesRead are the states of the EgressGateways and EgressGatewayPolicies in Objects.
+	GatewaysRead, EgressPoliciesRead egressresolver.Read
 
+	// egressBefore is Publisher.EgressBefore.
+	egressBefore model.EgressConfig
 	// held are passwords that were read before and were in force.
 	held map[passwordKey]string
 	// before are the filters of the last snapshot.
@@ -57,12 +62,13 @@ type Unread struct {
 // Build makes the snapshot of all objects. It is deterministic: neither the order of the
 // objects nor what was built before matters. Revision is left 0.
 func Build(in Input, opt Options) *model.Snapshot {
-	s, _, _ := buildWith(in, opt)
+	s, _, _, _ := buildWith(in, opt)
 	return s
 }
 
-// buildWith is Build; it also returns the passwords that are in force, and the homes of blocks.
-func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, blockPools) {
+// buildWith is Build; it also returns the passwords that are in force, the homes of blocks, and the egress
+// resolver's configuration.
+func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, blockPools, egressresolver.Config) {
 	b := builder{Input: in, opt: opt, s: &model.Snapshot{IPAM: defaultIPAM}, secrets: map[string]secret{}, passwords: map[passwordKey]string{}}
 	b.s.Problems = slices.Clone(in.Problems)
 	b.sortIn()
@@ -74,11 +80,13 @@ func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, 
 	s.BlocksKnown = !in.BlocksPending
 	slices.SortFunc(s.Nodes, func(a, b model.Node) int { return cmp.Compare(a.Name, b.Name) })
 	b.tunnels()
+	b.wireGuardKeys()
 	b.bgp()
 	b.peers()
 	b.bfd()
 	b.filters()
 	b.s.Felix = b.felix()
+	egress := b.egress()
 
 	slices.SortFunc(s.Pools, func(a, b model.Pool) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Peers, func(a, b model.BGPPeer) int { return cmp.Compare(a.Name, b.Name) })
@@ -86,7 +94,7 @@ func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, 
 	s.Reservations = slices.Compact(s.Reservations)
 	slices.SortFunc(s.Problems, compareProblem)
 	s.Problems = slices.Compact(s.Problems)
-	return s, b.passwords, homes
+	return s, b.passwords, homes, egress
 }
 
 type builder struct {
@@ -99,13 +107,15 @@ type builder struct {
 
 	nodeObjects, poolObjects, peerObjects, configs, blockObjects, felixConfigs, bfdConfigs []Sourced
 	filterObjects                                                                          []model.BGPFilter
+	egressPolicies                                                                         map[string][]egressresolver.Rule
+	keyObjects, gatewayObjects                                                             []Sourced
 }
 
 // InSnapshot reports whether Build makes something of objects of the kind. Of others it tells the problems alone.
 func InSnapshot(kind string) bool {
 	switch kind {
 	case KindNode, KindSecret, v3.KindIPPool, v3.KindBGPConfiguration, v3.KindBFDConfiguration, v3.KindFelixConfiguration, v3.KindBGPPeer,
-		v3.KindBGPFilter, v3.KindIPAMConfiguration, v3.KindIPReservation, v3.KindIPAMBlock:
+		v3.KindBGPFilter, v3.KindIPAMConfiguration, v3.KindIPReservation, v3.KindIPAMBlock, KindWireGuardKeys, KindEgressGateway, KindEgressPolicy:
 		return true
 	}
 	return false
@@ -122,6 +132,15 @@ func (b *builder) sortIn() {
 		case model.Node:
 			b.s.Nodes = append(b.s.Nodes, v)
 			b.nodeObjects = append(b.nodeObjects, o)
+		case wireGuardEnds:
+			b.keyObjects = append(b.keyObjects, o)
+		case egressGateway:
+			b.gatewayObjects = append(b.gatewayObjects, o)
+		case egressPolicy:
+			if b.egressPolicies == nil {
+				b.egressPolicies = map[string][]egressresolver.Rule{}
+			}
+			b.egressPolicies[o.Key.Name] = v
 		case secret:
 			if o.Key.Namespace == b.opt.secretNamespace() {
 				b.secrets[o.Key.Name] = v
@@ -295,11 +314,11 @@ func (b *builder) firstClaims(claims []claim) []model.Block {
 }
 
 // BlocksNeeded reports whether routes come from blocks, so that those of all nodes are
-// needed: while some pool's vxlanMode is not Never.
+// needed: while some pool's vxlanMode is not Never, or WireGuard is in use.
 func BlocksNeeded(objects []Sourced) bool {
 	return slices.ContainsFunc(objects, func(o Sourced) bool {
 		p, ok := o.value.(model.Pool)
-		return ok && p.VXLANMode != model.EncapNever
+		return ok && p.VXLANMode != model.EncapNever || usesWireGuard(o.value)
 	})
 }
 
@@ -356,6 +375,7 @@ func (b *builder) bgp() {
 			Message: "the node mesh stays down until a version of this object is valid",
 		})
 	}
+	cfg.PriorityAsLocalPref = b.opt.priorityAsLocalPref()
 	for i := range b.s.Nodes {
 		n := &b.s.Nodes[i]
 		n.ListenPort = cfg.ListenPort

@@ -14,6 +14,8 @@ import (
 type felixConfiguration struct {
 	node   string         // empty for "default"
 	values map[string]any // the converted values of the fields that are set, by JSON name
+
+	wireGuardRequired bool
 }
 
 func (c *checker) felixConfiguration(f *v3.FelixConfiguration) felixConfiguration {
@@ -25,6 +27,7 @@ func (c *checker) felixConfiguration(f *v3.FelixConfiguration) felixConfiguratio
 	case f.Name != defaultConfiguration && f.Name != "":
 		c.bad(".metadata.name", `is %q; must be "default" for the cluster or "node." and the name of a node: objects with a nodeSelector are not supported yet`, f.Name)
 	}
+	out.wireGuardRequired = c.wireGuardRequired(f, out.node != "")
 	supported := map[string]bool{}
 	for _, field := range felixFields(&f.Spec, &felixSettings{}) {
 		if field.needsPolicy && !c.opt.Policy {
@@ -35,6 +38,7 @@ func (c *checker) felixConfiguration(f *v3.FelixConfiguration) felixConfiguratio
 			out.values[field.name] = value
 		}
 	}
+	c.dropEgressOverrides(&out)
 	c.felixUnused(&f.Spec, supported)
 	return out
 }
@@ -48,8 +52,8 @@ var felixAsIs = map[string][]string{
 	"reportingInterval":              {`"0s"`},
 	"ipv6Support":                    {"true"},
 	"usageReportingEnabled":          {"false"},
-	"wireguardEnabled":               {"false"},
-	"wireguardEnabledV6":             {"false"},
+	"wireguardHostEncryptionEnabled": {"false"},
+	"wireguardThreadingEnabled":      {"false"},
 	"bpfEnabled":                     {"false"},
 	"bpfConnectTimeLoadBalancing":    {`"TCP"`},
 	"bpfHostNetworkedNATWithoutCTLB": {`"Enabled"`},
@@ -87,6 +91,8 @@ func (b *builder) felix() model.Felix {
 		}
 	}
 	out := mergeFelixConfigurations(configs, b.opt.Node).dataplane
+	b.wireGuard(&out.WireGuard, configs, given)
+	b.egressConfiguration(&out, given)
 	b.forced(given, "ipipEnabled", out.IPIPOff, "ipipMode", func(p model.Pool) model.EncapMode { return p.IPIPMode })
 	b.forced(given, "vxlanEnabled", out.VXLANOff, "vxlanMode", func(p model.Pool) model.EncapMode { return p.VXLANMode })
 	return out

@@ -27,7 +27,7 @@ type felixSettings struct {
 func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField {
 	const autoMTU = "the uplink's MTU minus the tunnel overhead"
 	d, h := &out.dataplane, &out.host
-	mtu := &d.TunnelMTU
+	mtu, wg := &d.TunnelMTU, &d.WireGuard
 	return []felixField{
 		bind("natOutgoingAddress", s.NATOutgoingAddress, parseNATAddress, &d.NATOutgoingAddress),
 		bind("natPortRange", s.NATPortRange, parseNATPorts, &d.NATPorts),
@@ -47,6 +47,23 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 		bind("vxlanPort", s.VXLANPort, intParser(1, 65535, "4789"), &d.VXLANPort),
 		bind("mtuIfacePattern", s.MTUIfacePattern, parseInterfacePattern, &d.MTULinks),
 		bind("externalNodesList", s.ExternalNodesList, parseExternalNodes, &d.ExternalNodes),
+
+		bind("wireguardEnabled", s.WireguardEnabled, parseBool, &wg.Devices[0].Enabled),
+		bind("wireguardEnabledV6", s.WireguardEnabledV6, parseBool, &wg.Devices[1].Enabled),
+		bind("wireguardInterfaceName", s.WireguardInterfaceName, parseWireGuardName, &wg.Devices[0].Name),
+		bind("wireguardInterfaceNameV6", s.WireguardInterfaceNameV6, parseWireGuardName, &wg.Devices[1].Name),
+		bind("wireguardListeningPort", s.WireguardListeningPort, intParser(1, 65535, "51820"), &wg.Devices[0].Port),
+		bind("wireguardListeningPortV6", s.WireguardListeningPortV6, intParser(1, 65535, "51821"), &wg.Devices[1].Port),
+		bind("wireguardMTU", s.WireguardMTU, intParser(minMTU4, maxMTU, autoMTU), &wg.Devices[0].MTU),
+		bind("wireguardMTUV6", s.WireguardMTUV6, intParser(minMTU6, maxMTU, autoMTU), &wg.Devices[1].MTU),
+		bind("wireguardRoutingRulePriority", s.WireguardRoutingRulePriority, intParser(1, 32765, "99"), &wg.RulePriority),
+		bind("wireguardKeepAlive", s.WireguardKeepAlive, parseKeepAlive, &wg.KeepAlive),
+		bind("prometheusWireGuardMetricsEnabled", s.PrometheusWireGuardMetricsEnabled, parseNegatedBool, &wg.NoMetrics),
+
+		bind("egressIPSupport", s.EgressIPSupport, parseEgressSupport, &d.Egress.Support),
+		bind("egressIPVXLANPort", s.EgressIPVXLANPort, intParser(1, 65535, "4790"), &d.Egress.Port),
+		bind("egressIPVXLANVNI", s.EgressIPVXLANVNI, intParser(1, maxEgressVNI, "4097"), &d.Egress.VNI),
+		bind("egressIPRoutingRulePriority", s.EgressIPRoutingRulePriority, intParser(1, 32765, "100"), &d.Egress.RulePriority),
 
 		bind("featureDetectOverride", s.FeatureDetectOverride, parseChecksumOffload, &out.offloadBroken),
 		bind("iptablesBackend", s.IptablesBackend, parseIPTablesBackend, &d.IPTables),

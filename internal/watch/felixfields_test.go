@@ -2,6 +2,7 @@ package watch
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +32,21 @@ func TestFelixFieldsMerge(t *testing.T) {
 		"vxlanPort":                          {"8472", "0"},
 		"mtuIfacePattern":                    {"eth.*", "bond.*"},
 		"externalNodesList":                  {"[192.0.2.1]", "[]"},
+		"wireguardEnabled":                   {"true", "false"},
+		"wireguardEnabledV6":                 {"true", "false"},
+		"wireguardInterfaceName":             {"wg0", "wg1"},
+		"wireguardInterfaceNameV6":           {"wg0", "wg1"},
+		"wireguardListeningPort":             {"7", "0"},
+		"wireguardListeningPortV6":           {"7", "0"},
+		"wireguardMTU":                       {"1400", "0"},
+		"wireguardMTUV6":                     {"1400", "0"},
+		"wireguardRoutingRulePriority":       {"7", "0"},
+		"wireguardKeepAlive":                 {"5s", "0s"},
+		"prometheusWireGuardMetricsEnabled":  {"false", "true"},
+		"egressIPSupport":                    {"EnabledPerNamespace", "Disabled"},
+		"egressIPVXLANPort":                  {"7", "0"},
+		"egressIPVXLANVNI":                   {"7", "0"},
+		"egressIPRoutingRulePriority":        {"7", "0"},
 		"featureDetectOverride":              {"ChecksumOffloadBroken=false", "ChecksumOffloadBroken=true"},
 		"iptablesBackend":                    {"Legacy", "Auto"},
 		"nftablesMode":                       {"Enabled", "Auto"},
@@ -81,7 +97,11 @@ func TestFelixFieldsMerge(t *testing.T) {
 			t.Errorf("%s is not inherited: got %+v, want %+v", f.name, got, base)
 		}
 		got, want := merge("default"+cluster, "node.n1"+node), merge("default"+node)
-		if !reflect.DeepEqual(got, want) || reflect.DeepEqual(got, base) {
+		if slices.Contains(egressClusterFields, f.name) {
+			if !reflect.DeepEqual(got, base) {
+				t.Errorf("%s is overridden, but must be equal on all nodes", f.name)
+			}
+		} else if !reflect.DeepEqual(got, want) || reflect.DeepEqual(got, base) {
 			t.Errorf("%s is not overridden: got %+v, want %+v", f.name, got, want)
 		}
 	}

@@ -63,7 +63,7 @@ func (c *checker) node(n *corev1.Node) model.Node {
 		out.RouteReflectorClusterID = id
 	}
 	out.Drain = c.drain(n)
-	out.Tunnels = c.tunnelEnds(n)
+	out.Tunnels, out.WireGuard = c.tunnelEnds(n), c.wireGuardEnds(n.Annotations)
 	return out
 }
 

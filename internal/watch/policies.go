@@ -48,6 +48,7 @@ type Policies struct {
 	nodes      map[string]model.Node
 	nodeIPs    map[string]nodeIPs // of nodes whose objects come without their status
 	autoHost   bool
+	autoCreate autoCreate
 	leakGrace  time.Duration
 	interfaces map[string][]netip.Addr
 	felix      map[string]felixConfiguration // by node; "" is the default
@@ -182,7 +183,9 @@ func (p *Policies) Set(o *Object) {
 	case hostEndpoint:
 		p.hosts[o.Key.Name] = v
 		p.showHost(o.Key.Name)
+		p.showHashedHost(o.Key.Name, v.node)
 	case kubeControllers:
+		p.autoCreate = v.autoCreate
 		p.setAutoHost(v.autoHost)
 		p.leakGrace = v.leakGrace
 	case model.Node:
@@ -205,9 +208,12 @@ func (p *Policies) remove(key model.Object) {
 	case v3.KindTier, v3.KindNetworkSet, v3.KindGlobalNetworkSet:
 		p.changes.remove(key)
 	case v3.KindHostEndpoint:
+		node := p.hosts[key.Name].node
 		delete(p.hosts, key.Name)
 		p.showHost(key.Name)
+		p.showHashedHost(key.Name, node)
 	case v3.KindKubeControllersConfiguration:
+		p.autoCreate = autoCreate{}
 		p.setAutoHost(false)
 		p.leakGrace = defaultLeakGrace
 	case KindNode:
@@ -432,11 +438,8 @@ func (p *Policies) showHost(name string) {
 	id := model.PolicyEndpointID{Kind: model.EndpointHost, Name: name}
 	problem := model.Problem{Object: model.Object{Kind: v3.KindHostEndpoint, Name: name}, Field: ".spec.expectedIPs"}
 	h, ok := p.hosts[name]
-	if node, auto := strings.CutSuffix(name, autoSuffix); !ok && auto && p.autoHost {
-		var n model.Node
-		if n, ok = p.nodeOf(node); ok {
-			h = autoHostEndpoint(&n)
-		}
+	if node, auto := strings.CutSuffix(name, autoSuffix); auto && p.autoHost {
+		h, ok = p.defaultHost(node)
 	}
 	if !ok {
 		p.changes.remove(id.Object())

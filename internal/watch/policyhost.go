@@ -1,12 +1,14 @@
 package watch
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/autohep"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -66,10 +68,10 @@ func (c *checker) hostEndpoint(h *v3.HostEndpoint) hostEndpoint {
 
 // What Calico puts on HostEndpoints that it makes by itself.
 const (
-	profileAllow   = "projectcalico-default-allow"
-	autoSuffix     = "-auto-hep"
-	labelCreatedBy = "projectcalico.org/created-by"
-	createdBy      = "calico-kube-controllers"
+	profileAllow   = autohep.Profile
+	autoSuffix     = autohep.Suffix
+	labelCreatedBy = autohep.LabelCreatedBy
+	createdBy      = autohep.CreatedBy
 )
 
 // autoHostEndpoint is that of a node as a whole, which policies can select like one that
@@ -86,10 +88,54 @@ func autoHostEndpoint(n *model.Node) hostEndpoint {
 	}}
 }
 
+// defaultHost returns the default HostEndpoint of a node while those are enabled. Without an object it is implicit.
+// The controller's object gets the Node's present labels and addresses in addition to its own, so that protection does
+// not wait for the controller. A user's object with that name replaces it.
+func (p *Policies) defaultHost(node string) (hostEndpoint, bool) {
+	h, exists := p.hosts[node+autoSuffix]
+	n, known := p.nodeOf(node)
+	switch {
+	case !known:
+		return h, exists
+	case !exists:
+		_, hashed := p.hosts[autohep.Name(node)]
+		return autoHostEndpoint(&n), !hashed
+	case h.node != node || h.iface != allInterfaces || !autohep.Automatic(h.endpoint.ID.Name, h.endpoint.Labels):
+		return h, true
+	}
+	current := autoHostEndpoint(&n).endpoint
+	h.endpoint.Labels = maps.Clone(h.endpoint.Labels)
+	maps.Copy(h.endpoint.Labels, current.Labels)
+	for _, a := range current.Addresses {
+		if !slices.Contains(h.endpoint.Addresses, a) {
+			h.endpoint.Addresses = append(slices.Clip(h.endpoint.Addresses), a)
+		}
+	}
+	return h, true
+}
+
+// showHashedHost updates a node's implicit HostEndpoint if name is the hashed name of the object that replaces it.
+func (p *Policies) showHashedHost(name, node string) {
+	if name != node+autoSuffix && name == autohep.Name(node) {
+		p.showHost(node + autoSuffix)
+	}
+}
+
+// AutoHostEndpoints reports whether autoCreate is Enabled, and whether it has templates.
+func (p *Policies) AutoHostEndpoints() (enabled, templates bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.autoCreate.enabled, p.autoCreate.templates
+}
+
+// autoCreate has the settings that determine whether the node reports its interfaces.
+type autoCreate struct{ enabled, templates bool }
+
 // kubeControllers is what agents act on of the KubeControllersConfiguration.
 type kubeControllers struct {
-	autoHost  bool
-	leakGrace time.Duration
+	autoHost   bool
+	autoCreate autoCreate
+	leakGrace  time.Duration
 }
 
 // defaultLeakGrace is Calico's .spec.controllers.node.leakGracePeriod.
@@ -108,8 +154,13 @@ func (c *checker) kubeControllersConfiguration(k *v3.KubeControllersConfiguratio
 	if n := k.Spec.Controllers.Node; n != nil && n.HostEndpoint != nil {
 		h := n.HostEndpoint
 		out.autoHost = string(h.AutoCreate) == "Enabled" && h.CreateDefaultHostEndpoint != "Disabled"
-		if len(h.Templates) > 0 {
-			c.ignored(".spec.controllers.node.hostEndpoint.templates", "is not supported; create a HostEndpoint for each interface")
+		out.autoCreate = autoCreate{h.AutoCreate == v3.Enabled, len(h.Templates) > 0}
+		if len(h.Templates) > 0 && !c.opt.NamespaceLabels { // a directory datastore has no controller
+			c.ignored(autohep.TemplatesField, "is not supported without Kubernetes; create a HostEndpoint for each interface")
+		}
+		_, invalid := autohep.ParseTemplates(h.Templates)
+		for _, e := range invalid {
+			c.ignored(e.Field, "%v", e.Err)
 		}
 	}
 	return out

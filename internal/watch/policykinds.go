@@ -20,7 +20,7 @@ type nothing struct{}
 // namespaced are the kinds whose objects live in a namespace, as Object.Key names them.
 var namespaced = []string{
 	KindSecret, KindService, KindEndpointSlice, string(model.PolicyKubernetes), string(model.PolicyNamespaced), string(model.PolicyStagedKubernetes),
-	string(model.PolicyStagedNamespaced), v3.KindNetworkSet,
+	string(model.PolicyStagedNamespaced), v3.KindNetworkSet, KindEgressGateway,
 }
 
 // Namespaced reports whether objects of the kind live in a namespace.

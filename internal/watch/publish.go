@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/watch/egressresolver"
 )
 
 // Succeed decides what is in force when newer is the newest version of an object of which
@@ -42,6 +43,10 @@ type Publisher struct {
 	Options Options
 	Log     *slog.Logger          // required
 	Publish func(*model.Snapshot) // required
+	// Egress is called with the resolver's configuration at each Update. Optional.
+	Egress func(egressresolver.Config)
+	// EgressBefore applies while the FelixConfiguration "default" is missing or invalid. Each Update replaces it.
+	EgressBefore model.EgressConfig
 
 	last     *model.Snapshot
 	reported map[model.Problem]bool
@@ -54,15 +59,24 @@ func (p *Publisher) Last() *model.Snapshot { return p.last }
 
 // Update builds a snapshot, and publishes it if it is another one.
 func (p *Publisher) Update(in Input) {
-	in.held, in.homes = p.held, p.homes
+	in.held, in.homes, in.egressBefore = p.held, p.homes, p.EgressBefore
 	if p.last != nil {
 		in.before = p.last.Filters
 	}
 	if in.homes == nil {
 		in.homes = blockPools{}
 	}
-	snap, held, at := buildWith(in, p.Options)
-	p.held, p.homes = held, at
+	snap, held, at, egress := buildWith(in, p.Options)
+	p.held, p.homes, p.EgressBefore = held, at, snap.Felix.Egress
+	// While egress addresses are enabled, the dataplane blocks pods without an entry. The entries must therefore arrive
+	// before the snapshot that enables them, and go after the one that disables them.
+	switch {
+	case p.Egress == nil:
+	case snap.Felix.Egress.Enabled():
+		p.Egress(egress)
+	default:
+		defer p.Egress(egress)
+	}
 	p.Report(snap.Problems)
 	if p.last != nil {
 		snap.Revision = p.last.Revision

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	egressapi "github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/selector"
@@ -61,6 +62,10 @@ type Options struct {
 	// Interface says which interface the host will have for a pod of this node, so that its rules can be made before it
 	// is attached; nil: that is not known.
 	Interface func(namespace, pod string) string
+	// CalicoMinor is the minor version of Calico 3 that runs on other nodes during a takeover, or 0.
+	CalicoMinor int
+	// PrivateDirectory is set for a directory datastore that no other node reads.
+	PrivateDirectory bool
 }
 
 func (o Options) secretNamespace() string {
@@ -94,6 +99,9 @@ func Check(obj metav1.Object, opt Options) *Object {
 	case *corev1.Node:
 		c.o.Key.Kind = KindNode
 		value = c.node(x)
+	case *WireGuardKeys:
+		c.o.Key.Kind = KindWireGuardKeys
+		value = c.wireGuardEnds(x.Annotations)
 	case *corev1.Secret:
 		c.o.Key.Kind = KindSecret
 		c.o.Key.Namespace = obj.GetNamespace()
@@ -134,13 +142,19 @@ func Check(obj metav1.Object, opt Options) *Object {
 	case *v3.IPAMBlock:
 		c.o.Key.Kind = v3.KindIPAMBlock
 		value = c.block(x)
+	case *egressapi.EgressGateway:
+		c.o.Key.Kind, c.o.Key.Namespace = KindEgressGateway, obj.GetNamespace()
+		value = c.egressGateway(x)
+	case *v3.EgressGatewayPolicy:
+		c.o.Key.Kind = KindEgressPolicy
+		value = c.egressPolicy(x)
 	default:
 		var ok bool
 		if value, ok = c.policyKind(obj); !ok {
 			panic(fmt.Sprintf("watch.Check: unexpected type %T", obj))
 		}
 		if p, ok := value.(model.Policy); ok {
-			p.Parsed = c.parsed
+			p.Parsed, p.SortKey = c.parsed, opt.sortKey(p.ID)
 			value = p
 		}
 		c.o.Key.Namespace = obj.GetNamespace()

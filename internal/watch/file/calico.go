@@ -12,6 +12,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
@@ -19,42 +20,11 @@ import (
 // output of `kubectl get ippools.crd.projectcalico.org -o yaml`.
 const apiStored = "crd.projectcalico.org/v1"
 
-// storedMetadata is the annotation that holds an object's labels, annotations and, for policies,
-// name (libcalico-go/lib/backend/k8s/resources/resources.go, ConvertK8sResourceToCalicoResource).
-const storedMetadata = "projectcalico.org/metadata"
-
-// fromStored converts an apiStored object to apiV3 in place.
+// fromStored converts an apiStored object to apiV3 in place. A damaged metadata annotation is ignored.
 func fromStored(m map[string]any) {
-	m["apiVersion"] = apiV3
-	if m["kind"] == "IPAMConfig" { // the only kind that is stored under another name
-		m["kind"] = v3.KindIPAMConfiguration
+	if name, _ := convert.Metadata(m); name != "" {
+		m["metadata"].(map[string]any)["name"] = name
 	}
-	meta, _ := m["metadata"].(map[string]any)
-	annotations, _ := meta["annotations"].(map[string]any)
-	text, _ := annotations[storedMetadata].(string)
-	var inner any
-	if text == "" || decode([]byte(text), &inner) != nil {
-		return
-	}
-	original, _ := inner.(map[string]any)
-	rest := maps.Clone(annotations)
-	delete(rest, storedMetadata)
-	meta = maps.Clone(meta)
-	meta["annotations"] = rest
-	for _, field := range []string{"labels", "annotations"} {
-		if add, ok := original[field].(map[string]any); ok {
-			merged := map[string]any{}
-			if old, ok := meta[field].(map[string]any); ok {
-				maps.Copy(merged, old)
-			}
-			maps.Copy(merged, add)
-			meta[field] = merged
-		}
-	}
-	if name, ok := original["name"].(string); ok && name != "" {
-		meta["name"] = name
-	}
-	m["metadata"] = meta
 }
 
 // calicoNode is a Node of projectcalico.org/v3, as `calicoctl get nodes -o yaml` prints it

@@ -20,6 +20,7 @@ import (
 	cnpv1alpha2 "sigs.k8s.io/network-policy-api/apis/v1alpha2"
 	"sigs.k8s.io/yaml"
 
+	egressapi "github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
@@ -45,6 +46,8 @@ var kinds = map[string]struct {
 	v3.KindIPAMConfiguration:  {apiV3, func() metav1.Object { return &v3.IPAMConfiguration{} }},
 	v3.KindIPReservation:      {apiV3, func() metav1.Object { return &v3.IPReservation{} }},
 	v3.KindIPAMBlock:          {apiV3, func() metav1.Object { return &v3.IPAMBlock{} }},
+	watch.KindEgressGateway:   {egressapi.SchemeGroupVersion.String(), func() metav1.Object { return &egressapi.EgressGateway{} }},
+	watch.KindEgressPolicy:    {apiV3, func() metav1.Object { return &v3.EgressGatewayPolicy{} }},
 }
 
 // policyKinds are those that are read where policy is acted on, by the name that their objects
@@ -75,6 +78,8 @@ func kindOf(kind, apiVersion string, opt watch.Options) (key, want string, make 
 	}
 	key = kind
 	switch {
+	case kind == watch.KindWireGuardKeys: // only agents write it, so messages do not list it
+		return kind, keysAPIVersion, func() metav1.Object { return &watch.WireGuardKeys{} }
 	case !opt.Policy || kind == string(model.PolicyKubernetes):
 		return kind, "", nil
 	case kind == v3.KindNetworkPolicy && strings.HasPrefix(apiVersion, networkingv1.GroupName+"/"):

@@ -66,7 +66,7 @@ func TestMessages(t *testing.T) {
 		{"apiVersion: v1\nkind: Node\nmetadata:\n  name: n1\n  annotations: {projectcalico.org/ASNumber: 65001}\n", ".metadata.annotations.projectcalico.org/ASNumber: is the number 65001; must be a string in quotes"},
 		{"apiVersion: v1\nkind: Node\nmetadata:\n  name: n1\nspec: {pool: x}\n", ".spec.pool: is not a field of Node"},
 		{"kind: IPPool\nmetadata: {name: a}\n", `IPPool a: .apiVersion: is ""; must be "projectcalico.org/v3"`},
-		{"apiVersion: v1\nmetadata: {name: a}\n", "x.yaml document 1: .kind: is missing; must be one of BFDConfiguration, BGPConfiguration, BGPFilter, BGPPeer, EndpointSlice, FelixConfiguration, IPAMBlock,"},
+		{"apiVersion: v1\nmetadata: {name: a}\n", "x.yaml document 1: .kind: is missing; must be one of BFDConfiguration, BGPConfiguration, BGPFilter, BGPPeer, EgressGateway, EgressGatewayPolicy, EndpointSlice, FelixConfiguration, IPAMBlock,"},
 		{"apiVersion: projectcalico.org/v3\nkind: IPPool\nmetadata: {}\n", "x.yaml document 1: .metadata.name: is missing"},
 		{"apiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: a}\n", `DaemonSet a: .kind: is "DaemonSet" of "apps/v1", which is not read; must be one of`},
 		{"apiVersion: projectcalico.org/v3\nkind: CalicoNodeStatus\nmetadata: {name: a}\n", "CalicoNodeStatus a: .kind: is CalicoNodeStatus, which works only in Kubernetes"},

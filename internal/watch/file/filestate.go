@@ -183,7 +183,7 @@ func (b *evaluation) tailWait(i int) time.Duration {
 		return 0
 	}
 	wait := tailTime
-	if strings.HasPrefix(f.name, blockFolder) {
+	if strings.HasPrefix(f.name, blockFolder) || strings.HasPrefix(f.name, keyFolder) {
 		wait = 0
 	}
 	if !strings.HasSuffix(f.data, "\n") && !strings.HasSuffix(text, "}") || wait > 0 && len(f.data) > largeFile { // a large file takes longer to write
@@ -232,6 +232,9 @@ func (b *evaluation) version(v version, source, text string, inBlocks bool) {
 	case v.key.Kind == "" || v.key.Name == "":
 	case twice:
 		b.note(v.key, source, model.Problem{Message: "is already defined in this file; remove one of them"})
+		return
+	case strings.HasPrefix(b.file.name, keyFolder) != (v.key.Kind == watch.KindWireGuardKeys):
+		b.note(v.key, source, model.Problem{Message: "is misplaced; the directory " + strings.TrimSuffix(keyFolder, "/") + " holds the agents' WireGuardKeys and nothing else"})
 		return
 	case inBlocks != (v.key.Kind == v3.KindIPAMBlock):
 		msg := "belongs in the directory " + strings.TrimSuffix(blockFolder, "/") + ", where IPAM keeps its blocks"

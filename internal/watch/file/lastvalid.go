@@ -56,7 +56,7 @@ func (s *Source) saveLastValid() {
 func policyDocuments(f *file) string {
 	texts := map[string]bool{}
 	for key, h := range f.held {
-		if watch.PolicyObject(key.Kind) {
+		if watch.PolicyObject(key.Kind) || watch.EgressObject(key.Kind) {
 			texts[h.text] = true
 		}
 	}

@@ -23,7 +23,7 @@ var operatorKinds = map[string]string{
 	"Goldmane":     "Causeway has no flow logs; `causewayctl denied` lists denied packets",
 	"Whisker":      "Causeway has no flow logs; `causewayctl fabric` shows the nodes and their peers",
 
-	"ApplicationLayer": "", "Authentication": "", "Compliance": "", "EgressGateway": "", "GatewayAPI": "", "IntrusionDetection": "",
+	"ApplicationLayer": "", "Authentication": "", "Compliance": "", "GatewayAPI": "", "IntrusionDetection": "",
 	"Istio": "", "LogCollector": "", "LogStorage": "", "ManagementCluster": "", "ManagementClusterConnection": "", "Manager": "",
 	"Monitor": "", "NonClusterHost": "", "PacketCaptureAPI": "", "PolicyRecommendation": "", "Tenant": "",
 	"TLSPassthroughRoute": "", "TLSTerminatedRoute": "",
@@ -38,6 +38,8 @@ func operatorProblem(kind string, opt watch.Options) model.Problem {
 		return model.Problem{Message: "is not read by Causeway; use its equivalent objects and flags", Ignored: true}
 	case kind == installation.Kind:
 		return model.Problem{Message: "is not read by the agent; `causewayctl check` prints the equivalent objects and flags"}
+	case kind == watch.KindEgressGateway:
+		return model.Problem{Message: "is not read in this API group; change apiVersion to " + kinds[kind].apiVersion, Ignored: true}
 	case reason != "":
 		return model.Problem{Message: "is not needed: " + reason, Ignored: true}
 	case known:

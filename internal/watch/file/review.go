@@ -47,7 +47,7 @@ func (r *review) version(v *version, source string) {
 	switch {
 	case v.valid():
 		r.content[v.object] = v.content
-		if problems = v.ambiguous; apiVersion == apiV3 {
+		if problems = v.ambiguous; apiVersion == apiV3 || v.key.Kind == watch.KindEgressGateway {
 			problems = slices.Concat(problems, crdschema.Validate(v.key.Kind, v.content))
 		}
 	case isOperatorAPI(apiVersion) && v.key.Kind == installation.Kind:

@@ -24,6 +24,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/internal/watch/egressresolver"
 )
 
 const (
@@ -61,6 +62,12 @@ type Config struct {
 	ServicesRead func()
 	// LastValidDir, if set, is a directory in which the applied policy documents are kept for the next agent.
 	LastValidDir string
+	// Egress is called from Run with each egress update. Optional.
+	Egress func(*model.EgressUpdate)
+	// EgressBefore is watch.Publisher.EgressBefore.
+	EgressBefore model.EgressConfig
+	// Private is set if no other node reads the directory.
+	Private bool
 }
 
 // Source watches a folder of manifests.
@@ -89,7 +96,7 @@ type Source struct {
 	services *watch.Services                // nil without Config.Service
 }
 
-// dir is one of the two folders that are read: the manifests and IPAM's blocks.
+// dir is one of the folders that are read: the manifests, IPAM's blocks and the WireGuard keys.
 type dir struct {
 	prefix  string // of the names of its files
 	path    string
@@ -113,7 +120,7 @@ func New(cfg Config) (*Source, error) {
 	cfg.Dir = filepath.Clean(cfg.Dir)
 	s := &Source{
 		cfg: cfg, log: cfg.Log.With("datastore", "file://"+cfg.Dir),
-		opt:     watch.Options{Node: cfg.Node, SecretNamespace: cfg.SecretNamespace, Policy: cfg.Policy != nil},
+		opt:     watch.Options{Node: cfg.Node, SecretNamespace: cfg.SecretNamespace, Policy: cfg.Policy != nil, PrivateDirectory: cfg.Private},
 		watched: map[string]identity{}, deaf: map[string]string{}, readAt: map[string]time.Time{},
 		inForce: map[model.Object]*watch.Object{}, noticed: make(chan struct{}, 1),
 		later: background{done: make(chan readResult, 1)}, startup: startup{complete: map[string]bool{}},
@@ -130,10 +137,20 @@ func New(cfg Config) (*Source, error) {
 		s.services = watch.NewServices(cfg.Service)
 	}
 	s.folder = newFolder(s.opt)
-	s.publisher = &watch.Publisher{Options: s.opt, Log: s.log, Publish: cfg.Publish}
+	s.publisher = &watch.Publisher{Options: s.opt, Log: s.log, Publish: cfg.Publish, EgressBefore: cfg.EgressBefore}
+	if cfg.Egress != nil {
+		resolver := egressresolver.New(cfg.Node, true)
+		s.publisher.Egress = func(c egressresolver.Config) {
+			resolver.SetConfig(c)
+			if u := resolver.Take(); u != nil {
+				cfg.Egress(u)
+			}
+		}
+	}
 	s.dirs = map[string]*dir{
 		"":          {path: cfg.Dir},
 		blockFolder: {prefix: blockFolder, path: filepath.Join(cfg.Dir, blockFolder)},
+		keyFolder:   {prefix: keyFolder, path: filepath.Join(cfg.Dir, keyFolder)},
 	}
 	return s, nil
 }
@@ -283,8 +300,8 @@ func (s *Source) pollTime() time.Duration {
 // concerns says which file an event is about, or that all must be looked at.
 func (s *Source) concerns(e fsnotify.Event) (name string, all bool) {
 	path := filepath.Clean(e.Name)
-	blocks := s.dirs[blockFolder].path
-	if path == s.cfg.Dir || path == blocks || path == filepath.Dir(blocks) {
+	blocks, keys := s.dirs[blockFolder].path, s.dirs[keyFolder].path
+	if path == s.cfg.Dir || path == blocks || path == keys || path == filepath.Dir(blocks) {
 		return "", true
 	}
 	base := filepath.Base(path)
@@ -299,6 +316,8 @@ func (s *Source) concerns(e fsnotify.Event) (name string, all bool) {
 		return base, false
 	case blocks:
 		return blockFolder + base, false
+	case keys:
+		return keyFolder + base, false
 	}
 	return "", false
 }
@@ -309,6 +328,7 @@ func (s *Source) scan() {
 	s.rewatch()
 	s.scanDir(s.dirs[""])
 	s.scanDir(s.dirs[blockFolder])
+	s.scanDir(s.dirs[keyFolder])
 }
 
 // rewatch watches the folders that are there, anew where another took a place.
@@ -317,7 +337,7 @@ func (s *Source) rewatch() {
 		return
 	}
 	blocks := s.dirs[blockFolder].path
-	for _, path := range []string{s.cfg.Dir, filepath.Dir(blocks), blocks} {
+	for _, path := range []string{s.cfg.Dir, filepath.Dir(blocks), blocks, s.dirs[keyFolder].path} {
 		st, err := os.Stat(path)
 		if err != nil || !st.IsDir() {
 			delete(s.watched, path)
@@ -457,8 +477,10 @@ func (s *Source) take(x readResult) {
 }
 
 func (s *Source) dirOf(name string) *dir {
-	if strings.HasPrefix(name, blockFolder) {
-		return s.dirs[blockFolder]
+	for _, prefix := range []string{blockFolder, keyFolder} {
+		if strings.HasPrefix(name, prefix) {
+			return s.dirs[prefix]
+		}
 	}
 	return s.dirs[""]
 }
@@ -496,6 +518,7 @@ func (s *Source) publish() {
 // input is what the files say, and what is wrong with their folders.
 func (s *Source) input() watch.Input {
 	in := s.folder.joined.input()
+	in.GatewaysRead.Pending, in.EgressPoliciesRead.Pending = !s.startup.done, !s.startup.done
 	for _, d := range s.dirs {
 		in.Problems = append(in.Problems, d.notRead...)
 		if d.problem != "" {

@@ -39,12 +39,15 @@ func (g *gap) opened(now time.Time, o metav1.ListOptions) {
 	}
 }
 
+// missedEvents reports whether a synced feed may still have to deliver events. The caller holds the Source's mutex.
+func (f *feed) missedEvents(now time.Time) bool {
+	return !f.synced.IsZero() && !f.ended && !f.absent() && (f.gap.open || now.Before(f.gap.closed))
+}
+
 // behind reports whether policies may be older than the local pods. The caller holds s.mu.
 func (s *Source) behind(now time.Time) bool {
 	f := s.policy
-	missing := func(x *feed) bool {
-		return !x.synced.IsZero() && !x.ended && !x.absent() && (x.gap.open || now.Before(x.gap.closed))
-	}
+	missing := func(x *feed) bool { return x.missedEvents(now) }
 	switch {
 	case !slices.ContainsFunc(f.existing, missing) && !slices.ContainsFunc(f.feeds(), missing) && !s.nodes.behind(now, missing):
 		f.behindSince = time.Time{}

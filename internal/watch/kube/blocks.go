@@ -179,12 +179,12 @@ func (s *Source) watchBlocks(ctx context.Context, running *sync.WaitGroup, neede
 		f := s.newBlockFeed()
 		f.stop, s.allBlocks = cancel, f
 		running.Go(func() { f.run(ctx) })
-		s.log.Info("watching the IPAMBlocks of all nodes, because a pool uses VXLAN")
+		s.log.Info("watching the IPAMBlocks of all nodes, because VXLAN or WireGuard is in use")
 	case !needed && s.allBlocks != nil:
 		s.allBlocks.stop()
 		s.allBlocks.end()
 		s.allBlocks = nil
-		s.log.Info("stopped watching the IPAMBlocks of all nodes, because no pool uses VXLAN")
+		s.log.Info("stopped watching the IPAMBlocks of all nodes, because neither VXLAN nor WireGuard is in use")
 	}
 }
 

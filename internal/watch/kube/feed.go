@@ -51,6 +51,7 @@ type feed struct {
 	name     string // the resource, and what it is narrowed to
 	resource string // "ippools.projectcalico.org"
 	needed   bool   // no snapshot is made before this was read
+	expected bool   // a missing CRD is a problem, although the feed is not needed
 	source   *kubeapi.ListWatch
 	sample   runtime.Object         // of the type that arrives
 	strip    func(any) (any, error) // cuts an object to what is used; may be nil
@@ -371,7 +372,7 @@ func (f *feed) problem() (model.Problem, bool) {
 	p := model.Problem{Object: model.Object{Kind: "Watch", Name: f.name}}
 	switch {
 	case apierrors.IsNotFound(f.failing):
-		if !f.needed {
+		if !f.needed && !f.expected {
 			return p, false // nobody can have objects of a kind that does not exist
 		}
 		p.Object = model.Object{Kind: "CustomResourceDefinition", Name: f.resource}

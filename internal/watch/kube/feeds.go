@@ -126,7 +126,7 @@ func (s *Source) addFeeds() {
 	s.podFeed = add(&feed{
 		name: "pods of this node", resource: "pods",
 		source: typed(core.Pods(metav1.NamespaceAll), ownPods(s.cfg.Node)), sample: &corev1.Pod{}, strip: stripPod,
-		contents: s.pods, onChange: s.wakeWaiting,
+		contents: s.pods, onChange: s.localPodsChanged,
 	})
 	s.nsFeed = add(&feed{
 		name: "namespaces", resource: "namespaces",
@@ -205,6 +205,7 @@ func stripNamespace(obj any) (any, error) {
 	}
 	out := &corev1.Namespace{ObjectMeta: bare(&n.ObjectMeta)}
 	out.Labels, out.Annotations = n.Labels, pick(n.Annotations)
+	keepEgressAnnotations(&out.ObjectMeta, n.Annotations)
 	return out, nil
 }
 

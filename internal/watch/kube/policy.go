@@ -239,7 +239,11 @@ func (s *Source) tellPending() {
 		}
 	}
 	s.policy.policies.SetPending(names)
-	s.policy.policies.SetBehind(s.behind(time.Now()))
+	behind := s.behind(time.Now())
+	s.policy.policies.SetBehind(behind)
+	if s.egress != nil {
+		s.syncEgress(behind)
+	}
 }
 
 // absent reports whether there is no such resource, so that nobody has objects of it. An API server that goes
@@ -333,6 +337,7 @@ func stripPodForPolicy(obj any) (any, error) {
 	forPolicy := out.Annotations
 	out.ObjectMeta = cut.(*corev1.Pod).ObjectMeta
 	out.Labels, out.DeletionTimestamp = p.Labels, p.DeletionTimestamp
+	keepEgressAnnotations(&out.ObjectMeta, p.Annotations)
 	for key, value := range forPolicy {
 		metav1.SetMetaDataAnnotation(&out.ObjectMeta, key, value)
 	}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
 )
@@ -21,10 +22,11 @@ import (
 // remotePods is a contents of the pods of other nodes. Of each its name is kept and a hash
 // of what was told of it, whose lowest bit says that it had addresses: policy keeps the rest.
 type remotePods struct {
-	policies *watch.Policies
-	seed     maphash.Seed
-	told     map[string]uint64 // by rowKey
-	buffer   []byte
+	policies  *watch.Policies
+	seed      maphash.Seed
+	told      map[string]uint64 // by rowKey
+	buffer    []byte
+	annotated func(node string, p announce.Pod) // Config.AnnotatedPod
 }
 
 func (t *remotePods) len() int { return len(t.told) }
@@ -34,6 +36,11 @@ func (t *remotePods) set(obj metav1.Object) bool {
 	p, ok := watch.ReadPod(obj.(*corev1.Pod))
 	if !ok {
 		return t.drop(key)
+	}
+	if t.annotated != nil {
+		if early, ok := annotatedPod(obj.(*corev1.Pod)); ok {
+			defer t.annotated(p.Node, early)
+		}
 	}
 	hash := t.hash(&p) &^ 1
 	if len(p.Addresses) > 0 {
@@ -111,26 +118,25 @@ func (t *remotePods) hash(p *watch.Pod) uint64 {
 	return maphash.Bytes(t.seed, b)
 }
 
-// otherPods makes the feed of the pods of other nodes.
-func (s *Source) otherPods() *dynamicFeed {
-	contents := &remotePods{policies: s.policy.policies, seed: maphash.MakeSeed(), told: map[string]uint64{}}
+// podsElsewhere selects the unfinished pods of other nodes.
+func podsElsewhere(node string) func(*metav1.ListOptions) {
 	selector := fields.AndSelectors(
-		fields.OneTermNotEqualSelector("spec.nodeName", s.cfg.Node),
+		fields.OneTermNotEqualSelector("spec.nodeName", node),
 		fields.OneTermNotEqualSelector("spec.nodeName", ""),
 		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodSucceeded)),
 		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodFailed)),
 	).String()
-	narrow := func(o *metav1.ListOptions) { o.FieldSelector = selector }
+	return func(o *metav1.ListOptions) { o.FieldSelector = selector }
+}
+
+// otherPods makes the feed of the pods of other nodes.
+func (s *Source) otherPods() *dynamicFeed {
+	contents := &remotePods{policies: s.policy.policies, seed: maphash.MakeSeed(), told: map[string]uint64{}, annotated: s.cfg.AnnotatedPod}
 	return &dynamicFeed{
 		feed: &feed{
 			name: "pods of other nodes", resource: "pods", needed: true, contents: contents, sample: &corev1.Pod{},
-			source: typed(s.cfg.Clients.Core.CoreV1().Pods(metav1.NamespaceAll), narrow),
-			strip: func(obj any) (any, error) {
-				if p, ok := obj.(*corev1.Pod); ok {
-					return watch.StripPod(p), nil
-				}
-				return obj, nil
-			},
+			source: typed(s.cfg.Clients.Core.CoreV1().Pods(metav1.NamespaceAll), podsElsewhere(s.cfg.Node)),
+			strip:  s.stripRemotePod,
 		},
 		forget: func() {
 			for key := range contents.told {

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
@@ -58,6 +59,15 @@ type Config struct {
 	// call back.
 	Service      func(model.ServiceID, *model.Service)
 	ServicesRead func()
+	// LocalPodsChanged is called when the result of LocalPods may have changed. It must not block or call back. Optional.
+	LocalPodsChanged func()
+	// AnnotatedPod is called with the addresses in Calico's annotations of another node's pod, while its status has none.
+	// It must not block. Optional: the annotations are ignored.
+	AnnotatedPod func(node string, p announce.Pod)
+	// Egress is called with each egress update, one at a time. It needs Policy. Optional.
+	Egress func(*model.EgressUpdate)
+	// EgressBefore is watch.Publisher.EgressBefore.
+	EgressBefore model.EgressConfig
 }
 
 // Source watches the Kubernetes API.
@@ -76,6 +86,7 @@ type Source struct {
 	namespaces *table[namespace]
 	nsFeed     *feed
 	policy     *policyFeeds // nil without Config.Policy
+	egress     *egressFeeds // nil without Config.Egress
 	nodes      *otherNodes
 	onDemand   []*feed // of feeds and policy.static
 	offset     float64 // from 0 to 1: this agent's position in each spread period
@@ -105,6 +116,8 @@ func New(cfg Config) (*Source, error) {
 		return nil, errors.New("kube.Config: Log is required")
 	case cfg.Publish == nil:
 		return nil, errors.New("kube.Config: Publish is required")
+	case cfg.Egress != nil && cfg.Policy == nil:
+		return nil, errors.New("kube.Config: Egress needs Policy")
 	case cfg.PodWait < 0:
 		return nil, errors.New("kube.Config: PodWait is negative; must be a time, or 0 for 2 s")
 	}
@@ -119,7 +132,8 @@ func New(cfg Config) (*Source, error) {
 		opt:  watch.Options{Node: cfg.Node, SecretNamespace: cfg.SecretNamespace, NamespaceLabels: true, OwnBlocks: true, Policy: cfg.Policy != nil, Interface: cfg.Interface},
 		wake: make(chan struct{}, 1), secrets: map[string]*secretFeed{}, arrived: make(chan struct{}), back: make(chan struct{}),
 	}
-	s.publisher = &watch.Publisher{Options: s.opt, Log: s.log, Publish: cfg.Publish}
+	s.opt.CalicoMinor = cfg.Clients.CalicoMinor
+	s.publisher = &watch.Publisher{Options: s.opt, Log: s.log, Publish: cfg.Publish, EgressBefore: cfg.EgressBefore}
 	s.offset, s.urged = rand.Float64(), make(chan struct{})
 	s.addFeeds()
 	s.nodes = s.newOtherNodes()
@@ -128,6 +142,9 @@ func New(cfg Config) (*Source, error) {
 	}
 	if cfg.Policy != nil {
 		s.addPolicy(cfg.Policy)
+	}
+	if cfg.Egress != nil {
+		s.addEgress()
 	}
 	s.markOnDemand()
 	return s, nil
@@ -161,10 +178,17 @@ func (s *Source) Run(ctx context.Context) error {
 		}
 		running.Go(func() { s.policy.policies.Run(ctx) })
 	}
+	var egressChanged <-chan struct{}
+	if s.egress != nil {
+		egressChanged = s.egress.wake
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-egressChanged:
+			s.FlushEgress()
+			continue
 		case <-s.wake:
 		}
 		select {
@@ -205,6 +229,7 @@ func (s *Source) update(ctx context.Context, running *sync.WaitGroup) {
 	if s.policy != nil {
 		s.watchPolicy(ctx, running)
 	}
+	egressSettled := s.egress == nil || s.watchEgress(ctx, running, &in, synced)
 	s.mu.Lock()
 	s.addBlocks(&in)
 	settled := s.addSecrets(&in, names)
@@ -213,10 +238,13 @@ func (s *Source) update(ctx context.Context, running *sync.WaitGroup) {
 		s.publisher.Report(in.Problems)
 		return
 	}
-	if !settled {
+	if !settled || !egressSettled {
 		return // soon: changedAfter was called
 	}
 	s.publisher.Update(in)
+	if s.egress != nil {
+		s.watchClients(ctx, running)
+	}
 	s.mu.Lock()
 	if s.ready.IsZero() {
 		s.ready = time.Now()

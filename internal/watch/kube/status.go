@@ -51,6 +51,9 @@ func (s *Source) Status() Status {
 	if s.policy != nil {
 		feeds = slices.Concat(feeds, s.policy.feeds())
 	}
+	if s.egress != nil {
+		feeds = slices.Concat(feeds, s.egress.feeds())
+	}
 	for _, f := range feeds {
 		if !f.ended {
 			out.Watches = append(out.Watches, f.status())

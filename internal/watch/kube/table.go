@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/internal/watch/egressresolver"
 )
 
 // table is what is kept of the objects of one feed, by "namespace/name" or "name".
@@ -140,17 +141,18 @@ type pod struct {
 	// static is what the runtime takes for the UID of a static pod, whose object is a
 	// mirror with a UID of its own; empty for others.
 	static      string
-	annotations map[string]string // those of CNI; nil when there are none
-	policy      *watch.Pod        // nil: policy has nothing to do with it, or is not asked for
+	annotations map[string]string   // those of CNI; nil when there are none
+	policy      *watch.Pod          // nil: policy has nothing to do with it, or is not asked for
+	egress      *egressresolver.Pod // nil whenever policy is
 }
 
 // readPodForPolicy is readPod where there is policy.
 func readPodForPolicy(old pod, obj metav1.Object) (pod, bool) {
 	p, changed := readPod(old, obj)
 	if facts, ok := watch.ReadPod(obj.(*corev1.Pod)); ok {
-		p.policy = &facts
+		p.policy, p.egress = &facts, readEgressPod(obj.(*corev1.Pod))
 	}
-	return p, changed || (p.policy == nil) != (old.policy == nil) || p.policy != nil && !p.policy.Equal(old.policy)
+	return p, changed || !p.egress.Equal(old.egress) || (p.policy == nil) != (old.policy == nil) || p.policy != nil && !p.policy.Equal(old.policy)
 }
 
 func readPod(old pod, obj metav1.Object) (pod, bool) {
@@ -162,12 +164,15 @@ func readPod(old pod, obj metav1.Object) (pod, bool) {
 func (p pod) is(uid string) bool { return uid == "" || uid == p.uid || uid == p.static }
 
 // namespace is what is kept of a namespace.
-type namespace struct{ labels, annotations map[string]string }
+type namespace struct {
+	labels, annotations map[string]string
+	egress              egressresolver.Selection
+}
 
 func readNamespace(old namespace, obj metav1.Object) (namespace, bool) {
-	n := namespace{labels: obj.GetLabels(), annotations: pick(obj.GetAnnotations())}
+	n := namespace{labels: obj.GetLabels(), annotations: pick(obj.GetAnnotations()), egress: egressresolver.ReadSelection(obj.GetAnnotations())}
 	if n.labels == nil {
 		n.labels = map[string]string{} // nil means unknown
 	}
-	return n, !maps.Equal(n.labels, old.labels) || !maps.Equal(n.annotations, old.annotations)
+	return n, n.egress != old.egress || !maps.Equal(n.labels, old.labels) || !maps.Equal(n.annotations, old.annotations)
 }

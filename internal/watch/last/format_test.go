@@ -19,6 +19,9 @@ import (
 var storedTypes = map[string]any{
 	"snapshot.json": file{},
 
+	"egress-clients.json": egressLine{},
+	"egress-config.json":  model.EgressConfig{},
+
 	"policy.json header":    policyHead{},
 	"policy.json tier":      model.Tier{},
 	"policy.json policy":    model.Policy{},

@@ -208,6 +208,7 @@ func (k *Keeper) recall() {
 	case err == nil:
 		// What was written is up to a second older than what the kernel has of it.
 		snap.BlocksKnown = !slices.ContainsFunc(snap.Pools, func(p model.Pool) bool { return p.VXLANMode != model.EncapNever })
+		snap.Saved, snap.FelixUnknown, snap.EgressKnown = true, true, false
 		k.log.Warn("the datastore is unreachable; using the saved snapshot")
 		k.publish(snap)
 	case !errors.Is(err, fs.ErrNotExist):
