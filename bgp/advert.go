@@ -13,11 +13,14 @@ type Advert struct {
 	// LocalOnly is set if only this node serves the prefix and other nodes drop its traffic. A node that re-advertises the
 	// route to a router must not set itself as the next hop.
 	LocalOnly bool `json:"Here"` // the key is part of services.json
+	// Padding is how often PaddingAS occurs in the AS path. It ranks the holders of an egress address.
+	Padding int `json:"-"`
 }
 
 // Equal reports whether a and o have the same prefix and attributes.
 func (a Advert) Equal(o Advert) bool {
-	return a.Prefix == o.Prefix && slices.Equal(a.Communities, o.Communities) && a.LocalPref == o.LocalPref && a.LocalOnly == o.LocalOnly
+	return a.Prefix == o.Prefix && slices.Equal(a.Communities, o.Communities) && a.LocalPref == o.LocalPref && a.LocalOnly == o.LocalOnly &&
+		a.Padding == o.Padding
 }
 
 // The functions below take and return adverts that are sorted by Prefix and have no duplicates. A node may advertise

@@ -28,6 +28,8 @@ type Input struct {
 	Routers map[string]Router
 	// Workloads are PeeringWorkloads.
 	Workloads []model.Workload
+	// Egress are the egress addresses for which this node translates.
+	Egress []model.EgressHold
 }
 
 // Desired returns the speaker that this node should run, without routes to Services, and what in the datastore keeps it
@@ -77,6 +79,7 @@ func Desired(in Input) (*Speaker, []model.Problem) {
 	slices.SortFunc(s.Peers, func(a, b Peer) int { return a.Addr.Compare(b.Addr) })
 	s.Awaited = b.awaited
 	s.Adverts = b.adverts()
+	b.addEgress(s)
 	s.Own = addresses(b.self)
 	s.Near = b.near()
 	s.Subnets = b.subnets()
@@ -493,7 +496,7 @@ func (b *builder) described(a Advert) Advert {
 	if pool := b.pool(a.Prefix); pool != nil {
 		attributes = attributes.Merge(pool.RouteAttributes)
 	}
-	a.Communities, a.LocalPref = attributes.Communities, attributes.LocalPref
+	a.Communities, a.LocalPref = attributes.Communities, cmp.Or(attributes.LocalPref, defaultLocalPref(&b.Snapshot.BGP, a.Prefix))
 	return a
 }
 

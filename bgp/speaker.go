@@ -42,6 +42,8 @@ type Speaker struct {
 	Peers       []Peer   // by Addr, which is unique
 	Awaited     []string // links on which a router is to be a peer, and none was found yet; sorted
 	Adverts     []Advert // by Prefix, which is unique
+	// Egress are the prefixes of the Adverts that are egress addresses, sorted. The kernel gets their learned routes.
+	Egress []netip.Prefix
 	// Own are this node's addresses: a route to one of them is taken from nobody.
 	Own []netip.Addr
 	// Near are the addresses of other nodes on the subnets that this node's addresses

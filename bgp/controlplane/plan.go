@@ -42,6 +42,8 @@ type plan struct {
 	peering    []model.Workload // the pods that are peers
 	pools      pastPools
 	down       downSessions
+	egress     []model.EgressHold // sorted by address
+	uplinks    downSessions       // of the speaker's EgressRouters
 	problems   []model.Problem
 	speaker    *bgp.Speaker // the desired state without Service routes; nil if the snapshot lacks this node
 	adverts    []bgp.Advert // the applied routes, with Service routes
@@ -55,6 +57,8 @@ func newPlan(log *slog.Logger, node string, dir *rundir.Dir, host Host, parts pa
 	p := &plan{log: log, node: node, dir: dir, host: host, parts: parts}
 	p.pools.load(dir.Path("pools"))
 	p.down.load(dir.Path("sessions-down"))
+	p.egress = rundir.LoadList(dir.Path(egressFile), parseHold)
+	p.uplinks.load(dir.Path("egress-uplinks-down"))
 	return p
 }
 
@@ -136,7 +140,7 @@ func (p *plan) update() {
 	p.peering = p.peeringPods()
 	speaker, problems := bgp.Desired(bgp.Input{
 		Snapshot: p.snap, Node: p.node, Local: p.hostRoutes, Known: p.pools.known, Links: p.links,
-		Routers: p.parts.discovered(), Addresses: p.host.Addresses(), Workloads: p.peering,
+		Routers: p.parts.discovered(), Addresses: p.host.Addresses(), Workloads: p.peering, Egress: p.egress,
 	})
 	for _, problem := range problems {
 		if !slices.Contains(p.problems, problem) {
@@ -156,6 +160,9 @@ func (p *plan) update() {
 // apply adds the current Service routes to the desired state and applies it.
 func (p *plan) apply() {
 	s := *p.speaker
+	if s.GracefulShutdown || p.isolated() {
+		s.DemoteEgress()
+	}
 	s.Adverts = bgp.WithServices(p.snap, s.Adverts, p.parts.serviceRoutes())
 	s.Adverts = bgp.WithSessionsDown(s.Adverts, p.down.routers)
 	p.adverts = s.Adverts
@@ -188,14 +195,18 @@ func (p *plan) uncarried() []string {
 type planStatus struct {
 	problems []model.Problem
 	adverts  []netip.Prefix
-	awaited  []string // unnumbered links on which no router was found yet
-	synced   bool     // the speaker has been in sync with its peers once
+	egress   []netip.Prefix // the adverts that are egress addresses
+	awaited  []string       // unnumbered links on which no router was found yet
+	synced   bool           // the speaker has been in sync with its peers once
 }
 
 func (p *plan) status() planStatus {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	st := planStatus{problems: p.problems, awaited: p.awaited, synced: p.synced}
+	if p.speaker != nil {
+		st.egress = p.speaker.Egress
+	}
 	for _, a := range p.adverts {
 		st.adverts = append(st.adverts, a.Prefix)
 	}

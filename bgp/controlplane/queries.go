@@ -50,8 +50,12 @@ func (c *ControlPlane) ExplainRoutes(ctx context.Context, q model.RouteQuery, mo
 // origins describes why this node originates each of its prefixes.
 func (c *ControlPlane) origins() map[netip.Prefix]string {
 	own := map[netip.Prefix]string{}
-	for _, p := range c.plan.status().adverts {
+	plan := c.plan.status()
+	for _, p := range plan.adverts {
 		own[p] = "an address in use here, outside of this node's blocks"
+	}
+	for _, p := range plan.egress {
+		own[p] = "an egress address that this node holds"
 	}
 	for _, ad := range c.services.Adverts() {
 		if own[ad.Prefix] != "" {

@@ -76,9 +76,16 @@ func (p *plan) checkSessions(established func() map[netip.Addr]time.Time, now ti
 		return
 	}
 	var up map[netip.Addr]time.Time
-	routers := p.speaker.SubnetRouters()
-	if len(routers) > 0 {
+	routers, uplinks := p.speaker.SubnetRouters(), p.speaker.EgressRouters()
+	if len(routers)+len(uplinks) > 0 {
 		up = established()
+	}
+	if p.uplinks.update(uplinks, up, now) {
+		p.log.Info("the sessions of an egress holder with its routers changed", "sessionsDown", p.uplinks.routers, "ranksLast", p.isolated())
+		if err := rundir.SaveList(p.uplinks.path, p.uplinks.routers); err != nil {
+			p.log.Warn("cannot save the sessions that are down; this node attracts egress traffic briefly at the next agent restart", "error", err)
+		}
+		p.apply()
 	}
 	if !p.down.update(routers, up, now) {
 		return

@@ -54,6 +54,7 @@ type life struct {
 	linkLocal map[netip.Addr]linkLocalPeer // link-local peers, with their links; emit's alone
 	parallel  map[netip.Prefix][]*api.Path // see trackParallel; emit's alone
 	retention retention
+	egress    egressRoutes
 
 	stalls stalls
 
@@ -303,16 +304,19 @@ func (l *life) emit(ctx context.Context, events <-chan *api.WatchEventResponse, 
 	for {
 		select {
 		case ev := <-events:
-			collect(l.retain(l.take(ctx, ev)))
+			collect(l.withEgress(ctx, ev, l.retain(l.take(ctx, ev))))
 			if len(pending) >= maxPending {
 				send()
 			}
 		case now := <-l.retention.poll:
 			collect(l.expire(now))
+		case <-l.egress.poll:
+			collect(l.refreshEgress(ctx))
 		case <-flush.C:
 			send()
 		case <-l.syncNow:
 			// The End-of-RIBs that made the loop decide came through here, behind the routes.
+			collect(l.refreshEgress(ctx))
 			send()
 			if table != nil {
 				l.retainMesh(table, time.Now())

@@ -117,9 +117,12 @@ func (p readvertiseConfig) importStatements(name, fromNodes string) (sets []*api
 		Actions: &api.Actions{LargeCommunity: &api.CommunityAction{Type: api.CommunityAction_REMOVE, Communities: []string{directMarks}}},
 	}}
 	if len(p.external) > 0 {
+		padded := &api.DefinedSet{DefinedType: api.DefinedType_AS_PATH, Name: name + "-padded", List: []string{paddedPaths}}
+		sets = append(sets, padded)
 		out = append(out, &api.Statement{
-			Name: name + "-transit", Conditions: &api.Conditions{NeighborSet: nodes(), AsPathLength: &api.AsPathLength{Type: api.AsPathLength_GE, Length: 1}},
-			Actions: &api.Actions{LargeCommunity: &api.CommunityAction{Type: api.CommunityAction_ADD, Communities: []string{transitMark}}},
+			Name:       name + "-transit",
+			Conditions: &api.Conditions{NeighborSet: nodes(), AsPathLength: &api.AsPathLength{Type: api.AsPathLength_GE, Length: 1}, AsPathSet: matchNone(padded.Name)},
+			Actions:    &api.Actions{LargeCommunity: &api.CommunityAction{Type: api.CommunityAction_ADD, Communities: []string{transitMark}}},
 		})
 	}
 	for _, router := range slices.Sorted(maps.Keys(p.direct)) {

@@ -25,10 +25,7 @@ func (r *router) frr(routes ...string) {
 	for _, p := range routes {
 		fmt.Fprintf(&networks, "  network %s\n", p)
 	}
-	r.write("daemons", "zebra=yes\nbgpd=yes\n")
-	r.write("vtysh.conf", "")
-	r.write("zebra.conf", "")
-	r.write("bgpd.conf", fmt.Sprintf(`frr defaults traditional
+	r.startFRR(fmt.Sprintf(`frr defaults traditional
 router bgp %d
  bgp router-id %s
  no bgp ebgp-requires-policy
@@ -38,6 +35,15 @@ router bgp %d
  address-family ipv4 unicast
 %s exit-address-family
 `, r.asn, r.addr, r.far, ownASN, networks.String()))
+}
+
+// startFRR starts FRR with the given configuration of bgpd.
+func (r *router) startFRR(config string) {
+	r.l.t.Helper()
+	r.write("daemons", "zebra=yes\nbgpd=yes\n")
+	r.write("vtysh.conf", "")
+	r.write("zebra.conf", "")
+	r.write("bgpd.conf", config)
 	if err := os.Chmod(r.dir, 0o755); err != nil {
 		r.l.t.Fatal(err)
 	}

@@ -74,6 +74,7 @@ func (f shutdownStage) applyTo(want *bgp.Speaker) *bgp.Speaker {
 	}
 	s := *want
 	s.GracefulShutdown = true
+	s.DemoteEgress()
 	if f >= shutdownWithdrawn {
 		s.Adverts = nil
 	}

@@ -162,6 +162,9 @@ func localPath(a bgp.Advert) (*api.Path, error) {
 	} else {
 		attrs = append(attrs, &api.NextHopAttribute{NextHop: "0.0.0.0"})
 	}
+	if a.Padding > 0 {
+		attrs = append(attrs, paddedPath(a.Padding))
+	}
 	communities := a.Communities
 	if a.LocalOnly {
 		communities = append(slices.Clone(communities), localOnlyMark)
@@ -219,7 +222,7 @@ func parseCommunities(in []string) (plain []uint32, large []*api.LargeCommunity,
 
 // advertOf is the inverse: what a path of our own says, as an Advert has it.
 func advertOf(prefix netip.Prefix, p *api.Path) bgp.Advert {
-	out := bgp.Advert{Prefix: prefix, Communities: communitiesOf(p)}
+	out := bgp.Advert{Prefix: prefix, Communities: communitiesOf(p), Padding: paddingOf(p)}
 	if i := slices.Index(out.Communities, localOnlyMark); i >= 0 {
 		out.Communities, out.LocalOnly = slices.Delete(out.Communities, i, i+1), true
 	}

@@ -106,7 +106,8 @@ func (f *Finder) Run(ctx context.Context) error {
 		case <-timer.C:
 		case u, open := <-links:
 			if !open { // the subscription ends when its buffer overflows
-				links = nil
+				close(stop) // closes its socket
+				links, stop = nil, make(chan struct{})
 			} else if !running(u.Attrs()) {
 				f.wentDown(u.Attrs().Index)
 			}
