@@ -65,15 +65,15 @@ func follow[T any](ctx context.Context, running *sync.WaitGroup, u *Uplinks, wha
 	}
 	running.Go(func() {
 		for {
-			stop := stop
-			end := context.AfterFunc(ctx, func() { close(stop) })
+			current := stop
+			end := context.AfterFunc(ctx, func() { close(current) })
 			for m := range ch { // ends when the subscription does
 				if matters(m) {
 					u.loop.Poke()
 				}
 			}
 			if end() {
-				close(stop) // its socket is left otherwise
+				close(current) // its socket is left otherwise
 			}
 			for {
 				select {

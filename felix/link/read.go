@@ -44,6 +44,9 @@ func readLinks() ([]seenLink, error) {
 	out := make([]seenLink, 0, len(links))
 	for _, l := range links {
 		at := l.Attrs()
+		if strings.HasPrefix(at.Alias, model.WireGuardAlias) { // its name is configurable, so nodeaddr.Ours may not match
+			continue
+		}
 		out = append(out, seenLink{mtu: at.MTU, tunnel: ipipEnds(l), Link: nodeaddr.Link{
 			Name: at.Name, Index: at.Index, Kind: l.Type(), Master: at.MasterIndex, Addrs: byIndex[at.Index],
 			Up: at.Flags&net.FlagUp != 0, Running: at.RawFlags&unix.IFF_RUNNING != 0, Loopback: at.Flags&net.FlagLoopback != 0,

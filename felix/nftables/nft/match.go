@@ -22,7 +22,7 @@ type rule struct {
 type field struct {
 	typ  *datatype
 	expr string // meta, ct, fib or payload
-	// key is the key of meta and ct, the flags of fib, and the header of payload.
+	// key is the key of meta and ct, the flags of fib, and the header of payload. offset is the direction of a ct address.
 	key, offset uint32
 	// The field exists only in packets of this family and protocol; 0 for any.
 	family   Family
@@ -40,35 +40,45 @@ func transportField(t *datatype, offset uint32, family Family, protocol uint8) *
 var (
 	fieldFamily   = &field{typ: typeFamily, expr: "meta", key: unix.NFT_META_NFPROTO}
 	fieldProtocol = &field{typ: typeProtocol, expr: "meta", key: unix.NFT_META_L4PROTO}
+	fieldLinkType = &field{typ: typeLink, expr: "meta", key: unix.NFT_META_IIFTYPE}
 	fieldMark     = &field{typ: typeMark, expr: "meta", key: unix.NFT_META_MARK}
 )
 
 var fields = map[string]*field{
-	"iifname":              {typ: typeInterface, expr: "meta", key: unix.NFT_META_IIFNAME},
-	"oifname":              {typ: typeInterface, expr: "meta", key: unix.NFT_META_OIFNAME},
-	"meta nfproto":         fieldFamily,
-	"meta l4proto":         fieldProtocol,
-	"meta mark":            fieldMark,
-	"ct state":             {typ: typeState, expr: "ct", key: unix.NFT_CT_STATE},
-	"ct status":            {typ: typeStatus, expr: "ct", key: unix.NFT_CT_STATUS},
-	"ct direction":         {typ: typeDirection, expr: "ct", key: unix.NFT_CT_DIRECTION},
-	"ct mark":              {typ: typeMark, expr: "ct", key: unix.NFT_CT_MARK},
-	"fib saddr type":       {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR},
-	"fib daddr type":       {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_DADDR},
-	"fib saddr . iif type": {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR | unix.NFTA_FIB_F_IIF},
-	"ip protocol":          networkField(typeProtocol, 9, IP),
-	"ip saddr":             networkField(typeIPv4, 12, IP),
-	"ip daddr":             networkField(typeIPv4, 16, IP),
-	"ip6 nexthdr":          networkField(typeProtocol, 6, IP6),
-	"ip6 saddr":            networkField(typeIPv6, 8, IP6),
-	"ip6 daddr":            networkField(typeIPv6, 24, IP6),
-	"th sport":             transportField(typePort, 0, 0, 0),
-	"th dport":             transportField(typePort, 2, 0, 0),
-	"tcp flags":            transportField(typeTCPFlags, 13, 0, unix.IPPROTO_TCP),
-	"icmp type":            transportField(typeICMPType, 0, IP, unix.IPPROTO_ICMP),
-	"icmp code":            transportField(typeICMPCode, 1, IP, unix.IPPROTO_ICMP),
-	"icmpv6 type":          transportField(typeICMPv6Type, 0, IP6, unix.IPPROTO_ICMPV6),
-	"icmpv6 code":          transportField(typeICMPv6Code, 1, IP6, unix.IPPROTO_ICMPV6),
+	"iifname":               {typ: typeInterface, expr: "meta", key: unix.NFT_META_IIFNAME},
+	"oifname":               {typ: typeInterface, expr: "meta", key: unix.NFT_META_OIFNAME},
+	"meta nfproto":          fieldFamily,
+	"meta l4proto":          fieldProtocol,
+	"meta mark":             fieldMark,
+	"meta pkttype":          {typ: typePacket, expr: "meta", key: unix.NFT_META_PKTTYPE},
+	"ct zone":               {typ: typeZone, expr: "ct", key: unix.NFT_CT_ZONE},
+	"ct state":              {typ: typeState, expr: "ct", key: unix.NFT_CT_STATE},
+	"ct status":             {typ: typeStatus, expr: "ct", key: unix.NFT_CT_STATUS},
+	"ct direction":          {typ: typeDirection, expr: "ct", key: unix.NFT_CT_DIRECTION},
+	"ct mark":               {typ: typeMark, expr: "ct", key: unix.NFT_CT_MARK},
+	"ct original ip daddr":  {typ: typeIPv4, expr: "ct", key: unix.NFT_CT_DST_IP},
+	"ct original ip6 daddr": {typ: typeIPv6, expr: "ct", key: unix.NFT_CT_DST_IP6},
+	"ct reply ip daddr":     {typ: typeIPv4, expr: "ct", key: unix.NFT_CT_DST_IP, offset: 1},
+	"ct reply ip6 daddr":    {typ: typeIPv6, expr: "ct", key: unix.NFT_CT_DST_IP6, offset: 1},
+	"fib saddr type":        {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR},
+	"fib daddr type":        {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_DADDR},
+	"fib saddr . iif type":  {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR | unix.NFTA_FIB_F_IIF},
+	"ether daddr":           {typ: typeMAC, expr: "payload", key: unix.NFT_PAYLOAD_LL_HEADER},
+	"ip ttl":                networkField(typeTTL, 8, IP),
+	"ip6 hoplimit":          networkField(typeTTL, 7, IP6),
+	"ip protocol":           networkField(typeProtocol, 9, IP),
+	"ip saddr":              networkField(typeIPv4, 12, IP),
+	"ip daddr":              networkField(typeIPv4, 16, IP),
+	"ip6 nexthdr":           networkField(typeProtocol, 6, IP6),
+	"ip6 saddr":             networkField(typeIPv6, 8, IP6),
+	"ip6 daddr":             networkField(typeIPv6, 24, IP6),
+	"th sport":              transportField(typePort, 0, 0, 0),
+	"th dport":              transportField(typePort, 2, 0, 0),
+	"tcp flags":             transportField(typeTCPFlags, 13, 0, unix.IPPROTO_TCP),
+	"icmp type":             transportField(typeICMPType, 0, IP, unix.IPPROTO_ICMP),
+	"icmp code":             transportField(typeICMPCode, 1, IP, unix.IPPROTO_ICMP),
+	"icmpv6 type":           transportField(typeICMPv6Type, 0, IP6, unix.IPPROTO_ICMPV6),
+	"icmpv6 code":           transportField(typeICMPv6Code, 1, IP6, unix.IPPROTO_ICMPV6),
 }
 
 // maxFieldWords is the number of tokens in the longest name of fields.
@@ -97,6 +107,9 @@ func (r *rule) field() *field {
 		name += " " + r.next()
 	}
 	f := fields[name]
+	if f.typ == typeMAC {
+		r.equal(fieldLinkType, r.value(typeLink, "ether"))
+	}
 	if f.protocol != 0 && f.protocol == r.protocol {
 		return f
 	}
@@ -132,6 +145,9 @@ func (r *rule) load(f *field, to uint32, size int) {
 		case "ct":
 			e.Big32(unix.NFTA_CT_DREG, to)
 			e.Big32(unix.NFTA_CT_KEY, f.key)
+			if f.typ == typeIPv4 || f.typ == typeIPv6 {
+				e.Bytes(unix.NFTA_CT_DIRECTION, byte(f.offset))
+			}
 		case "fib":
 			e.Big32(unix.NFTA_FIB_DREG, to)
 			e.Big32(unix.NFTA_FIB_RESULT, unix.NFT_FIB_RESULT_ADDRTYPE)

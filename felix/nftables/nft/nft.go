@@ -33,7 +33,10 @@ const (
 	IP6       Family = unix.NFPROTO_IPV6
 )
 
-var families = map[string]Family{"inet": INet, "ip": IP, "ip6": IP6}
+// ARP is the family of tables that filter ARP. Only Table's methods support it.
+const ARP Family = unix.NFPROTO_ARP
+
+var families = map[string]Family{"inet": INet, "ip": IP, "ip6": IP6, "arp": ARP}
 
 // String returns the name in nft(8), or "" for other families.
 func (f Family) String() string {

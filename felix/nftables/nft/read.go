@@ -49,11 +49,15 @@ type Chain struct {
 func (c *Conn) Chains(family Family) ([]Chain, error) {
 	all, err := c.Query(family, unix.NFT_MSG_GETCHAIN, unix.NLM_F_DUMP, nil)
 	var out []Chain
+	// The kernel repeats chains, without NLM_F_DUMP_INTR, while a transaction that adds chains is not committed yet:
+	// it counts the new chains when it resumes the dump (nf_tables_dump_chains).
+	seen := map[Chain]bool{}
 	for _, o := range all {
-		if o.Family.String() == "" {
+		chain := Chain{Table: Table{o.Family, o.Text(unix.NFTA_CHAIN_TABLE)}, Name: o.Text(unix.NFTA_CHAIN_NAME)}
+		if o.Family.String() == "" || o.Family == ARP || seen[chain] {
 			continue
 		}
-		chain := Chain{Table: Table{o.Family, o.Text(unix.NFTA_CHAIN_TABLE)}, Name: o.Text(unix.NFTA_CHAIN_NAME)}
+		seen[chain] = true
 		if b, ok := o.Attrs[unix.NFTA_CHAIN_HOOK]; ok {
 			hook := Parse(b)
 			chain.Type, chain.Priority = o.Text(unix.NFTA_CHAIN_TYPE), int(int32(hook.U32(unix.NFTA_HOOK_PRIORITY)))

@@ -1,6 +1,7 @@
 package nft
 
 import (
+	"bytes"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -38,6 +39,10 @@ func (r *rule) statement() {
 		r.masquerade()
 	case r.accept("snat"):
 		r.snat()
+	case r.accept("dup to"):
+		r.dup()
+	case r.accept("tcp option maxseg size set"):
+		r.clampMSS()
 	case r.accept("ct count over"):
 		r.expr("connlimit", func(e *nlmsg.Encoder) {
 			e.Big32(attrConnlimitCount, r.u32())
@@ -66,41 +71,81 @@ func (r *rule) immediate(to uint32, d Data) {
 // ipv4ChecksumOffset is the position of the header checksum (RFC 791).
 const ipv4ChecksumOffset = 10
 
-// assign compiles the rest of "meta mark set" and of "ip saddr set".
+// assign compiles the rest of "FIELD set".
 func (r *rule) assign(f *field) {
 	switch {
-	case f == fieldMark:
-		r.expect("meta mark")
-		or := r.accept("or")
-		if !or {
-			r.expect("and")
+	case f.typ == typeMark || f.typ == typeZone || f.typ == typePacket:
+		if f.typ == typeMark && r.accept(f.expr+" mark") {
+			r.changeBits(f)
+		} else {
+			r.immediate(register, Data{Value: r.value(f.typ, r.next())})
 		}
-		mask, xor := r.value(f.typ, r.next()), make([]byte, f.typ.size)
-		if or {
-			for i, bits := range mask {
-				mask[i], xor[i] = ^bits, bits
-			}
-		}
-		r.load(f, register, f.typ.size)
-		r.bitwise(mask, xor)
-		r.expr("meta", func(e *nlmsg.Encoder) {
-			e.Big32(unix.NFTA_META_KEY, f.key)
-			e.Big32(unix.NFTA_META_SREG, register)
+		r.expr(f.expr, func(e *nlmsg.Encoder) {
+			source := map[string]uint16{"meta": unix.NFTA_META_SREG, "ct": unix.NFTA_CT_SREG}[f.expr]
+			e.Big32(unix.NFTA_META_KEY, f.key) // equals NFTA_CT_KEY
+			e.Big32(source, register)
 		})
-	case f.typ == typeIPv4:
+	case f.expr == "payload" && (f.typ == typeIPv4 || f.typ == typeIPv6):
 		r.immediate(register, Data{Value: r.value(f.typ, r.next())})
 		r.expr("payload", func(e *nlmsg.Encoder) {
 			e.Big32(unix.NFTA_PAYLOAD_SREG, register)
 			e.Big32(unix.NFTA_PAYLOAD_BASE, f.key)
 			e.Big32(unix.NFTA_PAYLOAD_OFFSET, f.offset)
 			e.Big32(unix.NFTA_PAYLOAD_LEN, uint32(f.typ.size))
-			e.Big32(unix.NFTA_PAYLOAD_CSUM_TYPE, unix.NFT_PAYLOAD_CSUM_INET)
-			e.Big32(unix.NFTA_PAYLOAD_CSUM_OFFSET, ipv4ChecksumOffset)
+			if f.typ == typeIPv4 {
+				e.Big32(unix.NFTA_PAYLOAD_CSUM_TYPE, unix.NFT_PAYLOAD_CSUM_INET)
+				e.Big32(unix.NFTA_PAYLOAD_CSUM_OFFSET, ipv4ChecksumOffset)
+			}
 			e.Big32(unix.NFTA_PAYLOAD_CSUM_FLAGS, unix.NFT_PAYLOAD_L4CSUM_PSEUDOHDR)
 		})
 	default:
-		r.fail("only the mark and IPv4 addresses can be set")
+		r.fail("only marks, the zone, the packet type and IP addresses can be set")
 	}
+}
+
+// changeBits compiles "and MASK", "or BITS" or both, and leaves the field's new value in the register.
+func (r *rule) changeBits(f *field) {
+	mask, xor := bytes.Repeat([]byte{0xff}, f.typ.size), make([]byte, f.typ.size)
+	if r.peek() != "or" {
+		r.expect("and")
+		mask = r.value(f.typ, r.next())
+	}
+	if r.accept("or") {
+		xor = r.value(f.typ, r.next())
+	}
+	for i, bits := range xor {
+		mask[i] &^= bits
+	}
+	r.load(f, register, f.typ.size)
+	r.bitwise(mask, xor)
+}
+
+// The kind of TCP's MSS option, and the position of its value (RFC 9293).
+const (
+	optionMSS = 2
+	offsetMSS = 2
+)
+
+// clampMSS compiles the rest of "tcp option maxseg size set". The kernel never raises the value.
+func (r *rule) clampMSS() {
+	r.immediate(register, Data{Value: r.value(typePort, r.next())})
+	r.expr("exthdr", func(e *nlmsg.Encoder) {
+		e.Big32(unix.NFTA_EXTHDR_SREG, register)
+		e.Bytes(unix.NFTA_EXTHDR_TYPE, optionMSS)
+		e.Big32(unix.NFTA_EXTHDR_OFFSET, offsetMSS)
+		e.Big32(unix.NFTA_EXTHDR_LEN, uint32(typePort.size))
+		e.Big32(unix.NFTA_EXTHDR_OP, unix.NFT_EXTHDR_OP_TCPOPT)
+	})
+}
+
+// dup compiles the rest of "dup to", which only the families ip and ip6 have.
+func (r *rule) dup() {
+	t := typeIPv4
+	if r.table.Family == IP6 {
+		t = typeIPv6
+	}
+	r.immediate(register, Data{Value: r.value(t, r.next())})
+	r.expr("dup", func(e *nlmsg.Encoder) { e.Big32(unix.NFTA_DUP_SREG_ADDR, register) })
 }
 
 var secondsPer = map[string]uint64{"second": 1, "minute": 60, "hour": 3600, "day": 86400}
@@ -195,8 +240,13 @@ func (r *rule) snat() {
 	if family == IP6 {
 		separator = "]:"
 	}
-	addr, ports, _ := strings.Cut(r.next(), separator)
-	r.immediate(register, Data{Value: r.value(t, strings.TrimPrefix(addr, "["))})
+	var addr, ports string
+	if source := family.String() + " saddr"; r.accept(source) {
+		r.load(fields[source], register, t.size)
+	} else {
+		addr, ports, _ = strings.Cut(r.next(), separator)
+		r.immediate(register, Data{Value: r.value(t, strings.TrimPrefix(addr, "["))})
+	}
 	options := r.natOptions(ports, unix.NFTA_NAT_REG_PROTO_MIN, unix.NFTA_NAT_REG_PROTO_MAX, unix.NFTA_NAT_FLAGS)
 	r.expr("nat", func(e *nlmsg.Encoder) {
 		e.Big32(unix.NFTA_NAT_TYPE, unix.NFT_NAT_SNAT)

@@ -2,6 +2,7 @@ package nft
 
 import (
 	"encoding/binary"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -24,14 +25,19 @@ var (
 	typeFamily     = &datatype{id: 2, size: 1, hostOrder: true, names: map[string]uint64{"ipv4": unix.NFPROTO_IPV4, "ipv6": unix.NFPROTO_IPV6}}
 	typeIPv4       = &datatype{id: 7, size: 4}
 	typeIPv6       = &datatype{id: 8, size: 16}
+	typeMAC        = &datatype{id: 9, size: 6}
+	typeLink       = &datatype{id: 22, size: 2, hostOrder: true, names: map[string]uint64{"ether": unix.ARPHRD_ETHER}}
+	typeTTL        = &datatype{id: typeInteger, size: 1}
+	typeZone       = &datatype{id: typeInteger, size: 2, hostOrder: true}
+	typePacket     = &datatype{id: 31, size: 1, names: map[string]uint64{"host": unix.PACKET_HOST}}
 	typeProtocol   = &datatype{id: 12, size: 1, hostOrder: true, names: map[string]uint64{"tcp": unix.IPPROTO_TCP}}
 	typePort       = &datatype{id: 13, size: 2}
 	typeICMPType   = &datatype{id: 14, size: 1}
 	typeTCPFlags   = &datatype{id: 15, size: 1, flags: true}
 	typeMark       = &datatype{id: 19, size: 4, hostOrder: true}
-	typeState      = &datatype{id: 26, size: 4, hostOrder: true, flags: true, names: map[string]uint64{"invalid": 1, "established": 2, "related": 4, "new": 8}}
+	typeState      = &datatype{id: 26, size: 4, hostOrder: true, flags: true, names: map[string]uint64{"invalid": 1, "established": 2, "related": 4, "new": 8, "untracked": 64}}
 	typeDirection  = &datatype{id: 27, size: 1, names: map[string]uint64{"original": 0, "reply": 1}}
-	typeStatus     = &datatype{id: 28, size: 4, hostOrder: true, flags: true, names: map[string]uint64{"assured": 0x4, "dnat": 0x20}}
+	typeStatus     = &datatype{id: 28, size: 4, hostOrder: true, flags: true, names: map[string]uint64{"assured": 0x4, "snat": 0x10, "dnat": 0x20}}
 	typeICMPv6Type = &datatype{id: 29, size: 1}
 	typeICMPCode   = &datatype{id: 32, size: 1}
 	typeICMPv6Code = &datatype{id: 33, size: 1}
@@ -68,6 +74,12 @@ func (s *scanner) value(t *datatype, token string) []byte {
 			s.fail("%q is not a %d-bit address", token, 8*t.size)
 		}
 		copy(out, a.AsSlice())
+	case typeMAC:
+		mac, err := net.ParseMAC(token)
+		if err != nil || len(mac) != t.size {
+			s.fail("%q is not a MAC address", token)
+		}
+		copy(out, mac)
 	default:
 		n, named := t.names[token]
 		if !named {
@@ -75,6 +87,9 @@ func (s *scanner) value(t *datatype, token string) []byte {
 		}
 		if t.hostOrder && t.size == 4 {
 			return binary.NativeEndian.AppendUint32(nil, uint32(n))
+		}
+		if t.hostOrder && t.size == 2 {
+			return binary.NativeEndian.AppendUint16(nil, uint16(n))
 		}
 		copy(out, binary.BigEndian.AppendUint64(nil, n)[8-t.size:])
 	}

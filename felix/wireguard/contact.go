@@ -1,0 +1,85 @@
+package wireguard
+
+import (
+	"errors"
+	"maps"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/causeway-net/causeway/internal/reconcile"
+)
+
+const (
+	// idleTime is the age of a peer's last handshake at which a probe tests the peer. The session has then expired, so
+	// the probe causes a handshake. WireGuard renews a session in use after 2 minutes.
+	idleTime = 3 * time.Minute
+	// graceTime is how long a key or a handshake may be missing before it is reported. WireGuard repeats a handshake
+	// every 5 s.
+	graceTime = 12 * time.Second
+)
+
+// contact tracks the probes to one peer.
+type contact struct {
+	seen     time.Time // of the last probe or handshake
+	awaiting time.Time // of the first query after seen; zero if there was none
+	due      time.Time // of the next query
+	queries  int       // since the last probe that arrived
+	checked  bool      // the kernel's handshakes were read after awaiting
+}
+
+// exchangeProbes handles the probes that have arrived, and sends the queries that are due. The node must be ready to
+// accept the packets of all peers. It returns the peers that it has added to t.sending.
+func (t *tunnel) exchangeProbes() (confirmed map[string]bool, err error) {
+	p, now := t.plan, time.Now()
+	if !p.addr.IsValid() {
+		return nil, errors.New("this node has no address of the family, so no other node can reach its tunnel")
+	}
+	if t.probes == nil {
+		if t.probes, err = openProbes(t.family, t.device.index, t.loop.Poke, t.loop.PokeResync); err != nil {
+			return nil, err
+		}
+	}
+	inbox, confirmed := t.probes.take(), map[string]bool{}
+	for node, q := range p.peers {
+		c := t.contacts[q.key]
+		if c == nil {
+			c = &contact{}
+			t.contacts[q.key] = c
+		}
+		if query, arrived := inbox[q.addr]; arrived {
+			if !t.sending[node] {
+				confirmed[node] = true
+			}
+			*c, t.sending[node] = contact{seen: now}, true
+			if query {
+				t.probes.send(p.addr, q.addr, probeReply)
+			}
+		}
+		// The kernel of a node completes handshakes also while its agent is down.
+		if at := t.device.peers[q.key].handshake; at.After(c.seen) && at.After(t.rotated) && t.sending[node] {
+			*c = contact{seen: at}
+		}
+		if t.sending[node] && now.Sub(c.seen) < idleTime {
+			continue
+		}
+		if !now.Before(c.due) {
+			t.probes.send(p.addr, q.addr, probeQuery)
+			c.queries++
+			c.awaiting, c.due = earliest(c.awaiting, now), now.Add(reconcile.Backoff(c.queries, time.Second, maxResync))
+		}
+		t.next = earliest(t.next, c.due)
+		// Read the handshakes before the peer is reported.
+		if !c.checked && now.Sub(c.awaiting) >= graceTime/4 {
+			c.checked = true
+			t.loop.PokeResync()
+		}
+	}
+	if len(t.contacts) > len(p.peers) {
+		maps.DeleteFunc(t.contacts, func(key wgtypes.Key, _ *contact) bool {
+			_, ok := t.device.peers[key]
+			return !ok
+		})
+	}
+	return confirmed, nil
+}

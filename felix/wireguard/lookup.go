@@ -1,0 +1,34 @@
+package wireguard
+
+import (
+	"net/netip"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl"
+)
+
+// Peer is the receiver of a packet that enters a device.
+type Peer struct {
+	Endpoint  netip.AddrPort // the zero value: no peer has the destination, and the device drops the packet
+	Handshake time.Time      // the zero time: none yet
+}
+
+// PeerOf reads the peer that a device selects for a destination.
+func PeerOf(device string, to netip.Addr) (out Peer, err error) {
+	err = configure(func(c *wgctrl.Client) error {
+		d, err := c.Device(device)
+		if err != nil {
+			return err
+		}
+		longest := -1
+		for _, p := range d.Peers {
+			for i := range p.AllowedIPs {
+				if prefix := prefixOf(&p.AllowedIPs[i]); prefix.Contains(to) && prefix.Bits() > longest {
+					out, longest = Peer{addrPort(p.Endpoint), p.LastHandshakeTime}, prefix.Bits()
+				}
+			}
+		}
+		return nil
+	})
+	return out, err
+}

@@ -1,0 +1,51 @@
+package wireguard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/causeway-net/causeway/internal/nlmsg"
+)
+
+// Remove deletes the devices with their keys, the routes and the rules, and returns a line for each removal.
+func Remove(ctx context.Context) ([]string, error) {
+	v4, err4 := remove(ctx, 0)
+	v6, err6 := remove(ctx, 1)
+	return append(v4, v6...), errors.Join(err4, err6)
+}
+
+func remove(ctx context.Context, family int) (done []string, err error) {
+	var errs []error
+	report := func(removed bool, err error, format string, args ...any) {
+		if errs = append(errs, err); removed && err == nil {
+			done = append(done, fmt.Sprintf(format, args...))
+		}
+	}
+	rules, err := ownRules(family)
+	report(len(rules) > 0, errors.Join(err, deleteRules(rules, family)), "routing rule for table %d removed", routeTable)
+	routes, err := listRoutes(family, 0)
+	for key := range routes {
+		err = errors.Join(err, key.delete())
+	}
+	report(len(routes) > 0, err, "%d routes of table %d removed", len(routes), routeTable)
+	links, err := nlmsg.RetryDump(netlink.LinkList)
+	errs = append(errs, err)
+	for _, l := range links {
+		if l.Attrs().Alias == alias(family) {
+			report(true, netlink.LinkDel(l), "link %s removed", l.Attrs().Name)
+		}
+	}
+	removed, err := filterTable(family).Remove(ctx)
+	report(removed, err, "%s removed from nftables", filterTable(family))
+	return done, errors.Join(errs...)
+}
+
+// leftInKernel reports whether a previous agent has left a routing rule, which it adds before the device.
+func leftInKernel() bool {
+	v4, _ := ownRules(0)
+	v6, _ := ownRules(1)
+	return len(v4)+len(v6) > 0
+}

@@ -1,0 +1,187 @@
+package wireguard
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/nlmsg"
+)
+
+const (
+	routeTable     = model.WireGuardTable
+	metricNormal   = 1024
+	metricFallback = 2048
+)
+
+type routeKey struct {
+	prefix netip.Prefix
+	metric int
+}
+
+type routeType uint8
+
+const (
+	toDevice    routeType = iota + 1
+	throw                 // continue with the next rule, and so with the main table
+	unreachable           // drop the packet
+	damaged               // a route of ours that leads elsewhere
+)
+
+// ownRules returns the routing rules of a family that Causeway has added.
+func ownRules(family int) ([]netlink.Rule, error) {
+	rules, err := nlmsg.RetryDump(func() ([]netlink.Rule, error) { return netlink.RuleList(addressFamily(family)) })
+	if errors.Is(err, unix.EAFNOSUPPORT) || errors.Is(err, unix.EOPNOTSUPP) {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("list routing rules: %w", err)
+	}
+	return slices.DeleteFunc(rules, func(r netlink.Rule) bool { return r.Table != routeTable || r.Protocol != route.DefaultProtocol }), nil
+}
+
+// writeRule adds "not fwmark WireGuardMark lookup routeTable", and then removes that rule at other priorities.
+func (t *tunnel) writeRule(priority int) error {
+	if priority = cmp.Or(priority, model.DefaultWireGuardRulePriority); priority == t.priority {
+		return nil
+	}
+	rules, err := ownRules(t.family)
+	if err != nil {
+		return err
+	}
+	mask := uint32(model.WireGuardMark)
+	want := netlink.NewRule()
+	want.Family, want.Priority, want.Table, want.Protocol = addressFamily(t.family), priority, routeTable, route.DefaultProtocol
+	want.Mark, want.Mask, want.Invert = mask, &mask, true
+	others := slices.DeleteFunc(slices.Clone(rules), func(r netlink.Rule) bool { return r.Priority == priority && r.Invert && r.Mark == mask })
+	if len(others) == len(rules) {
+		if err := netlink.RuleAdd(want); err != nil {
+			return fmt.Errorf("add the routing rule: %w", err)
+		}
+	}
+	if err := deleteRules(others, t.family); err != nil {
+		return err
+	}
+	t.priority = priority
+	return nil
+}
+
+func deleteRules(rules []netlink.Rule, family int) error {
+	for _, r := range rules {
+		r.Family = addressFamily(family)
+		if err := netlink.RuleDel(&r); err != nil && !errors.Is(err, unix.ENOENT) {
+			return fmt.Errorf("remove the routing rule at priority %d: %w", r.Priority, err)
+		}
+	}
+	return nil
+}
+
+// listRoutes reads Causeway's routes in routeTable. index is the device's, or 0.
+func listRoutes(family, index int) (map[routeKey]routeType, error) {
+	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil, err
+	}
+	defer h.Close()
+	_ = h.SetStrictCheck(true) // the kernel then filters, which saves a dump of the main table
+	filter := &netlink.Route{Table: routeTable, Protocol: route.DefaultProtocol}
+	routes, err := nlmsg.RetryDump(func() ([]netlink.Route, error) {
+		return h.RouteListFiltered(addressFamily(family), filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
+	})
+	if err != nil && !errors.Is(err, unix.ENOENT) { // the table does not exist
+		return nil, fmt.Errorf("list the routes of table %d: %w", routeTable, err)
+	}
+	out := make(map[routeKey]routeType, len(routes))
+	for _, r := range routes {
+		kind := damaged
+		switch {
+		case r.Dst == nil:
+			continue
+		case r.Type == unix.RTN_THROW:
+			kind = throw
+		case r.Type == unix.RTN_UNREACHABLE:
+			kind = unreachable
+		case r.Type == unix.RTN_UNICAST && r.Gw == nil && len(r.MultiPath) == 0 && (index == 0 || r.LinkIndex == index):
+			kind = toDevice
+		}
+		out[routeKey{prefixOf(r.Dst), r.Priority}] = kind
+	}
+	return out, nil
+}
+
+func (t *tunnel) readRoutes() (err error) {
+	if t.routes == nil {
+		t.routes, err = listRoutes(t.family, t.index())
+	}
+	return err
+}
+
+// index returns the device's interface index, or 0.
+func (t *tunnel) index() int {
+	if t.device == nil {
+		return 0
+	}
+	return t.device.index
+}
+
+// writeRoutes adds routes and then removes routes, in an order that never sends a local pod's packets to the device.
+// Without a device it leaves the routes to the device as they are. It removes routes only if want is complete.
+func (t *tunnel) writeRoutes(want map[routeKey]routeType, complete bool) error {
+	var add, del []routeKey
+	for key, kind := range want {
+		if t.routes[key] != kind && (kind != toDevice || t.device != nil) {
+			add = append(add, key)
+		}
+	}
+	if complete {
+		for key := range t.routes {
+			if want[key] == 0 {
+				del = append(del, key)
+			}
+		}
+	}
+	slices.SortFunc(add, func(a, b routeKey) int { return cmp.Or(b.prefix.Bits()-a.prefix.Bits(), a.metric-b.metric) })
+	slices.SortFunc(del, func(a, b routeKey) int { return cmp.Or(a.prefix.Bits()-b.prefix.Bits(), b.metric-a.metric) })
+	var errs []error
+	for _, key := range add {
+		r := key.route()
+		if r.Type = map[routeType]int{toDevice: unix.RTN_UNICAST, throw: unix.RTN_THROW, unreachable: unix.RTN_UNREACHABLE}[want[key]]; want[key] == toDevice {
+			r.LinkIndex, r.Scope = t.device.index, netlink.SCOPE_LINK
+		}
+		if err := netlink.RouteReplace(r); err != nil {
+			errs = append(errs, fmt.Errorf("add the route to %s: %w", key.prefix, err))
+		} else {
+			t.routes[key] = want[key]
+		}
+	}
+	for _, key := range del {
+		if err := key.delete(); err != nil {
+			errs = append(errs, err)
+		} else {
+			delete(t.routes, key)
+		}
+	}
+	if len(errs) > 0 {
+		return fmt.Errorf("%d routes failed, the first: %w", len(errs), errs[0])
+	}
+	return nil
+}
+
+func (k routeKey) route() *netlink.Route {
+	return &netlink.Route{Dst: ipNet(k.prefix), Priority: k.metric, Table: routeTable, Protocol: route.DefaultProtocol}
+}
+
+func (k routeKey) delete() error {
+	r := k.route()
+	r.Scope = netlink.SCOPE_NOWHERE // matches any scope
+	if err := netlink.RouteDel(r); err != nil && !errors.Is(err, unix.ESRCH) {
+		return fmt.Errorf("remove the route to %s: %w", k.prefix, err)
+	}
+	return nil
+}

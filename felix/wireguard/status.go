@@ -1,0 +1,126 @@
+package wireguard
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl"
+
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+// maxProblems bounds the nodes that one agent names for one kind of fault. In a large cluster all agents name the same.
+const maxProblems = 20
+
+// report is the state of one family after a pass. It does not change.
+type report struct {
+	status.WireGuardDevice // Name is empty if the family is not in use
+	plan                   *plan
+	keyless, silent        map[string]time.Time // since when each node has lacked a key, or a handshake
+}
+
+func (t *tunnel) report() report {
+	if !t.inUse() || t.plan == nil {
+		return report{}
+	}
+	r := report{WireGuardDevice: status.WireGuardDevice{Name: t.config.Name, Family: t.String()}, plan: t.plan}
+	if d := t.device; d != nil {
+		r.Up, r.PublicKey, r.Port, r.MTU, r.Address, r.Peers = true, d.key.String(), d.port, d.mtu, d.addr, len(d.peers)
+	}
+	if !t.plan.enabled {
+		r.Draining, r.WaitingFor = true, slices.Sorted(maps.Keys(t.plan.peers))
+		return r
+	}
+	r.Nodes, r.keyless, r.silent = len(t.plan.peers)+len(t.plan.keyless), t.keyless, map[string]time.Time{}
+	for node, q := range t.plan.peers {
+		c := t.contacts[q.key]
+		if c != nil && !c.awaiting.IsZero() {
+			r.silent[node] = c.awaiting
+		}
+		if r.Up && t.sending[node] && t.routed {
+			r.Encrypted++
+		}
+	}
+	return r
+}
+
+// overdue returns the nodes whose time is older than graceTime, sorted.
+func overdue(since map[string]time.Time) (nodes []string) {
+	for node, at := range since {
+		if time.Since(at) > graceTime {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// Err returns the error of the last pass, or nil.
+func (e *Encryption) Err() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.err
+}
+
+// AddStatus fills st.WireGuard, and adds the problems. If detailed is set, it reads the peers' counters from the kernel.
+func (e *Encryption) AddStatus(st *status.Status, detailed bool) {
+	e.mu.Lock()
+	reports, snap, enforced := e.reports, e.in.snap, e.unguarded == nil
+	e.mu.Unlock()
+	for _, r := range reports {
+		if r.Name == "" {
+			continue
+		}
+		if st.WireGuard == nil {
+			st.WireGuard = &status.WireGuard{Required: r.plan.required && enforced, NoMetrics: snap.Felix.WireGuard.NoMetrics}
+		}
+		r.NoKey, r.NoHandshake = overdue(r.keyless), overdue(r.silent)
+		if detailed && r.Up && !st.WireGuard.NoMetrics {
+			r.Counters = r.counters()
+		}
+		st.WireGuard.Devices = append(st.WireGuard.Devices, r.WireGuardDevice)
+		st.AddProblems(r.problems())
+	}
+}
+
+func (r *report) counters() (out []status.WireGuardPeer) {
+	_ = configure(func(c *wgctrl.Client) error { // the next pass reports a missing device
+		d, err := c.Device(r.Name)
+		if err != nil {
+			return err
+		}
+		for _, p := range d.Peers {
+			out = append(out, status.WireGuardPeer{
+				PublicKey: p.PublicKey.String(), Endpoint: addrPort(p.Endpoint), Handshake: p.LastHandshakeTime, Sent: p.TransmitBytes, Received: p.ReceiveBytes,
+			})
+		}
+		return nil
+	})
+	return out
+}
+
+func (r *report) problems() (out []model.Problem) {
+	effect := "is not encrypted"
+	if r.plan.required {
+		effect = "is dropped"
+	}
+	add := func(nodes []string, format string, args ...any) {
+		for i, node := range nodes[:min(len(nodes), maxProblems)] {
+			text := fmt.Sprintf(format, args...)
+			if more := len(nodes) - maxProblems; i == maxProblems-1 && more > 0 {
+				text += fmt.Sprintf(" (also %d more nodes)", more)
+			}
+			out = append(out, model.Problem{Object: model.Object{Kind: "Node", Name: node}, Message: text, Ignored: true})
+		}
+	}
+	add(r.NoKey, "has published no WireGuard key for %s, or the key of another node, so its pods' traffic %s; run causewayctl status on it", r.Family, effect)
+	add(r.NoHandshake, "has no WireGuard handshake for %s with this node; check that it runs, that its address is routed, and that UDP port %d is open in both directions", r.Family, r.Port)
+	if r.plan.unrouted > 0 && !r.Draining {
+		out = append(out, model.Problem{Object: model.Object{Kind: "IPAMBlock", Name: "*"}, Ignored: true, Message: fmt.Sprintf(
+			"%d %s blocks lie inside a subnet of the nodes, so their pods' traffic %s; use a pool outside that subnet for WireGuard", r.plan.unrouted, r.Family, effect)})
+	}
+	return out
+}

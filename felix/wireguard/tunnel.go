@@ -1,0 +1,240 @@
+package wireguard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/reconcile"
+)
+
+const (
+	// settleTime passes between the removal of the routes and the withdrawal of the key, and between the withdrawal of
+	// the last peer's key and the removal of the device. Queued packets arrive meanwhile.
+	settleTime = 2 * time.Second
+	// drainTimeout limits the wait for peers that keep their keys. It is longer than BGP keeps the routes of a node whose
+	// agent is down.
+	drainTimeout = 5 * time.Minute
+)
+
+// tunnel is the state of one IP family.
+type tunnel struct {
+	family int // 0 for IPv4, 1 for IPv6
+	cfg    *Config
+	log    *slog.Logger
+	loop   *reconcile.Loop
+
+	snap   *model.Snapshot // the source of plan
+	plan   *plan
+	config model.WireGuardDevice // while the family is in use, its last configuration
+	clean  bool                  // the kernel has nothing of this family
+
+	// The state of the kernel. A nil or empty value is read again.
+	filter   string
+	priority int
+	routes   map[routeKey]routeType
+	device   *device
+	guarded  bool // the nftables table and the routing rule are programmed
+	routed   bool // the routes are programmed, too
+	last     programmed
+
+	end      model.WireGuardEnd // to be published
+	endKnown bool
+	sending  map[string]bool // the peers whose prefixes are routed to the device
+	adopted  bool            // sending includes the peers of the previous agent's routes
+	probes   *probes
+	contacts map[wgtypes.Key]*contact
+	rotated  time.Time            // handshakes before this time used another private key
+	keyless  map[string]time.Time // since when each node has had no key
+
+	stopped time.Time // when the routes were removed
+	alone   time.Time // when the last peer was removed
+	next    time.Time // when the next pass is due, or the zero time
+}
+
+func newTunnel(family int, cfg *Config, loop *reconcile.Loop) *tunnel {
+	t := &tunnel{family: family, cfg: cfg, loop: loop, sending: map[string]bool{}, contacts: map[wgtypes.Key]*contact{}}
+	t.log = cfg.Log.With("reconciler", "wireguard", "family", t.String())
+	return t
+}
+
+func (t *tunnel) String() string { return [2]string{"IPv4", "IPv6"}[t.family] }
+
+// inUse reports whether the family is enabled, or is still being switched off.
+func (t *tunnel) inUse() bool { return t.config.Port != 0 }
+
+// prepare computes the plan, without I/O.
+func (t *tunnel) prepare(in input) {
+	if unused := t.clean && !in.snap.Felix.WireGuard.Devices[t.family].Enabled; t.snap != in.snap && !unused {
+		t.snap, t.plan = in.snap, newPlan(in.snap, t.cfg.Node, t.family, t.keyOf)
+	}
+	if !t.endKnown { // the previous agent's key stays published until the device was read
+		t.end, t.endKnown = in.snap.Node(t.cfg.Node).WireGuard[t.family], true
+	}
+	if t.plan.enabled {
+		t.config, t.clean = in.snap.Felix.WireGuard.Device(t.family), false
+		t.stopped, t.alone = time.Time{}, time.Time{}
+	}
+}
+
+func (t *tunnel) keyOf(node netip.Addr) wgtypes.Key {
+	if t.device == nil {
+		return wgtypes.Key{}
+	}
+	return t.device.allowed[hostPrefix(node)]
+}
+
+func (t *tunnel) apply(ctx context.Context, in input, resync bool) error {
+	t.next = time.Time{}
+	switch {
+	case t.clean:
+		t.end = model.WireGuardEnd{}
+		return nil
+	case t.plan.enabled:
+		return t.program(ctx, in, resync)
+	case !t.plan.complete && t.inUse():
+		return nil
+	case t.inUse():
+		if drained, err := t.drain(ctx, in, resync); !drained {
+			return err
+		}
+	}
+	t.closeProbes()
+	done, err := remove(ctx, t.family)
+	if err != nil {
+		return err
+	}
+	if len(done) > 0 {
+		t.log.Info("WireGuard removed")
+	}
+	*t = tunnel{
+		family: t.family, cfg: t.cfg, log: t.log, loop: t.loop, snap: t.snap, plan: t.plan, clean: true, endKnown: true,
+		sending: map[string]bool{}, contacts: map[wgtypes.Key]*contact{},
+	}
+	return nil
+}
+
+// program brings the kernel to the plan. It adds in the order rules, device, peers, routes, and then removes peers.
+func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
+	p, w := t.plan, &in.snap.Felix.WireGuard
+	if resync {
+		t.filter, t.priority, t.routes = "", 0, nil
+	}
+	addr := in.addrs[t.family]
+	if !in.addressed {
+		addr = t.end.Addr
+	}
+	rulesErr := errors.Join(t.writeFilter(ctx, addr), t.writeRule(w.RulePriority))
+	t.guarded = rulesErr == nil
+	deviceErr := t.ensureDevice(in, resync)
+	if t.routes == nil {
+		t.last = programmed{}
+	}
+	if err := t.readRoutes(); err != nil {
+		return errors.Join(rulesErr, deviceErr, err)
+	}
+	now := programmed{p, t.device, in.local, w.KeepAlive}
+	growth := now.growth(t.last)
+	t.last = programmed{}
+	compared := cmp.Or(growth, p)
+	allowed := compared.allowed()
+	if deviceErr == nil && t.device != nil {
+		deviceErr = t.device.addPeers(compared, allowed, w.KeepAlive)
+	}
+	var probeErr error
+	var confirmed map[string]bool
+	if t.device != nil && p.enabled {
+		// A reverse path check drops the packets of a device without an address, unless their sources are routed to it.
+		accepting := p.required || rulesErr == nil && deviceErr == nil && p.complete && t.device.addr.IsValid()
+		if accepting || t.end.Key != "" { // peers already send to the published key, so a new one must replace it at once
+			t.end = model.WireGuardEnd{Key: t.device.key.String(), Addr: t.device.addr}
+		}
+		if accepting {
+			confirmed, probeErr = t.exchangeProbes()
+		}
+	}
+	if growth == nil || len(growth.peers) > 0 || len(p.keyless)+len(t.keyless) > 0 {
+		t.trackPeers()
+	}
+	if growth != nil {
+		compared = p.part(confirmed, growth.claims)
+	}
+	routesErr := t.writeRoutes(compared.routes(t.sending, in.local), growth == nil && p.complete)
+	t.routed = t.guarded && routesErr == nil
+	if deviceErr == nil && routesErr == nil && t.device != nil && p.complete {
+		if growth == nil {
+			deviceErr = t.device.prunePeers(p, allowed)
+		}
+		if deviceErr == nil {
+			t.last = now
+		}
+	}
+	if deviceErr != nil && t.device != nil {
+		t.device.stale = true
+	}
+	return errors.Join(rulesErr, deviceErr, probeErr, routesErr)
+}
+
+// trackPeers updates sending and keyless. A peer that changes its key or stops replying remains in sending, so traffic
+// returns to clear text only when a node withdraws its key.
+func (t *tunnel) trackPeers() {
+	p := t.plan
+	if !t.adopted {
+		for _, c := range p.claims {
+			if t.routes[routeKey{c.prefix, metricNormal}] == toDevice {
+				t.sending[c.node] = true
+			}
+		}
+		t.adopted = p.complete
+	}
+	if p.required {
+		for node := range p.peers {
+			t.sending[node] = true
+		}
+	}
+	for node := range t.sending {
+		if _, ok := p.peers[node]; !ok && p.complete || !p.enabled {
+			delete(t.sending, node)
+		}
+	}
+	keyless := make(map[string]time.Time, len(p.keyless))
+	for _, node := range p.keyless {
+		keyless[node] = earliest(t.keyless[node], time.Now())
+	}
+	t.keyless = keyless
+}
+
+// drain takes the steps of switching off, and reports whether the device can be removed.
+func (t *tunnel) drain(ctx context.Context, in input, resync bool) (bool, error) {
+	t.closeProbes()
+	clear(t.contacts)
+	err := t.program(ctx, in, resync)
+	if t.routes == nil || len(t.routes) > 0 {
+		return false, err
+	}
+	if t.device == nil && errors.Is(err, errNoDevice) {
+		return true, nil
+	}
+	now := time.Now()
+	if t.stopped.IsZero() {
+		t.stopped = now
+		t.log.Info("WireGuard is switched off; the device accepts packets until the other nodes have stopped sending")
+	}
+	if t.next = t.stopped.Add(settleTime); now.Before(t.next) {
+		return false, err
+	}
+	t.end, t.next = model.WireGuardEnd{}, t.stopped.Add(drainTimeout)
+	if len(t.plan.peers) > 0 {
+		t.alone = time.Time{}
+	} else {
+		t.alone = earliest(t.alone, now)
+		t.next = earliest(t.next, t.alone.Add(settleTime))
+	}
+	return !now.Before(t.next), err
+}

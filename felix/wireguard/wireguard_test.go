@@ -1,0 +1,325 @@
+package wireguard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/test/sandbox"
+)
+
+func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
+
+const deviceName = "wireguard.cali"
+
+// provideDevice runs wireguard-go if the kernel has no WireGuard, with a private directory for its socket.
+func provideDevice(t testing.TB) {
+	if _, err := sandbox.Output("sh", "-c", "ip link add wg-test type wireguard && ip link delete wg-test"); err == nil {
+		return
+	}
+	if err := os.MkdirAll("/run/wireguard", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Mount("tmpfs", "/run/wireguard", "tmpfs", 0, ""); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("wireguard-go", "-f", deviceName)
+	if err := cmd.Start(); err != nil {
+		t.Fatalf("%v; install the package wireguard-go", err)
+	}
+	t.Cleanup(func() { _, _, _ = cmd.Process.Kill(), cmd.Wait(), unix.Unmount("/run/wireguard", unix.MNT_DETACH) })
+	sandbox.Until(t, "wireguard-go has its socket", func() bool {
+		_, err := os.Stat("/run/wireguard/" + deviceName + ".sock")
+		return err == nil
+	})
+}
+
+// agent is a running Encryption with its dependencies.
+type agent struct {
+	*Encryption
+	stop func()
+
+	mu         sync.Mutex
+	published  [2]model.WireGuardEnd
+	publishErr error
+	ports      []uint16
+	addresses  []model.Tunnel
+}
+
+func startAgent(t testing.TB, cfg Config) *agent {
+	a := &agent{}
+	cfg.Log, cfg.Node = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})), self
+	cfg.Ports = func(ports []uint16) { a.locked(func() { a.ports = ports }) }
+	cfg.Addresses = func(tunnels []model.Tunnel) { a.locked(func() { a.addresses = tunnels }) }
+	cfg.Publish = func(ends [2]model.WireGuardEnd) (err error) {
+		a.locked(func() {
+			if err = a.publishErr; err == nil {
+				a.published = ends
+			}
+		})
+		return err
+	}
+	a.Encryption = New(cfg)
+	a.SetMTU(1500)
+	a.SetAddrs([2]netip.Addr{addr("10.0.0.1")})
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		_ = a.Beside(task.Func("host", func(ctx context.Context) error { <-ctx.Done(); return nil })).Run(ctx)
+	})
+	a.stop = func() { cancel(); running.Wait() }
+	t.Cleanup(func() {
+		a.stop()
+		if _, err := Remove(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	return a
+}
+
+func (a *agent) locked(f func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	f()
+}
+
+func (a *agent) key() (key string) {
+	a.locked(func() { key = a.published[0].Key })
+	return key
+}
+
+func (a *agent) apply(t testing.TB, s *model.Snapshot) {
+	t.Helper()
+	a.Set(a.Complete(s))
+	if err := a.Wait(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (a *agent) awaitError(t *testing.T, text string) {
+	t.Helper()
+	sandbox.Until(t, "the error "+text, func() bool { return strings.Contains(fmt.Sprint(a.Err()), text) })
+}
+
+func kernelState(t *testing.T) string {
+	return sandbox.Run(t, "sh", "-c", "ip rule; ip route show table all | grep 7179; nft -s list ruleset; wg show all allowed-ips | tr ' \\t' '\\n\\n' | sort")
+}
+
+func TestUnused(t *testing.T) {
+	before, dir := kernelState(t), t.TempDir()
+	a, s := startAgent(t, Config{StateDir: dir}), cluster(3, false)
+	s.Felix.WireGuard = model.WireGuard{}
+	a.apply(t, s)
+	var st status.Status
+	a.AddStatus(&st, true)
+	if files, _ := os.ReadDir(dir); a.needed || len(files) > 0 || st.WireGuard != nil || a.ports != nil || kernelState(t) != before {
+		t.Errorf("loop %t, files %v, status %+v, ports %v, kernel:\n%s", a.needed, files, st.WireGuard, a.ports, kernelState(t))
+	}
+}
+
+func TestTakeover(t *testing.T) {
+	before := kernelState(t)
+	a, s := startAgent(t, Config{StateDir: t.TempDir(), Takeover: true}), cluster(3, true)
+	s.Nodes[0].WireGuard[0].Key = testKey(0).String()
+	a.apply(t, s)
+	if got := a.Complete(s); got.Felix.WireGuard.Enabled() || len(got.Problems) != 1 || !strings.Contains(got.Problems[0].Message, "takeover") {
+		t.Errorf("%+v", got)
+	}
+	if a.needed || kernelState(t) != before {
+		t.Error("WireGuard runs during a takeover")
+	}
+}
+
+// TestMissingInput checks that no incomplete snapshot removes anything, also after a restart (I4).
+func TestMissingInput(t *testing.T) {
+	provideDevice(t)
+	dir := t.TempDir()
+	a := startAgent(t, Config{StateDir: dir})
+	a.apply(t, cluster(4, true))
+	want := kernelState(t)
+	for _, c := range []struct {
+		name   string
+		change func(*model.Snapshot)
+	}{
+		{"no Node", func(s *model.Snapshot) { *s = model.Snapshot{BlocksKnown: true} }},
+		{"blocks not read", func(s *model.Snapshot) { s.Blocks, s.BlocksKnown = nil, false }},
+		{"invalid configuration", func(s *model.Snapshot) { s.Felix.WireGuard, s.FelixUnknown = model.WireGuard{}, true }},
+		{"no configuration", func(s *model.Snapshot) { s.Felix.WireGuard, s.FelixDefault = model.WireGuard{}, false }},
+		{"old cache", func(s *model.Snapshot) {
+			*s = *cluster(2, false)
+			s.Saved, s.FelixUnknown, s.Felix.WireGuard = true, true, model.WireGuard{}
+		}},
+		{"invalid configuration and no state", func(s *model.Snapshot) { s.Felix.WireGuard, s.FelixUnknown, dir = model.WireGuard{}, true, t.TempDir() }},
+	} {
+		s := cluster(4, true)
+		c.change(s)
+		a.stop()
+		a = startAgent(t, Config{StateDir: dir})
+		if a.apply(t, s); kernelState(t) != want {
+			t.Fatalf("%s:\n%s\nwant:\n%s", c.name, kernelState(t), want)
+		}
+	}
+}
+
+func TestRepair(t *testing.T) {
+	provideDevice(t)
+	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a.apply(t, cluster(3, true))
+	sandbox.Run(t, "ip", "route", "add", "blackhole", "192.0.2.0/24", "table", "7179")
+	defer sandbox.Run(t, "ip", "route", "del", "blackhole", "192.0.2.0/24", "table", "7179")
+	state := func() string {
+		return kernelState(t) + sandbox.Run(t, "sh", "-c", "ip -4 -br address; wg show all fwmark")
+	}
+	want := state()
+	for script, notified := range map[string]bool{
+		"nft flush ruleset": true, "nft flush chain ip causeway-wireguard clear": true, "ip rule del priority 99": true, "ip link set " + deviceName + " down": true,
+		"ip route flush table 7179 proto 82": false, "ip address flush dev " + deviceName: false, "wg set " + deviceName + " fwmark 0": false,
+		"wg set " + deviceName + " peer " + testKey(1).String() + " allowed-ips 192.0.2.0/24": false,
+		"wg set " + deviceName + " peer " + testKey(9).String() + " allowed-ips 10.0.1.0/26":  false,
+	} {
+		if sandbox.Run(t, "sh", "-c", script); !notified {
+			a.loop.PokeResync()
+		}
+		sandbox.Eventually(t, func() string {
+			if got := state(); got != want {
+				return fmt.Sprintf("after %s:\n%s\nwant:\n%s", script, got, want)
+			}
+			return ""
+		})
+	}
+}
+
+func TestPublishIsRepeated(t *testing.T) {
+	provideDevice(t)
+	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a.locked(func() { a.publishErr = errors.New("read-only") })
+	a.apply(t, cluster(2, false))
+	a.awaitError(t, "read-only")
+	before := sandbox.Run(t, "wg", "show", deviceName, "public-key")
+	if err := a.Rotate(); err == nil || sandbox.Run(t, "wg", "show", deviceName, "public-key") != before {
+		t.Errorf("a key that cannot be published was rotated: %v", err)
+	}
+	a.locked(func() { a.publishErr = nil })
+	sandbox.Until(t, "the key is published", func() bool { return a.key() == strings.TrimSpace(before) })
+}
+
+// TestKeyAfterPeers checks that the first key is published only when the node accepts all other nodes' packets.
+func TestKeyAfterPeers(t *testing.T) {
+	provideDevice(t)
+	a, s := startAgent(t, Config{StateDir: t.TempDir()}), cluster(3, false)
+	s.BlocksKnown = false
+	if a.apply(t, s); a.key() != "" {
+		t.Error("the key was published before the blocks were read")
+	}
+	if a.apply(t, cluster(3, false)); a.key() == "" {
+		t.Error("the key was not published")
+	}
+	if state := kernelState(t); strings.Contains(state, "dev "+deviceName+" table 7179") {
+		t.Errorf("routes lead to peers that have sent no probe:\n%s", state)
+	}
+}
+
+func TestPortInUse(t *testing.T) {
+	provideDevice(t)
+	other, err := net.ListenUDP("udp4", &net.UDPAddr{Port: 51820})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a.apply(t, cluster(3, true))
+	a.awaitError(t, "UDP port 51820 is in use")
+	if out, err := sandbox.Output("ip", "route", "get", "10.0.1.1"); a.key() != "" || err == nil {
+		t.Errorf("key %q; route %s", a.key(), out)
+	}
+	s := cluster(3, true)
+	s.Felix.WireGuard.Devices[0].Port = 51900
+	a.apply(t, s)
+	sandbox.Until(t, "the key is published", func() bool { return a.key() != "" })
+	if out := sandbox.Run(t, "wg", "show", deviceName, "endpoints"); !strings.Contains(out, "172.16.0.2:51900") {
+		t.Error(out)
+	}
+}
+
+// TestNoDevice checks that required mode holds on a node that cannot have a device.
+func TestNoDevice(t *testing.T) {
+	sandbox.Run(t, "sh", "-c", "ip link add "+deviceName+" type veth peer name uplink; ip link set uplink up; ip route add default dev uplink")
+	defer sandbox.Run(t, "ip", "link", "delete", "uplink")
+	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a.apply(t, cluster(3, true))
+	a.awaitError(t, "another link already has the name")
+	if out, err := sandbox.Output("ip", "route", "get", "10.0.1.1"); a.key() != "" || err == nil {
+		t.Errorf("key %q; route %s", a.key(), out)
+	}
+	sandbox.Run(t, "ip", "route", "get", "10.0.0.9") // local pods stay reachable
+}
+
+// TestGrowth applies random changes, most of them additions. A full resync must find nothing to correct.
+func TestGrowth(t *testing.T) {
+	provideDevice(t)
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	random, a, s := rand.New(rand.NewPCG(seed, 0)), startAgent(t, Config{StateDir: t.TempDir()}), cluster(6, true)
+	all := s.Blocks
+	s.Blocks = nil
+	for step := range 40 {
+		next := *s
+		next.Nodes, next.Blocks = slices.Clone(s.Nodes), slices.Clone(s.Blocks)
+		s = &next
+		i := random.IntN(len(all))
+		at, exists := slices.BinarySearchFunc(s.Blocks, all[i], func(a, b model.Block) int { return a.CIDR.Compare(b.CIDR) })
+		switch key := &s.Nodes[max(i, 1)].WireGuard[0].Key; {
+		case *key == "" || step%7 == 0:
+			*key = testKey(100 + step).String()
+		case step%5 == 0:
+			*key = ""
+		case !exists:
+			s.Blocks = slices.Insert(s.Blocks, at, all[i])
+		case len(s.Blocks[at].Lent) == 0:
+			s.Blocks[at].Lent = []model.Loan{{Addr: all[i].CIDR.Addr().Next(), Node: nodeName((i + 1) % len(all))}}
+		default:
+			s.Blocks = slices.Delete(s.Blocks, at, at+1)
+		}
+		a.apply(t, s)
+		got := kernelState(t)
+		if err := a.Encryption.apply(t.Context(), true); err != nil {
+			t.Fatal(err)
+		}
+		if want := kernelState(t); got != want {
+			t.Fatalf("step %d:\n%s\nafter a resync:\n%s", step, got, want)
+		}
+	}
+}
+
+// BenchmarkJoin measures one node that joins, from the snapshot to the kernel.
+func BenchmarkJoin(b *testing.B) {
+	for _, size := range []int{10, 1000} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			provideDevice(b)
+			a, without, with := startAgent(b, Config{StateDir: b.TempDir()}), cluster(size+1, true), cluster(size+2, true)
+			a.apply(b, without)
+			b.ReportAllocs()
+			for b.Loop() {
+				a.apply(b, with)
+				b.StopTimer()
+				a.apply(b, without)
+				b.StartTimer()
+			}
+		})
+	}
+}
