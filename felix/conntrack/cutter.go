@@ -75,6 +75,7 @@ type Cutter struct {
 	mu      sync.Mutex // guards what follows
 	synced  bool
 	pending scope
+	later   scope // see PokeLater
 	stats   Stats
 
 	// Of Run's goroutine.
@@ -175,10 +176,7 @@ func (c *Cutter) InSync() {
 // flows. It is called after a change of policy that concerns them stands in the kernel
 // and Verdict knows it: a flow that begins later is met by the rules themselves.
 func (c *Cutter) Poke(addrs ...netip.Addr) {
-	s := scope{all: len(addrs) == 0, addrs: make(map[netip.Addr]struct{}, len(addrs)), since: time.Now()}
-	for _, a := range addrs {
-		s.addrs[a.Unmap()] = struct{}{}
-	}
+	s := scopeOf(addrs)
 	c.mu.Lock()
 	c.pending.add(s)
 	c.mu.Unlock()

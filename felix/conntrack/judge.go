@@ -26,10 +26,11 @@ const routesLast = time.Second
 type Judge struct {
 	route func(netip.Addr) string
 
-	mu    sync.Mutex // guards what follows
-	prog  *policy.Program
-	named map[policy.SetID]map[policy.ChainID]struct{} // the chains that name a set
-	lost  bool                                         // prog is not what the kernel has
+	mu      sync.Mutex // guards what follows
+	prog    *policy.Program
+	named   map[policy.SetID]map[policy.ChainID]struct{} // the chains that name a set
+	lost    bool                                         // prog is not what the kernel has
+	tunnels [2]model.EncapGuard                          // of IPv4 and IPv6
 
 	// Made from prog's endpoints.
 	owners  map[netip.Addr]string // interface of the workload with that address
@@ -182,6 +183,9 @@ func (j *Judge) Verdict(f *Flow) Verdict {
 	in, out := j.side(f.Source.Addr(), f.FromHost), j.side(f.Destination.Addr(), f.ToHost)
 	if j.gone(in) || j.gone(out) {
 		return Leave
+	}
+	if j.encapsulates(f, in, out) {
+		return Pass
 	}
 	p := trace.Packet{
 		Src: f.Source.Addr(), Dst: f.Destination.Addr(), SrcPort: f.Source.Port(), DstPort: f.Destination.Port(),

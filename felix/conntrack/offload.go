@@ -97,7 +97,18 @@ func (t *Table) RestoreTimeouts(ctx context.Context) (int, error) {
 // missedAcknowledgements reports whether CTA_PROTOINFO describes an established TCP connection with unacknowledged data
 // and without window tracking. The kernel disables window tracking when it offloads a connection.
 func missedAcknowledgements(protoInfo []byte) bool {
-	var state, orig, reply byte
+	state, orig, reply := tcpInfo(protoInfo)
+	return state == tcpEstablished && orig&reply&tcpLiberal != 0 && (orig|reply)&tcpUnacknowledged != 0
+}
+
+// Established reports whether the flow is a TCP connection in the state ESTABLISHED. It is false for a clone.
+func (f *Flow) Established() bool {
+	state, _, _ := tcpInfo(f.protoInfo)
+	return state == tcpEstablished
+}
+
+// tcpInfo returns the state and the flags of both directions from CTA_PROTOINFO. They are 0 for other protocols.
+func tcpInfo(protoInfo []byte) (state, orig, reply byte) {
 	for protocol, info := range nlmsg.Attributes(protoInfo) {
 		for typ, v := range nlmsg.Attributes(info) {
 			switch {
@@ -111,5 +122,5 @@ func missedAcknowledgements(protoInfo []byte) bool {
 			}
 		}
 	}
-	return state == tcpEstablished && orig&reply&tcpLiberal != 0 && (orig|reply)&tcpUnacknowledged != 0
+	return state, orig, reply
 }

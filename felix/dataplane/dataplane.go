@@ -62,10 +62,16 @@ func Lent(snap *model.Snapshot, node string) []netip.Addr {
 	}
 	own := OwnBlocks(snap, node)
 	for _, n := range snap.Nodes {
-		for _, t := range n.Tunnels {
-			if slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(t.Addr) }) {
-				lent = append(lent, t.Addr)
+		add := func(a netip.Addr) {
+			if slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(a) }) {
+				lent = append(lent, a)
 			}
+		}
+		for _, t := range n.Tunnels {
+			add(t.Addr)
+		}
+		for _, w := range n.WireGuard {
+			add(w.Addr)
 		}
 	}
 	return lent

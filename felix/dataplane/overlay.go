@@ -127,6 +127,9 @@ func PodMTU(snap *model.Snapshot, uplinkMTU int) int {
 		if t, mode := encapsulation(&snap.Pools[i], &snap.Felix); mode != model.EncapNever {
 			least = min(least, tunnelMTU(t, uplinkMTU, snap.Felix.TunnelMTU))
 		}
+		if w, f := &snap.Felix.WireGuard, family(snap.Pools[i].CIDR.Addr()); w.Devices[f].Enabled {
+			least = min(least, w.MTU(f, uplinkMTU))
+		}
 	}
 	return least
 }
@@ -210,7 +213,7 @@ func (o *Overlay) addEnds(snap *model.Snapshot, t model.Tunnel) {
 	f, taken := familyOf(t), map[netip.Addr]struct{}{}
 	if own := snap.Node(o.node); own != nil {
 		taken[own.Tunnels[t].Addr] = struct{}{}
-		taken[linkLocal(t.MAC(o.node))] = struct{}{}
+		taken[LinkLocal(t.MAC(o.node))] = struct{}{}
 	}
 	others := 0
 	for i := range snap.Nodes {
@@ -225,10 +228,10 @@ func (o *Overlay) addEnds(snap *model.Snapshot, t model.Tunnel) {
 		w.hop[t], w.mac[t] = w.addr[f], end.MAC
 		a := end.Addr
 		if t == model.TunnelVXLAN6 {
-			w.hop[t] = linkLocal(t.MAC(w.name))
+			w.hop[t] = LinkLocal(t.MAC(w.name))
 			a = w.hop[t]
 			if mac := parseMAC(end.MAC); mac != nil {
-				a = linkLocal(mac)
+				a = LinkLocal(mac)
 			}
 		}
 		if t != model.TunnelIPIP && a.IsValid() && family(a) == f {
@@ -250,9 +253,9 @@ func parseMAC(s string) net.HardwareAddr {
 	return nil
 }
 
-// linkLocal is the address that a link with that Ethernet address gives itself (RFC 4291,
+// LinkLocal is the address that a link with that Ethernet address gives itself (RFC 4291,
 // appendix A).
-func linkLocal(mac net.HardwareAddr) netip.Addr {
+func LinkLocal(mac net.HardwareAddr) netip.Addr {
 	return netip.AddrFrom16([16]byte{0xfe, 0x80, 8: mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5]})
 }
 

@@ -97,6 +97,7 @@ type Enforcer struct {
 	applied  uint64          // flushed, when the backend last had all of them
 	news     chan struct{}   // closed when the backend gets changes, and replaced
 	standing []*policy.Delta // handed to the backend, not to the judge yet
+	urgent   bool            // standing or the gate has a change other than a pod's ADD or DEL
 	addrs    *clearance
 	began    time.Time // of the last change of engine
 	since    time.Time // that of the first change in standing
@@ -155,8 +156,29 @@ func (e *Enforcer) SetEncapsulation(v4, v6 model.EncapGuard) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.encap = [2]model.EncapGuard{v4, v6}
+	e.judge.SetEncapsulation(v4, v6)
 	if e.backend != nil {
 		e.backend.SetEncapsulation(v4, v6)
+	}
+}
+
+// SetTunnelPorts sets the UDP ports of WireGuard, which pass host endpoints in both directions.
+func (e *Enforcer) SetTunnelPorts(ports []uint16) {
+	e.changeExemptions(func() { e.engine.SetTunnelPorts(ports) })
+}
+
+// SetExemptMark sets the bit of the packet mark with which the host's own packets pass host endpoints, or 0.
+func (e *Enforcer) SetExemptMark(mark uint32) {
+	e.changeExemptions(func() { e.engine.SetExemptMark(mark) })
+}
+
+func (e *Enforcer) changeExemptions(change func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	change()
+	if e.flushed > 0 { // otherwise the first update of the datastore applies them
+		e.began = time.Now()
+		e.flush()
 	}
 }
 
@@ -176,8 +198,16 @@ func (e *Enforcer) Publish(u *watch.PolicyUpdate) {
 }
 
 // flush takes the engine's changes, and gives them to the backend unless something is missing. It is called with mu held.
-func (e *Enforcer) flush() {
-	e.gate.hold(e.engine.Flush())
+func (e *Enforcer) flush() { e.flushDelta(true) }
+
+// flushAttachment is flush after a pod's ADD or DEL. Such a change affects only connections of that pod's addresses,
+// and those are deleted anyway. Their check can therefore be batched, and does not compete with the next ADD for CPU.
+func (e *Enforcer) flushAttachment() { e.flushDelta(false) }
+
+func (e *Enforcer) flushDelta(urgent bool) {
+	d := e.engine.Flush()
+	e.urgent = e.urgent || urgent && !d.Empty()
+	e.gate.hold(d)
 	e.flushed++
 	e.gate.inputs.references = e.cfg.Needs == nil || e.cfg.Needs(e.engine.NeedsRemotePods(), e.engine.NeedsService)
 	e.hand()
@@ -272,7 +302,7 @@ func (e *Enforcer) Attach(ctx context.Context, ep model.Endpoint) error {
 	e.began = time.Now()
 	_, repeated := e.pods.attached[ep.Key]
 	err := e.pods.attach(ep)
-	e.flush()
+	e.flushAttachment()
 	flushed := e.flushed
 	e.mu.Unlock()
 	e.moved()
@@ -316,7 +346,7 @@ func (e *Enforcer) Detach(ep model.Endpoint) {
 	defer e.mu.Unlock()
 	e.began = time.Now()
 	e.pods.detach(ep.Key)
-	e.flush()
+	e.flushAttachment()
 	e.addrs.detach(ep.Key, ep.Addresses)
 	signal(e.dirty)
 }
@@ -359,8 +389,8 @@ func (e *Enforcer) follow(ctx context.Context, backend Backend, retire func(cont
 		case <-e.wake:
 		}
 		e.mu.Lock()
-		deltas, synced, since := e.standing, e.synced, e.since
-		e.standing = nil
+		deltas, synced, since, urgent := e.standing, e.synced, e.since, e.urgent
+		e.standing, e.urgent = nil, urgent && len(e.gate.held) > 0
 		e.mu.Unlock()
 		if len(deltas) > 0 || synced && !begun {
 			// Rules that the kernel refuses are reported by the backend and tried again; flows are
@@ -372,7 +402,7 @@ func (e *Enforcer) follow(ctx context.Context, backend Backend, retire func(cont
 			} else if len(deltas) > 0 {
 				e.took(time.Since(since))
 			}
-			e.reconsider(deltas)
+			e.reconsider(deltas, urgent)
 		}
 		if synced && !begun {
 			begun = true
@@ -390,7 +420,7 @@ func (e *Enforcer) follow(ctx context.Context, backend Backend, retire func(cont
 }
 
 // reconsider has the flows judged anew that the deltas concern.
-func (e *Enforcer) reconsider(deltas []*policy.Delta) {
+func (e *Enforcer) reconsider(deltas []*policy.Delta, urgent bool) {
 	for _, d := range deltas {
 		concern, err := e.judge.Apply(d)
 		if err != nil {
@@ -398,7 +428,11 @@ func (e *Enforcer) reconsider(deltas []*policy.Delta) {
 			e.restart()
 			return
 		}
-		concern.Poke(e.cutter)
+		if urgent {
+			concern.Poke(e.cutter)
+		} else if concern.All || len(concern.Addrs) > 0 {
+			e.cutter.PokeLater(concern.Addrs...)
+		}
 	}
 }
 

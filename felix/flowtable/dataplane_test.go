@@ -44,6 +44,7 @@ func (*agent) SetTunnels([]model.Tunnel)                            {}
 func (*agent) HasPods() bool                                        { return true }
 func (*agent) Needs(bool, func(model.ServiceID) bool) bool          { return true }
 func (*agent) SetInterfaces(map[string][]netip.Addr)                {}
+func (*agent) SetEgress([]model.EgressHold)                         {}
 func (*agent) WorkloadsChanged()                                    {}
 func (*agent) SetHostRoutes([]netip.Addr)                           {}
 func (*agent) BestPeers(context.Context, netip.Prefix) []netip.Addr { return nil }

@@ -62,6 +62,7 @@ type settings struct {
 	enabled   bool
 	pattern   string
 	vxlanPort int
+	encrypted bool
 }
 
 // Offload reconciles the flowtable.
@@ -108,7 +109,7 @@ func (o *Offload) String() string { return "flowtable" }
 func (o *Offload) Set(f model.Felix) {
 	var s settings
 	if f.FlowOffload {
-		s = settings{enabled: true, pattern: f.FlowOffloadLinks, vxlanPort: f.VXLANPort}
+		s = settings{enabled: true, pattern: f.FlowOffloadLinks, vxlanPort: f.VXLANPort, encrypted: f.WireGuard.Enabled()}
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -177,7 +178,7 @@ func (o *Offload) reconcile(ctx context.Context, resync bool) error {
 		return nil
 	}
 	// The last known pods stay while the datastore is unreachable (I4).
-	if now, known := readPods(o.cfg.Policy); known && !reflect.DeepEqual(now, o.pods) {
+	if now, known := readPods(o.cfg.Policy, s.encrypted); known && !reflect.DeepEqual(now, o.pods) {
 		o.pods, o.synced = now, false
 	}
 	if o.linksChanged.Swap(false) || resync {

@@ -18,14 +18,16 @@ type pods struct {
 	limited   map[string]bool
 	// untracked is true if a host endpoint has doNotTrack policies. They apply to every packet, also to replies.
 	untracked bool
+	// encrypted is true if WireGuard is enabled. A flow keeps its cached route, and bypasses the rules that select the tunnel.
+	encrypted bool
 }
 
-func readPods(from Policy) (p *pods, known bool) {
+func readPods(from Policy, encrypted bool) (p *pods, known bool) {
 	limits, known := from.Limits()
 	if !known {
 		return nil, false
 	}
-	p = &pods{addresses: map[string][]netip.Addr{}, limited: map[string]bool{}}
+	p = &pods{addresses: map[string][]netip.Addr{}, limited: map[string]bool{}, encrypted: encrypted}
 	var hosts []policy.Endpoint
 	for _, ep := range from.Endpoints() {
 		if ep.ID.Kind == model.EndpointHost {
@@ -114,6 +116,10 @@ func exclusion(p *pods, name string, l link) string {
 		return "the pod has bandwidth, packet or connection limits"
 	case isPod(name) && l.qdisc != "":
 		return "the pod's interface has the qdisc " + l.qdisc
+	case strings.HasPrefix(name, model.EgressDevice):
+		return "an offloaded packet would bypass the rules of egress addresses"
+	case !isPod(name) && p.encrypted:
+		return "WireGuard is enabled, and an offloaded packet would bypass it"
 	case !isPod(name) && p.untracked:
 		return "a host endpoint has doNotTrack policies, which apply to every packet"
 	case l.bridgePort:

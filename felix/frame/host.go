@@ -164,7 +164,7 @@ func (f *Frame) failsafes(p *stage) []Rule {
 	if p.kind.Out() {
 		to, from = from, to
 	}
-	var out []Rule
+	out := when(f.Host.ExemptMark != 0, Rule{Marked: f.Host.ExemptMark, Do: p.failsafe, Comment: "tunnel or probe of egress addresses"})
 	add := func(ports []model.FailsafePort, reply bool) {
 		for _, x := range ports {
 			r := Rule{Protocols: []uint8{x.Protocol}, Do: p.failsafe, Comment: "failsafe port"}

@@ -9,13 +9,15 @@ import "github.com/causeway-net/causeway/internal/model"
 // to the host if toHost is Accept. The workload rules are appended, as in Calico, so that explicit drop rules of the
 // host's firewall still apply. If the filter table does not exist, it is not created.
 func Passthrough(family Family, prefix string, g model.EncapGuard, toHost model.EndpointToHostAction) TableState {
-	appended := func(chain string, match ...string) Hook {
-		return Hook{Chain: chain, Rule: Rule{Match: match, Action: Accept()}, Append: true}
-	}
 	s := &ruleset{dialect: dialect{family: family}, prefix: prefix, guard: g}
 	hooks := append(s.encapsulated(), appended("FORWARD", "-i", prefix+"+"), appended("FORWARD", "-o", prefix+"+"))
 	if toHost == model.EndpointToHostAccept {
 		hooks = append(hooks, appended("INPUT", "-i", prefix+"+"))
 	}
 	return TableState{IfUsed: true, Chains: []Chain{s.vxlan()}, Hooks: hooks}
+}
+
+// appended returns a rule at the end of a built-in chain that accepts the matching packets.
+func appended(chain string, match ...string) Hook {
+	return Hook{Chain: chain, Rule: Rule{Match: match, Action: Accept()}, Append: true}
 }

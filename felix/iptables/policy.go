@@ -99,6 +99,8 @@ type PolicyConfig struct {
 	// delta has the endpoint, or InSync. Other workloads' interfaces let nothing pass until then. Host
 	// endpoints stay as they are until InSync. Optional.
 	Known []string
+	// ExemptMark applies until a delta has model.HostPolicy.ExemptMark. Optional.
+	ExemptMark uint32
 }
 
 // NewPolicy makes a Policy and declares what holds before the first delta. Call it before
@@ -129,6 +131,7 @@ func NewPolicy(cfg PolicyConfig) (*Policy, error) {
 	first := policyStep{begin: true}
 	for _, r := range cfg.Rules {
 		f := &policyFamily{to: r, rules: newRuleset(dialect{r.family, cfg.Marks, cfg.NFLOG}, cfg.Workloads, cfg.Known), mangle: map[string]Chain{}}
+		f.rules.exemptMark = cfg.ExemptMark
 		if !r.declared(Raw) {
 			r.Set(Raw, ReversePath(cfg.Workloads))
 		}

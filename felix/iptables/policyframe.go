@@ -69,6 +69,7 @@ func (s *ruleset) base(e *edit, has frame.Features) {
 	if !has.Any && !has.Untracked {
 		hooks[Filter] = append(hooks[Filter], s.encapsulated()...)
 	}
+	hooks[Filter] = append(hooks[Filter], EgressHooks(s.exemptMark)...)
 	for _, t := range []Table{Filter, Raw, Mangle} {
 		s.put(e, t, "/frame", chains[t])
 		s.hooks[t], e.hooks[t] = hooks[t], hooks[t]

@@ -28,6 +28,7 @@ type ruleset struct {
 	// that were given another destination.
 	translated map[policy.ChainID]bool
 	guard      model.EncapGuard
+	exemptMark uint32 // see EgressHooks
 
 	fans policy.FanUse
 
@@ -138,7 +139,7 @@ func layerTable(l policy.Layer) Table {
 func (s *ruleset) apply(e *edit, d *policy.Delta) {
 	var hosts, names, sources bool
 	if d.Host != nil {
-		hosts, s.host = true, d.Host
+		hosts, s.host, s.exemptMark = true, d.Host, d.Host.ExemptMark
 	}
 	for _, c := range d.Chains {
 		name, t := s.policyChain(c.ID), layerTable(c.Layer)

@@ -49,6 +49,7 @@ func Saved(ctx context.Context, family Family, b Backend, t Table) (map[string]S
 }
 
 // savedText returns the output of iptables-save for one table, or nil if the backend or the table does not exist.
+// The empty Table selects all tables.
 func savedText(ctx context.Context, family Family, b Backend, t Table) ([]byte, error) {
 	p, err := find(ctx, family, b)
 	if err != nil {
@@ -56,7 +57,7 @@ func savedText(ctx context.Context, family Family, b Backend, t Table) ([]byte, 
 	}
 	if b == Legacy { // iptables-legacy-save would create a missing table
 		names, err := os.ReadFile("/proc/thread-self/net/" + map[Family]string{IPv4: "ip", IPv6: "ip6"}[family] + "_tables_names")
-		if err != nil || !slices.Contains(strings.Fields(string(names)), string(t)) {
+		if err != nil || len(names) == 0 || t != "" && !slices.Contains(strings.Fields(string(names)), string(t)) {
 			return nil, nil
 		}
 	}

@@ -71,7 +71,12 @@ func (s *ruleset) nat(families [2]model.OutgoingNAT) {
 		c.rules = append(c.rules, rule{text: translate(f, n.Address, "")})
 		chains = append(chains, c)
 	}
-	if _, exists := s.t.actual.chains[natChain]; len(chains) == 1 && !exists {
+	if s.masqueradeTunnels { // without random ports, so that packets that have the tunnel's address are not changed
+		for t := range model.Tunnel(model.Tunnels) {
+			root.rules = append(root.rules, rule{text: and("oifname", quoted(t.Device()), "fib saddr type local masquerade")})
+		}
+	}
+	if _, exists := s.t.actual.chains[natChain]; len(root.rules) == 0 && !exists {
 		chains = nil
 	}
 	s.put("/nat", chains)

@@ -51,6 +51,9 @@ type Config struct {
 	// kernel by other means, iptables: what those let pass passes here, too, until a delta has the
 	// endpoint, or InSync. Those rules are to stay until then. Optional.
 	Guarded []string
+	// MasqueradeTunnels gives the host's own packets the address of the tunnel that they enter, as Calico does. Calico
+	// nodes with a strict rp_filter drop them otherwise. Optional.
+	MasqueradeTunnels bool
 	// Kernel is where the table stands. Optional: a Host of the network namespace that Run is called in.
 	Kernel Kernel
 	// Healed is called when the table is again as it should be that somebody else had changed: what it
@@ -112,6 +115,7 @@ func New(cfg Config) (*Policy, error) {
 		log: cfg.Log.With("reconciler", "nftables"), kernel: cfg.Kernel, healed: cfg.Healed,
 		table: t, rules: newRuleset(dialect{cfg.Marks, cfg.NFLOG}, t, cfg.Workloads, cfg.Known, cfg.Guarded),
 	}
+	p.rules.masqueradeTunnels = cfg.MasqueradeTunnels
 	p.news.L = &p.mu
 	p.loop = (&reconcile.Loop{Name: "nftables", Log: cfg.Log, Apply: p.apply, Resync: cfg.Resync}).Init()
 	p.heal = &healer{every: time.Second, poke: p.loop.PokeResync}
@@ -279,6 +283,11 @@ const tries = 50
 // write brings the kernel from what stands there to what is wanted. An object that is
 // refused costs itself only: a chain drops, a member is left out, until it changes or the next resync.
 func (p *Policy) write(ctx context.Context) error {
+	defer func() { // after a failure the sets can change before the next write
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.table.removeStandIns()
+	}()
 	for {
 		more, err := p.writePlan(ctx)
 		if err != nil || !more {
@@ -298,9 +307,10 @@ func (p *Policy) writePlan(ctx context.Context) (more bool, err error) {
 		}
 		if err = p.transact(ctx, plan); err == nil {
 			p.mu.Lock()
+			more = plan.partial || len(plan.held) > 0 || len(p.table.standIns) > 0
 			p.table.stands(plan)
 			p.mu.Unlock()
-			return len(plan.held) > 0, nil
+			return more, nil
 		}
 		if ctx.Err() != nil {
 			return false, ctx.Err()

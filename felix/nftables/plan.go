@@ -13,6 +13,8 @@ import (
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
 
+const tableComment = "policy of Causeway; other rules belong elsewhere"
+
 // plan is one transaction, and what stands in the kernel once it has passed.
 type plan struct {
 	tx      *knftables.Transaction
@@ -23,6 +25,7 @@ type plan struct {
 	members []Member             // in their order
 	held    []object             // members left to the next plan; see hold
 	rebuilt bool
+	partial bool // only new sets are filled; see prefill
 }
 
 // edits reports whether nothing but members of sets and maps changes.
@@ -71,10 +74,16 @@ func (t *table) plan(tx *knftables.Transaction) *plan {
 		t.all()
 		p.do(object{}, tx.Add, &knftables.Table{})
 		p.do(object{}, tx.Delete, &knftables.Table{})
+	} else {
+		if !from.there {
+			t.all()
+		}
+		if t.addStandIns(); t.prefill(p) {
+			return p
+		}
 	}
 	if !from.there {
-		t.all()
-		p.do(object{}, tx.Add, &knftables.Table{Comment: knftables.PtrTo("policy of Causeway; other rules belong elsewhere")})
+		p.do(object{}, tx.Add, &knftables.Table{Comment: knftables.PtrTo(tableComment)})
 	} else {
 		from = t.deleteCostlySets(p, from)
 	}

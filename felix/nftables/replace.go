@@ -36,15 +36,20 @@ func (t *table) tooManyRemovals(name string) bool {
 	return removals > maxRemovals && removals*len(is.members) > maxRemovalCost
 }
 
-// deleteCostlySets starts the plan with the deletion of the sets that are replaced, and returns the state after it.
-// A packet that began with the old rules still finds all members of the old set.
-func (t *table) deleteCostlySets(p *plan, from State) State {
+// costlySets returns the sets that are replaced instead of edited, sorted.
+func (t *table) costlySets() []string {
 	if t.keep { // the previous agent's chains may use the sets
-		return from
+		return nil
 	}
 	due := slices.Concat(slices.Collect(maps.Keys(t.setsDue)), slices.Collect(maps.Keys(t.membersDue)))
 	slices.Sort(due)
-	sets := slices.DeleteFunc(slices.Compact(due), func(name string) bool { return !t.tooManyRemovals(name) })
+	return slices.DeleteFunc(slices.Compact(due), func(name string) bool { return !t.tooManyRemovals(name) })
+}
+
+// deleteCostlySets starts the plan with the deletion of the sets that are replaced, and returns the state after it.
+// A packet that began with the old rules still finds all members of the old set. The new rules use its stand-in.
+func (t *table) deleteCostlySets(p *plan, from State) State {
+	sets := t.costlySets()
 	if len(sets) == 0 {
 		return from
 	}

@@ -2,6 +2,7 @@ package nftables_test
 
 import (
 	"net/netip"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -35,6 +36,7 @@ func TestManyRemovals(t *testing.T) {
 	setFeed(2000, true)
 	r.InSync()
 	n.Settle()
+	requirePrefilled(t, r.to.took())
 	for _, step := range []struct {
 		count             int
 		outside, replaced bool
@@ -43,7 +45,9 @@ func TestManyRemovals(t *testing.T) {
 		r.to.took()
 		setFeed(step.count, step.outside)
 		n.Expect("after the change", "outside > pod0:80 "+step.verdict, "outside > pod0:81 no")
-		if replaced := strings.Contains(strings.Join(r.to.took(), ""), "delete set"); replaced != step.replaced {
+		transactions := r.to.took()
+		requirePrefilled(t, transactions)
+		if replaced := strings.Contains(strings.Join(transactions, ""), "delete set"); replaced != step.replaced {
 			t.Errorf("%d prefixes: the set was replaced: %t, want %t", step.count, replaced, step.replaced)
 		}
 	}
@@ -59,5 +63,19 @@ func TestManyRemovals(t *testing.T) {
 	n.Settle()
 	if want := table(n); got != want {
 		t.Errorf("after the replacement:\n%s\nwant\n%s", got, want)
+	}
+}
+
+var newPrefixSet = regexp.MustCompile(`add set inet causeway (\S+) .*flags interval`)
+
+// requirePrefilled fails if a transaction creates a set of prefixes, fills it, and refers to it in a rule.
+func requirePrefilled(t *testing.T, transactions []string) {
+	t.Helper()
+	for i, tx := range transactions {
+		for _, m := range newPrefixSet.FindAllStringSubmatch(tx, -1) {
+			if strings.Contains(tx, "add element inet causeway "+m[1]+" ") && strings.Contains(tx, "@"+m[1]+" ") {
+				t.Errorf("transaction %d of %d uses the set %s before it is filled", i+1, len(transactions), m[1])
+			}
+		}
 	}
 }

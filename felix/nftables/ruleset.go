@@ -47,6 +47,8 @@ type ruleset struct {
 	endpoints map[string]policy.Endpoint // by interface
 	unsayable map[string]error           // endpoints whose interface's name no rule can have
 
+	masqueradeTunnels bool // Config.MasqueradeTunnels
+
 	fans   policy.FanUse
 	groups map[string]map[string]bool            // what was last said of chains that are made together
 	sends  map[string]map[string]map[string]bool // interface → set → keys: what it may send from

@@ -24,6 +24,8 @@ type table struct {
 	refused    map[object]refusal
 	single     map[string]bool // sets that have a line for each member: one is refused, and which is not known
 
+	standIns []string // the sets whose copies the rules use; see addStandIns
+
 	first, number uint32 // transactions carry the numbers after first, up to number
 }
 
@@ -163,7 +165,7 @@ func (t *table) rulesOf(c *chain) []rule {
 		}
 		return []rule{{"counter drop", "the rules of this chain are refused"}}
 	}
-	return c.rules
+	return t.withStandIns(c.rules)
 }
 
 func (t *table) isRefused(o object) bool {
@@ -205,7 +207,11 @@ func (t *table) stands(p *plan) {
 			t.actual.sets[m.Set].members[m.Key] = m.Verdict
 		}
 	}
+	if p.partial {
+		return
+	}
 	t.settled()
+	t.removeStandIns()
 	for _, o := range p.held {
 		t.due(o.set, o.key)
 	}

@@ -23,8 +23,12 @@ func (f *Filter) useIPTables() {
 			f.Rules[i].Set(iptables.NAT, iptables.NATOutgoing(n))
 		}
 	}
+	f.mu.Lock()
+	exempt := f.exempt
+	f.mu.Unlock()
 	backend, err := iptables.NewPolicy(iptables.PolicyConfig{
 		Log: f.cfg.Log, Rules: f.Rules[:], Sets: f.Sets, SetOwner: policySets, Marks: f.cfg.Marks, Known: f.cfg.Known, NFLOG: f.cfg.NFLOG,
+		ExemptMark: exempt,
 	})
 	// No extra readiness check is needed, because Ready already checks iptables.
 	if f.use(setNAT, func() error { return nil }, err) {
@@ -47,14 +51,19 @@ func previousOfNFTables(ctx context.Context) bool {
 // useNFTables selects the nftables backend. One table holds policy, NAT and the encapsulation guard.
 func (f *Filter) useNFTables() {
 	var guarded []string
-	if ctx := context.Background(); len(f.cfg.Known) > 0 && iptables.Installed(ctx) {
+	guards, previous, retire := f.guardedByIPTables, previousOfNFTables, f.retireIPTables
+	if f.cfg.Calico {
+		guards, previous, retire = f.guardedByCalico, previousIsCalico, f.retireCalico
+	}
+	if len(f.cfg.Known) > 0 {
 		var err error
-		if guarded, err = f.Rules[0].Guards(ctx, f.cfg.Known); err != nil {
+		if guarded, err = guards(context.Background()); err != nil {
 			f.cfg.Log.Warn("running pods' packets are dropped until their policy is known", "error", err)
 		}
 	}
 	backend, err := nftables.New(nftables.Config{
 		Log: f.cfg.Log, Marks: f.cfg.Marks, Known: f.cfg.Known, Guarded: guarded, Resync: f.cfg.Resync, Healed: f.repaired, NFLOG: f.cfg.NFLOG,
+		MasqueradeTunnels: f.cfg.Calico,
 	})
 	if err != nil {
 		f.use(nil, nil, err)
@@ -64,8 +73,16 @@ func (f *Filter) useNFTables() {
 	f.use(backend.SetNAT, backend.Ready, nil)
 	// The start is not deferred. The table accepts the packets of pods that iptables still filters until it has their
 	// policy.
-	h := newHandover(nftablesPolicy{backend, f.setToHost}, previousOfNFTables, false)
-	f.cfg.Policy.Use(h, h.retire(backend.Written, f.retireIPTables))
+	h := newHandover(nftablesPolicy{backend, f.setToHost}, previous, false)
+	f.cfg.Policy.Use(h, h.retire(backend.Written, retire))
+}
+
+// guardedByIPTables returns the running pods' interfaces that a previous agent's iptables rules filter.
+func (f *Filter) guardedByIPTables(ctx context.Context) ([]string, error) {
+	if !iptables.Installed(ctx) {
+		return nil, nil
+	}
+	return f.Rules[0].Guards(ctx, f.cfg.Known)
 }
 
 // use records the backend's NAT setter and readiness check, and applies the current NAT configuration. A non-nil err
@@ -110,18 +127,11 @@ func (f *Filter) retireIPTables(ctx context.Context) error {
 	if err := f.waitForGuard(ctx); err != nil {
 		return err
 	}
-	f.mu.Lock()
-	if !f.retired {
-		for _, r := range f.Rules {
-			r.Set(iptables.Raw, iptables.TableState{IfThere: true})
-			r.Set(iptables.Mangle, iptables.TableState{IfThere: true})
-			r.Set(iptables.NAT, iptables.NATOutgoing(model.OutgoingNAT{}))
-		}
-		f.retired = true
-		f.setPassthrough()
-		close(f.retiring)
+	for _, r := range f.Rules {
+		r.Set(iptables.Raw, iptables.TableState{IfThere: true})
+		r.Set(iptables.NAT, iptables.NATOutgoing(model.OutgoingNAT{}))
 	}
-	f.mu.Unlock()
+	f.startPassthrough()
 	if f.passthrough() {
 		var errs []error
 		for _, r := range f.Rules {
@@ -140,6 +150,21 @@ func (f *Filter) retireIPTables(ctx context.Context) error {
 	f.Sets.InSync(policySets)
 	f.Sets.InSync(encapguard.Owner)
 	return nil
+}
+
+// startPassthrough starts the iptables Reconcilers, which replace the policy rules in the tables mangle and filter.
+func (f *Filter) startPassthrough() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.retired {
+		return
+	}
+	for _, r := range f.Rules {
+		r.Set(iptables.Mangle, iptables.TableState{IfThere: true})
+	}
+	f.retired = true
+	f.setPassthrough()
+	close(f.retiring)
 }
 
 // needsPassthrough reports whether iptables must be managed in addition to nftables. It returns false on a host without
@@ -164,7 +189,9 @@ func (f *Filter) needsPassthrough() bool {
 // setPassthrough makes the host's iptables firewall accept the traffic that nftables filters. The caller must hold mu.
 func (f *Filter) setPassthrough() {
 	for i, r := range f.Rules {
-		r.Set(iptables.Filter, iptables.Passthrough(r.Status().Family, iptables.Prefix, f.guards[i], f.toHost))
+		state := iptables.Passthrough(r.Status().Family, iptables.Prefix, f.guards[i], f.toHost)
+		state.Hooks = append(state.Hooks, iptables.EgressHooks(f.exempt)...)
+		r.Set(iptables.Filter, state)
 	}
 }
 

@@ -41,6 +41,9 @@ type Config struct {
 	NFLOG    bool          // report denied packets by NFLOG to felix/diag/denied
 	// StateDir is the directory of StateFile. If it is empty, kube-proxy's mode is not saved.
 	StateDir string
+	// Calico is set while the cluster is being taken over from Calico. It selects nftables, because only that backend can
+	// run beside Felix's rules.
+	Calico bool
 }
 
 // Filter is the node's packet filter. Its methods are safe for concurrent use. The caller must run its Tasks.
@@ -69,7 +72,8 @@ type Filter struct {
 	setNAT   func(v4, v6 model.OutgoingNAT) // nil until a backend is chosen
 	guards   [2]model.EncapGuard            // IPv4 and IPv6
 	toHost   model.EndpointToHostAction
-	retired  bool // nftables enforces policy, and the policy rules in iptables are withdrawn
+	exempt   uint32 // see SetExemptMark
+	retired  bool   // nftables enforces policy, and the policy rules in iptables are withdrawn
 }
 
 // New returns a Filter. A previous agent's rules remain unchanged until the first Set.
@@ -80,7 +84,9 @@ func New(cfg Config) (f *Filter, err error) {
 		if err != nil {
 			return nil, err
 		}
-		f.Rules[i].Set(iptables.Raw, iptables.ReversePath(iptables.Prefix))
+		if !cfg.Calico { // Felix's raw table must outlive its filter table; see retireCalico
+			f.Rules[i].Set(iptables.Raw, iptables.ReversePath(iptables.Prefix))
+		}
 	}
 	f.auto = &auto{log: cfg.Log, host: kernelHost{&f.Rules}}
 	if cfg.StateDir != "" {
@@ -114,7 +120,7 @@ func (f *Filter) Set(snap *model.Snapshot) {
 		return
 	default:
 	}
-	f.iptables, f.enabled = f.iptablesBackend(&snap.Felix), snap.Felix.NFTables
+	f.iptables, f.enabled = f.iptablesBackend(&snap.Felix), snap.Felix.NFTables || f.cfg.Calico
 	for _, r := range f.Rules {
 		r.Force(f.iptables)
 	}
@@ -157,6 +163,16 @@ func (f *Filter) SetGuard(v4, v6 model.EncapGuard) {
 	defer f.mu.Unlock()
 	f.guards = [2]model.EncapGuard{v4, v6}
 	if f.retired {
+		f.setPassthrough()
+	}
+}
+
+// SetExemptMark sets the mark of the packets of egress addresses that pass the host's iptables firewall, or 0. After its
+// start, the iptables backend gets the mark from the policy.
+func (f *Filter) SetExemptMark(mark uint32) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.exempt = mark; f.retired {
 		f.setPassthrough()
 	}
 }

@@ -61,7 +61,7 @@ func (f *Filter) Warnings() []string {
 			out = append(out, fmt.Sprintf("FelixConfiguration: iptablesBackend changed to %q: restart the agent to apply it; connections are not interrupted", cmp.Or(string(b), "auto")))
 		}
 		// A change to Auto may or may not change the backend. It is reported only if the mode was Enabled at the start.
-		if felix.NFTables && !f.nftables || felix.NFTablesDisabled && f.nftables || f.enabled && !felix.NFTables {
+		if !f.cfg.Calico && (felix.NFTables && !f.nftables || felix.NFTablesDisabled && f.nftables || f.enabled && !felix.NFTables) {
 			out = append(out, "FelixConfiguration: nftablesMode changed: restart the agent to apply it")
 		}
 	default:

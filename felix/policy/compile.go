@@ -27,6 +27,7 @@ func (e *Invalid) Error() string {
 type compiled struct {
 	tier             string
 	order            float64
+	sortKey          string
 	subject          *selector.Selector
 	holds            [2]bool // by Direction
 	rules            [2][]ruleForm
@@ -93,7 +94,7 @@ func (c *compiler) wrong(field, format string, args ...any) {
 func compile(p *model.Policy) (*compiled, error) {
 	c := &compiler{id: p.ID, parsed: p.Parsed, forward: p.ApplyOnForward}
 	out := &compiled{
-		tier: p.Tier, order: p.Order, holds: [2]bool{p.ForIngress, p.ForEgress}, forward: p.ApplyOnForward,
+		tier: p.Tier, order: p.Order, sortKey: p.SortKey, holds: [2]bool{p.ForIngress, p.ForEgress}, forward: p.ApplyOnForward,
 		needed: p.AssumeNeeded, staged: p.ID.Kind.Staged(), hostsToo: p.ID.Namespace == "" && !p.ID.Kind.PodsOnly(),
 	}
 	if p.Untracked {

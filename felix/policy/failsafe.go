@@ -27,3 +27,21 @@ func withBFD(ports []model.FailsafePort) []model.FailsafePort {
 	}
 	return out
 }
+
+// SetTunnelPorts adds UDP ports to the failsafe ports of both directions, and replaces those of the previous call.
+func (e *Engine) SetTunnelPorts(ports []uint16) {
+	e.tunnelPorts = nil
+	for _, port := range ports {
+		e.tunnelPorts = append(e.tunnelPorts, model.FailsafePort{Protocol: model.ProtocolUDP, Port: port})
+	}
+	if e.givenHost != nil {
+		e.SetHost(*e.givenHost)
+	}
+}
+
+// SetExemptMark sets model.HostPolicy.ExemptMark.
+func (e *Engine) SetExemptMark(mark uint32) {
+	if e.exemptMark = mark; e.givenHost != nil {
+		e.SetHost(*e.givenHost)
+	}
+}

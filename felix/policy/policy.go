@@ -41,14 +41,17 @@ type Engine struct {
 	parents                parents
 	peers, subjects, nodes *index
 
-	tiers     map[string]*tier
-	policies  map[model.PolicyID]*policy
-	endpoints map[model.PolicyEndpointID]*endpoint
-	netsets   map[model.NetworkSetID]*item
-	nodeItems map[string]*item
-	services  map[model.ServiceID]*service
-	host      model.HostPolicy
-	hostNew   bool
+	tiers       map[string]*tier
+	policies    map[model.PolicyID]*policy
+	endpoints   map[model.PolicyEndpointID]*endpoint
+	netsets     map[model.NetworkSetID]*item
+	nodeItems   map[string]*item
+	services    map[model.ServiceID]*service
+	host        model.HostPolicy
+	hostNew     bool
+	givenHost   *model.HostPolicy // the argument of SetHost
+	tunnelPorts []model.FailsafePort
+	exemptMark  uint32
 
 	byInterface map[string][]*endpoint // local ones, by ID; the first has the interface
 	shown       map[string]*Endpoint   // by interface, as the backend has it
@@ -328,7 +331,7 @@ func (e *Engine) release(name string) {
 
 // placedLike reports whether endpoints ask both in the same place.
 func (c *compiled) placedLike(o *compiled) bool {
-	return c.tier == o.tier && c.order == o.order && c.holds == o.holds && c.layer == o.layer && c.forward == o.forward &&
+	return c.tier == o.tier && c.order == o.order && c.sortKey == o.sortKey && c.holds == o.holds && c.layer == o.layer && c.forward == o.forward &&
 		c.staged == o.staged && c.hostsToo == o.hostsToo && c.verdicts == o.verdicts && c.subject.String() == o.subject.String()
 }
 
@@ -338,9 +341,12 @@ func (e *Engine) SetHost(h model.HostPolicy) {
 		e.log = &LogOptions{Prefix: e.log.Prefix, Limit: h.LogLimit, Burst: h.LogBurst}
 		e.renderAll = true
 	}
-	h.FailsafeIn, h.FailsafeOut = withBFD(h.FailsafeIn), withBFD(h.FailsafeOut)
+	given := h
+	e.givenHost = &given
+	h.FailsafeIn, h.FailsafeOut = append(withBFD(h.FailsafeIn), e.tunnelPorts...), append(withBFD(h.FailsafeOut), e.tunnelPorts...)
+	h.ExemptMark = e.exemptMark
 	if slices.Equal(h.FailsafeIn, e.host.FailsafeIn) && slices.Equal(h.FailsafeOut, e.host.FailsafeOut) && h.EndpointToHost == e.host.EndpointToHost &&
-		h.LogLimit == e.host.LogLimit && h.LogBurst == e.host.LogBurst {
+		h.LogLimit == e.host.LogLimit && h.LogBurst == e.host.LogBurst && h.ExemptMark == e.host.ExemptMark {
 		return
 	}
 	e.host, e.hostNew = h, true

@@ -212,5 +212,5 @@ func (e *Engine) comparePolicies(a, b *policy) int {
 	if a.now.tier != b.now.tier {
 		return cmp.Or(cmp.Compare(e.tiers[a.now.tier].Order, e.tiers[b.now.tier].Order), strings.Compare(a.now.tier, b.now.tier))
 	}
-	return cmp.Or(cmp.Compare(a.now.order, b.now.order), a.id.Compare(b.id))
+	return cmp.Or(cmp.Compare(a.now.order, b.now.order), strings.Compare(a.now.sortKey, b.now.sortKey), a.id.Compare(b.id))
 }

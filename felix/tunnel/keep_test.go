@@ -83,3 +83,26 @@ func TestPeerWithTwoAddresses(t *testing.T) {
 		}
 	}
 }
+
+// TestKeepPeers checks that an omitted peer keeps its FDB entry and neighbour until KeepPeers ends.
+func TestKeepPeers(t *testing.T) {
+	t.Parallel()
+	worlds(t, func(t *testing.T, w world) {
+		both, one := []model.TunnelDevice{deviceOf(model.TunnelVXLAN4, 1, 2, 3)}, []model.TunnelDevice{deviceOf(model.TunnelVXLAN4, 1, 2)}
+		d := w.devices(discard)
+		defer startIn(t, w, d)()
+		d.KeepPeers(true)
+		for _, devices := range [][]model.TunnelDevice{both, one} {
+			d.Set(devices)
+			if err := wait(t, d); err != nil {
+				t.Fatal(err)
+			}
+			want(t, w, both, "kept")
+		}
+		d.KeepPeers(false)
+		if err := wait(t, d); err != nil {
+			t.Fatal(err)
+		}
+		want(t, w, one, "removed")
+	})
+}

@@ -84,11 +84,14 @@ func (r *rtnetlink) link(name string) (*linkState, error) {
 
 func toLinkState(l netlink.Link) *linkState {
 	at := l.Attrs()
-	s := &linkState{index: at.Index, kind: l.Type(), alias: at.Alias, mtu: at.MTU, up: at.Flags&net.FlagUp != 0}
+	s := &linkState{index: at.Index, kind: l.Type(), alias: withoutAdoption(at.Alias), mtu: at.MTU, up: at.Flags&net.FlagUp != 0}
 	if len(at.HardwareAddr) == len(s.mac) {
 		s.mac = mac(at.HardwareAddr)
 	}
 	if v, ok := l.(*netlink.Vxlan); ok {
+		if at.Alias == adoptedAlias {
+			v = withoutCalicoSettings(v)
+		}
 		local, _ := netip.AddrFromSlice(v.SrcAddr)
 		s.vxlan = vxlan{vni: v.VxlanId, port: v.Port, local: local, odd: oddities(v)}
 	}
@@ -133,7 +136,7 @@ func (r *rtnetlink) addrs(index int) (map[netip.Prefix]string, error) {
 		}
 		out[netip.PrefixFrom(ip, bits)] = name
 	}
-	return out, nil
+	return out, r.labelAdopted(index, out)
 }
 
 func (r *rtnetlink) sysctl(name string) string {
@@ -176,7 +179,9 @@ func (r *rtnetlink) do(o *op) error {
 	case addrAdd:
 		return r.h.AddrAdd(at, toAddr(o))
 	case addrDel:
-		return r.h.AddrDel(at, toAddr(o))
+		addr := toAddr(o)
+		addr.Label = "" // an adopted address has none in the kernel
+		return r.h.AddrDel(at, addr)
 	case fdbSet, fdbDel, neighSet, neighDel:
 		return r.neigh(o)
 	}

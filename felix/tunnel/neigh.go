@@ -54,7 +54,8 @@ func parseNeigh(b []byte) (m neighMsg, ok bool) {
 
 // fdb is the entry that an FDB message tells of.
 func (m neighMsg) fdb() fdbEntry {
-	return fdbEntry{dst: m.dst, odd: m.odd || m.state != unix.NUD_PERMANENT || m.flags != unix.NTF_SELF}
+	// `bridge fdb add` also sets NUD_NOARP, which changes nothing. Replacing such an entry would lose packets.
+	return fdbEntry{dst: m.dst, odd: m.odd || m.state&^unix.NUD_NOARP != unix.NUD_PERMANENT || m.flags != unix.NTF_SELF}
 }
 
 // static is the entry that a message of a neighbour tells of; false: the kernel resolved it,

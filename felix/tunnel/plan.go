@@ -90,6 +90,9 @@ type op struct {
 	peer   string       // node whose entry it is, for errors
 }
 
+// removesPeer reports whether the op removes an entry that belongs to no wanted peer.
+func (o op) removesPeer() bool { return (o.verb == neighDel || o.verb == fdbDel) && o.peer == "" }
+
 // String is the op as a command line.
 func (o op) String() string {
 	dev := o.kind.Device()

@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,14 +44,15 @@ type Devices struct {
 
 	inbox inbox // of notifications
 
-	mu     sync.Mutex
-	want   [kinds]*target // nil: not wanted
-	keep   bool           // devices that are not wanted stay as they are
-	wanted int            // counts Set and Keep; 0: nothing was ever wanted, and nothing is touched
-	done   int            // the last of them that was carried out, or failed
-	err    error          // of the last round
-	status []Status
-	ended  reconcile.Cond // a round
+	mu        sync.Mutex
+	want      [kinds]*target // nil: not wanted
+	keep      bool           // devices that are not wanted stay as they are
+	keepPeers bool           // FDB entries and neighbours that are not wanted stay
+	wanted    int            // counts Set and Keep; 0: nothing was ever wanted, and nothing is touched
+	done      int            // the last of them that was carried out, or failed
+	err       error          // of the last round
+	status    []Status
+	ended     reconcile.Cond // a round
 
 	// What follows belongs to the goroutine in Run.
 	kernel   kernel
@@ -132,6 +134,18 @@ func (d *Devices) Keep(on bool) {
 	d.loop.Poke()
 }
 
+// KeepPeers sets whether the FDB entries and neighbours that Set omits stay, because routes of the previous agent may
+// still use them. It does not wait.
+func (d *Devices) KeepPeers(on bool) {
+	d.mu.Lock()
+	d.keepPeers = on
+	if d.wanted > 0 {
+		d.wanted++
+	}
+	d.mu.Unlock()
+	d.loop.Poke()
+}
+
 // Wait blocks until everything that was set before the call is in the kernel. Otherwise its
 // error says what is not, by device and peer; it is retried nevertheless. Only Run makes
 // it come true.
@@ -199,7 +213,7 @@ func (d *Devices) closeKernel() {
 // apply brings every device as near to what is wanted as it can.
 func (d *Devices) apply(ctx context.Context, resync bool) error {
 	d.mu.Lock()
-	want, keep, version := d.want, d.keep, d.wanted
+	want, keep, keepPeers, version := d.want, d.keep, d.keepPeers, d.wanted
 	d.mu.Unlock()
 	if version == 0 {
 		d.inbox.take(&d.devices) // the first round reads all there is
@@ -232,7 +246,7 @@ func (d *Devices) apply(ctx context.Context, resync bool) error {
 				}
 				continue
 			}
-			errs[k] = d.converge(ctx, dev)
+			errs[k] = d.converge(ctx, dev, keepPeers)
 		}
 	}
 	if ctx.Err() != nil {
@@ -275,7 +289,7 @@ func (dev *device) ours() bool {
 const rounds = 4
 
 // converge brings one device to what is wanted; every error names it.
-func (d *Devices) converge(ctx context.Context, dev *device) []error {
+func (d *Devices) converge(ctx context.Context, dev *device, keepPeers bool) []error {
 	name := dev.kind.Device()
 	var c counts
 	start := time.Now()
@@ -292,6 +306,9 @@ func (d *Devices) converge(ctx context.Context, dev *device) []error {
 		ops, why, err := plan(dev.kind, dev.want, &dev.got)
 		if err != nil {
 			return []error{err}
+		}
+		if keepPeers {
+			ops = slices.DeleteFunc(ops, op.removesPeer)
 		}
 		if why != "" {
 			d.log.Warn("recreating the tunnel device; its traffic is interrupted briefly", "device", name, "why", why)

@@ -120,10 +120,36 @@ func shape(log *slog.Logger, want map[string]model.Limits) error {
 		errs = append(errs, err)
 		delete(all, deviceOf(name))
 	}
-	for name, l := range all { // the remaining ifb devices belong to deleted pods
+	return errors.Join(append(errs, removeUnused(all, queues))...)
+}
+
+// removeUnused deletes the ifb devices in all to which no filter redirects. Calico's devices have the same prefix as
+// Causeway's. Deleting one that is in use would drop all packets of its pod.
+func removeUnused(all map[string]netlink.Link, queues []netlink.Qdisc) error {
+	unused, pods := map[int]netlink.Link{}, map[int]netlink.Link{}
+	for name, l := range all {
 		if strings.HasPrefix(name, devicePrefix) {
-			errs = append(errs, ignoreMissing(netlink.LinkDel(l), "remove "+name))
+			unused[l.Attrs().Index] = l
+		} else {
+			pods[l.Attrs().Index] = l
 		}
+	}
+	for _, q := range queues {
+		link := pods[q.Attrs().LinkIndex]
+		if len(unused) == 0 || link == nil || q.Attrs().Parent != netlink.HANDLE_INGRESS {
+			continue
+		}
+		filters, err := netlink.FilterList(link, q.Attrs().Handle)
+		if err := ignoreMissing(err, "list filters of "+link.Attrs().Name); err != nil {
+			return err
+		}
+		for _, f := range filters {
+			delete(unused, redirectTarget(f))
+		}
+	}
+	var errs []error
+	for _, l := range unused {
+		errs = append(errs, ignoreMissing(netlink.LinkDel(l), "remove "+l.Attrs().Name))
 	}
 	return errors.Join(errs...)
 }

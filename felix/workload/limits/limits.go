@@ -75,3 +75,9 @@ func Remove(ctx context.Context, log *slog.Logger) (bool, error) {
 	existed, terr := table.Remove(ctx)
 	return existed || len(devices) > 0, errors.Join(shape(log, nil), terr)
 }
+
+// RemoveCounts deletes the limits of packets and connections, and keeps those of bandwidth.
+func RemoveCounts(ctx context.Context) error {
+	_, err := table.Remove(ctx)
+	return err
+}

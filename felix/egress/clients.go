@@ -1,0 +1,67 @@
+package egress
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// clients are the sources for which this node translates.
+type clients struct {
+	remote, local map[netip.Prefix]*model.EgressClient
+	all           map[netip.Prefix]*model.EgressClient // a local pod hides an outdated remote one with its address
+	changed       map[netip.Prefix]bool                // since the last pass
+}
+
+func newClients() clients {
+	type bySource = map[netip.Prefix]*model.EgressClient
+	return clients{bySource{}, bySource{}, bySource{}, map[netip.Prefix]bool{}}
+}
+
+// setRemote replaces a client on another node. nil deletes it.
+func (c *clients) setRemote(source netip.Prefix, client *model.EgressClient) {
+	setOrDelete(c.remote, source, client)
+	c.merge(source)
+}
+
+// setLocal replaces the egress addresses that the pod with the address source uses on this node.
+func (c *clients) setLocal(source netip.Addr, self string, addrs []netip.Addr) {
+	key := hostPrefix(source)
+	switch old := c.local[key]; {
+	case old == nil && len(addrs) == 0, old != nil && slices.Equal(old.Addresses, addrs):
+		return
+	case len(addrs) == 0:
+		delete(c.local, key)
+	default:
+		c.local[key] = &model.EgressClient{Node: self, Addresses: addrs}
+	}
+	c.merge(key)
+}
+
+func (c *clients) merge(source netip.Prefix) {
+	setOrDelete(c.all, source, cmp.Or(c.local[source], c.remote[source]))
+	c.changed[source] = true
+}
+
+// ranges returns the sources of one family that are not single addresses, the longest first.
+func (c *clients) ranges(f family) (out []netip.Prefix) {
+	for source := range c.all {
+		if !source.IsSingleIP() && familyOf(source.Addr()) == f {
+			out = append(out, source)
+		}
+	}
+	slices.SortFunc(out, func(a, b netip.Prefix) int { return cmp.Or(b.Bits()-a.Bits(), a.Addr().Compare(b.Addr())) })
+	return out
+}
+
+// lookup returns the client with the longest source that contains addr, or nil.
+func (c *clients) lookup(addr netip.Addr) *model.EgressClient {
+	for bits := addr.BitLen(); bits >= 0; bits-- {
+		if client := c.all[netip.PrefixFrom(addr, bits).Masked()]; client != nil {
+			return client
+		}
+	}
+	return nil
+}

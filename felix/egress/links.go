@@ -1,0 +1,160 @@
+package egress
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// links are the links in the kernel.
+type links struct {
+	index map[string]int
+	mtu   int
+}
+
+// name returns the name of one of the links, or "".
+func (l links) name(index int) string {
+	for name, i := range l.index {
+		if i == index {
+			return name
+		}
+	}
+	return ""
+}
+
+// defaultMTU applies until the uplink's MTU is known.
+const defaultMTU = minMTU
+
+// linkAddress is the address of each link. With any rp_filter, Linux drops the packets of a link without an IPv4 address
+// unless their sources are routed to it. A loopback address adds no way to reach the node.
+var linkAddress = netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4(127, 72, 0, 1), Mask: net.CIDRMask(32, 32)}, Scope: unix.RT_SCOPE_HOST}
+
+// ensureLinks creates and configures the links. mtu 0 keeps their MTU. The result has the links that work, also after
+// an error.
+//
+// The VXLAN device is in external mode: each route has its outer header, so the device needs no entry for each node.
+func ensureLinks(procSys string, port, mtu int) (links, error) {
+	out := links{index: map[string]int{}, mtu: cmp.Or(mtu, defaultMTU)}
+	var errs []error
+	for _, want := range []netlink.Link{
+		&netlink.Veth{LinkAttrs: linkAttrs(linkLoopOut, out.mtu), PeerName: linkLoopIn},
+		&netlink.Veth{LinkAttrs: linkAttrs(linkLoopIn, out.mtu), PeerName: linkLoopOut},
+		&netlink.Vxlan{LinkAttrs: linkAttrs(linkTunnel, out.mtu), FlowBased: true, Port: port},
+	} {
+		name := want.Attrs().Name
+		l, err := ensureLink(want)
+		if err == nil {
+			out.mtu = cmp.Or(mtu, l.Attrs().MTU)
+			err = configureLink(procSys, l, out.mtu)
+		}
+		if errors.Is(err, unix.EADDRINUSE) || errors.Is(err, unix.EEXIST) {
+			err = fmt.Errorf("%w; if another program uses UDP port %d, change egressIPVXLANPort", err, port)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("link %s: %w", name, err))
+		} else {
+			out.index[name] = l.Attrs().Index
+		}
+	}
+	return out, errors.Join(errs...)
+}
+
+func linkAttrs(name string, mtu int) netlink.LinkAttrs {
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name, attrs.MTU = name, mtu
+	return attrs
+}
+
+// ensureLink returns the link of that name. It replaces one of another type or port.
+func ensureLink(want netlink.Link) (netlink.Link, error) {
+	l, err := netlink.LinkByName(want.Attrs().Name)
+	switch {
+	case errors.As(err, &netlink.LinkNotFoundError{}):
+	case err != nil || fits(l, want):
+		return l, err
+	default:
+		if err := netlink.LinkDel(l); err != nil {
+			return nil, err
+		}
+	}
+	if err := netlink.LinkAdd(want); err != nil {
+		return nil, err
+	}
+	return netlink.LinkByName(want.Attrs().Name)
+}
+
+func fits(have, want netlink.Link) bool {
+	if v, ok := have.(*netlink.Vxlan); ok {
+		w, ok := want.(*netlink.Vxlan)
+		return ok && v.FlowBased && v.Port == w.Port
+	}
+	return have.Type() == want.Type()
+}
+
+func configureLink(procSys string, l netlink.Link, mtu int) error {
+	if l.Attrs().MTU != mtu {
+		if err := netlink.LinkSetMTU(l, mtu); err != nil {
+			return fmt.Errorf("set the MTU %d: %w", mtu, err)
+		}
+	}
+	// The sources of the packets are routed elsewhere. The kernel applies the higher value of "all" and the link, and 2
+	// is the loose check.
+	reversePath := "2"
+	if readSysctl(procSys, "ipv4/conf/all/rp_filter") == "0" {
+		reversePath = "0"
+	}
+	v4, v6 := "ipv4/conf/"+l.Attrs().Name, "ipv6/conf/"+l.Attrs().Name
+	settings := [][2]string{{v4 + "/forwarding", "1"}, {v4 + "/rp_filter", reversePath}}
+	if hasIPv6(procSys) { // the link has no IPv6 address, and so sends nothing of its own
+		settings = append(settings, [][2]string{
+			{v6 + "/addr_gen_mode", "1"}, {v6 + "/accept_ra", "0"}, {v6 + "/disable_ipv6", "0"},
+			{v6 + "/drop_unicast_in_l2_multicast", "0"}, // see returnMAC
+		}...)
+	}
+	for _, s := range settings {
+		if err := writeSysctl(procSys, s[0], s[1]); err != nil {
+			return err
+		}
+	}
+	addr := linkAddress
+	if err := netlink.AddrAdd(l, &addr); err != nil && !errors.Is(err, unix.EEXIST) {
+		return fmt.Errorf("add the address %s: %w", addr.IP, err)
+	}
+	if l.Attrs().Flags&net.FlagUp != 0 {
+		return nil
+	}
+	return netlink.LinkSetUp(l)
+}
+
+// relaxConntrack lets a holder continue the TCP connections of another holder. It picks them up in the middle, and its
+// entries from an earlier time as the active holder have outdated sequence numbers.
+func relaxConntrack(procSys string) error {
+	err := writeSysctl(procSys, "netfilter/nf_conntrack_tcp_ignore_invalid_rst", "1")
+	if errors.Is(err, fs.ErrNotExist) { // before Linux 5.14
+		err = nil
+	}
+	return errors.Join(err, writeSysctl(procSys, "netfilter/nf_conntrack_tcp_loose", "1"), writeSysctl(procSys, "netfilter/nf_conntrack_tcp_be_liberal", "1"))
+}
+
+func hasIPv6(procSys string) bool { return readSysctl(procSys, "ipv6/conf/all/forwarding") != "" }
+
+// readSysctl returns a value below net, or "".
+func readSysctl(procSys, name string) string {
+	value, _ := os.ReadFile(filepath.Join(procSys, "net", name))
+	return strings.TrimSpace(string(value))
+}
+
+func writeSysctl(procSys, name, value string) error {
+	if readSysctl(procSys, name) == value {
+		return nil
+	}
+	return describe(os.WriteFile(filepath.Join(procSys, "net", name), []byte(value), 0o644), nil, "set a sysctl to %s", value)
+}

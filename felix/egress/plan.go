@@ -1,0 +1,166 @@
+package egress
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// planner turns the input into the objects of one family. It does no I/O.
+type planner struct {
+	*view
+	dialect
+	slots slots
+}
+
+// held returns the addresses for which this node translates.
+func (p *planner) held() (out []netip.Addr) {
+	for _, h := range p.holds {
+		if p.slots.get(h.Addr) != 0 {
+			out = append(out, h.Addr)
+		}
+	}
+	return out
+}
+
+// base returns the objects that depend on the snapshot alone.
+func (p *planner) base(mtu int) []object {
+	held := p.held()
+	out := append(p.fixedChains(p.view, mtu), table{}, p.natChain(held, p.slots.of))
+	for s := range setTypes {
+		out = append(out, s)
+	}
+	for a := range p.nodes {
+		out = append(out, element{set: setNodes, member: a.String()})
+	}
+	for _, a := range held {
+		c := p.holdChain(p.slots.of[a], a, p.addr)
+		out = append(out, c, element{mapInbound, a.String(), "goto " + c.name}, element{set: setHeld, member: a.String()})
+	}
+	if len(held) > 0 {
+		out = slices.Concat(out, p.slotObjects(slotReturn, returnMAC), p.slotObjects(slotDiscard, returnMAC))
+		out = append(out, p.routeTo(p.self, slotDiscard, p.family.everything())...)
+	}
+	return out
+}
+
+// slotObjects returns the routing rule and the neighbour entries of a slot.
+func (p *planner) slotObjects(s slot, mac string) []object {
+	gateway := s.gateway(p.family)
+	return []object{rule{s, p.config.RulePriority}, neighbour{linkTunnel, gateway, mac}, neighbour{linkLoopOut, gateway, mac}}
+}
+
+// routeTo returns the route of a prefix to a node, or nothing if no tunnel can reach the node.
+func (p *planner) routeTo(node string, s slot, to netip.Prefix) []object {
+	t, ok := p.tunnels[node]
+	if !ok {
+		return nil
+	}
+	r := route{slot: s, to: to, device: linkLoopOut, gateway: s.gateway(p.family)}
+	if node != p.self {
+		r.device, r.local, r.remote, r.vni = linkTunnel, t.local, t.remote, p.config.VNI
+	}
+	return []object{r}
+}
+
+// pod returns the objects of a local pod: one element for a steered pod, beside the chains that it shares.
+func (p *planner) pod(x *pod) (out []object) {
+	if x.known && len(x.rules) == 0 && x.HostInterface != "" {
+		out = []object{element{set: setOpen, member: strconv.Quote(x.HostInterface)}}
+	}
+	i := slices.IndexFunc(x.Addresses, func(a netip.Addr) bool { return familyOf(a) == p.family })
+	verdict := "accept"
+	switch rules := rulesOf(x.rules, p.family); {
+	case i < 0:
+		return out
+	case !x.known && x.restored: // the previous agent's element stays; without one the pod is unknown, too
+		return nil
+	case !x.known:
+		verdict = "goto unknown-pod"
+	case len(rules) > 0:
+		out = p.selectionChains(rules)
+		verdict = "jump " + out[0].(chain).name // a flushed chain returns, and the pod is then unknown
+	}
+	return append(out, element{mapPods, x.Addresses[i].String(), verdict})
+}
+
+// selectionChains returns the chain of a pod's rules, followed by the chains to which it leads.
+func (p *planner) selectionChains(rules []model.EgressRule) []object {
+	var targets []object
+	lines := []string{"jump internal"}
+	for _, r := range rules {
+		verdict := "goto drop-blocked"
+		switch {
+		case r.Blocked != "":
+		case !r.Via.IsValid():
+			verdict = "accept"
+		case familyOf(r.Via) == p.family && p.slots.get(r.Via) != 0:
+			c := p.viaChain(p.slots.of[r.Via], r.Via)
+			targets, verdict = append(targets, c), "goto "+c.name
+		}
+		lines = append(lines, within("daddr", r.To)+verdict)
+	}
+	return append([]object{p.sharedChain("pod", append(lines, "accept"))}, targets...)
+}
+
+// clientChains returns the chain that admits a client to its addresses, followed by the chains to which it leads.
+func (p *planner) clientChains(c *model.EgressClient) []object {
+	var targets []object
+	var lines []string
+	for _, a := range c.Addresses {
+		if familyOf(a) == p.family && p.slots.get(a) != 0 {
+			request := p.requestChain(p.slots.of[a], a)
+			targets, lines = append(targets, request), append(lines, fmt.Sprintf("ether daddr %s goto %s", requestMAC(a), request.name))
+		}
+	}
+	return append([]object{p.sharedChain("client", append(lines, "goto drop-not-client"))}, targets...)
+}
+
+// client returns the objects of a client with one address: an element and a route, beside the chains that it shares.
+func (p *planner) client(source netip.Prefix, c *model.EgressClient) []object {
+	out := p.clientChains(c)
+	out = append(out, element{mapClients, source.Addr().String(), "goto " + out[0].(chain).name})
+	return append(out, p.routeTo(c.Node, slotReturn, source)...)
+}
+
+// clientRanges returns the objects of the clients that are ranges. sources has the longest first.
+func (p *planner) clientRanges(sources []netip.Prefix, clients map[netip.Prefix]*model.EgressClient) (out []object) {
+	var lines []string
+	for _, source := range sources {
+		chains := p.clientChains(clients[source])
+		lines = append(lines, within("saddr", source)+"goto "+chains[0].(chain).name)
+		out = slices.Concat(out, chains, p.routeTo(clients[source].Node, slotReturn, source))
+	}
+	return append(out, p.chain(chainRanges, "", append(lines, "goto drop-not-client")...))
+}
+
+// steering returns the objects that lead the packets for an address to the holder via. Without a route the rules drop them.
+func (p *planner) steering(a netip.Addr, via string) []object {
+	s := p.slots.of[a]
+	out := append(p.slotObjects(s, requestMAC(a)), p.routeTo(via, s, p.family.everything())...)
+	// With src_valid_mark, the reverse path check of a pod's packet looks up its source in this table.
+	for _, pool := range p.pools {
+		if pool.Bits() > 0 {
+			out = append(out, route{slot: s, to: pool})
+		}
+	}
+	return out
+}
+
+// relay returns the objects that pass the packets for a held address without a connection to another holder.
+func (p *planner) relay(a netip.Addr, to string) []object {
+	out := p.routeTo(to, slotReturn, hostPrefix(a))
+	if len(out) == 0 {
+		return nil
+	}
+	return append(out, element{set: setRelayed, member: a.String()})
+}
+
+// sameTunnels reports whether the routes to all nodes are the same in both views.
+func sameTunnels(a, b *view) bool {
+	return a.config.VNI == b.config.VNI && maps.Equal(a.tunnels, b.tunnels)
+}

@@ -1,0 +1,221 @@
+package egress
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// The sets and maps.
+const (
+	mapPods    set = "pods"    // a local pod's address: its chain, or accept
+	setOpen    set = "open"    // the links of the local pods that select no gateway, which may use further sources
+	mapClients set = "clients" // a client's address: the chain with its egress addresses
+	mapInbound set = "inbound" // a held address: its chain
+	setHeld    set = "held"
+	setRelayed set = "relayed" // the held addresses that have another holder
+	setNodes   set = "nodes"
+)
+
+// setTypes has the type of each set. $addr is the family's address type.
+var setTypes = map[set]string{
+	mapPods: "$addr : verdict", mapClients: "$addr : verdict", mapInbound: "$addr : verdict",
+	setOpen: "ifname", setHeld: "$addr", setRelayed: "$addr", setNodes: "$addr",
+}
+
+// dropReasons name the chains that count and drop packets, after the prefix "drop-".
+var dropReasons = []string{
+	"blocked",       // the pod's rule for the destination has no usable gateway
+	"unknown-pod",   // the pod's selection is unknown, or a steered pod sends from another address
+	"no-route",      // the packet does not enter the tunnel: no holder is reachable, or a route is missing
+	"wrong-source",  // the connection is older than the pod's selection, or the holder has not translated it
+	"invalid",       // conntrack does not track the packet, so NAT would not apply
+	"not-client",    // the source may not use the egress address
+	"not-node",      // a tunnel packet that no node has sent
+	"no-connection", // a packet for an egress address or from a holder that belongs to no connection
+}
+
+const chainRanges = "client-ranges"
+
+// dialect writes the rules of one family. It replaces the words that begin with $.
+type dialect struct{ *strings.Replacer }
+
+func newDialect(f family) dialect {
+	probe := fmt.Sprintf(" @th,32,16 %#x @th,64,32 %#x", probeID, probeMagic)
+	return dialect{strings.NewReplacer(
+		"$ip", pick(f, "ip", "ip6"), "$addr", pick(f, "ipv4_addr", "ipv6_addr"), "$ttl", pick(f, "ip ttl", "ip6 hoplimit"),
+		"$loopback", pick(f, "127.0.0.1", "::1"),
+		"$probe", pick(f, "icmp type 8", "icmpv6 type 128")+probe, "$reply", pick(f, "icmp type 0", "icmpv6 type 129")+probe,
+		"$pod", `"`+model.WorkloadPrefix+`*"`, "$tunnel", `"`+model.EgressDevice+`*"`, "$return", returnMAC,
+		"$own", fmt.Sprintf("%#x", markOwn), "$slots", fmt.Sprintf("%#x", uint32(markSlots)), "$clear", fmt.Sprintf("%#x", model.WireGuardMark),
+	)}
+}
+
+// chain returns a chain of the rules that are not empty.
+func (d dialect) chain(name, hook string, rules ...string) chain {
+	var out []string
+	for _, r := range rules {
+		if r != "" {
+			out = append(out, d.Replace(r))
+		}
+	}
+	return newChain(name, hook, out)
+}
+
+func when(on bool, format string, args ...any) string {
+	if !on {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+// list returns values as an anonymous set.
+func list[T fmt.Stringer](values []T) string {
+	texts := make([]string, len(values))
+	for i, v := range values {
+		texts[i] = v.String()
+	}
+	return "{ " + strings.Join(texts, ", ") + " }"
+}
+
+// within returns the match of an address field with a prefix, followed by a space.
+func within(field string, p netip.Prefix) string { return when(p.Bits() > 0, "$ip %s %s ", field, p) }
+
+// setSlot returns the statement that sets the slot in the packet's mark. It also keeps the packet out of WireGuard's
+// routing table: the tunnel's outer packet is encrypted instead.
+func setSlot(s slot) string {
+	return fmt.Sprintf("meta mark set meta mark and %#x or %#x", ^uint32(markSlots), s.mark()|model.WireGuardMark)
+}
+
+// fixedChains returns the chains that depend on no pod and no egress address. mtu is that of the tunnel.
+func (d dialect) fixedChains(v *view, mtu int) []object {
+	port := fmt.Sprintf("meta l4proto 17 th dport %d", v.config.Port)
+	relayed := slotReturn.mark() | markOwn
+	out := []object{
+		// Priority -310 precedes conntrack and the untracked policies.
+		d.chain("prerouting-raw", "filter hook prerouting priority -310",
+			"iifname $pod accept",
+			"iifname $tunnel goto from-tunnel",
+			"$ip daddr vmap @inbound",
+			when(len(v.endpoints) > 0, "%s @th,96,24 %#x $ip daddr %s $ip saddr @nodes goto own", port, v.config.VNI, list(v.endpoints)),
+			"$reply $ip saddr @nodes goto own",
+		),
+		d.chain("own", "", "meta mark set meta mark or $own notrack"),
+		d.chain("from-tunnel", "",
+			"meta mark set 0 meta pkttype set host",
+			"ether daddr != $return goto from-client",
+			"$ip saddr @held drop", // see slotDiscard
+			"$ip daddr vmap @inbound",
+		),
+		d.chain("from-client", "", "$ip saddr vmap @clients", "goto "+chainRanges),
+
+		// Priority -90 follows DNAT, also the reversal of the holder's SNAT, and precedes routing.
+		d.chain("prerouting", "filter hook prerouting priority -90",
+			"iifname $pod goto from-pod",
+			"$ip daddr @held goto unclaimed",
+			"ct direction reply ct reply $ip daddr @held "+setSlot(slotReturn)+" accept",
+			"iifname != $tunnel accept",
+			"ct state invalid,untracked goto drop-invalid",
+			"ether daddr != $return accept",
+			"ct direction reply ct mark & $slots != 0 accept",
+			"goto drop-no-connection",
+		),
+		d.chain("from-pod", "", "$ip saddr vmap @pods", "iifname @open accept", "goto unknown-pod"),
+		d.chain("unknown-pod", "", "jump internal", "goto drop-unknown-pod"),
+		d.chain("internal", "",
+			"ct direction reply accept",
+			"$ip daddr "+list(v.internal)+" accept",
+			"$ip daddr @nodes accept",
+			"fib daddr type local accept",
+		),
+		// The connection may be on another holder. A copy goes there, because forwarding the packet itself would create a
+		// conntrack entry, which would take the connection's port when its client arrives here.
+		d.chain("unclaimed", "",
+			"ct direction reply accept", // a connection from the address has come back into the cluster, e.g. to a NodePort
+			"iifname $tunnel goto drop-no-connection",
+			"tcp flags & 0x12 == 0x2 goto drop-no-connection",
+			when(len(v.holds) > 0, "$ip daddr @relayed meta mark set %#x dup to $loopback drop", relayed),
+			"goto drop-no-connection",
+		),
+		d.chain("input", "filter hook input priority -10",
+			"iifname $tunnel goto drop-not-client",
+			port+" meta mark & $own == 0 goto drop-not-node",
+		),
+
+		d.chain("output-raw", "filter hook output priority -310",
+			"meta mark & $own != 0 notrack accept",
+			"$reply $ip daddr @held drop", // the reply to this node's own probe
+			"$reply $ip daddr @nodes goto own",
+		),
+		d.chain("output", "route hook output priority -90",
+			// The kernel routes the relayed copy again, because its mark changes.
+			fmt.Sprintf("meta mark & %#x == %#x meta mark set meta mark or $clear", uint32(markSlots|markOwn), relayed),
+			"meta mark & $own != 0 accept",
+			"$ip saddr vmap @pods", // IPVS forwards through this hook
+		),
+
+		// Priority 90 precedes SNAT, which would give a pod's packet the source of a node.
+		d.chain("postrouting-guard", "filter hook postrouting priority 90", port+" $ip daddr @nodes $ip saddr != @nodes goto drop-not-node"),
+		// Priority 200 follows SNAT.
+		d.chain("postrouting", "filter hook postrouting priority 200",
+			"oifname $tunnel goto to-tunnel",
+			"oifname $pod accept",
+			"meta mark & $slots != 0 goto drop-no-route",
+			"meta mark & $own != 0 accept", // an outer packet has the tunnel as its input link
+			"ct mark & $slots != 0 ct direction original goto drop-wrong-source",
+			"iifname $tunnel $ip saddr != @held goto drop-wrong-source",
+		),
+		d.chain("to-tunnel", "",
+			"meta mark & $slots == 0 drop",
+			"ct status snat ct mark & $slots != 0 fib saddr type local goto drop-wrong-source",
+			fmt.Sprintf("tcp flags 0x2 tcp option maxseg size set %d", mtu-pick(v.family, 40, 60)),
+			"meta mark set $own", // the outer packet inherits the mark
+		),
+	}
+	for _, reason := range dropReasons {
+		out = append(out, d.chain("drop-"+reason, "", "counter drop"))
+	}
+	return out
+}
+
+// natChain returns the chain that translates to the held addresses. The kernel keeps the source port unless it is taken.
+// Priority 90 precedes natOutgoing and kube-proxy, and the first NAT of a connection is its only one.
+func (d dialect) natChain(held []netip.Addr, of map[netip.Addr]slot) chain {
+	rules := []string{"oifname $tunnel ct mark & $slots != 0 snat $ip to $ip saddr", "iifname != $tunnel accept"}
+	for _, a := range held {
+		rules = append(rules, fmt.Sprintf("ct zone %d snat $ip to %s", of[a].table(), a))
+	}
+	return d.chain("nat", "nat hook postrouting priority 90", rules...)
+}
+
+func (d dialect) viaChain(s slot, a netip.Addr) chain {
+	return d.chain(addressChain(roleVia, s, a), "",
+		"ct state invalid,untracked goto drop-invalid",
+		fmt.Sprintf("ct mark set ct mark and %#x or %#x %s accept", ^uint32(markSlots), s.mark(), setSlot(s)),
+	)
+}
+
+func (d dialect) requestChain(s slot, a netip.Addr) chain {
+	return d.chain(addressChain(roleRequest, s, a), "",
+		fmt.Sprintf("$ttl %d %s", refreshTTL, setSlot(slotDiscard)),
+		fmt.Sprintf("ct zone set %d accept", s.table()),
+	)
+}
+
+// holdChain delivers a probe to the node's own address, so that the kernel replies from that. The node's own probe gets
+// another source, because the kernel drops a packet from a local address.
+func (d dialect) holdChain(s slot, a, node netip.Addr) chain {
+	deliver := fmt.Sprintf("$ip daddr set %s meta mark set meta mark or $clear goto own", node)
+	return d.chain(addressChain(roleHold, s, a), "",
+		fmt.Sprintf("$probe $ip saddr %s $ip saddr set %s %s", node, a, deliver),
+		"$probe $ip saddr @nodes "+deliver,
+		fmt.Sprintf("ct zone set %d", s.table()),
+	)
+}
+
+// sharedChain returns a chain that is named after its rules, so that pods or clients with equal rules share it.
+func (d dialect) sharedChain(prefix string, rules []string) chain {
+	return d.chain(prefix+"-"+digest(strings.Join(rules, "\n")), "", rules...)
+}

@@ -1,0 +1,261 @@
+package egress
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// stack is the state of one IP family. It belongs to the loop.
+type stack struct {
+	planner
+	family family
+	ledger *ledger
+	prober *prober
+
+	current   bool // the ledger has the kernel's objects
+	planned   basis
+	unswept   bool                   // running pods may have connections that contradict the plan
+	outcomes  map[netip.Addr]outcome // of the addresses that this node uses or holds, as planned
+	moves     map[netip.Addr]uint64  // outcome.moves, when the connections were last refreshed
+	handovers map[netip.Addr]uint64  // outcome.handovers, when the zone was last emptied
+}
+
+// basis is what a plan depends on, beside the view and the single pods and clients.
+type basis struct {
+	mtu                                     int
+	addressesKnown, podsKnown, clientsKnown bool
+}
+
+// The parts of the ledger, beside those of pods and clients.
+type part int
+
+const (
+	partBase part = iota
+	partRanges
+	partAddresses
+)
+
+func newStack(f family, self string, changed func()) *stack {
+	return &stack{
+		planner: planner{dialect: newDialect(f)}, family: f, ledger: newLedger(), prober: newProber(f, self, changed),
+		moves: map[netip.Addr]uint64{}, handovers: map[netip.Addr]uint64{},
+	}
+}
+
+// read updates the ledger from the kernel. The first call restores the previous agent's slots.
+func (s *stack) read(l links) error {
+	s.current = false
+	objects, tableErr := readTable(s.family)
+	routing, routingErr := readRouting(s.family, l)
+	if err := errors.Join(tableErr, routingErr); err != nil {
+		return err
+	}
+	if s.ledger.have == nil {
+		for _, o := range objects {
+			if c, ok := o.(chain); ok {
+				if n, addr, ok := parseAddressChain(c.name); ok && familyOf(addr) == s.family {
+					s.slots.assign(addr, n)
+				}
+			}
+		}
+	}
+	s.ledger.observe(append(objects, routing...))
+	s.current = true
+	return nil
+}
+
+// plan updates the desired objects from the input. After a read of the kernel, reread is set. plan does no I/O.
+func (s *stack) plan(in *input, v *view, now basis, reread bool) {
+	everything := s.view == nil || reread && s.slots.exhausted
+	allClients := everything || v != s.view && !sameTunnels(s.view, v)
+	allPods := everything || now.podsKnown != s.planned.podsKnown || reread && !now.podsKnown
+	s.unswept = s.unswept || now.podsKnown && !s.planned.podsKnown
+	changed := everything || reread || v != s.view || now != s.planned
+	s.view, s.planned, s.slots.exhausted = v, now, s.slots.exhausted && !everything
+	if now.addressesKnown && now.podsKnown && !in.recovering && (now.clientsKnown || len(v.holds) == 0) {
+		s.ledger.disinherit()
+	}
+	if changed {
+		s.ledger.set(partBase, s.preferInherited(s.base(now.mtu), !now.addressesKnown))
+	}
+	s.planPods(in, allPods)
+	if s.planClients(in, allClients) || changed {
+		s.ledger.set(partRanges, s.preferInherited(s.clientRanges(in.clients.ranges(s.family), in.clients.all), !now.clientsKnown))
+	}
+	s.planAddresses()
+}
+
+// preferInherited omits, if the input is incomplete, the chains of which the previous agent has left an intact version.
+func (s *stack) preferInherited(objects []object, incomplete bool) []object {
+	return slices.DeleteFunc(objects, func(o object) bool {
+		old, ok := s.ledger.have[o.key()].(chain)
+		return incomplete && ok && old.digest != "" && s.ledger.keeps(o.key())
+	})
+}
+
+func (s *stack) planPods(in *input, all bool) {
+	for key := range changedKeys(in.changedPods, in.pods, all) {
+		var objects []object
+		if p := in.pods[key]; p != nil && !(in.provisional(p) && s.inheritsElement(p)) {
+			objects = s.pod(p)
+		}
+		s.ledger.set(key, objects)
+	}
+}
+
+// inheritsElement reports whether the kernel has the previous agent's element for a pod.
+func (s *stack) inheritsElement(p *pod) bool {
+	return slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return s.ledger.keeps(element{set: mapPods, member: a.String()}.key()) })
+}
+
+// planClients plans the clients with one address, and reports whether a range has changed.
+func (s *stack) planClients(in *input, all bool) (ranges bool) {
+	for source := range changedKeys(in.clients.changed, in.clients.all, all) {
+		switch c := in.clients.all[source]; {
+		case familyOf(source.Addr()) != s.family:
+		case !source.IsSingleIP():
+			ranges = true
+		case c == nil:
+			s.ledger.set(source, nil)
+		default:
+			s.ledger.set(source, s.client(source, c))
+		}
+	}
+	return ranges
+}
+
+// changedKeys returns changed, and with all set also the keys of current.
+func changedKeys[K comparable, V any](changed map[K]bool, current map[K]V, all bool) map[K]bool {
+	if !all {
+		return changed
+	}
+	out := maps.Clone(changed)
+	for k := range current {
+		out[k] = true
+	}
+	return out
+}
+
+// chainOf returns the key of the chain that an address has in a role.
+func (s *stack) chainOf(role string, a netip.Addr) key {
+	return chainKey(addressChain(role, s.slots.of[a], a))
+}
+
+// planAddresses plans the routes that depend on the probes.
+func (s *stack) planAddresses() {
+	probed := map[netip.Addr]address{}
+	for addr := range s.slots.of {
+		a, known := s.addresses[addr]
+		if via := s.viaInKernel(addr); via != "" && !s.planned.addressesKnown && !slices.Contains(a.Holders, via) && s.ledger.keeps(s.chainOf(roleVia, addr)) {
+			continue // a cached snapshot may be older than the previous agent's route
+		}
+		if known && (s.ledger.needs(s.chainOf(roleVia, addr)) || s.ledger.needs(s.chainOf(roleHold, addr))) {
+			probed[addr] = a
+		}
+	}
+	s.outcomes = s.prober.set(probed, s.viaInKernel)
+	var objects []object
+	for addr := range s.slots.of {
+		if s.ledger.needs(s.chainOf(roleVia, addr)) {
+			objects = append(objects, s.steering(addr, s.outcomes[addr].via)...)
+		}
+		objects = append(objects, s.relay(addr, s.outcomes[addr].relay)...)
+	}
+	s.ledger.set(partAddresses, objects)
+}
+
+// viaInKernel returns the holder to which the kernel sends the packets for an address, or "".
+func (s *stack) viaInKernel(a netip.Addr) string {
+	r, ok := s.ledger.have[route{slot: s.slots.of[a], to: s.family.everything()}.key()].(route)
+	if !ok {
+		return ""
+	}
+	return s.nodeAt(r)
+}
+
+// written is the result of a write.
+type written struct {
+	tableErr, routingErr error
+	reselected           bool // the rules of running pods have changed
+}
+
+// write brings the kernel to the plan. Routes are added before the rules that use them, and removed after those.
+func (s *stack) write(ctx context.Context, l links) (w written) {
+	var added, rules, removed []change
+	for _, c := range s.ledger.changes() {
+		switch {
+		case c.key().kind >= kindTable:
+			rules = append(rules, c)
+		case c.next != nil:
+			added = append(added, c)
+		default:
+			removed = append(removed, c)
+		}
+	}
+	w.routingErr = writeRouting(s.family, l, added, s.ledger.record)
+	if w.tableErr = writeTable(ctx, s.family, rules); w.tableErr == nil {
+		w.reselected, s.unswept = s.unswept, false
+		for _, c := range rules {
+			s.ledger.record(c)
+			w.reselected = w.reselected || reselects(c)
+		}
+		slices.Reverse(removed)
+		w.routingErr = errors.Join(w.routingErr, writeRouting(s.family, l, removed, s.ledger.record))
+	}
+	s.current = w.tableErr == nil && w.routingErr == nil
+	return w
+}
+
+// reselects reports whether a change can move the connections of a running pod.
+func reselects(c change) bool {
+	if e, ok := c.next.(element); ok {
+		return e.set == mapPods && c.old != nil
+	}
+	return c.key() == chainKey("internal") || c.key() == chainKey("prerouting")
+}
+
+// moved returns the slots whose connections the holder in use may lack.
+func (s *stack) moved() (out []slot) {
+	for addr, o := range s.outcomes {
+		if o.moves != s.moves[addr] && s.viaInKernel(addr) == o.via {
+			s.moves[addr], out = o.moves, append(out, s.slots.of[addr])
+		}
+	}
+	return out
+}
+
+// handedOver returns the slots whose connections have moved from this node to another holder.
+func (s *stack) handedOver() (out []slot) {
+	for addr, o := range s.outcomes {
+		if o.handovers > s.handovers[addr] && o.active != s.self {
+			out = append(out, s.slots.of[addr])
+		}
+		s.handovers[addr] = o.handovers
+	}
+	return out
+}
+
+// releaseSlots releases and returns the slots that no chain uses.
+func (s *stack) releaseSlots() (out []slot) {
+	for addr, n := range s.slots.of {
+		if !slices.ContainsFunc([]string{roleVia, roleRequest, roleHold}, func(role string) bool {
+			return s.ledger.needs(s.chainOf(role, addr)) || s.ledger.have[s.chainOf(role, addr)] != nil
+		}) {
+			s.slots.release(addr)
+			delete(s.moves, addr)
+			delete(s.handovers, addr)
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+// translates reports whether the kernel has the rules of a held address.
+func (s *stack) translates(h model.EgressHold) bool {
+	return s.ledger.have[s.chainOf(roleHold, h.Addr)] != nil
+}

@@ -1,0 +1,155 @@
+package egress
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// view is what one snapshot means for one IP family. It is computed without I/O, and does not change.
+type view struct {
+	family    family
+	config    model.EgressConfig // defaulted
+	self      string
+	addr      netip.Addr   // this node's address, or the zero Addr
+	endpoints []netip.Addr // this node's addresses at which the tunnel ends
+
+	pools    []netip.Prefix        // including the blocks of deleted pools
+	internal []netip.Prefix        // destinations that are never steered, beside nodes
+	nodes    map[netip.Addr]bool   // all addresses of nodes
+	tunnels  map[string]tunnel     // by node; it lacks the nodes that no tunnel can reach
+	remotes  map[netip.Addr]string // the nodes, by both addresses at which their tunnels can end
+
+	addresses map[netip.Addr]address
+	holds     []model.EgressHold // sorted
+}
+
+// tunnel has the outer addresses of the packets to a node. The zero tunnel leads to this node.
+type tunnel struct {
+	local, remote netip.Addr
+	encrypted     bool // they are the addresses of WireGuard devices
+}
+
+// address is an egress address.
+type address struct {
+	model.EgressAddress
+	responders map[netip.Addr]string // the holders, by the source of their replies to probes
+}
+
+var neverSteered = [...][]netip.Prefix{
+	ipv4: {netip.MustParsePrefix("169.254.0.0/16"), netip.MustParsePrefix("224.0.0.0/4"), netip.MustParsePrefix("255.255.255.255/32")},
+	ipv6: {netip.MustParsePrefix("fe80::/10"), netip.MustParsePrefix("ff00::/8")},
+}
+
+// newView needs a snapshot that has the node self.
+func newView(snap *model.Snapshot, addresses []model.EgressAddress, self string, f family) *view {
+	v := &view{family: f, config: snap.Felix.Egress.Defaulted(), self: self, addr: snap.Node(self).Address(f == ipv6)}
+	v.addDestinations(snap)
+	v.addNodes(snap)
+	v.addresses = map[netip.Addr]address{}
+	for _, a := range addresses {
+		if familyOf(a.Addr) != f {
+			continue
+		}
+		responders := map[netip.Addr]string{}
+		for rank, name := range a.Holders {
+			if n := snap.Node(name); n != nil && n.Address(f == ipv6).IsValid() {
+				responders[n.Address(f == ipv6)] = name
+			}
+			if name == self && v.addr.IsValid() {
+				v.holds = append(v.holds, model.EgressHold{Addr: a.Addr, Rank: rank})
+			}
+		}
+		v.addresses[a.Addr] = address{a, responders}
+	}
+	return v
+}
+
+func contains(prefixes []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(a) })
+}
+
+func (v *view) addDestinations(snap *model.Snapshot) {
+	add := func(to *[]netip.Prefix, p netip.Prefix) {
+		if familyOf(p.Addr()) == v.family {
+			*to = append(*to, p.Masked())
+		}
+	}
+	for i := range snap.Pools {
+		add(&v.pools, snap.Pools[i].CIDR)
+	}
+	for i := range snap.Blocks {
+		if b := snap.Blocks[i].CIDR; !contains(v.pools, b.Addr()) {
+			add(&v.pools, b)
+		}
+	}
+	v.internal = slices.Concat(v.pools, neverSteered[v.family])
+	for _, p := range snap.BGP.Services.All() {
+		add(&v.internal, p)
+	}
+	slices.SortFunc(v.internal, dataplane.ComparePrefix)
+}
+
+// addNodes chooses the tunnels. A tunnel between WireGuard addresses is encrypted whenever the traffic between the pods
+// of its nodes is, because those addresses belong to the nodes' blocks.
+func (v *view) addNodes(snap *model.Snapshot) {
+	wg := &snap.Felix.WireGuard
+	own := snap.Node(v.self).WireGuard[v.family].Addr
+	v.endpoints = slices.DeleteFunc([]netip.Addr{v.addr, own}, func(a netip.Addr) bool { return !a.IsValid() })
+	v.nodes, v.tunnels = make(map[netip.Addr]bool, len(snap.Nodes)), make(map[string]tunnel, len(snap.Nodes))
+	v.remotes = make(map[netip.Addr]string, len(snap.Nodes))
+	for i := range snap.Nodes {
+		n := &snap.Nodes[i]
+		for _, a := range n.Addresses() {
+			if familyOf(a) == v.family {
+				v.nodes[a] = true
+			}
+		}
+		plain, encrypted := n.Address(v.family == ipv6), n.WireGuard[v.family].Addr
+		v.remotes[plain], v.remotes[encrypted] = n.Name, n.Name
+		switch {
+		case n.Name == v.self:
+			v.tunnels[n.Name] = tunnel{}
+		case wg.Devices[v.family].Enabled && own.IsValid() && encrypted.IsValid():
+			v.tunnels[n.Name] = tunnel{own, encrypted, true}
+		case !wg.Required && v.addr.IsValid() && plain.IsValid():
+			v.tunnels[n.Name] = tunnel{local: v.addr, remote: plain}
+		}
+	}
+	delete(v.remotes, netip.Addr{})
+}
+
+// isInternal reports whether packets to an address are never steered.
+func (v *view) isInternal(a netip.Addr) bool { return v.nodes[a] || contains(v.internal, a) }
+
+// nodeAt returns the node to which a route leads, or "".
+func (v *view) nodeAt(r route) string {
+	if r.device == linkLoopOut {
+		return v.self
+	}
+	return v.remotes[r.remote]
+}
+
+// minMTU is the smallest MTU with which a link has IPv6.
+const minMTU = 1280
+
+// tunnelMTU returns the MTU of the links in bytes, or 0 while the uplink's is unknown. It does not exceed the pods' MTU,
+// so that the holder reports a reply that is too large, and does so from the egress address.
+func tunnelMTU(snap *model.Snapshot, self string, uplink int) int {
+	if uplink == 0 {
+		return 0
+	}
+	mtu := dataplane.PodMTU(snap, uplink)
+	for _, f := range families {
+		outer := uplink
+		if wg := &snap.Felix.WireGuard; wg.Devices[f].Enabled {
+			outer = wg.MTU(int(f), uplink)
+		}
+		if snap.Node(self).Address(f == ipv6).IsValid() {
+			mtu = min(mtu, outer-pick(f, model.TunnelVXLAN4, model.TunnelVXLAN6).Overhead())
+		}
+	}
+	return max(mtu, minMTU)
+}
