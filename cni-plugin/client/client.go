@@ -112,7 +112,7 @@ func (c Config) run(command string, cf *conf) ([]byte, error) {
 	if ns >= 0 {
 		defer syscall.Close(ns)
 	}
-	return ask(command, socket, frame, ns)
+	return ask(command, socket, frame, ns, func() ([]byte, bool, error) { return c.delegate(command, stdin) })
 }
 
 // versions answers VERSION, which needs no agent (CNI spec 1.1.0, section 2, "VERSION").
@@ -164,14 +164,17 @@ func (e errAway) Error() string { return e.why }
 
 // ask brings the request to the agent. While an agent that was ready is away it waits; at
 // most wire.Away since it first found none, whatever the ready file says, so that an agent that
-// a request brings down is not asked for ever.
-func ask(command, socket string, frame []byte, ns int) ([]byte, error) {
+// a request brings down is not asked for ever. delegate may answer in the place of an absent agent.
+func ask(command, socket string, frame []byte, ns int, delegate func() ([]byte, bool, error)) ([]byte, error) {
 	ready := wire.ReadyFile(socket)
 	var since time.Time
 	for ; ; time.Sleep(retry) {
 		out, err := exchange(socket, frame, ns)
 		var away errAway
 		if !errors.As(err, &away) {
+			return out, err
+		}
+		if out, done, err := delegate(); done {
 			return out, err
 		}
 		now := time.Now()

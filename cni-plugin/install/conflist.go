@@ -200,7 +200,7 @@ func (c *Conflist) setEarlier() {
 	entries, _ := os.ReadDir(c.dir) // sorted
 	var earlier []string
 	for _, e := range entries {
-		if !e.IsDir() && e.Name() < File && slices.Contains([]string{".conf", ".conflist", ".json"}, filepath.Ext(e.Name())) {
+		if !e.IsDir() && e.Name() < File && e.Name() != TakeoverFile && slices.Contains([]string{".conf", ".conflist", ".json"}, filepath.Ext(e.Name())) {
 			earlier = append(earlier, e.Name())
 		}
 	}
@@ -215,13 +215,14 @@ func (c *Conflist) setEarlier() {
 
 // RemoveConflist removes the file from the folder dir. It returns what it did.
 func RemoveConflist(dir string) (done []string, err error) {
-	path := filepath.Join(dir, File)
-	switch err := os.Remove(path); {
-	case err == nil:
-		return []string{"network configuration " + path + " removed"}, nil
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, nil
-	default:
-		return nil, err
+	for _, name := range []string{TakeoverFile, File} {
+		path := filepath.Join(dir, name)
+		switch err := os.Remove(path); {
+		case err == nil:
+			done = append(done, "network configuration "+path+" removed")
+		case !errors.Is(err, fs.ErrNotExist):
+			return done, err
+		}
 	}
+	return done, nil
 }

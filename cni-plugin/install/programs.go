@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/containernetworking/cni/pkg/version"
+
+	"github.com/causeway-net/causeway/cni-plugin/wire"
 )
 
 // Plugin is Causeway's own program; the others come with it.
@@ -40,11 +42,27 @@ const aside = ".before-causeway"
 // unknown version that speaks every CNI version of our list, of which the runtime takes the
 // highest it knows; any other is put aside.
 func Place(ctx context.Context, source, bin string) (done []string, err error) {
+	return placeAll(ctx, source, bin, false)
+}
+
+// PlaceBesideCalico is Place, but keeps every standard plugin that exists, because Calico's pods still use them.
+func PlaceBesideCalico(ctx context.Context, source, bin string) (done []string, err error) {
+	return placeAll(ctx, source, bin, true)
+}
+
+func placeAll(ctx context.Context, source, bin string, keep bool) (done []string, err error) {
 	if err := os.MkdirAll(bin, 0o755); err != nil {
 		return nil, err
 	}
 	var errs []error
+	if delegate := filepath.Join(bin, wire.DelegateFile); !keep && exists(delegate) { // of an abandoned takeover
+		errs = append(errs, os.Remove(delegate))
+	}
 	for _, name := range Programs {
+		if exists(filepath.Join(bin, name)) && keep && name != Plugin {
+			done = append(done, name+": kept for Calico")
+			continue
+		}
 		what, err := place(ctx, name, source, bin)
 		if errors.Is(err, fs.ErrPermission) {
 			err = fmt.Errorf("%w; if %s belongs to another user, the container needs the capabilities DAC_OVERRIDE and FOWNER", err, bin)
@@ -164,6 +182,9 @@ func Remove(source, bin string) (done []string, err error) {
 	from, _ := os.Stat(source)
 	to, _ := os.Stat(bin)
 	copied := from == nil || to == nil || !os.SameFile(from, to)
+	if c := (Calico{BinDir: bin}); c.diverted() {
+		errs, done = append(errs, os.Remove(c.plugin())), append(done, "link "+c.plugin()+" removed")
+	}
 	for _, name := range Programs {
 		at := filepath.Join(bin, name)
 		if _, err := os.Lstat(at); err == nil {

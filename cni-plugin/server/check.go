@@ -68,7 +68,8 @@ func (s *Server) check(ctx context.Context, r *request) error {
 	}
 	found = slices.DeleteFunc(found, func(d veth.Difference) bool {
 		// Neighbours go only with the hardware address that they were made for.
-		return d.Tunable && (d.Kind != veth.Neighbour || mac.String() != ep.ContainerMAC)
+		// Calico's plugin creates none, and the record of an adopted pod has no hardware address.
+		return d.Tunable && (d.Kind != veth.Neighbour || ep.ContainerMAC == "" || mac.String() != ep.ContainerMAC)
 	})
 	if len(found) > 0 {
 		var what []string
@@ -112,7 +113,7 @@ func checkPrev(r *request, ep model.Endpoint, prev *current.Result) (what []stri
 	if !has(ep.HostInterface, false) {
 		what = append(what, fmt.Sprintf("prevResult: host interface %s is missing", ep.HostInterface))
 	}
-	if !has(r.IfName, true) {
+	if !has(r.IfName, true) && ep.NetNSInode != 0 { // Calico's result for an adopted pod lists only the host end
 		what = append(what, fmt.Sprintf("prevResult: pod interface %s is missing", r.IfName))
 	}
 	for _, a := range ep.Addresses {

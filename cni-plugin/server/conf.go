@@ -190,7 +190,7 @@ func (c *conf) annotation(name string, of Workload) (value, source string, err e
 		}
 		return value, source, nil
 	}
-	if v, ok := of.NamespaceAnnotations[name]; ok && (name == annotationPools4 || name == annotationPools6) {
+	if v, ok := of.NamespaceAnnotations[name]; ok && (name == annotationPools4 || name == annotationPools6 || name == annotationFamilies) {
 		return v, "annotation " + name + " of the namespace", nil
 	}
 	return "", "", nil
@@ -231,6 +231,9 @@ func (c *conf) request(a podArgs, of Workload) (req model.AddressRequest, mac ne
 	}
 	if c.calicoIPAM != nil {
 		c.calicoIPAM.restrict(&req)
+	}
+	if err := c.applyFamilies(&req, of); err != nil {
+		return req, nil, err
 	}
 	value, source := c.RuntimeConfig.MAC, "runtimeConfig.mac"
 	if value == "" {

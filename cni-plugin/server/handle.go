@@ -99,6 +99,9 @@ func (s *Server) handle(ending, ctx context.Context, wr *wire.Request, ns *os.Fi
 	if err := turn.Err(); err != nil {
 		return nil, fmt.Errorf("waiting for a free request slot: %w", err)
 	}
+	if s.Changed != nil && r.Command != "CHECK" {
+		defer s.Changed()
+	}
 	if r.Command == "GC" {
 		s.gc.Lock()
 		defer s.gc.Unlock()

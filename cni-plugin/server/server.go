@@ -60,6 +60,8 @@ type Config struct {
 	Log       *slog.Logger // required
 	IPAM      IPAM         // required
 	Dataplane Dataplane    // required
+	// Changed is called after each ADD, DEL and GC. It must not block. Optional.
+	Changed func()
 	// Ready says why pods cannot be attached now; nil when they can. Required. It is
 	// called every second or more often and must be quick.
 	Ready func() error

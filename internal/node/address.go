@@ -108,3 +108,23 @@ func internalIP(n *corev1.Node, is4 bool) netip.Addr {
 	}
 	return netip.Addr{}
 }
+
+// localAnnotations returns the addresses of the Node's annotations if all are on links of this host, and otherwise nil.
+func localAnnotations(n *corev1.Node, subnet func(netip.Addr) (netip.Prefix, error)) (out []netip.Prefix) {
+	for _, f := range families {
+		text := n.Annotations[f.annotation]
+		addr, ok := parseAddress(text)
+		if !ok {
+			continue
+		}
+		if _, err := subnet(addr); err != nil {
+			return nil
+		}
+		p, err := netip.ParsePrefix(text)
+		if err != nil {
+			p = netip.PrefixFrom(addr, addr.BitLen())
+		}
+		out = append(out, p)
+	}
+	return out
+}

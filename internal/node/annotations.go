@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/causeway-net/causeway/internal/autohep"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/internal/watch"
@@ -22,6 +25,8 @@ var owned = []string{
 	watch.AnnotationIPv4IPIPTunnelAddr,
 	watch.AnnotationIPv4VXLANTunnelAddr, watch.AnnotationVXLANTunnelMACAddr,
 	watch.AnnotationIPv6VXLANTunnelAddr, watch.AnnotationVXLANTunnelMACAddrV6,
+	autohep.InterfacesAnnotation,
+	watch.AnnotationWireGuardKey, watch.AnnotationWireGuardKeyV6, watch.AnnotationWireGuardAddr, watch.AnnotationWireGuardAddrV6,
 }
 
 // SetAddresses says which addresses were found for this node, each with the length of its
@@ -44,6 +49,20 @@ func (r *Reporter) SetTunnels(ends [model.Tunnels]model.TunnelEnd) {
 	r.poke()
 }
 
+// PublishKeys sets this node's public WireGuard keys and device addresses. Until it is called their annotations are not
+// changed. Run writes them and retries, so the error is always nil.
+func (r *Reporter) PublishKeys(ends [2]model.WireGuardEnd) error {
+	want := watch.WireGuardAnnotations(ends)
+	r.mu.Lock()
+	changed := !maps.Equal(r.wireGuard, want)
+	r.wireGuard = want
+	r.mu.Unlock()
+	if changed {
+		r.poke()
+	}
+	return nil
+}
+
 // tunnelAnnotations are the annotations of ends, with an empty value where there is nothing
 // to say.
 func tunnelAnnotations(ends [model.Tunnels]model.TunnelEnd) map[string]string {
@@ -63,11 +82,15 @@ func tunnelAnnotations(ends [model.Tunnels]model.TunnelEnd) map[string]string {
 }
 
 // tunnelChanges are the annotations of tunnels that are to be written, in the order of owned.
-func tunnelChanges(n *corev1.Node, ends *[model.Tunnels]model.TunnelEnd) (out []change) {
+func tunnelChanges(n *corev1.Node, ends *[model.Tunnels]model.TunnelEnd) []change {
 	if ends == nil {
 		return nil
 	}
-	want := tunnelAnnotations(*ends)
+	return annotationChanges(n, tunnelAnnotations(*ends))
+}
+
+// annotationChanges returns the changes that give the Node the annotations of want. An empty value removes one.
+func annotationChanges(n *corev1.Node, want map[string]string) (out []change) {
 	for _, name := range owned {
 		now, ours := want[name]
 		was, there := n.Annotations[name]
@@ -93,10 +116,15 @@ func mergePatch(changes []change) ([]byte, error) {
 func (r *Reporter) writeAnnotations(ctx context.Context, n *corev1.Node) error {
 	methods := [2]nodeaddr.Method{r.cfg.IPv4, r.cfg.IPv6}
 	r.mu.Lock()
-	found, ends := r.found, r.ends
+	found, ends, wireGuard := r.found, r.ends, r.wireGuard
 	r.mu.Unlock()
 	want, changes, errs := addresses(n, methods, found, r.cfg.Subnet)
-	changes = append(changes, tunnelChanges(n, ends)...)
+	if r.cfg.AfterCalico {
+		if kept := localAnnotations(n, r.cfg.Subnet); kept != nil {
+			want, changes, errs = kept, nil, nil
+		}
+	}
+	changes = slices.Concat(changes, tunnelChanges(n, ends), annotationChanges(n, wireGuard))
 	r.mu.Lock()
 	r.status.Addresses = want
 	r.mu.Unlock()

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -38,6 +39,8 @@ type health struct {
 	grace     time.Duration
 	restarted bool // an agent ran here since the node booted
 
+	afterCalico bool // calico-node may have been that agent
+
 	begun     bool // decide was called
 	good      bool // the node could carry traffic before
 	downSince time.Time
@@ -53,6 +56,10 @@ func (h *health) decide(now time.Time, why error, have *corev1.NodeCondition) (w
 	if !h.begun {
 		h.begun = true
 		h.good = h.restarted && have != nil && have.Status == up.status && have.Reason == up.reason
+		if h.restarted && h.afterCalico && have != nil && strings.HasPrefix(have.Reason, "Calico") {
+			// calico-node sets CalicoIsDown when it stops, although the node still carries traffic.
+			h.good, h.said = true, &up
+		}
 	}
 	switch {
 	case why == nil:

@@ -48,6 +48,8 @@ type Config struct {
 	// ShutsDown hears, with each version of the Node, whether its host shuts down (ShutsDown). Optional;
 	// it must not block.
 	ShutsDown func(bool)
+	// AutoHostEndpoints reports whether automatic HostEndpoints are enabled, and whether they have templates. Optional.
+	AutoHostEndpoints func() (enabled, templates bool)
 	// Subnet returns an address of this node with the length of its subnet, the zero
 	// Prefix while that is not known yet, or an error when no link has it. Required.
 	Subnet func(netip.Addr) (netip.Prefix, error)
@@ -57,8 +59,11 @@ type Config struct {
 	// Restarted says that an agent ran here since the node booted: what the condition
 	// says stays until Grace has passed. Otherwise the node is down until Ready says not.
 	Restarted bool
-	Grace     time.Duration // how long a node may be down before the condition says so; default 60 s
-	Every     time.Duration // default 1 s
+	// AfterCalico keeps the address annotations that Calico wrote, and replaces the condition that calico-node sets when
+	// it stops, if Restarted is set.
+	AfterCalico bool
+	Grace       time.Duration // how long a node may be down before the condition says so; default 60 s
+	Every       time.Duration // default 1 s
 }
 
 // Reporter keeps the Node object up to date.
@@ -71,12 +76,16 @@ type Reporter struct {
 
 	grievance grievance // Run's
 
+	interfacesRead time.Time // Run's
+
 	mu     sync.Mutex   // guards what follows
 	node   *corev1.Node // as last seen; nil before the first time, and while it is gone
 	shown  string       // the resourceVersion that the watch showed last
 	status status.Network
 	found  [2]netip.Prefix                 // of IPv4 and IPv6, as SetAddresses was told
 	ends   *[model.Tunnels]model.TunnelEnd // nil until SetTunnels
+
+	wireGuard map[string]string // nil until PublishKeys
 }
 
 // New makes a Reporter; nothing is sent yet.
@@ -99,7 +108,7 @@ func New(cfg Config) (*Reporter, error) {
 	}
 	return &Reporter{
 		cfg: cfg, log: cfg.Log.With("task", "node"), events: newRecorder(cfg.Clients.Core, cfg.Log), wake: make(chan struct{}, 1),
-		health: health{grace: cfg.Grace, restarted: cfg.Restarted},
+		health: health{grace: cfg.Grace, restarted: cfg.Restarted, afterCalico: cfg.AfterCalico},
 	}, nil
 }
 
@@ -231,7 +240,7 @@ func (r *Reporter) step(ctx context.Context, now time.Time) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
 	defer cancel()
-	return errors.Join(r.writeAnnotations(ctx, n), r.writeCondition(ctx, n, why, now))
+	return errors.Join(r.writeAnnotations(ctx, n), r.writeCondition(ctx, n, why, now), r.writeInterfaces(ctx, n, now))
 }
 
 func (r *Reporter) writeCondition(ctx context.Context, n *corev1.Node, why error, now time.Time) error {
