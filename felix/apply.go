@@ -29,14 +29,16 @@ func (d *Dataplane) reapply() {
 
 // apply passes the snapshot to each part. TestApplyOrder checks the order. d.applying must be held.
 func (d *Dataplane) apply() {
-	snap := d.links.Reserve(d.links.Locate(d.received, d.cfg.Node))
+	snap := d.egress.Complete(d.wireguard.Complete(d.links.Reserve(d.links.Locate(d.received, d.cfg.Node))))
 	d.applied.Store(snap)
 	d.links.SetMTUPattern(snap.Felix.MTULinks)
 	d.routes.SetResync(snap.Felix.RoutesResync)
 	d.routes.SetMetric(model.OwnerBGP, snap.BGP.RoutePriority4, snap.BGP.RoutePriority6)
 	d.routes.SetSource(d.links.Sources(snap.Felix))
-	// Blocks and NAT come before the consumers, so that IPAM assigns no address of a new pool without them.
+	// Blocks, NAT and encryption come before the consumers, so that IPAM assigns no address of a new pool without them.
 	d.workloads.Set(snap)
+	d.wireguard.Set(snap)
+	d.egress.Set(snap)
 	d.overlay.Set(snap)
 	for _, consume := range d.to.Snapshots {
 		consume(snap)
@@ -77,6 +79,10 @@ func (d *Dataplane) Attach(ctx context.Context, ep model.Endpoint) error {
 	if err := d.workloads.Attach(ctx, ep); err != nil {
 		return err
 	}
+	// A borrowed address needs a route that keeps it out of the tunnel.
+	if err := d.wireguard.Wait(ctx); err != nil {
+		return err
+	}
 	if d.to.Attached != nil {
 		d.to.Attached(ep)
 	}
@@ -103,19 +109,32 @@ func (d *Dataplane) PodMTU() int { return dataplane.PodMTU(d.Snapshot(), d.links
 func (d *Dataplane) Subnet(addr netip.Addr) (netip.Prefix, error) { return d.links.Subnet(addr) }
 
 // SetTunnelAddresses sets the addresses that IPAM has assigned to this node's tunnels.
-func (d *Dataplane) SetTunnelAddresses(addrs [model.Tunnels]netip.Addr) {
+func (d *Dataplane) SetTunnelAddresses(addrs [model.AddressedTunnels]netip.Addr) {
 	var ends [model.Tunnels]model.TunnelEnd
 	for i, addr := range addrs {
 		if addr.IsValid() {
 			d.policy.Taken(addr)
+		}
+		if addr.IsValid() && i < model.Tunnels {
 			ends[i] = tunnel.End(d.cfg.Node, model.Tunnel(i), addr)
 		}
 	}
-	d.overlay.SetAddrs(addrs)
+	d.overlay.SetAddrs([model.Tunnels]netip.Addr(addrs[:]))
+	d.wireguard.SetAddrs([2]netip.Addr(addrs[model.TunnelWireGuard4:]))
 	if d.to.Node != nil {
 		d.to.Node.SetTunnels(ends)
 	}
 }
+
+// setMTU is called when the uplinks' MTU changes.
+func (d *Dataplane) setMTU(uplink int) {
+	d.overlay.SetMTU(uplink)
+	d.wireguard.SetMTU(uplink)
+	d.egress.SetMTU(uplink)
+}
+
+// RotateKeys replaces this node's private WireGuard keys.
+func (d *Dataplane) RotateKeys() error { return d.wireguard.Rotate() }
 
 // setNodeAddresses is called when autodetection finds the node's addresses, and when they change.
 func (d *Dataplane) setNodeAddresses(v4, v6 netip.Prefix) {

@@ -29,6 +29,7 @@ func (*otherParts) SetTunnels([]model.Tunnel)                            {}
 func (*otherParts) HasPods() bool                                        { return false }
 func (*otherParts) Needs(bool, func(model.ServiceID) bool) bool          { return true }
 func (*otherParts) SetInterfaces(map[string][]netip.Addr)                {}
+func (*otherParts) SetEgress([]model.EgressHold)                         {}
 func (*otherParts) WorkloadsChanged()                                    {}
 func (*otherParts) BestPeers(context.Context, netip.Prefix) []netip.Addr { return nil }
 

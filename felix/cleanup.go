@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/serviceguard"
 	"github.com/causeway-net/causeway/felix/tunnel"
+	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -42,6 +44,10 @@ func Cleanup(ctx context.Context, log *slog.Logger, procSys string) (done []stri
 			done = append(done, fmt.Sprintf("link %s removed", name))
 		}
 	}
+	lines, err := egress.Remove(ctx)
+	done, errs = append(done, lines...), append(errs, err)
+	lines, err = wireguard.Remove(ctx)
+	done, errs = append(done, lines...), append(errs, err)
 	if iptables.Installed(ctx) {
 		for _, family := range []iptables.Family{iptables.IPv4, iptables.IPv6} {
 			for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {

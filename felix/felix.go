@@ -13,17 +13,18 @@ import (
 
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag"
+	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/link"
 	"github.com/causeway-net/causeway/felix/overlay"
 	"github.com/causeway-net/causeway/felix/packetfilter"
-	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/serviceguard"
 	"github.com/causeway-net/causeway/felix/tunnel"
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
+	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/felix/workload/peering"
 	"github.com/causeway-net/causeway/internal/model"
@@ -50,6 +51,9 @@ type Config struct {
 	ServiceProxy bool
 	// Unidentified reports whether a restored endpoint belongs to an unknown pod, whose traffic is dropped. Optional.
 	Unidentified func(model.Endpoint) bool
+	// Takeover is set while the cluster is being taken over from Calico. The dataplane then uses nftables beside the
+	// rules of Calico's Felix, and removes those once it enforces policy. Call AdoptRoutes first.
+	Takeover bool
 
 	IPAM      IPAM
 	Datastore Datastore
@@ -79,6 +83,8 @@ type Datastore interface {
 type BGP interface {
 	// SetHostRoutes sets the pod addresses that lie outside this node's advertised blocks.
 	SetHostRoutes([]netip.Addr)
+	// SetEgress sets the egress addresses for which this node is ready to translate.
+	SetEgress([]model.EgressHold)
 	// WorkloadsChanged is called when a local pod or its labels may have changed.
 	WorkloadsChanged()
 	// BestPeers returns the peers whose paths to a prefix are in use.
@@ -99,6 +105,8 @@ type Consumers struct {
 	Snapshots []func(*model.Snapshot)
 	// Node is optional.
 	Node NodeAnnotations
+	// Keys publishes this node's public WireGuard keys. It is required if WireGuard can be enabled.
+	Keys func([2]model.WireGuardEnd) error
 	// Attached is called when a pod's routes and policy are in the kernel. Optional.
 	Attached func(model.Endpoint)
 }
@@ -114,6 +122,8 @@ type Dataplane struct {
 	links     *link.Uplinks
 	tunnels   *tunnel.Devices
 	overlay   *overlay.Overlay
+	wireguard *wireguard.Encryption
+	egress    *egress.Egress
 	filter    *packetfilter.Filter
 	policy    *enforce.Enforcer
 	workloads *workloads
@@ -154,9 +164,13 @@ func New(cfg Config) (*Dataplane, error) {
 	if err := d.buildLinks(); err != nil {
 		return nil, err
 	}
+	d.buildEgress()
 	d.workloads = newWorkloads(workloadsConfig{
-		Node: cfg.Node, Routes: d.routes, Rules: []ruleset{d.filter}, Policy: d.policy, NAT: d.filter.SetNAT,
-		Outside: func(addrs []netip.Addr) { d.to.BGP.SetHostRoutes(addrs) },
+		Node: cfg.Node, Routes: d.routes, Rules: []ruleset{d.filter, d.wireguard}, Policy: podRules{d.policy, d.egress}, NAT: d.filter.SetNAT,
+		Outside: func(addrs []netip.Addr) {
+			d.wireguard.SetLocal(addrs)
+			d.to.BGP.SetHostRoutes(addrs)
+		},
 	}, restored, lost...)
 	return d, nil
 }
@@ -164,7 +178,7 @@ func New(cfg Config) (*Dataplane, error) {
 // buildPolicy builds the parts that filter packets. running are the pods of the previous agent.
 func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	cfg := &d.cfg
-	marks, err := policy.NewMarks(policy.DefaultMarkMask)
+	marks, err := chooseMarks(cfg)
 	if err != nil {
 		return err
 	}
@@ -178,7 +192,7 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	d.diag = diag.New(diag.Config{Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}})
 	filter := packetfilter.Config{
 		Log: cfg.Log, Policy: d.policy, Marks: marks, Resync: cfg.Resync, StateDir: cfg.StateDir,
-		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.diag.HasNFLOG(),
+		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.diag.HasNFLOG(), Calico: cfg.Takeover,
 	}
 	for _, ep := range running {
 		filter.Known = append(filter.Known, ep.HostInterface)
@@ -197,9 +211,14 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 func (d *Dataplane) buildLinks() (err error) {
 	cfg := &d.cfg
 	d.tunnels = tunnel.New(tunnel.Config{Log: cfg.Log, Resync: cfg.Resync, ProcSys: cfg.ProcSys, NATFile: cfg.RunDir.Path("vxlan-nat")})
+	addresses := &tunnelRequests{set: cfg.IPAM.SetTunnels}
+	d.wireguard = wireguard.New(wireguard.Config{
+		Log: cfg.Log, Node: cfg.Node, StateDir: cfg.StateDir, ProcSys: cfg.ProcSys, Resync: cfg.Resync, Takeover: cfg.Takeover,
+		Addresses: addresses.of(byWireGuard), Ports: d.policy.SetTunnelPorts, Publish: func(ends [2]model.WireGuardEnd) error { return d.to.Keys(ends) },
+	})
 	d.overlay, err = overlay.New(overlay.Config{
 		Log: cfg.Log, Node: cfg.Node, Routes: d.routes, Devices: d.tunnels, Probes: new(probe.Prober), Restarted: cfg.RunDir.Restarted(),
-		Addresses: cfg.IPAM.SetTunnels, Guard: d.filter.SetGuard, Guarded: d.filter.Guard.Wait,
+		Addresses: addresses.of(byOverlay), Guard: d.filter.SetGuard, Guarded: d.filter.Guard.Wait,
 		KernelRoutes: func() ([]model.Route, error) { return overlay.KernelRoutes(route.DefaultProtocol) },
 	})
 	if err != nil {
@@ -207,7 +226,7 @@ func (d *Dataplane) buildLinks() (err error) {
 	}
 	d.links = link.New(link.Config{
 		Log: cfg.Log, Resync: cfg.Resync, ProcSys: cfg.ProcSys, IPv4: cfg.IPv4, IPv6: cfg.IPv6,
-		OnChange: d.setNodeAddresses, Moved: d.reapply, Changed: d.overlay.SetMTU, Interfaces: cfg.Datastore.SetInterfaces, Tunnels: d.filter.Guard.SetHost,
+		OnChange: d.setNodeAddresses, Moved: d.reapply, Changed: d.setMTU, Interfaces: cfg.Datastore.SetInterfaces, Tunnels: d.filter.Guard.SetHost,
 	})
 	return nil
 }
@@ -217,5 +236,5 @@ func (d *Dataplane) Connect(to Consumers) { d.to = to }
 
 // Tasks returns the dataplane's long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
-	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.offload, d.guard, d.tunnels, d.overlay, d.policy, d.tables, d.diag.Listener())
+	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.offload, d.guard, d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener())
 }

@@ -80,7 +80,7 @@ func (d *Dataplane) Warnings() []string {
 	return slices.Concat(
 		status.Messages(d.links.Trouble()), d.tables.Warnings(), d.links.SourceWarnings(d.Snapshot().Felix), d.filter.Warnings(),
 		status.Messages(d.PolicyErr(), named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
-		d.diag.Warnings(), status.Messages(named(d.overlay, overlayErr)),
+		d.diag.Warnings(), status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
 	)
 }
 
@@ -114,6 +114,8 @@ func (d *Dataplane) AddStatus(st *status.Status, detailed bool) {
 	st.Encapsulation = encapStatus(d.overlay.Status(), d.tunnels.Status())
 	st.Policy = d.policyStatus()
 	st.FlowOffload = d.offload.Status()
+	d.wireguard.AddStatus(st, detailed)
+	d.egress.AddStatus(st, detailed)
 	if !detailed {
 		return
 	}

@@ -87,7 +87,7 @@ type Config struct {
 	// the journal has when Run begins, once when it is known which there are, and of every
 	// change. A new address is in the journal, on disk, before it is told, and it is told
 	// before the old one is freed. It must return soon and must not call the Allocator.
-	Tunnels func([model.Tunnels]netip.Addr)
+	Tunnels func([model.AddressedTunnels]netip.Addr)
 
 	Now      func() time.Time     // optional: the clock; default time.Now
 	SyncFile func(*os.File) error // optional: makes a journal file durable; default (*os.File).Sync
@@ -163,6 +163,7 @@ type Allocator struct {
 	unreadAt        time.Time // when the blocks could last not be read
 	adopt           bool      // an unknown stash mark of ours can be believed to be unused
 	closed          bool
+	handedBack      bool // HandBack was called
 	tunnels         tunnels
 
 	backup     backup

@@ -71,7 +71,7 @@ func (a *Allocator) reclaim(ctx context.Context) {
 func (a *Allocator) strays(grace time.Duration) []Stray {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if grace <= 0 || !a.sure() || a.cfg.Now().Sub(a.checked) < grace/leakChecks {
+	if grace <= 0 || a.handedBack || !a.sure() || a.cfg.Now().Sub(a.checked) < grace/leakChecks {
 		return nil
 	}
 	var out []Stray

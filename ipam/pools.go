@@ -187,6 +187,8 @@ func (a *Allocator) wants(req model.AddressRequest) ([]want, error) {
 		}
 		if len(w.pools) > 0 {
 			out = append(out, w)
+		} else if req.EachFamily {
+			return nil, a.noPoolOfFamily(is4, w.unused)
 		}
 	}
 	if len(out) == 0 {
@@ -196,6 +198,16 @@ func (a *Allocator) wants(req model.AddressRequest) ([]want, error) {
 		return nil, fmt.Errorf("%w on node %s: %w", ErrNoPool, a.cfg.Node, reasons(errs))
 	}
 	return out, nil
+}
+
+// noPoolOfFamily is the error for a requested family. unused are the reasons why its pools do not apply.
+func (a *Allocator) noPoolOfFamily(is4 bool, unused []error) error {
+	family := "IPv6"
+	if is4 {
+		family = "IPv4"
+	}
+	why := fmt.Errorf("the annotation cni.projectcalico.org/ipFamilies requests %s; add such an IPPool, or change the annotation", family)
+	return fmt.Errorf("%w on node %s: %w", ErrNoPool, a.cfg.Node, reasons(append(unused, why)))
 }
 
 func (a *Allocator) automaticPools(is4 bool, node *model.Node, req model.AddressRequest) (names []string, why []error) {

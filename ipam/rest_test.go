@@ -72,7 +72,7 @@ func TestTunnelGivenUpByAKilledAgent(t *testing.T) {
 	d.bad.Store(false)
 	b.now.Add(3600)
 	var heard []string
-	e.check = func(_, now [model.Tunnels]netip.Addr) {
+	e.check = func(_, now [model.AddressedTunnels]netip.Addr) {
 		heard = append(heard, fmt.Sprint(now[model.TunnelVXLAN4], handle(t, s, addr)))
 	}
 	b.reopen(snap)

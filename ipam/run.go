@@ -153,7 +153,7 @@ func (a *Allocator) pass(ctx context.Context) error {
 	}
 	defer a.unlockWriter()
 	a.mu.Lock()
-	ready := a.snap != nil
+	ready := a.snap != nil && !a.handedBack
 	closed := a.closed
 	sure := a.sure()
 	a.mu.Unlock()

@@ -71,8 +71,8 @@ type state struct {
 	endpoints map[model.AttachmentKey]*attached
 	holds     map[netip.Addr]*hold
 	byBlock   map[netip.Prefix]map[netip.Addr]*hold
-	tunnels   [model.Tunnels]netip.Addr // this node's ends; the zero Addr: it has none
-	whole     bool                      // no address of this node is unknown here
+	tunnels   [model.AddressedTunnels]netip.Addr // this node's ends; the zero Addr: it has none
+	whole     bool                               // no address of this node is unknown here
 }
 
 func newState() state {

@@ -29,12 +29,12 @@ const (
 
 // TunnelHandle returns the IPAM handle of a node's address of a tunnel, as Calico builds it.
 func TunnelHandle(t model.Tunnel, node string) string {
-	return [model.Tunnels]string{"ipip-tunnel-addr-", "vxlan-tunnel-addr-", "vxlan-v6-tunnel-addr-"}[t] + node
+	return [model.AddressedTunnels]string{"ipip-tunnel-addr-", "vxlan-tunnel-addr-", "vxlan-v6-tunnel-addr-", "wireguard-tunnel-addr-", "wireguard-v6-tunnel-addr-"}[t] + node
 }
 
 // tunnelNamed undoes model.Tunnel's String.
 func tunnelNamed(name string) (model.Tunnel, bool) {
-	for t := range model.Tunnel(model.Tunnels) {
+	for t := range model.Tunnel(model.AddressedTunnels) {
 		if t.String() == name {
 			return t, true
 		}
@@ -45,10 +45,10 @@ func tunnelNamed(name string) (model.Tunnel, bool) {
 // tunnels is what the Allocator keeps of the tunnels beside their addresses, which are in
 // its state. It is under Allocator.mu.
 type tunnels struct {
-	wish   [model.Tunnels]bool
+	wish   [model.AddressedTunnels]bool
 	wished bool // SetTunnels was called; before that nothing is taken or given back
 	// failed is why a tunnel that is wished for has no address, or not one that it may keep.
-	failed   [model.Tunnels]error
+	failed   [model.AddressedTunnels]error
 	next     time.Time // when to search again; zero: at once, or there is nothing to search
 	failures int       // searches in a row that did not find all
 	hurry    bool      // something is to be done that was not tried yet
@@ -57,7 +57,7 @@ type tunnels struct {
 	adds  int
 	yield context.CancelFunc
 
-	told  [model.Tunnels]netip.Addr
+	told  [model.AddressedTunnels]netip.Addr
 	heard time.Time // when the listener was told last; zero: not since New
 	sure  bool      // told is not only what the journal said
 }
@@ -66,7 +66,7 @@ type tunnels struct {
 // gives addresses to those and takes back the others'. Until the first call all stay as they
 // are.
 func (a *Allocator) SetTunnels(want []model.Tunnel) {
-	var wish [model.Tunnels]bool
+	var wish [model.AddressedTunnels]bool
 	for _, t := range want {
 		wish[t] = true
 	}
@@ -84,7 +84,7 @@ func (a *Allocator) SetTunnels(want []model.Tunnel) {
 
 // Tunnels returns the addresses that Config.Tunnels was told last, by model.Tunnel; the zero
 // Addr where there is none.
-func (a *Allocator) Tunnels() [model.Tunnels]netip.Addr {
+func (a *Allocator) Tunnels() [model.AddressedTunnels]netip.Addr {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.tunnels.told
@@ -112,7 +112,7 @@ func carries(p *model.Pool, t model.Tunnel) error {
 	switch {
 	case p.CIDR.Addr().Is4() != t.Is4():
 		return fmt.Errorf("pool %s: %s is of the other IP family", p.Name, p.CIDR)
-	case cmp.Or(mode, model.EncapNever) == model.EncapNever:
+	case t < model.Tunnels && cmp.Or(mode, model.EncapNever) == model.EncapNever: // WireGuard uses pools of any mode
 		return fmt.Errorf("pool %s: %s is Never", p.Name, field)
 	case !p.Allows(model.UseTunnel):
 		return fmt.Errorf("pool %s: .spec.allowedUses lacks Tunnel", p.Name)
@@ -167,7 +167,7 @@ func (a *Allocator) switchedOff(t model.Tunnel) bool {
 func (a *Allocator) tunnelAttributes(t model.Tunnel) map[string]string {
 	return map[string]string{
 		AttrNode: a.cfg.Node,
-		AttrType: [model.Tunnels]string{"ipipTunnelAddress", "vxlanTunnelAddress", "vxlanV6TunnelAddress"}[t],
+		AttrType: [model.AddressedTunnels]string{"ipipTunnelAddress", "vxlanTunnelAddress", "vxlanV6TunnelAddress", "wireguardTunnelAddress", "wireguardV6TunnelAddress"}[t],
 	}
 }
 
@@ -193,7 +193,7 @@ func (a *Allocator) tunnelOf(handle string) (model.Tunnel, bool) {
 	if !strings.HasSuffix(handle, a.cfg.Node) {
 		return 0, false
 	}
-	for t := range model.Tunnel(model.Tunnels) {
+	for t := range model.Tunnel(model.AddressedTunnels) {
 		if TunnelHandle(t, a.cfg.Node) == handle {
 			return t, true
 		}
@@ -288,7 +288,7 @@ func (a *Allocator) reviewTunnels() []model.Tunnel {
 		return nil
 	}
 	var missing []model.Tunnel
-	for t := range model.Tunnel(model.Tunnels) {
+	for t := range model.Tunnel(model.AddressedTunnels) {
 		has := a.state.tunnels[t]
 		h := a.state.holds[has]
 		if h != nil && (!a.tunnels.wish[t] || h.lost != "") {
@@ -453,7 +453,7 @@ func (a *Allocator) tellTunnels() bool {
 	if was == now && !left {
 		return false
 	}
-	for t := range model.Tunnel(model.Tunnels) {
+	for t := range model.Tunnel(model.AddressedTunnels) {
 		if was[t] != now[t] {
 			a.log.Info("tunnel address changed", "device", t.Device(), "address", text(now[t]), "was", text(was[t]))
 		}
@@ -497,7 +497,7 @@ func text(addr netip.Addr) string {
 // a.mu is held.
 func (a *Allocator) withoutAddress() []model.Problem {
 	var out []model.Problem
-	for t := range model.Tunnel(model.Tunnels) {
+	for t := range model.Tunnel(model.AddressedTunnels) {
 		if err := a.tunnels.failed[t]; err != nil {
 			out = append(out, model.Problem{
 				Object: model.Object{Kind: "Node", Name: a.cfg.Node}, Ignored: true,

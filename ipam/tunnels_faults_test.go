@@ -52,7 +52,7 @@ func TestTunnelOfALostAnswer(t *testing.T) {
 	b.flush()
 	old := e.last(t, model.TunnelVXLAN4)
 	var heard []string
-	e.check = func(_, now [model.Tunnels]netip.Addr) {
+	e.check = func(_, now [model.AddressedTunnels]netip.Addr) {
 		heard = append(heard, handle(t, s, old))
 	}
 	a.VXLANMode, z.VXLANMode, z.AllowedUses, z.Manual = model.EncapNever, model.EncapAlways, a.AllowedUses, false

@@ -23,14 +23,14 @@ import (
 // ear hears what Config.Tunnels is told.
 type ear struct {
 	mu    sync.Mutex
-	told  [][model.Tunnels]netip.Addr
-	check func(was, now [model.Tunnels]netip.Addr)
+	told  [][model.AddressedTunnels]netip.Addr
+	check func(was, now [model.AddressedTunnels]netip.Addr)
 }
 
-func (e *ear) hear(now [model.Tunnels]netip.Addr) {
+func (e *ear) hear(now [model.AddressedTunnels]netip.Addr) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var was [model.Tunnels]netip.Addr
+	var was [model.AddressedTunnels]netip.Addr
 	if len(e.told) > 0 {
 		was = e.told[len(e.told)-1]
 	}
@@ -289,7 +289,7 @@ func TestTunnelMoves(t *testing.T) {
 			b.SetTunnels(justVXLAN)
 			b.flush()
 			old := e.last(t, model.TunnelVXLAN4)
-			e.check = func(was, now [model.Tunnels]netip.Addr) {
+			e.check = func(was, now [model.AddressedTunnels]netip.Addr) {
 				if h := handle(t, s, was[model.TunnelVXLAN4].String()); h != "vxlan-tunnel-addr-n1" {
 					t.Errorf("%v was told when the old address had the handle %q", now, h)
 				}
@@ -441,7 +441,7 @@ func TestTunnelOfADepartedNode(t *testing.T) {
 				}
 				n2.flush()
 			}
-			e.check = func(_, now [model.Tunnels]netip.Addr) {
+			e.check = func(_, now [model.AddressedTunnels]netip.Addr) {
 				if a := now[model.TunnelVXLAN4]; a.IsValid() {
 					if h := handle(t, s, a.String()); h != "vxlan-tunnel-addr-n1" && h != "" {
 						t.Errorf("told %s, which has the handle %q", a, h)

@@ -17,10 +17,12 @@ import (
 
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 	"github.com/causeway-net/causeway/bgp/child"
+	"github.com/causeway-net/causeway/cni-plugin/install"
 	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/heap"
 	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/takeover/handover"
 	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/ipam"
 )
@@ -46,11 +48,16 @@ type options struct {
 	ipv4, ipv6       string // autodetection methods
 	proxyHealth      string
 	podForwarding    bool
+	podAnnotations   bool
 
 	yield        bool
 	cleanup      bool // remove everything instead
 	cniBinDir    string
 	cniSourceDir string
+
+	takeover       bool
+	takeoverBinDir string
+	supervised     *handover.AgentConfig // not a flag; set under --takeover
 }
 
 // The agent needs no privileged container. Of the capabilities (capabilities(7)) it needs,
@@ -122,10 +129,14 @@ func newAgentCommand() (*options, *cobra.Command) {
 	f.StringVar(&o.proxyHealth, "service-proxy-health", "auto",
 		"kube-proxy's health check; Services are advertised only while it passes. A URL, none for no check, or auto: "+kubeProxyHealth+" with Kubernetes, none with a directory")
 	f.BoolVar(&o.podForwarding, "allow-ip-forwarding", false, "let new pods forward packets, unless container_settings.allow_ip_forwarding of the network configuration is false")
+	f.BoolVar(&o.podAnnotations, "pod-annotations", false, "write Calico's annotations podIP, podIPs and containerID to this node's pods")
 	f.BoolVar(&o.yield, "yield", false, "exit with status 3 when another agent starts on this host, such as the DaemonSet's after a boot")
 	f.BoolVar(&o.cleanup, "cleanup", false, "remove Causeway's links, routes, rules and files from this host, including pods' links, and exit; drain the node first")
 	f.StringVar(&o.cniBinDir, "cni-bin-dir", "", "with --cleanup: remove the CNI plugin binaries from this directory")
 	f.StringVar(&o.cniSourceDir, "cni-source-dir", defaultSource, "with --cleanup: `directory` of the binaries that 'causeway install' copied")
+	f.BoolVar(&o.takeover, "takeover", false, "stand by on a node of Calico, and take or return the node as its label requests")
+	f.StringVar(&o.takeoverBinDir, "takeover-cni-bin-dir", "/host/opt/cni/bin", "with --takeover: the container runtime's plugin directory")
+	f.Lookup("takeover").Hidden, f.Lookup("takeover-cni-bin-dir").Hidden = true, true
 	return o, cmd
 }
 
@@ -148,12 +159,16 @@ func (o options) check() error {
 		return fmt.Errorf("--proc-sys %q: want an absolute path", o.procSys)
 	case o.kubeconfig != "" && o.datastore != kubernetes:
 		return fmt.Errorf("--kubeconfig %s: needs --datastore kubernetes, not %s", o.kubeconfig, o.datastore)
+	case o.podAnnotations && o.datastore != kubernetes:
+		return fmt.Errorf("--pod-annotations: needs --datastore kubernetes, not %s", o.datastore)
 	case o.cniConfDir != "" && !filepath.IsAbs(o.cniConfDir):
 		return fmt.Errorf("--cni-conf-dir %q: want an absolute path", o.cniConfDir)
 	case o.cniBinDir != "" && !filepath.IsAbs(o.cniBinDir):
 		return fmt.Errorf("--cni-bin-dir %q: want an absolute path", o.cniBinDir)
 	case o.cniBinDir != "" && !o.cleanup:
 		return errors.New("--cni-bin-dir: needs --cleanup; use `causeway install` to copy the plugins")
+	case o.takeover && !o.cleanup && (o.datastore != kubernetes || o.cniConfDir == "" || !filepath.IsAbs(o.takeoverBinDir) || o.yield):
+		return errors.New("--takeover: needs --datastore kubernetes, --cni-conf-dir and an absolute --takeover-cni-bin-dir, and excludes --yield")
 	case o.speakerUID < 1:
 		return fmt.Errorf("--speaker-uid %d: want 1 or more; the speaker never runs as root", o.speakerUID)
 	}
@@ -226,6 +241,12 @@ func runAgent(ctx context.Context, o options) error {
 		return err
 	}
 	defer run.Close()
+	if o.takeover {
+		return runTakeover(ctx, o, log, run)
+	}
+	if err := handover.Conclude(log, o.stateDir, install.Calico{ConfDir: o.cniConfDir, Socket: run.Path(rundir.CNISocket)}); err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	go func() {
@@ -239,18 +260,24 @@ func runAgent(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		// This precedes run.Close, because the next agent opens the journal as soon as it has the lock.
-		if err := a.ipam.Close(); err != nil {
-			log.Warn("cannot close the IPAM journal", "error", err)
-		}
-	}()
-	log.Info("agent starts", "version", version, "datastore", o.datastore)
-	err = task.RunStages(ctx, log, a.stages()...)
-	log.Info("agent ends", "error", err)
+	err = a.runStages(ctx, a.stages())
 	if err == nil && errors.Is(context.Cause(ctx), rundir.ErrYielded) {
 		return rundir.ErrYielded
 	}
+	return err
+}
+
+// runStages runs the agent's tasks, and then closes the journal.
+func (a *agent) runStages(ctx context.Context, stages [][]task.Task) error {
+	defer func() {
+		// This precedes run.Close, because the next agent opens the journal as soon as it has the lock.
+		if err := a.ipam.Close(); err != nil {
+			a.log.Warn("cannot close the IPAM journal", "error", err)
+		}
+	}()
+	a.log.Info("agent starts", "version", version, "datastore", a.o.datastore)
+	err := task.RunStages(ctx, a.log, stages...)
+	a.log.Info("agent ends", "error", err)
 	return err
 }
 

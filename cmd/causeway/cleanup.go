@@ -13,6 +13,8 @@ import (
 	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/internal/node"
 	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/takeover/handover"
+	"github.com/causeway-net/causeway/internal/watch/source"
 )
 
 // runCleanup removes Causeway from this host and prints a line for each removal. It continues after an error. The
@@ -20,6 +22,9 @@ import (
 func runCleanup(ctx context.Context, o options, out io.Writer) error {
 	log, err := logger(o.logLevel)
 	if err != nil {
+		return err
+	}
+	if err := handover.AllowCleanup(o.stateDir); err != nil {
 		return err
 	}
 	// The lock keeps an agent from starting meanwhile.
@@ -50,6 +55,8 @@ func runCleanup(ctx context.Context, o options, out io.Writer) error {
 	report(felix.Cleanup(ctx, log, o.procSys))
 	if o.datastore == kubernetes {
 		report(clearNode(ctx, o))
+	} else if dir, _, err := o.folder(); err == nil {
+		report(nil, source.WithdrawKeys(dir, o.nodeName))
 	}
 	for _, dir := range []string{o.stateDir, o.runDir} {
 		removed, err := rundir.Remove(dir)

@@ -17,8 +17,10 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/autodetection"
 	"github.com/causeway-net/causeway/internal/controller/defaultconfig"
 	"github.com/causeway-net/causeway/internal/controller/defaulttiers"
+	"github.com/causeway-net/causeway/internal/controller/hostendpoints"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
+	"github.com/causeway-net/causeway/internal/controller/takeovermode"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/task"
 	ipamcontroller "github.com/causeway-net/causeway/ipam/controller"
@@ -34,6 +36,7 @@ type controllerOptions struct {
 	logLevel       string
 	nodeGrace      time.Duration
 	defaults       ipamcontroller.Defaults
+	takeover       bool
 }
 
 func controllerCommand() *cobra.Command {
@@ -71,6 +74,8 @@ func newControllerCommand() (*controllerOptions, *cobra.Command) {
 	f.BoolVar(&o.defaults.V4.NATOutgoing, "ipv4-pool-nat-outgoing", true, "natOutgoing of the default IPv4 pool")
 	poolFlags(f, "ipv6", &o.defaults.V6)
 	f.BoolVar(&o.defaults.V6.NATOutgoing, "ipv6-pool-nat-outgoing", false, "natOutgoing of the default IPv6 pool")
+	f.BoolVar(&o.takeover, "takeover", false, "run beside calico-kube-controllers until the takeover is finished")
+	f.Lookup("takeover").Hidden = true
 	return o, cmd
 }
 
@@ -108,20 +113,17 @@ func (o controllerOptions) check() error {
 }
 
 // controllerLoops returns the loops that the leader runs.
-func controllerLoops(o controllerOptions) ([]controller.Loop, error) {
-	ipamLoop, err := ipamcontroller.New(ipamcontroller.Config{Defaults: o.defaults, NodeGrace: o.nodeGrace})
-	if err != nil {
-		return nil, err
-	}
+func controllerLoops(ipamLoop controller.Loop) []controller.Loop {
 	return []controller.Loop{
 		ipamLoop,
 		announcekey.Loop,
 		autodetection.Loop,
 		defaultconfig.Loop,
 		defaulttiers.Loop,
+		hostendpoints.Loop,
 		nodeshards.Loop{},
 		policystatus.Loop,
-	}, nil
+	}
 }
 
 func runController(ctx context.Context, o controllerOptions) error {
@@ -144,15 +146,19 @@ func runController(ctx context.Context, o controllerOptions) error {
 	if err != nil {
 		return err
 	}
-	loops, err := controllerLoops(o)
+	ipamLoop, err := ipamcontroller.New(ipamcontroller.Config{Defaults: o.defaults, NodeGrace: o.nodeGrace})
 	if err != nil {
 		return err
 	}
-	c, err := controller.New(controller.Config{
-		Clients: clients, Namespace: o.namespace, Log: log, Loops: loops,
+	settings := controller.Config{
+		Clients: clients, Namespace: o.namespace, Log: log, Loops: controllerLoops(ipamLoop),
 		// Two replicas on one host, or a container that starts again, are not the same.
 		Identity: fmt.Sprintf("%s_%d_%d", hostname, os.Getpid(), time.Now().UnixNano()),
-	})
+	}
+	if o.takeover {
+		settings.Lead = takeovermode.Config{Normal: settings, REST: cfg, Sweeper: ipamLoop.BesideCalico()}.Lead
+	}
+	c, err := controller.New(settings)
 	if err != nil {
 		return err
 	}

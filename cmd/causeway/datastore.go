@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"k8s.io/client-go/rest"
+
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/rundir"
@@ -30,6 +32,7 @@ type datastore struct {
 func openDatastore(o options, log *slog.Logger, run *rundir.Dir) (d *datastore, err error) {
 	d = new(datastore)
 	cfg := source.Config{Log: log, Name: o.datastore, Node: o.nodeName, SecretNamespace: o.secretNamespace, RunDir: run, PodInterface: veth.PodHostName}
+	cfg.CalicoNodes, cfg.StateDir = o.takeoverOpen(), o.stateDir
 	if o.datastore == kubernetes {
 		if d.clients, err = o.clients(); err != nil {
 			return nil, err
@@ -45,7 +48,7 @@ func openDatastore(o options, log *slog.Logger, run *rundir.Dir) (d *datastore, 
 		if _, err := os.Stat(cfg.Dir); err != nil {
 			return nil, fmt.Errorf("--datastore %s: %w; create or mount the directory first", o.datastore, err)
 		}
-		d.ipam.Private = !shared
+		d.ipam.Private, cfg.Private = !shared, !shared
 		d.ipam.Store, err = ipamfile.New(ipamfile.Config{Dir: cfg.Dir, Log: log, NeedsManifest: true})
 	}
 	if err != nil {
@@ -57,11 +60,22 @@ func openDatastore(o options, log *slog.Logger, run *rundir.Dir) (d *datastore, 
 
 // clients returns API clients with the agent's service account, or with the user of --kubeconfig.
 func (o options) clients() (*kubeapi.Clients, error) {
+	if o.supervised != nil {
+		return o.supervised.Clients, nil
+	}
+	cfg, err := o.restConfig()
+	if err != nil {
+		return nil, err
+	}
+	return kubeapi.New(cfg)
+}
+
+func (o options) restConfig() (*rest.Config, error) {
 	cfg, err := kubeapi.Load(o.kubeconfig, "causeway-agent/"+version)
 	if err != nil {
 		return nil, fmt.Errorf("--datastore %s: %w; outside a pod name a file with --kubeconfig", kubernetes, err)
 	}
-	return kubeapi.New(cfg)
+	return cfg, nil
 }
 
 // folder reads --datastore.

@@ -15,6 +15,7 @@ const defaultSource = "/opt/cni/bin"
 // installCommand copies the plugins' programs to the host, before the agent starts.
 func installCommand() *cobra.Command {
 	var source, bin string
+	var takeover bool
 	cmd := &cobra.Command{
 		Use:   "install",
 		Short: "Install the CNI plugin binaries on the host",
@@ -26,7 +27,11 @@ func installCommand() *cobra.Command {
 			if err := fromEnvironment(cmd.Flags(), os.Environ()); err != nil {
 				return err
 			}
-			done, err := install.Place(cmd.Context(), source, bin)
+			place := install.Place
+			if takeover {
+				place = install.PlaceBesideCalico
+			}
+			done, err := place(cmd.Context(), source, bin)
 			for _, d := range done {
 				fmt.Fprintln(cmd.OutOrStdout(), d)
 			}
@@ -35,5 +40,7 @@ func installCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&source, "source-dir", defaultSource, "directory to copy from")
 	cmd.Flags().StringVar(&bin, "bin-dir", "/host/opt/cni/bin", "the container runtime's plugin directory")
+	cmd.Flags().BoolVar(&takeover, "takeover", false, "keep an existing portmap and bandwidth, because Calico uses them")
+	cmd.Flags().Lookup("takeover").Hidden = true
 	return cmd
 }

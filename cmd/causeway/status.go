@@ -32,6 +32,7 @@ func (a *agent) statusTasks() []task.Task {
 		Socket: a.run.Path(rundir.AgentSocket), Health: a.o.healthAddress, Metrics: a.o.metricsAddress,
 		Read: collector.Status, Ready: collector.Ready, Live: liveness.Err,
 		Service: a.bgp.ExplainService, Routes: a.explainRoutes, Drain: a.drain.SetCommand,
+		RotateKeys: status.All(a.data.Reachable, a.felix.RotateKeys),
 	}
 	a.felix.AddHandlers(&cfg)
 	cfg.Outline = func() status.Outline {
@@ -50,6 +51,10 @@ func (o otherParts) AddStatus(st *status.Status, _ bool) {
 	if o.data.clients != nil {
 		network, notifications := o.node.Status(), o.announce.Status()
 		st.Network, st.Policy.Announcements = &network, &notifications
+	}
+	if o.o.supervised != nil {
+		current := o.o.supervised.Status()
+		st.Takeover = &current
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/node"
 	"github.com/causeway-net/causeway/internal/node/nodestatus"
+	"github.com/causeway-net/causeway/internal/node/podannotations"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/task"
@@ -40,9 +41,10 @@ type agent struct {
 	drain    *drain.Drain
 	bgp      *controlplane.ControlPlane
 	cni      *server.Server
-	node     *node.Reporter      // nil without Kubernetes
-	announce *announce.Announcer // nil without Kubernetes
-	conflist *install.Conflist   // nil without --cni-conf-dir
+	node     *node.Reporter         // nil without Kubernetes
+	announce *announce.Announcer    // nil without Kubernetes
+	annotate *podannotations.Writer // nil without --pod-annotations
+	conflist *install.Conflist      // nil without --cni-conf-dir
 }
 
 // newAgent builds all parts and runs none. Each step needs the steps before it. stopping is closed when the agent is
@@ -58,11 +60,15 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 			return nil, err
 		}
 	}
-	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set}}
+	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set}, Keys: data.PublishKeys}
 	subscriber := source.Subscriber{Dataplane: a.felix, Services: a.bgp}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)
-		subscriber.AnnounceKey = a.announce.SetKey
+		consumers.Keys = a.node.PublishKeys
+		subscriber.AnnounceKey, subscriber.AnnotatedPod = a.announce.SetKey, a.announce.Annotated
+	}
+	if a.annotate != nil {
+		subscriber.LocalPodsChanged = a.annotate.Changed
 	}
 	a.felix.Connect(consumers)
 	data.Subscribe(subscriber)
@@ -74,7 +80,7 @@ func (a *agent) newIPAM() (err error) {
 	cfg.Node, cfg.Log, cfg.JournalDir, cfg.BackupDir = a.o.nodeName, a.log, a.o.stateDir, a.run.Path("endpoints")
 	cfg.Links, cfg.Identify, cfg.Known, cfg.LeakGrace = a.pods.links, a.pods.identify, a.pods.claimants, a.data.LeakGrace
 	// The dataplane is built from the allocator's journal, so it does not exist yet.
-	cfg.Tunnels = func(addrs [model.Tunnels]netip.Addr) { a.felix.SetTunnelAddresses(addrs) }
+	cfg.Tunnels = func(addrs [model.AddressedTunnels]netip.Addr) { a.felix.SetTunnelAddresses(addrs) }
 	cfg.Recovered = func(eps []model.Endpoint) { a.felix.Recovered(eps) }
 	a.ipam, err = ipam.New(cfg)
 	return err
@@ -84,6 +90,7 @@ func (a *agent) newDataplane() (err error) {
 	cfg := felix.Config{
 		Log: a.log, Node: a.o.nodeName, RunDir: a.run, StateDir: a.o.stateDir, ProcSys: a.o.procSys, Resync: a.o.resync,
 		ServiceProxy: a.data.clients != nil || a.o.proxyURL() != "", IPAM: a.ipam, Datastore: a.data.Source, Unidentified: veth.Unidentified,
+		Takeover: a.o.takeoverOpen(),
 	}
 	if a.o.iptablesBackend != "auto" {
 		cfg.IPTablesBackend = a.o.iptablesBackend
@@ -148,9 +155,9 @@ func (a *agent) newKubernetesParts() (err error) {
 		return err
 	}
 	cfg := node.Config{
-		Clients: a.data.clients, Node: a.o.nodeName, Log: a.log, Restarted: a.run.Restarted(),
+		Clients: a.data.clients, Node: a.o.nodeName, Log: a.log, Restarted: a.run.Restarted(), AfterCalico: a.o.supervised != nil,
 		Ready: status.All(a.ready(), a.bgp.Reachable), Policy: a.felix.PolicyErr, Subnet: a.felix.Subnet,
-		ShutsDown: func(now bool) { a.drain.Set(drain.Shutdown, now) },
+		ShutsDown: func(now bool) { a.drain.Set(drain.Shutdown, now) }, AutoHostEndpoints: a.data.AutoHostEndpoints,
 	}
 	if cfg.IPv4, cfg.IPv6, err = a.o.addressMethods(); err != nil {
 		return err
@@ -173,6 +180,10 @@ func (a *agent) newCNI() (err error) {
 	if a.data.clients != nil {
 		cfg.IPAM, cfg.Workload = ipam.WithEvents{Allocator: a.ipam, PodEvent: a.node.PodEvent}, a.data.Source.Pod
 	}
+	if a.o.podAnnotations {
+		a.annotate = podannotations.New(podannotations.Config{Log: a.log, Clients: a.data.clients, Pods: a.data.LocalPods, Endpoints: a.ipam.Endpoints})
+		cfg.Changed = a.annotate.Changed
+	}
 	if a.o.cniConfDir != "" {
 		a.conflist = install.NewConflist(a.o.cniConfDir, cfg.Socket, cfg.Ready, a.log)
 	}
@@ -188,6 +199,9 @@ func (a *agent) stages() [][]task.Task {
 		rest = append(rest, a.node, a.announce, nodestatus.New(nodestatus.Config{
 			Clients: a.data.clients, Node: a.o.nodeName, Log: a.log, Facts: a.nodeStatusFacts, Event: a.node.WarningEvent,
 		}))
+	}
+	if a.annotate != nil {
+		rest = append(rest, a.annotate)
 	}
 	if a.conflist != nil {
 		rest = append(rest, a.conflist)

@@ -21,6 +21,7 @@ import (
 
 // Host returns the node's current state.
 type Host interface {
+	hop.Egress
 	Snapshot() *model.Snapshot
 	// Endpoints returns the attached pods.
 	Endpoints() []model.Endpoint
@@ -69,6 +70,7 @@ func (d *Diagnostics) AddHandlers(to *status.Config) {
 	node := hop.New(hop.Config{
 		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables, Offload: host.ExplainOffload,
 		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables, Attached: host.Endpoints,
+		Egress: host,
 	})
 	to.Policy, to.Explain, to.Denied, to.Hop, to.Find = d.Policies, d.Trace, d.Denied, node.Evaluate, node.Find
 }

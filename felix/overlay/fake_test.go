@@ -69,15 +69,16 @@ type life struct {
 	kill context.CancelFunc
 	dead bool
 
-	via     func(netip.Prefix, model.NextHop) model.NextHop
-	told    bool // BGP's routes have come in
-	tunnel  map[netip.Prefix]model.NextHop
-	owners  int // in sync
-	synced  chan struct{}
-	wanted  []model.TunnelDevice
-	keep    bool
-	set     bool
-	settled bool // what was asked of the table is in the kernel
+	via       func(netip.Prefix, model.NextHop) model.NextHop
+	told      bool // BGP's routes have come in
+	tunnel    map[netip.Prefix]model.NextHop
+	owners    int // in sync
+	synced    chan struct{}
+	wanted    []model.TunnelDevice
+	keep      bool
+	keepPeers bool
+	set       bool
+	settled   bool // what was asked of the table is in the kernel
 }
 
 // call counts a call and reports whether the agent is still alive.
@@ -228,6 +229,15 @@ func (l *life) Keep(on bool) {
 	}
 }
 
+func (l *life) KeepPeers(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.call("keep peers %t", on) {
+		l.keepPeers = on
+		l.converge()
+	}
+}
+
 func (l *life) Wait(context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -251,9 +261,12 @@ func (l *life) converge() (err error) {
 		if _, there := l.devices[d.Tunnel]; !there && !l.guarded(d.Tunnel) {
 			l.bad("%s is made without guard", d.Tunnel)
 		}
+		if l.keepPeers {
+			d.Peers = addPeers(slices.Clone(d.Peers), l.devices[d.Tunnel], d.Addr)
+		}
 		// What the kernel's routes lead to must stay.
 		for _, p := range l.through(d.Tunnel) {
-			if d.Tunnel != model.TunnelIPIP && l.told && !slices.ContainsFunc(d.Peers, func(e model.TunnelPeer) bool { return e.Addr == l.routes[p].Addr }) {
+			if d.Tunnel != model.TunnelIPIP && !slices.ContainsFunc(d.Peers, func(e model.TunnelPeer) bool { return e.Addr == l.routes[p].Addr }) {
 				l.bad("%s leads to %s, which is no peer of %s any more", p, l.routes[p].Addr, d.Tunnel)
 			}
 		}

@@ -37,6 +37,7 @@ type Routes interface {
 type Devices interface {
 	Set([]model.TunnelDevice)
 	Keep(bool)
+	KeepPeers(bool)
 	Wait(context.Context) error
 	Status() []tunnel.Status
 }

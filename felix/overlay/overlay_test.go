@@ -150,7 +150,8 @@ func TestJournal(t *testing.T) {
 			t.Errorf("it did\n  %s\nand not\n  %s", strings.Join(got, "\n  "), strings.Join(want, "\n  "))
 		}
 	}
-	step(cluster(never, never), "divert", "keep true", "devices []", "guard false 0 0", "addresses []", "in sync", "settle")
+	step(cluster(never, never), "divert", "keep true", "keep peers true", "devices []", "guard false 0 0", "addresses []", "in sync", "settle",
+		"keep peers false")
 	step(cluster(never, cross), "guard false 4789 4789", "addresses [vxlan vxlan-v6]", "devices [vxlan/2 vxlan-v6/2]",
 		"divert", "routes: 4 set, 0 deleted", "settle")
 	step(cluster(never, always), "divert", "routes: 2 set, 0 deleted", "settle")

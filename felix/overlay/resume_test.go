@@ -7,6 +7,7 @@ import (
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // TestInheritedDevice restarts the agent twice while node c is not ready: before any route to c has used the new VXLAN
@@ -109,5 +110,27 @@ func TestKernelRoutes(t *testing.T) {
 	got := unmovedNodes(routes, dataplane.NewOverlay(snap, "a"), dataplane.PreviousOverlay(snap, "a", tunnels{}), tunnels{model.TunnelVXLAN4: true})
 	if len(routes) != 2 || len(got) != 1 || !got[addr("198.51.100.3")] {
 		t.Errorf("unmoved nodes %v of the routes %+v, want only c", got, routes)
+	}
+}
+
+// TestAddressChangedBeforeStart starts an agent after a peer's tunnel address has changed. The old neighbour must stay
+// until no route uses it.
+func TestAddressChangedBeforeStart(t *testing.T) {
+	n, before, after := newNode(t), cluster(never, always), cluster(never, always)
+	after.Nodes[2].Tunnels[model.TunnelVXLAN4].Addr = addr("10.1.2.7")
+	for _, snap := range []*model.Snapshot{before, after} {
+		a := n.start()
+		a.Overlay.Set(snap)
+		want := dataplane.NewOverlay(snap, "a")
+		a.idle(want, "")
+		a.tell()
+		sandbox.Until(t, "the old peers are removed", func() bool {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			return len(n.devices[model.TunnelVXLAN4]) == 2
+		})
+		a.idle(want, "")
+		n.check("after the start", snap)
+		a.stop()
 	}
 }

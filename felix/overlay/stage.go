@@ -21,6 +21,7 @@ type stage struct {
 	held   tunnels // wanted and impossible: what would go through them stays as it was
 
 	inherited tunnels             // devices that existed when this agent started
+	oldPeers  bool                // those devices keep the peers of the previous agent, whose routes may use them
 	unmoved   map[netip.Addr]bool // nodes whose routes did not use those devices yet
 
 	guard     *[2]model.EncapGuard // as last told; nil: nothing was
@@ -134,13 +135,14 @@ func (o *Overlay) reusesDevice(wants tunnels) bool {
 func (o *Overlay) look(ctx context.Context) error {
 	d := o.cfg.Devices
 	d.Keep(true)
+	d.KeepPeers(true)
 	d.Set(nil)
 	if err := bounded(ctx, "the existing devices", d.Wait); err != nil {
 		return err
 	}
 	o.now.have = o.there()
 	o.now.inherited = o.now.have
-	o.now.looked, o.now.settling = true, true
+	o.now.looked, o.now.settling, o.now.oldPeers = true, true, true
 	return nil
 }
 
@@ -408,6 +410,10 @@ func diff(was, is []model.Route) (u model.RouteUpdate) {
 func (o *Overlay) drop(ctx context.Context, in input, wants tunnels) (waiting string, err error) {
 	n, d := &o.now, o.cfg.Devices
 	o.setDevices(in, nil)
+	if n.oldPeers && n.moved {
+		n.oldPeers = false
+		d.KeepPeers(false)
+	}
 	if leaving := n.have.without(wants); leaving != n.leaving {
 		n.leaving, n.left = leaving, time.Now()
 	}

@@ -29,11 +29,18 @@ type Config struct {
 	Log       *slog.Logger     // required
 	Loops     []Loop           // run while this replica is the leader
 
+	// Lead is optional. It is called when this replica becomes the leader, and must return when ctx is cancelled. It
+	// chooses the clients and loops, and may change them without releasing the Lease. The default runs Clients and Loops.
+	Lead func(ctx context.Context, run RunFunc) error
+
 	// Leader election timing, as in client-go's LeaderElectionConfig; default 15 s, 10 s and 2 s.
 	LeaseDuration, RenewDeadline, RetryPeriod time.Duration
 
 	Now func() time.Time // optional: the clock; default time.Now
 }
+
+// RunFunc runs one [Term] until ctx is cancelled or a loop fails. Calls must not overlap.
+type RunFunc func(ctx context.Context, clients *kubeapi.Clients, loops []Loop) error
 
 func (c *Config) defaults() error {
 	switch {
@@ -58,6 +65,9 @@ func (c *Config) defaults() error {
 	}
 	if c.Now == nil {
 		c.Now = time.Now
+	}
+	if c.Lead == nil {
+		c.Lead = func(ctx context.Context, run RunFunc) error { return run(ctx, c.Clients, c.Loops) }
 	}
 	return nil
 }
@@ -177,7 +187,20 @@ func (c *Controller) lead(ctx, held context.Context) error {
 	if err := broadcaster.StartRecordingToSinkWithContext(ctx); err != nil {
 		return fmt.Errorf("record events: %w", err)
 	}
-	t, err := newTerm(c.cfg, broadcaster.NewRecorder(kubeapi.Scheme, Name))
+	recorder := broadcaster.NewRecorder(kubeapi.Scheme, Name)
+	err := c.cfg.Lead(ctx, func(ctx context.Context, clients *kubeapi.Clients, loops []Loop) error {
+		cfg := c.cfg
+		cfg.Clients, cfg.Loops = clients, loops
+		return c.runTerm(ctx, cfg, recorder)
+	})
+	if held.Err() != nil {
+		c.log.Warn("lease lost; another replica is the leader, or the API server is unreachable")
+	}
+	return err
+}
+
+func (c *Controller) runTerm(ctx context.Context, cfg Config, recorder events.EventRecorder) error {
+	t, err := newTerm(cfg, recorder)
 	if err != nil {
 		return err
 	}
@@ -189,11 +212,7 @@ func (c *Controller) lead(ctx, held context.Context) error {
 		c.term = nil
 		c.mu.Unlock()
 	}()
-	err = t.run(ctx)
-	if held.Err() != nil {
-		c.log.Warn("lease lost; another replica is the leader, or the API server is unreachable")
-	}
-	return err
+	return t.run(ctx)
 }
 
 // Live returns an error if this replica still acts as leader although its Lease expired. Only a restart fixes that.

@@ -21,6 +21,8 @@
 //	  core                 pods                               list
 //	  core                 services                           list, watch
 //	  core                 services/status                    patch
+//	  causeway-net.github.io  egressgateways                  list, watch
+//	  causeway-net.github.io  egressgateways/status           update
 //	  causeway-net.github.io  nodeshards                      list, create, update, delete
 //	  events.k8s.io        events                             create, patch
 //	  networking.k8s.io    servicecidrs                       list
@@ -31,8 +33,9 @@
 //	  projectcalico.org    ippools/status                     patch
 //	  projectcalico.org    ipamblocks                         list, watch, create, update, delete
 //	  projectcalico.org    bfdconfigurations                  list, watch
-//	  projectcalico.org    bgpconfigurations                  create
-//	  projectcalico.org    felixconfigurations                create
+//	  projectcalico.org    bgpconfigurations                  list, watch, create
+//	  projectcalico.org    felixconfigurations                list, watch, create
+//	  projectcalico.org    hostendpoints                      list, watch, create, update, delete
 //	  projectcalico.org    ipamconfigurations                 list, watch, create
 //	  projectcalico.org    ipreservations                     list, watch
 //	  projectcalico.org    kubecontrollersconfigurations      list, watch, create
@@ -46,5 +49,5 @@
 //	  projectcalico.org    stagedglobalnetworkpolicies        list, watch
 //	  projectcalico.org    stagedkubernetesnetworkpolicies    list, watch
 //
-// The controller never reads or writes Calico's IPAMHandle and BlockAffinity objects.
+// Only the takeover mode reads or writes IPAMHandles and BlockAffinities. Package takeovermode lists its permissions.
 package controller

@@ -55,6 +55,11 @@ type HopRequest struct {
 	First netip.AddrPort
 	// Reply is set if the packet belongs to a connection that the node already tracks.
 	Reply bool
+	// Egress is the egress address of the connection, for a packet from the egress tunnel or a reply to that address.
+	Egress netip.Addr
+	// Service is the address that this node translated to the reply's source. Only nodes that set Hop.WireGuard get it,
+	// because older agents reject the parameter.
+	Service netip.Addr
 }
 
 // Hop describes how one node handles a packet. Steps are in processing order.
@@ -72,6 +77,10 @@ type Hop struct {
 	Backends []netip.AddrPort `json:"backends,omitempty"`
 	// Source is the source address after SNAT. It is invalid without SNAT.
 	Source netip.Addr `json:"source,omitzero"`
+	// Egress is the egress address that the connection uses, on the client's node and on the holder.
+	Egress netip.Addr `json:"egress,omitzero"`
+	// WireGuard is set if the node encrypts the packet's IP family.
+	WireGuard bool `json:"wireguard,omitempty"`
 	// Untracked is set if the packet bypasses conntrack, so that replies are evaluated like new packets.
 	Untracked bool `json:"untracked,omitempty"`
 	// End names the local pod or node that receives the packet. Next is set if it is forwarded. If it is dropped,
@@ -101,6 +110,9 @@ type Tunnel struct {
 	Device string `json:"device"` // has the same name on both nodes
 	Outer  Packet `json:"outer"`
 	Node   string `json:"node,omitempty"` // destination node of Outer
+	// Egress is set for the tunnel between a client's node and the holder of this egress address. If these are
+	// one node, Outer is zero.
+	Egress netip.Addr `json:"egress,omitzero"`
 	// Overhead is the size of the outer headers, in bytes.
 	Overhead int `json:"overhead"`
 }

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -34,6 +35,8 @@ type Trip struct {
 	Reply   *Path `json:"back,omitempty"`
 	// Entry is the node of Answer.Entries at which the trip starts, or empty.
 	Entry string `json:"entry,omitempty"`
+	// Egress is the source address that the destination sees, if that is an egress address.
+	Egress netip.Addr `json:"egress,omitzero"`
 }
 
 // Verdict returns the worse verdict of the two paths.
@@ -137,6 +140,7 @@ type walk struct {
 	// sources maps a node and a SNAT address to the original source address.
 	sources   map[source]netip.Addr
 	untracked map[string]bool // nodes on which the connection bypasses conntrack
+	egress    egressState
 }
 
 type nodeRequest struct {
@@ -150,6 +154,7 @@ type translation struct {
 	address     netip.AddrPort
 	backends    int
 	masqueraded bool
+	wireGuard   bool // the node encrypts
 	reversed    bool // the reply has passed the node
 }
 
@@ -168,7 +173,13 @@ func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, erro
 			if !w.untracked[node] {
 				q.First = netip.AddrPortFrom(q.To, q.Port)
 			}
+			if q.To == w.egress.addr {
+				q.Egress = w.egress.addr
+			}
 			q.To = first
+		}
+		if node == w.service.node && w.service.wireGuard {
+			q.Service = w.service.address.Addr()
 		}
 		q.Reply = !w.untracked[node]
 	}
@@ -184,6 +195,8 @@ func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, erro
 	}
 	if !q.Reply {
 		w.untracked[node] = w.untracked[node] || h.Untracked
+		w.egress.addr = cmp.Or(w.egress.addr, h.Egress)
+		w.service.wireGuard = w.service.wireGuard || h.WireGuard && node == w.service.node
 		if h.Source.IsValid() {
 			w.sources[source{node, h.Source}] = q.From
 			w.service.masqueraded = w.service.masqueraded || node == w.service.node
@@ -195,7 +208,7 @@ func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, erro
 // trip traces the packet and, unless it is dropped, the reply.
 func (w *walk) trip(ctx context.Context, node string, q HopRequest) Trip {
 	there, end := w.tracePath(ctx, node, q)
-	t := Trip{Request: there}
+	t := Trip{Request: there, Egress: w.egress.addr}
 	if there.Verdict == Stops || end.node == "" {
 		return t
 	}
@@ -305,15 +318,17 @@ func (w *Path) addUnreachable(node, why string) {
 
 // next returns the next node and the request for it. The node is empty if the trace cannot continue.
 func (w *walk) next(ctx context.Context, out *Path, size *pathMTU, h *Hop, q HopRequest) (string, HopRequest) {
-	q.First, q.At, q.Tunnel = netip.AddrPort{}, h.Next.Addr, ""
-	if t := h.Next.Tunnel; t != nil {
-		outer, _ := newWalk(w.f).tracePath(ctx, h.Node, HopRequest{Packet: t.Outer})
-		out.Legs, out.Verdict = append(out.Legs, Leg{Tunnel: outer}), worst(out.Verdict, outer.Verdict)
-		size.tunnel(outer, t.Overhead)
-		if outer.Verdict == Stops || t.Node == "" {
+	q.First, q.At, q.Tunnel, q.Egress = netip.AddrPort{}, h.Next.Addr, "", netip.Addr{}
+	if t := w.egress.tunnel(h, q.Reply); t != nil {
+		if t.Outer.To.IsValid() {
+			outer, _ := newWalk(w.f).tracePath(ctx, h.Node, HopRequest{Packet: t.Outer})
+			out.Legs, out.Verdict = append(out.Legs, Leg{Tunnel: outer}), worst(out.Verdict, outer.Verdict)
+			size.tunnel(outer, t.Overhead)
+		}
+		if out.Verdict == Stops || t.Node == "" {
 			return "", q
 		}
-		q.At, q.Tunnel = netip.Addr{}, t.Device
+		q.At, q.Tunnel, q.Egress = netip.Addr{}, t.Device, t.Egress
 		return t.Node, q
 	}
 	if h.Next.Node != "" {
@@ -329,7 +344,7 @@ func (w *walk) next(ctx context.Context, out *Path, size *pathMTU, h *Hop, q Hop
 
 // skipToDestination continues at the destination's node after a segment that cannot be checked.
 func (w *walk) skipToDestination(ctx context.Context, from string, q HopRequest) (string, HopRequest) {
-	q.At, q.Tunnel = netip.Addr{}, ""
+	q.At, q.Tunnel, q.Egress = netip.Addr{}, "", netip.Addr{}
 	for s := range w.sources { // Find does not know every address that a node masquerades to
 		if q.Reply && s.addr == q.To && s.node != from {
 			return s.node, q

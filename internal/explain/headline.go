@@ -12,6 +12,7 @@ type findings struct {
 	doubts    []string // steps that may drop the packet, and nodes that could not be queried
 	unchecked []string // segments and sockets that no node can inspect
 	refused   []string // ports on which nothing listens
+	egress    []string // egress addresses that the destination sees
 	dropped   bool     // a step other than the socket drops a packet
 	mtu       int      // the smallest size above which packets are lost silently, or 0
 }
@@ -71,6 +72,9 @@ func (a *Answer) headline() string {
 	for _, t := range a.Trips {
 		f.add(t.Request)
 		f.add(t.Reply)
+		if t.Egress.IsValid() {
+			f.egress = appendNew(f.egress, t.Egress.String())
+		}
 	}
 	someStop := slices.ContainsFunc(a.Trips, func(t Trip) bool { return t.Verdict() == Stops })
 	switch {
@@ -86,6 +90,9 @@ func (a *Answer) headline() string {
 		return "uncertain: " + firstOf(f.doubts)
 	}
 	text := map[Verdict]string{Passes: "arrives", Unknown: "passes all checked steps"}[a.Verdict]
+	if len(f.egress) > 0 {
+		text += " with the source " + firstOf(f.egress)
+	}
 	if f.mtu > 0 {
 		text += fmt.Sprintf(", but packets of more than %d bytes are lost", f.mtu)
 	}

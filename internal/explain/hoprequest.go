@@ -20,6 +20,8 @@ func (q HopRequest) Values() url.Values {
 	set("at", q.At.IsValid(), q.At.String())
 	set("tunnel", q.Tunnel != "", q.Tunnel)
 	set("first", q.First.IsValid(), q.First.String())
+	set("egress", q.Egress.IsValid(), q.Egress.String())
+	set("service", q.Service.IsValid(), q.Service.String())
 	set("reply", q.Reply, "true")
 	return v
 }
@@ -34,18 +36,21 @@ func ParseHopRequest(v url.Values) (q HopRequest, err error) {
 	}
 	for name := range v {
 		switch name {
-		case "from", "to", "protocol", "port", "from-port", "at", "tunnel", "first", "reply":
+		case "from", "to", "protocol", "port", "from-port", "at", "tunnel", "first", "reply", "egress", "service":
 		default:
 			return q, fmt.Errorf("%s: unknown parameter", name)
 		}
 	}
-	for name, to := range map[string]*netip.Addr{"from": &q.From, "to": &q.To, "at": &q.At} {
-		if *to, err = netip.ParseAddr(v.Get(name)); err != nil && (name != "at" || v.Has(name)) || to.Zone() != "" || to.Is4In6() {
+	for name, to := range map[string]*netip.Addr{"from": &q.From, "to": &q.To, "at": &q.At, "egress": &q.Egress, "service": &q.Service} {
+		if *to, err = netip.ParseAddr(v.Get(name)); err != nil && (name == "from" || name == "to" || v.Has(name)) || to.Zone() != "" || to.Is4In6() {
 			return HopRequest{}, invalid(name, "an address such as 10.244.1.7")
 		}
 	}
 	if q.From.Is4() != q.To.Is4() {
 		return HopRequest{}, invalid("to", "of the same family as from")
+	}
+	if q.Egress.IsValid() && q.Egress.Is4() != q.To.Is4() {
+		return HopRequest{}, invalid("egress", "of the same family as from")
 	}
 	number := func(name string, bits int) (uint64, error) {
 		if !v.Has(name) {

@@ -50,3 +50,16 @@ func TestAudit(t *testing.T) {
 		t.Errorf("pools: %+v", use)
 	}
 }
+
+// TestEgressAddress checks that an address without a pod and a node is not taken for a leak.
+func TestEgressAddress(t *testing.T) {
+	in := Input{
+		Nodes: []string{"a"}, Held: map[string][]model.Endpoint{"a": nil},
+		Blocks: []*ipam.Block{{CIDR: netip.MustParsePrefix("198.51.100.0/32"), Affinity: "virtual:egress", Slots: []ipam.Slot{
+			{Handle: "egress-1", Attrs: map[string]string{"egressGateway": "partner", ipam.AttrNamespace: "x"}},
+		}}},
+	}
+	if found := Check(in); len(found) > 0 {
+		t.Errorf("found %v", found)
+	}
+}

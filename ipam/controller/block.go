@@ -158,7 +158,7 @@ func (c blockClient) remove(ctx context.Context, o *v3.IPAMBlock) error {
 
 // addressCounts counts the addresses of one block, or of all blocks of a pool, by state.
 type addressCounts struct {
-	inUse       int // allocated to pods, tunnels and Services
+	inUse       int // allocated to pods, tunnels, Services and EgressGateways
 	stash       int // preallocated by nodes for future pods
 	free        int // available
 	coolingDown int // released and in cooldown

@@ -26,6 +26,7 @@ type entry struct {
 	cidr          netip.Prefix
 	nodes         []string               // the owner and all nodes with an address in the block
 	services      []types.NamespacedName // Services with an address in the block
+	egress        bool                   // an EgressGateway has an address in the block
 	addressCounts addressCounts
 	wrote         time.Time // when this controller wrote this version; zero if it came from the watch
 }
@@ -72,6 +73,7 @@ func newEntry(o *v3.IPAMBlock) (*entry, error) {
 		if n := holderNode(s); n != "" {
 			e.nodes = append(e.nodes, n)
 		}
+		e.egress = e.egress || isEgress(s)
 		if name := s.Attrs[attrService]; name != "" && strings.HasPrefix(s.Handle, handlePrefix) {
 			e.services = append(e.services, types.NamespacedName{Namespace: s.Attrs[ipam.AttrNamespace], Name: name})
 		}
@@ -110,7 +112,7 @@ func (l *blockCache) store(o *v3.IPAMBlock, wrote time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	old := l.entries[o.Name]
-	if old != nil && old.obj.UID == o.UID && older(o.ResourceVersion, old.obj.ResourceVersion) && l.now().Sub(old.wrote) < watchLag {
+	if old != nil && older(o.ResourceVersion, old.obj.ResourceVersion) && l.now().Sub(old.wrote) < watchLag {
 		return
 	}
 	l.unindex(old)

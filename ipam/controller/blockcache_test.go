@@ -45,3 +45,18 @@ func TestBlockCacheVersions(t *testing.T) {
 		t.Errorf("versions %s, want 10 12 12 7 9 8", got)
 	}
 }
+
+// TestBlockCacheKeepsNewBlock checks that late events of a deleted block do not replace the block that the controller
+// has created with the same name. With blocks of one address that happens whenever an address changes its owner.
+func TestBlockCacheKeepsNewBlock(t *testing.T) {
+	l := newBlockCache(discard, func() time.Time { return t0 }, func(_, _ *entry) {})
+	deleted, created := manifest.ToV3(testBlock("a", "a/p"), 1), manifest.ToV3(testBlock("a", "a/p"), 1)
+	deleted.UID, deleted.ResourceVersion = "old", "10"
+	created.UID, created.ResourceVersion = "new", "13"
+	l.written(created)
+	l.put(deleted)
+	l.drop(deleted)
+	if e := l.get(created.Name); e == nil || e.obj != created {
+		t.Errorf("the cache has %+v", e)
+	}
+}

@@ -36,7 +36,7 @@ func choose(w missingAddr, v *view, blocks []*entry, now time.Time) (choice, err
 	}
 	var names []string
 	for _, pool := range w.pools {
-		if c, ok := anyOf(pool, v, blocks, now); ok {
+		if c, ok := anyOf(pool, loadBalancerAffinity, v, blocks, now); ok {
 			return c, nil
 		}
 		names = append(names, pool.Name)
@@ -78,6 +78,8 @@ func holder(s ipam.Slot) string {
 	switch {
 	case s.Attrs[attrService] != "":
 		return "Service " + s.Attrs[ipam.AttrNamespace] + "/" + s.Attrs[attrService]
+	case isEgress(s):
+		return "EgressGateway " + gatewayOf(s).String()
 	case s.Attrs[ipam.AttrPod] != "":
 		return "Pod " + s.Attrs[ipam.AttrNamespace] + "/" + s.Attrs[ipam.AttrPod]
 	case s.Attrs[ipam.AttrNode] != "":
@@ -86,16 +88,16 @@ func holder(s ipam.Slot) string {
 	return s.Handle
 }
 
-// anyOf picks the longest-unused address in one of the pool's LoadBalancer blocks. If there is none, it picks the
-// first unreserved address of an unclaimed block.
-func anyOf(pool *model.Pool, v *view, blocks []*entry, now time.Time) (choice, bool) {
+// anyOf picks the longest-unused address in one of the pool's blocks with this affinity. If there is none, it picks
+// the first unreserved address of an unclaimed block.
+func anyOf(pool *model.Pool, affinity string, v *view, blocks []*entry, now time.Time) (choice, bool) {
 	var taken []netip.Prefix
 	for _, e := range blocks {
 		if !e.cidr.IsValid() || !e.cidr.Overlaps(pool.CIDR) {
 			continue
 		}
 		taken = append(taken, e.cidr)
-		if e.block == nil || e.block.Affinity != loadBalancerAffinity || e.cidr.Bits() != pool.BlockSize {
+		if e.block == nil || e.block.Affinity != affinity || e.cidr.Bits() != pool.BlockSize {
 			continue
 		}
 		for _, i := range e.block.Unallocated {

@@ -211,22 +211,15 @@ func (f *poolCreator) readNetworks(ctx context.Context) (clusterNetworks, error)
 	if s := proxy.ClusterCIDR; s != "" {
 		e.pods = append(e.pods, podCIDRSetting{"clusterCIDR of ConfigMap kube-system/kube-proxy", s})
 	}
-	list, err := f.core.NetworkingV1().ServiceCIDRs().List(ctx, metav1.ListOptions{})
+	var err error
+	e.services, err = serviceCIDRs(ctx, f.core)
 	switch {
 	case apierrors.IsNotFound(err): // Kubernetes before 1.33
 		if e.services, err = prefixes(kubeadm.Networking.ServiceSubnet); err != nil {
 			return e, fmt.Errorf("serviceSubnet of ConfigMap kube-system/kubeadm-config: %w", err)
 		}
 	case err != nil:
-		return e, fmt.Errorf("list ServiceCIDRs: %w", err)
-	default:
-		for _, s := range list.Items {
-			p, err := prefixes(strings.Join(s.Spec.CIDRs, ","))
-			if err != nil {
-				return e, fmt.Errorf("ServiceCIDR %s: .spec.cidrs: %w", s.Name, err)
-			}
-			e.services = append(e.services, p...)
-		}
+		return e, err
 	}
 	for _, n := range controller.Objects[*corev1.Node](f.nodes) {
 		e.node(n)
@@ -234,6 +227,23 @@ func (f *poolCreator) readNetworks(ctx context.Context) (clusterNetworks, error)
 	slices.SortFunc(e.nodes, func(x, y nodeAddress) int { return x.addr.Compare(y.addr) })
 	slices.SortFunc(e.podCIDRs, func(x, y netip.Prefix) int { return x.Addr().Compare(y.Addr()) })
 	return e, nil
+}
+
+// serviceCIDRs lists the ranges of cluster IPs. Before Kubernetes 1.33 the error is NotFound.
+func serviceCIDRs(ctx context.Context, core kubernetes.Interface) ([]netip.Prefix, error) {
+	list, err := core.NetworkingV1().ServiceCIDRs().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list ServiceCIDRs: %w", err)
+	}
+	var out []netip.Prefix
+	for _, s := range list.Items {
+		p, err := prefixes(strings.Join(s.Spec.CIDRs, ","))
+		if err != nil {
+			return nil, fmt.Errorf("ServiceCIDR %s: .spec.cidrs: %w", s.Name, err)
+		}
+		out = append(out, p...)
+	}
+	return out, nil
 }
 
 func (e *clusterNetworks) node(n *corev1.Node) {

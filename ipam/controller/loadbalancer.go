@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
@@ -34,7 +32,7 @@ type assigner struct {
 	*controller.Worker
 	log        *slog.Logger
 	core       kubernetes.Interface
-	blocks     blockClient
+	allocator  allocator
 	blockCache *blockCache
 	services   cache.Store
 	view       func() *view
@@ -49,7 +47,7 @@ type assigner struct {
 
 func newAssigner(t *term) *assigner {
 	a := &assigner{
-		log: t.Log, core: t.Clients.Core, blocks: t.blockClient, blockCache: t.blockCache, services: t.services.GetStore(),
+		log: t.Log, core: t.Clients.Core, allocator: newAllocator(t), blockCache: t.blockCache, services: t.services.GetStore(),
 		view: t.view, mode: t.mode, event: t.Event, now: t.Now, counts: t.counts, pending: map[string]string{},
 	}
 	a.Worker = controller.NewWorker("load balancer addresses", t.Log, a.reconcile)
@@ -122,12 +120,6 @@ func (a *assigner) requestsAddrIn(key string, block netip.Prefix) bool {
 	return err == nil && slices.ContainsFunc(w.addrs, block.Contains)
 }
 
-// holding is one address allocated to a Service.
-type holding struct {
-	block string // name of the IPAMBlock
-	addr  netip.Addr
-}
-
 // held returns the addresses allocated to the Service named key. mine have the given handle. stale have another
 // handle, and belong to an earlier Service with the same name.
 func (a *assigner) held(key types.NamespacedName, handle string) (mine, stale []holding) {
@@ -145,14 +137,6 @@ func (a *assigner) held(key types.NamespacedName, handle string) (mine, stale []
 		}
 	}
 	return mine, stale
-}
-
-func addrs(in []holding) []netip.Addr {
-	var out []netip.Addr
-	for _, h := range in {
-		out = append(out, h.addr)
-	}
-	return out
 }
 
 func (a *assigner) reconcile(ctx context.Context, name string) (time.Duration, error) {
@@ -235,61 +219,25 @@ func (a *assigner) assign(ctx context.Context, svc *corev1.Service, v *view, min
 	return 0, nil
 }
 
-// allocate records the chosen address in its block, and claims the block if it is new.
+// allocate records the chosen address as the Service's.
 func (a *assigner) allocate(ctx context.Context, svc *corev1.Service, c choice) error {
-	attrs := map[string]string{
-		attrService: svc.Name, ipam.AttrNamespace: svc.Namespace, ipam.AttrType: string(corev1.ServiceTypeLoadBalancer),
-		ipam.AttrTimestamp: a.now().UTC().Format("2006-01-02 15:04:05.999999999 -0700 MST"),
-	}
-	var o *v3.IPAMBlock
-	var err error
-	if c.entry == nil {
-		b := ipam.NewBlock(c.cidr, "", a.now())
-		b.Affinity = loadBalancerAffinity
-		take(b, b.Ordinal(c.addr), handleOf(svc), attrs)
-		o, err = a.blocks.create(ctx, b)
-	} else {
-		b := c.entry.block.Clone()
-		take(b, b.Ordinal(c.addr), handleOf(svc), attrs)
-		o, err = a.blocks.update(ctx, c.entry.obj, b)
-	}
-	if err != nil {
+	attrs := map[string]string{attrService: svc.Name, ipam.AttrNamespace: svc.Namespace, ipam.AttrType: string(corev1.ServiceTypeLoadBalancer)}
+	if err := a.allocator.allocate(ctx, c, loadBalancerAffinity, handleOf(svc), attrs); err != nil {
 		return err
 	}
-	a.blockCache.written(o)
 	a.log.Info("assigned an address to a Service", "service", keyOf(svc).String(), "address", c.addr.String(), "block", c.cidr.String())
 	return nil
 }
 
 // release frees the given addresses if they are still allocated to the Service.
 func (a *assigner) release(ctx context.Context, key types.NamespacedName, in []holding) error {
-	byBlock := map[string][]netip.Addr{}
-	for _, h := range in {
-		byBlock[h.block] = append(byBlock[h.block], h.addr)
+	freed, err := a.allocator.release(ctx, in, func(s ipam.Slot) bool {
+		return strings.HasPrefix(s.Handle, handlePrefix) && s.Attrs[attrService] == key.Name && s.Attrs[ipam.AttrNamespace] == key.Namespace
+	})
+	for block, released := range freed {
+		a.log.Info("released addresses of a Service", "service", key.String(), "addresses", released, "block", block.String())
 	}
-	for _, name := range slices.Sorted(maps.Keys(byBlock)) {
-		e := a.blockCache.get(name)
-		if e == nil || e.block == nil {
-			continue
-		}
-		b := e.block.Clone()
-		for _, addr := range byBlock[name] {
-			i := b.Ordinal(addr)
-			if s := b.Slots[i]; strings.HasPrefix(s.Handle, handlePrefix) && s.Attrs[attrService] == key.Name && s.Attrs[ipam.AttrNamespace] == key.Namespace {
-				free(b, i, a.now(), a.view().cooldown())
-			}
-		}
-		o, err := a.blocks.update(ctx, e.obj, b)
-		if apierrors.IsNotFound(err) {
-			a.blockCache.drop(e.obj)
-			continue
-		} else if err != nil {
-			return err
-		}
-		a.blockCache.written(o)
-		a.log.Info("released addresses of a Service", "service", key.String(), "addresses", byBlock[name], "block", e.cidr.String())
-	}
-	return nil
+	return err
 }
 
 // writeStatus sets .status.loadBalancer.ingress unless it is already up to date.

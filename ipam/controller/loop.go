@@ -1,6 +1,7 @@
 // Package controller is the IPAM loop of the cluster-wide controller (internal/controller). It releases the addresses
 // and blocks of deleted nodes, creates the default pools, maintains the status of pools, and assigns addresses to
-// LoadBalancer Services. All block writes are compare-and-swap, so even two concurrent leaders cannot corrupt a block.
+// LoadBalancer Services and EgressGateways. All block writes are compare-and-swap, so even two concurrent leaders
+// cannot corrupt a block.
 package controller
 
 import (
@@ -67,6 +68,7 @@ type term struct {
 	reporter    *poolReporter
 	assigner    *assigner
 	poolCreator *poolCreator
+	egress      *egressAssigner
 
 	mu     sync.Mutex
 	v      *view
@@ -97,8 +99,10 @@ func (l *Loop) Setup(shared *controller.Term) error {
 		t.sweeper.blockChanged(old, now)
 		t.reporter.blockChanged(old, now)
 		t.assigner.blockChanged(old, now)
+		t.egress.blockChanged(old, now)
 	})
 	t.sweeper, t.reporter, t.assigner, t.poolCreator = newSweeper(t), newPoolReporter(t), newAssigner(t), newPoolCreator(t)
+	t.egress = newEgressAssigner(t)
 
 	t.AddReadyCheck(t.poolCreator.problem)
 	t.AddMetrics(t.collect)
@@ -129,7 +133,30 @@ func trimService(obj any) (any, error) {
 
 // addHandlers connects the informers to the reconcilers.
 func (t *term) addHandlers() error {
-	changed := func() { t.refresh(); t.assigner.queueAll() }
+	changed := func() { t.refresh(); t.assigner.queueAll(); t.egress.queue() }
+	return errors.Join(
+		t.egress.addHandlers(),
+		t.addSweeperHandlers(),
+		controller.OnChange(t.pools, func(old, now *v3.IPPool) {
+			if now == nil {
+				t.reporter.poolGone(old.Name)
+			} else {
+				t.reporter.poolChanged(now)
+			}
+			if old == nil || now == nil || old.Generation != now.Generation || old.DeletionTimestamp.IsZero() != now.DeletionTimestamp.IsZero() || old.UID != now.UID {
+				changed()
+			}
+			t.poolCreator.Poke()
+		}),
+		controller.OnChange(t.configs, func(_, _ *v3.IPAMConfiguration) { changed() }),
+		controller.OnChange(t.reservations, func(_, _ *v3.IPReservation) { changed() }),
+		controller.OnChange(t.kcc, func(_, _ *v3.KubeControllersConfiguration) { t.assigner.queueAll() }),
+		controller.OnChange(t.services, func(old, now *corev1.Service) { t.assigner.serviceChanged(old, now) }),
+	)
+}
+
+// addSweeperHandlers connects the informers of Nodes and blocks.
+func (t *term) addSweeperHandlers() error {
 	return errors.Join(
 		controller.OnChange(t.nodes, func(old, now *corev1.Node) {
 			switch {
@@ -146,21 +173,6 @@ func (t *term) addHandlers() error {
 			}
 			t.blockCache.put(now)
 		}),
-		controller.OnChange(t.pools, func(old, now *v3.IPPool) {
-			if now == nil {
-				t.reporter.poolGone(old.Name)
-			} else {
-				t.reporter.poolChanged(now)
-			}
-			if old == nil || now == nil || old.Generation != now.Generation || old.DeletionTimestamp.IsZero() != now.DeletionTimestamp.IsZero() || old.UID != now.UID {
-				changed()
-			}
-			t.poolCreator.Poke()
-		}),
-		controller.OnChange(t.configs, func(_, _ *v3.IPAMConfiguration) { changed() }),
-		controller.OnChange(t.reservations, func(_, _ *v3.IPReservation) { changed() }),
-		controller.OnChange(t.kcc, func(_, _ *v3.KubeControllersConfiguration) { t.assigner.queueAll() }),
-		controller.OnChange(t.services, func(old, now *corev1.Service) { t.assigner.serviceChanged(old, now) }),
 	)
 }
 
@@ -207,5 +219,5 @@ func (t *term) run(ctx context.Context) error {
 	t.refresh()
 	t.sweeper.start()
 	t.assigner.start()
-	return task.Run(ctx, t.Log, t.sweeper, t.reporter, t.assigner, t.poolCreator)
+	return task.Run(ctx, t.Log, t.sweeper, t.reporter, t.assigner, t.poolCreator, t.egress)
 }

@@ -40,6 +40,8 @@ type sweeper struct {
 	cooldown   func() time.Duration
 	now        func() time.Time
 	counts     *counters
+	// besideCalico limits the sweeper to the work that calico-kube-controllers does not do.
+	besideCalico bool
 
 	mu   sync.Mutex
 	gone map[string]time.Time // when each deleted node was first seen to be missing
@@ -93,7 +95,7 @@ func (s *sweeper) blockChanged(_, now *entry) {
 
 // abandoned reports whether a block is empty and no node owns it.
 func abandoned(b *ipam.Block) bool {
-	return (b.Affinity == "" || b.Affinity == loadBalancerAffinity) && used(b) == 0
+	return (b.Affinity == "" || b.Affinity == loadBalancerAffinity || b.Affinity == egressAffinity) && used(b) == 0
 }
 
 func (s *sweeper) reconcile(ctx context.Context, key string) (time.Duration, error) {
@@ -152,6 +154,9 @@ func (s *sweeper) reconcileNode(ctx context.Context, node string) (time.Duration
 	}
 	if len(dirty) == 0 {
 		s.forget(node)
+		return 0, nil
+	}
+	if s.besideCalico && !hasStash(dirty, node) {
 		return 0, nil
 	}
 	if wait := since.Add(s.grace).Sub(s.now()); wait > 0 {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -104,6 +105,14 @@ func (v *view) pool(name string) *model.Pool {
 func (v *view) allocatable(p *model.Pool) bool { return !p.Disabled && !v.terminating[p.Name] }
 
 func (v *view) cooldown() time.Duration { return v.snap.IPAM.Cooldown }
+
+// reserving returns a copy of the view with more reservations.
+func (v *view) reserving(more []netip.Prefix) *view {
+	out, snap := *v, *v.snap
+	snap.Reservations = slices.Concat(snap.Reservations, more)
+	out.snap = &snap
+	return &out
+}
 
 // differs returns the names of the pools whose state differs from that in o, which may be nil.
 func (v *view) differs(o *view) []string {

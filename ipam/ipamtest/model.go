@@ -28,7 +28,7 @@ func device(node string, t model.Tunnel) Holder {
 type Model struct {
 	mu       sync.Mutex
 	live     map[Holder]model.Endpoint
-	tunnels  map[string][model.Tunnels]netip.Addr // by node
+	tunnels  map[string][model.AddressedTunnels]netip.Addr // by node
 	owner    map[netip.Addr]Holder
 	released map[netip.Addr]time.Time
 	last     map[netip.Addr]Holder // which tunnel had a released address; no pod
@@ -36,7 +36,7 @@ type Model struct {
 
 // NewModel returns a Model without pods.
 func NewModel() *Model {
-	return &Model{live: map[Holder]model.Endpoint{}, tunnels: map[string][model.Tunnels]netip.Addr{}, owner: map[netip.Addr]Holder{}, released: map[netip.Addr]time.Time{}, last: map[netip.Addr]Holder{}}
+	return &Model{live: map[Holder]model.Endpoint{}, tunnels: map[string][model.AddressedTunnels]netip.Addr{}, owner: map[netip.Addr]Holder{}, released: map[netip.Addr]time.Time{}, last: map[netip.Addr]Holder{}}
 }
 
 // Assigned is told of an answer to an ADD: the pod lives from now on.
@@ -325,7 +325,7 @@ func available(node string, pools []model.Pool, blocks []*ipam.Block, s *model.S
 
 // Told is told of what ipam.Config.Tunnels was: from now on the tunnels use these addresses
 // and no longer those before.
-func (m *Model) Told(node string, told [model.Tunnels]netip.Addr, cooldown time.Duration, now time.Time) error {
+func (m *Model) Told(node string, told [model.AddressedTunnels]netip.Addr, cooldown time.Duration, now time.Time) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	had := m.tunnels[node]

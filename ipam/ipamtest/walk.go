@@ -180,7 +180,7 @@ func (x *walk) start(n *node) {
 		Batch: time.Millisecond, Linger: time.Millisecond, Resync: time.Hour, BlockIdle: 20 * time.Second, Patience: time.Millisecond,
 		LeakGrace: func() time.Duration { return leakGrace }, Known: x.known(n),
 		SyncFile: func(f *os.File) error { return n.sync(f) },
-		Tunnels: func(told [model.Tunnels]netip.Addr) {
+		Tunnels: func(told [model.AddressedTunnels]netip.Addr) {
 			if err := x.model.Told(n.name, told, x.rest, x.clock()); err != nil {
 				x.t.Error(err)
 			}

@@ -84,12 +84,7 @@ func BorrowerLabel(node string) string { return blockroutes.BorrowerLabel(node) 
 // BorrowerValue returns the value of that label: the node's name, cut to what a label's
 // value can hold. By it an admission policy (deploy/policies/node-binding.yaml), which
 // cannot compute the label's name, knows whose label it is.
-func BorrowerValue(node string) string {
-	if len(node) <= 63 {
-		return node
-	}
-	return node[:62] + "0" // the last character must be a letter or a digit
-}
+func BorrowerValue(node string) string { return blockroutes.BorrowerValue(node) }
 
 // Config is what New needs.
 type Config struct {

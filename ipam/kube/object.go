@@ -82,19 +82,6 @@ func decode(data []byte) (*object, error) {
 	return o, nil
 }
 
-// Labels of every block that Causeway writes; overlap.go asks for them.
-const (
-	labelFamily = "causeway-net.github.io/ip-family"  // "4" or "6"
-	labelSize   = "causeway-net.github.io/block-size" // the prefix length
-)
-
-func familyOf(block netip.Prefix) string {
-	if block.Addr().Is4() {
-		return "4"
-	}
-	return "6"
-}
-
 // encode returns the object that says what b says and, of an old one, keeps the rest, the
 // annotation as well unless annotate is set.
 func (s *Store) encode(b *ipam.Block, old *object, annotate bool) ([]byte, error) {
@@ -165,7 +152,7 @@ func (s *Store) labels(b *ipam.Block, old map[string]string) map[string]string {
 			out[BorrowerLabel(node)] = BorrowerValue(node)
 		}
 	}
-	out[labelFamily], out[labelSize] = familyOf(b.CIDR), strconv.Itoa(b.CIDR.Bits())
+	out[blockroutes.LabelFamily], out[blockroutes.LabelSize] = blockroutes.Family(b.CIDR), strconv.Itoa(b.CIDR.Bits())
 	return out
 }
 

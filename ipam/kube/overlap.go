@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/internal/blockroutes"
 	"github.com/causeway-net/causeway/ipam"
 )
 
@@ -51,8 +52,8 @@ func (s *Store) pass(o *object) {
 // otherSizes returns the blocks of a block's family that are not, or not known to be, of
 // its size. The result is at least as new as version, which must be that of a block. An empty version means a consistent read.
 func (s *Store) otherSizes(ctx context.Context, block netip.Prefix, version string) ([]netip.Prefix, error) {
-	other := map[string]string{"4": "6", "6": "4"}[familyOf(block)]
-	o := metav1.ListOptions{LabelSelector: fmt.Sprintf("%s!=%s,%s!=%s", labelFamily, other, labelSize, strconv.Itoa(block.Bits()))}
+	other := map[string]string{"4": "6", "6": "4"}[blockroutes.Family(block)]
+	o := metav1.ListOptions{LabelSelector: fmt.Sprintf("%s!=%s,%s!=%s", blockroutes.LabelFamily, other, blockroutes.LabelSize, strconv.Itoa(block.Bits()))}
 	if version != "" {
 		o.ResourceVersion, o.ResourceVersionMatch = version, metav1.ResourceVersionMatchNotOlderThan
 	}
@@ -104,7 +105,7 @@ func (s *Store) sound(ctx context.Context, objects []*object, version string) ([
 			out = append(out, o)
 			continue
 		}
-		k := kind{familyOf(o.cidr), o.cidr.Bits()}
+		k := kind{blockroutes.Family(o.cidr), o.cidr.Bits()}
 		list, asked := others[k]
 		if !asked {
 			var err error

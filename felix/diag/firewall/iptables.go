@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/iptables"
 )
 
@@ -184,7 +185,11 @@ func (o option) statements() (out []statement) {
 	case "--dst-type", "--src-type":
 		match(object{"fib": object{"result": "type", "flags": map[string]string{"--dst-type": "daddr", "--src-type": "saddr"}[o.name]}}, list(o.value))
 	case "--mark":
-		add("mark", nil)
+		if o.ours && o.value == fmt.Sprintf("%#x/%#[1]x", egress.OwnMark) {
+			add("egress mark", nil)
+		} else {
+			add("mark", nil)
+		}
 	case "--comment", "--nfacct-name":
 	case "-m":
 		if !slices.Contains(plainModules, o.value) {

@@ -93,6 +93,8 @@ func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bo
 				sure = w.ipset(arg)
 			case "mark":
 				sure = w.mark(c)
+			case "egress mark":
+				sure = truthOf(w.rules.EgressTunnel)
 			case "choice":
 				random = true
 			case "vmap":

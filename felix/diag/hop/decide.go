@@ -17,7 +17,17 @@ import (
 
 // route looks up the packet's route in the kernel, and the route's origin in Causeway's route table.
 func (p *packet) route(ctx context.Context) (err error) {
-	if p.fib, err = p.kernel.Route(p.q.From, p.q.To, p.In); err != nil {
+	if p.entersEgressTunnel() {
+		return p.routeToEgressTunnel()
+	}
+	source, in := p.q.From, p.In
+	if p.role != noEgress { // the packet left the egress tunnel, whose sources have no return route
+		source, in = netip.Addr{}, ""
+	}
+	if p.bypassesWireGuard() {
+		p.kernel.Mark = model.WireGuardMark
+	}
+	if p.fib, err = p.kernel.Route(source, p.q.To, in); err != nil {
 		return err
 	}
 	w := &p.fib
@@ -43,6 +53,8 @@ func (p *packet) route(ctx context.Context) (err error) {
 	}
 	foreign, advertisers := false, []netip.Addr(nil)
 	switch {
+	case w.Table == model.WireGuardTable:
+		where += ", installed by Causeway (WireGuard)"
 	case w.Table != 0:
 		where += fmt.Sprintf(", in table %d, selected by an ip rule", w.Table)
 	case known == nil || known.Owner == "" || prefix != w.Route:
@@ -65,11 +77,11 @@ func (p *packet) route(ctx context.Context) (err error) {
 	return nil
 }
 
-// checkRules warns of routing rules that divert the packet, or that may do so. Causeway adds none on the host.
+// checkRules warns of routing rules that divert the packet, or that may do so. It skips WireGuard's.
 func (p *packet) checkRules() error {
 	list := map[bool]string{true: "ip rule", false: "ip -6 rule"}[p.q.To.Is4()]
 	remedy := "check that the rule is meant for this traffic: " + list
-	if p.fib.Table != 0 {
+	if p.fib.Table != 0 && p.fib.Table != model.WireGuardTable {
 		p.Warn("route", remedy, "a foreign ip rule routes the packet to %s by table %d instead of the main table", p.q.To, p.fib.Table)
 	}
 	rules, err := p.kernel.UnevaluatedRules(lookup.Flow{From: p.q.From, To: p.q.To, In: p.In, Protocol: p.q.Protocol, Port: p.q.Port})
@@ -170,7 +182,7 @@ func (p *packet) policy(context.Context) error {
 		p.Pass("policy", "a reply on an established connection")
 		return nil
 	}
-	if is, _ := p.encapsulated(); is {
+	if is, _ := p.encapsulated(); is || p.isEgressTunnel() {
 		p.Pass("policy", "tunnel traffic between nodes is always allowed")
 		return nil
 	}
@@ -236,7 +248,7 @@ func remedy(s *trace.Stage) string {
 
 // findings returns the chains that drop or may drop a packet.
 func (p *packet) findings(t trace.Packet) []firewall.Finding {
-	p.rules.Established, p.rules.Masqueraded = p.q.Reply, p.masquerade
+	p.rules.Established, p.rules.Masqueraded, p.rules.EgressTunnel = p.q.Reply, p.masquerade, p.isEgressTunnel()
 	if back, err := p.kernel.Route(netip.Addr{}, p.q.From, ""); err == nil && back.NextHops == 1 {
 		p.rules.ReturnInterface = back.Name
 	}
@@ -275,6 +287,10 @@ func (p *packet) accept() string {
 
 // source returns the source address after SNAT by kube-proxy or natOutgoing. It is invalid without SNAT.
 func (p *packet) source() (none netip.Addr) {
+	if p.role == holderRequest {
+		p.Pass(placeEgress, "the source is translated to %s", p.describeEgress(p.Egress))
+		return p.Egress
+	}
 	if p.masquerade && p.fib.Source != p.q.From {
 		p.Pass("Service", "the source is translated to %s", p.fib.Source)
 		return p.fib.Source

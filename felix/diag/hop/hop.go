@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
+	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/explain"
@@ -48,6 +49,8 @@ type Config struct {
 	Tables func() []capacity.Table
 	// Attached returns the attached pods, for their network namespaces. Optional.
 	Attached func() []model.Endpoint
+	// Egress is the state of the egress addresses. Optional.
+	Egress Egress
 }
 
 // Node evaluates packets on this node.
@@ -68,6 +71,8 @@ type packet struct {
 	fib        lookup.Result
 	masquerade bool // kube-proxy masquerades the packet
 	nat        firewall.Translation
+	role       egressRole
+	egress     egress.Path // for the role clientRequest
 	stopped    bool
 }
 
@@ -83,7 +88,7 @@ func (n *Node) Evaluate(ctx context.Context, q explain.HopRequest) (*explain.Hop
 	if p.rules, err = firewall.ReadAllHooks(ctx, q.To.Is6(), n.cfg.IgnoredTables...); err != nil {
 		return nil, fmt.Errorf("read the host's firewall: %w", err)
 	}
-	for _, step := range []func(context.Context) error{p.enter, p.routeToService, p.service, p.route, p.guard, p.policy, p.fullTables, p.firewall, p.offload, p.leave, p.socket} {
+	for _, step := range []func(context.Context) error{p.enter, p.decrypt, p.routeToService, p.service, p.steer, p.route, p.guard, p.policy, p.fullTables, p.firewall, p.offload, p.leave, p.socket} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -138,7 +143,9 @@ func (p *packet) enter(context.Context) error {
 		}
 		fallthrough
 	default:
+		p.kernel.Mark = model.WireGuardMark // the packet did not arrive through the tunnel
 		back, err := p.kernel.Route(netip.Addr{}, p.q.From, "")
+		p.kernel.Mark = 0
 		if err != nil {
 			return err
 		}
@@ -175,6 +182,10 @@ func (p *packet) guard(context.Context) error {
 
 // leave sets the packet's local recipient, or its next hop and encapsulation.
 func (p *packet) leave(context.Context) error {
+	if p.entersEgressTunnel() {
+		p.Next = &explain.Next{Tunnel: p.egressTunnel()}
+		return nil
+	}
 	w := &p.fib
 	if w.Local {
 		p.End = "node " + p.cfg.Name
@@ -186,6 +197,9 @@ func (p *packet) leave(context.Context) error {
 		return nil
 	}
 	p.Next = &explain.Next{Addr: w.Neighbour, Node: p.nodeAt(w.Neighbour)}
+	if decided, err := p.encrypt(); decided {
+		return err
+	}
 	if w.Tunnel == nil {
 		return nil
 	}

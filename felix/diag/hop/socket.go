@@ -17,7 +17,7 @@ import (
 
 // socket checks that the recipient of a request listens on the port.
 func (p *packet) socket(ctx context.Context) error {
-	if tunnel, _ := p.encapsulated(); tunnel || p.End == "" || p.q.Reply || p.q.Port == 0 {
+	if tunnel, _ := p.encapsulated(); tunnel || p.isEgressTunnel() || p.End == "" || p.q.Reply || p.q.Port == 0 {
 		return nil
 	}
 	protocol, known := map[uint8]string{model.ProtocolTCP: "TCP", model.ProtocolUDP: "UDP"}[p.q.Protocol]

@@ -54,7 +54,11 @@ type Tunnel struct {
 }
 
 // Kernel runs lookups in the network namespace of the thread that opened it.
-type Kernel struct{ nl *netlink.Handle }
+type Kernel struct {
+	nl *netlink.Handle
+	// Mark is the packet mark of the following lookups.
+	Mark uint32
+}
 
 // Open opens a netlink socket.
 func Open() (*Kernel, error) {
@@ -62,7 +66,7 @@ func Open() (*Kernel, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open a netlink socket: %w", err)
 	}
-	return &Kernel{h}, nil
+	return &Kernel{nl: h}, nil
 }
 
 // Close closes the socket.
@@ -102,7 +106,7 @@ func (k *Kernel) link(index int) (Link, error) {
 
 // Route looks up the route of a packet that arrives on the interface in. If in is empty, the host sends the packet.
 func (k *Kernel) Route(from, to netip.Addr, in string) (w Result, err error) {
-	o := netlink.RouteGetOptions{Iif: in}
+	o := netlink.RouteGetOptions{Iif: in, Mark: k.Mark}
 	if from.IsValid() {
 		o.SrcAddr = from.AsSlice()
 	}
@@ -155,7 +159,7 @@ func (k *Kernel) Route(from, to netip.Addr, in string) (w Result, err error) {
 			w.Refused = "IPv6 forwarding is disabled (net.ipv6.conf.all.forwarding is 0)"
 		}
 	}
-	if own, err := k.nl.RouteGet(to.AsSlice()); err == nil && len(own) > 0 {
+	if own, err := k.nl.RouteGetWithOptions(to.AsSlice(), &netlink.RouteGetOptions{Mark: k.Mark}); err == nil && len(own) > 0 {
 		w.Source = addr(own[0].Src)
 	}
 	return w, k.describeOutput(&w, r.LinkIndex)

@@ -9,6 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
@@ -26,7 +27,8 @@ type Rule struct {
 	Selector string // as in ip-rule(8)
 }
 
-// UnevaluatedRules returns the routing rules that may match a flow although Route does not take them into account.
+// UnevaluatedRules returns the routing rules that may match a flow although Route does not take them into account. It
+// omits the rules of WireGuard and of egress addresses.
 func (k *Kernel) UnevaluatedRules(f Flow) (out []Rule, err error) {
 	all, err := nlmsg.RetryDump(func() ([]netlink.Rule, error) { return k.nl.RuleList(family(f.To)) })
 	if errors.Is(err, unix.EAFNOSUPPORT) || errors.Is(err, unix.EOPNOTSUPP) { // a kernel without policy routing
@@ -36,7 +38,7 @@ func (k *Kernel) UnevaluatedRules(f Flow) (out []Rule, err error) {
 		return nil, fmt.Errorf("list routing rules: %w", err)
 	}
 	for i := range all {
-		if r := &all[i]; selectorOf(r) != "" && (r.Invert || mayMatch(r, f)) {
+		if r := &all[i]; r.Protocol != route.DefaultProtocol && selectorOf(r) != "" && (r.Invert || mayMatch(r, f)) {
 			out = append(out, Rule{r.Priority, selectorOf(r)})
 		}
 	}

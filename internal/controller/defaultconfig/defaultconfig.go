@@ -146,6 +146,7 @@ func (f *configurer) running(ctx context.Context, s *v3.KubeControllersConfigura
 		h := out.Controllers.Node.HostEndpoint
 		h.AutoCreate = cmp.Or(n.HostEndpoint.AutoCreate, h.AutoCreate)
 		h.CreateDefaultHostEndpoint = cmp.Or(n.HostEndpoint.CreateDefaultHostEndpoint, h.CreateDefaultHostEndpoint)
+		h.Templates = n.HostEndpoint.Templates
 	}
 	out.Controllers.LoadBalancer.AssignIPs = f.mode()
 	return &out

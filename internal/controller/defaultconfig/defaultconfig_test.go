@@ -30,7 +30,9 @@ func TestDefaultConfigurations(t *testing.T) {
 	auto, disabled := "Auto", "Disabled" // the API server fills them in
 	felix.Spec.NftablesMode = &auto
 	felix.Spec.NftablesFlowTableOffload = &disabled
-	if with, without := build(felix, defaultBGP(), defaultIPAM(), defaultKubeControllers()), build(); !reflect.DeepEqual(with, without) {
+	with, without := build(felix, defaultBGP(), defaultIPAM(), defaultKubeControllers()), build()
+	without.FelixDefault = true // it records only that the object exists
+	if !reflect.DeepEqual(with, without) {
 		t.Errorf("with the default objects:\n%+v\nwithout:\n%+v", with, without)
 	}
 	if got := watch.Check(defaultKubeControllers(), opt); !got.Valid() {
@@ -54,6 +56,7 @@ func TestRunningConfig(t *testing.T) {
 		}}},
 	})
 	want.Controllers.Node.HostEndpoint.AutoCreate = v3.Enabled
+	want.Controllers.Node.HostEndpoint.Templates = []v3.HostEndpointTemplate{{GenerateName: "x"}}
 	if !reflect.DeepEqual(got, &want) {
 		t.Errorf("with host endpoints: %+v, want %+v", got, want)
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -33,14 +34,19 @@ type Config struct {
 	RunDir          *rundir.Dir
 	Clients         *kubeapi.Clients // the Kubernetes API
 	Dir             string           // a directory of manifests
+	Private         bool             // no other node reads Dir
+	StateDir        string           // a directory that survives a reboot; optional
 	// PodInterface returns the name of the host end of a pod's first link.
 	PodInterface func(namespace, pod string) string
+	// CalicoNodes is set while Calico runs some nodes. Subscriber.AnnotatedPod is then required.
+	CalicoNodes bool
 }
 
-// Dataplane receives snapshots and policy updates.
+// Dataplane receives snapshots, policy updates and egress updates.
 type Dataplane interface {
 	Set(*model.Snapshot)
 	SetPolicy(*watch.PolicyUpdate)
+	SetEgress(*model.EgressUpdate)
 	// ReferencesRead reports whether the objects that the policies select were read.
 	ReferencesRead() bool
 }
@@ -59,6 +65,10 @@ type Subscriber struct {
 	Services  Services  // required
 	// AnnounceKey receives the key for pod address notifications. Optional.
 	AnnounceKey func([]byte)
+	// AnnotatedPod receives the addresses in Calico's annotations of another node's new pod. See Config.CalicoNodes.
+	AnnotatedPod func(node string, p announce.Pod)
+	// LocalPodsChanged is called when the result of LocalPods may have changed. It must not block. Optional.
+	LocalPodsChanged func()
 }
 
 // Source reads one datastore.
@@ -69,16 +79,22 @@ type Source struct {
 	policies *watch.Policies
 	kube     *kube.Source // nil for a directory
 
-	latest atomic.Pointer[model.Snapshot]
+	egressConfig last.EgressConfig
+	latest       atomic.Pointer[model.Snapshot]
 }
 
 // New returns a Source. It reads nothing before its tasks run.
 func New(cfg Config) (*Source, error) {
-	s := &Source{cfg: cfg}
+	s := &Source{cfg: cfg, egressConfig: last.EgressConfig{Log: cfg.Log}}
+	if cfg.StateDir != "" {
+		s.egressConfig.Path = filepath.Join(cfg.StateDir, "egress-config.json")
+	}
+	egressBefore := s.egressConfig.Load()
 	if cfg.Clients == nil {
 		dir, err := file.New(file.Config{
 			Dir: cfg.Dir, Node: cfg.Node, SecretNamespace: cfg.SecretNamespace, Log: cfg.Log, LastValidDir: cfg.RunDir.Path("last-valid"),
 			Publish: s.publish, Policy: s.publishPolicy, Service: s.publishService, ServicesRead: s.servicesInSync,
+			Egress: s.publishEgress, EgressBefore: egressBefore, Private: cfg.Private,
 		})
 		if err != nil {
 			return nil, err
@@ -86,16 +102,25 @@ func New(cfg Config) (*Source, error) {
 		s.tasks, s.policies = []task.Task{dir}, dir.Policies()
 		return s, nil
 	}
-	// The two caches let an agent start while the API server is unreachable.
-	snapshots := last.NewKeeper(cfg.RunDir.Path("snapshot.json"), cfg.Node, cfg.Log, s.publish)
+	// The caches let an agent start while the API server is unreachable.
+	egress := last.NewEgressKeeper(cfg.RunDir.Path("egress-clients.json"), cfg.Node, cfg.Log, s.publishEgress)
+	snapshots := last.NewKeeper(cfg.RunDir.Path("snapshot.json"), cfg.Node, cfg.Log, func(snap *model.Snapshot) {
+		snap = s.egressConfig.Complete(snap)
+		egress.Snapshot(snap)
+		s.publish(snap)
+	})
 	policies := last.NewPolicyKeeper(cfg.RunDir.Path("policy.json"), cfg.Node, cfg.Log, s.publishPolicy)
 	policies.Complete = func() bool { return s.to.Dataplane.ReferencesRead() }
-	var err error
-	s.kube, err = kube.New(kube.Config{
+	watches := kube.Config{
 		Clients: cfg.Clients, Node: cfg.Node, SecretNamespace: cfg.SecretNamespace, Log: cfg.Log, Interface: cfg.PodInterface,
 		Publish: snapshots.Publish, Policy: policies.Publish, Service: s.publishService, ServicesRead: s.servicesInSync, AnnounceKey: s.publishKey,
-	})
-	if err != nil {
+		LocalPodsChanged: s.localPodsChanged, Egress: egress.Publish, EgressBefore: egressBefore,
+	}
+	if cfg.CalicoNodes {
+		watches.AnnotatedPod = func(node string, p announce.Pod) { s.to.AnnotatedPod(node, p) }
+	}
+	var err error
+	if s.kube, err = kube.New(watches); err != nil {
 		return nil, err
 	}
 	s.tasks, s.policies = []task.Task{s.kube, snapshots, policies}, s.kube.Policies()
@@ -110,10 +135,13 @@ func (s *Source) Tasks() []task.Task { return s.tasks }
 
 func (s *Source) publish(snap *model.Snapshot) {
 	s.latest.Store(snap)
+	s.egressConfig.Save(snap)
 	s.to.Dataplane.Set(snap)
 }
 
 func (s *Source) publishPolicy(u *watch.PolicyUpdate) { s.to.Dataplane.SetPolicy(u) }
+
+func (s *Source) publishEgress(u *model.EgressUpdate) { s.to.Dataplane.SetEgress(u) }
 
 func (s *Source) publishService(id model.ServiceID, svc *model.Service) {
 	s.to.Services.SetService(id, svc)
@@ -127,16 +155,26 @@ func (s *Source) publishKey(key []byte) {
 	}
 }
 
+func (s *Source) localPodsChanged() {
+	if s.to.LocalPodsChanged != nil {
+		s.to.LocalPodsChanged()
+	}
+}
+
+// LocalPods returns the Pod objects of this node. It needs the Kubernetes datastore.
+func (s *Source) LocalPods() []model.LocalPod { return s.kube.LocalPods() }
+
 // HasPods reports whether the datastore has Pod and Namespace objects. A directory has none.
 func (s *Source) HasPods() bool { return s.kube != nil }
 
 // Pod returns the metadata of a pod of this node, and may wait for the pod to appear. When it returns, the subscriber
-// has received the pod's labels, so that the CNI ADD that follows can apply the pod's policy.
+// has received the pod's labels, so that the CNI ADD that follows can apply the pod's policy and egress address.
 func (s *Source) Pod(ctx context.Context, namespace, name, uid string) (model.PodMetadata, error) {
 	if s.kube == nil {
 		return model.PodMetadata{}, nil
 	}
 	pod, err := s.kube.Workload(ctx, namespace, name, uid)
+	s.kube.FlushEgress()
 	s.policies.Flush()
 	return pod, err
 }
@@ -153,6 +191,23 @@ func (s *Source) SetInterfaces(addrs map[string][]netip.Addr) { s.policies.SetIn
 // SetRemotePod adds the addresses of another node's new pod before the pod's status has them.
 func (s *Source) SetRemotePod(node string, p announce.Pod) {
 	s.policies.Announced(node, p.Namespace, p.Name, p.UID, p.Addresses)
+	// During a takeover egress addresses are off, and Subscriber.AnnotatedPod leads here while the watch holds its lock.
+	if s.kube != nil && !s.cfg.CalicoNodes {
+		s.kube.AnnouncedEgress(node, p)
+	}
+}
+
+// AutoHostEndpoints reports whether automatic HostEndpoints are enabled, and whether they have templates.
+func (s *Source) AutoHostEndpoints() (enabled, templates bool) { return s.policies.AutoHostEndpoints() }
+
+// PublishKeys writes this node's public WireGuard keys to a directory datastore.
+func (s *Source) PublishKeys(ends [2]model.WireGuardEnd) error {
+	return file.PublishKeys(s.cfg.Dir, s.cfg.Node, ends)
+}
+
+// WithdrawKeys removes a node's public WireGuard keys from the directory datastore dir.
+func WithdrawKeys(dir, node string) error {
+	return file.PublishKeys(dir, node, [2]model.WireGuardEnd{})
 }
 
 // LeakGrace returns the configured leakGracePeriod.
@@ -175,6 +230,14 @@ func (s *Source) Err() error {
 		return nil
 	}
 	return watchError(s.kube.Status())
+}
+
+// Reachable returns an error if this node may be unable to publish a change.
+func (s *Source) Reachable() error {
+	if err := s.Err(); err != nil {
+		return fmt.Errorf("the datastore is unavailable, so the other nodes would not learn of the change: %w", err)
+	}
+	return nil
 }
 
 // watchError reports the required watches that fail, or all failing watches if the API server is unreachable. It gives

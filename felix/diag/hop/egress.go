@@ -1,0 +1,160 @@
+package hop
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// Egress is the state of the node's egress addresses.
+type Egress interface {
+	// ExplainEgress returns how a new connection of a local pod leaves the cluster.
+	ExplainEgress(src, dst netip.Addr) egress.Path
+	// EgressAccepts reports whether the node translates to addr, and whether it does so for src.
+	EgressAccepts(src, addr netip.Addr) (held, accepted bool)
+}
+
+const (
+	placeEgress  = "egress"
+	remedyEgress = "run kubectl causeway egress to see the holders and their faults"
+)
+
+// egressRole is a node's part in a connection that has an egress address.
+type egressRole int
+
+const (
+	noEgress      egressRole = iota
+	clientRequest            // the client's node sends the request to the holder
+	holderRequest            // the holder translates the request and sends it to the destination
+	holderReply              // the holder sends the reply to the client's node
+	clientReply              // the client's node delivers the reply
+)
+
+// steer determines the node's egress role, and stops the packets that felix/egress drops.
+func (p *packet) steer(context.Context) error {
+	switch q := &p.q; {
+	case p.cfg.Egress == nil:
+	case q.Egress.IsValid() && q.Reply && q.Tunnel != "":
+		p.role = clientReply
+	case q.Egress.IsValid() && q.Reply:
+		p.role = holderReply
+	case q.Egress.IsValid():
+		p.acceptClient()
+	case q.Reply:
+	case p.holds(q.To):
+		p.stop(placeEgress, "use a Service for incoming connections", "%s is an egress address, which receives only replies", q.To)
+	case p.from != nil && q.Tunnel == "":
+		p.selectGateway()
+	}
+	return nil
+}
+
+func (p *packet) holds(addr netip.Addr) bool {
+	held, _ := p.cfg.Egress.EgressAccepts(p.q.From, addr)
+	return held
+}
+
+func (p *packet) selectGateway() {
+	p.egress = p.cfg.Egress.ExplainEgress(p.q.From, p.q.To)
+	switch rule := p.egress.Rule; {
+	case rule.Blocked != "":
+		p.stop(placeEgress, "", "the packets of %s to %s are dropped: %s", p.from.ID, p.q.To, rule.Blocked)
+	case !rule.Via.IsValid():
+	case p.egress.Holder == "" || p.egress.Holder != p.cfg.Name && !p.egress.Remote.IsValid():
+		p.stop(placeEgress, remedyEgress, "there is no tunnel to a holder of %s", p.describeEgress(rule.Via))
+	default:
+		p.role, p.Egress = clientRequest, rule.Via
+		p.Pass(placeEgress, "connections to %s use %s, through %s", rule.To, p.describeEgress(rule.Via), p.egress.Holder)
+	}
+}
+
+func (p *packet) acceptClient() {
+	switch held, accepted := p.cfg.Egress.EgressAccepts(p.q.From, p.q.Egress); {
+	case !held:
+		p.stop(placeEgress, remedyEgress, "the node does not translate to %s", p.describeEgress(p.q.Egress))
+	case !accepted:
+		p.stop(placeEgress, "check that the pod's status has its address, and that this node's agent reaches the datastore",
+			"%s is not a known client of %s", p.q.From, p.describeEgress(p.q.Egress))
+	default:
+		p.role, p.Egress = holderRequest, p.q.Egress
+	}
+}
+
+func (p *packet) describeEgress(addr netip.Addr) string {
+	all := p.cfg.Snapshot().Egress
+	if i := slices.IndexFunc(all, func(a model.EgressAddress) bool { return a.Addr == addr }); i >= 0 {
+		return fmt.Sprintf("the egress address %s of %s", addr, all[i].Gateway)
+	}
+	return "the egress address " + addr.String()
+}
+
+// routeToEgressTunnel is the routing step of a packet that enters the egress tunnel.
+func (p *packet) routeToEgressTunnel() error {
+	if p.role == holderReply {
+		link, err := p.kernel.Link(model.EgressDevice)
+		if err != nil {
+			p.stop(placeEgress, "run causewayctl status to see the errors", "the reply cannot enter the tunnel: %v", err)
+			return nil
+		}
+		p.Out, p.OutMTU = link.Name, link.MTU
+		p.Pass(placeEgress, "the destination %s is translated back to %s; the reply returns through the request's tunnel", p.q.Egress, p.q.To)
+		return nil
+	}
+	p.kernel.Mark = p.egress.Mark
+	fib, err := p.kernel.Route(netip.Addr{}, p.q.To, "")
+	p.kernel.Mark = 0
+	if err != nil {
+		return err
+	}
+	if !strings.HasPrefix(fib.Name, model.EgressDevice) {
+		p.stop("route", "check ip rule for a rule that precedes Causeway's, and causewayctl status for errors",
+			"the packet is dropped, because its route does not lead to %s", model.EgressDevice)
+		return nil
+	}
+	p.Out, p.OutMTU = fib.Name, fib.MTU
+	p.Pass("route", "%s dev %s, installed by Causeway (egress)", fib.Route, fib.Name)
+	return nil
+}
+
+func (p *packet) entersEgressTunnel() bool { return p.role == clientRequest || p.role == holderReply }
+
+// egressTunnel returns the tunnel that the packet enters. internal/explain completes that of a reply.
+func (p *packet) egressTunnel() *explain.Tunnel {
+	if p.role == holderReply {
+		return &explain.Tunnel{Device: model.EgressDevice, Egress: p.q.Egress}
+	}
+	snap := p.cfg.Snapshot()
+	t := &explain.Tunnel{Device: p.Out, Node: p.egress.Holder, Egress: p.Egress}
+	self := snap.Node(p.cfg.Name)
+	if p.egress.Holder == p.cfg.Name || self == nil {
+		t.Device = strings.Replace(p.Out, "-tx", "-rx", 1) // the other end of the veth pair
+		return t
+	}
+	t.Outer = explain.Packet{From: self.Address(p.q.To.Is6()), To: p.egress.Remote, Protocol: model.ProtocolUDP, Port: uint16(snap.Felix.Egress.Defaulted().Port)}
+	if p.egress.Encrypted {
+		t.Outer.From = p.wireGuardAddr(p.cfg.Name)
+	}
+	t.Overhead = [2]model.Tunnel{model.TunnelVXLAN4, model.TunnelVXLAN6}[p.family()].Overhead()
+	return t
+}
+
+// isEgressTunnel reports whether the packet is an outer packet of the egress tunnel between this node and another.
+func (p *packet) isEgressTunnel() bool {
+	snap := p.cfg.Snapshot()
+	config := snap.Felix.Egress.Defaulted()
+	if !config.Enabled() || p.q.Protocol != model.ProtocolUDP || int(p.q.Port) != config.Port {
+		return false
+	}
+	remote := p.q.From
+	if p.In == "" {
+		remote = p.q.To
+	}
+	return (p.In == "" || p.fib.Local) &&
+		(p.nodeAt(remote) != "" || slices.ContainsFunc(snap.Nodes, func(n model.Node) bool { return n.WireGuard[p.family()].Addr == remote }))
+}

@@ -1,0 +1,125 @@
+package hop
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/causeway-net/causeway/felix/wireguard"
+	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+const (
+	placeEncryption = "encryption"
+	remedyNoPeer    = "run causewayctl problems to see the nodes without a key or a handshake"
+)
+
+func (p *packet) family() int {
+	if p.q.To.Is4() {
+		return 0
+	}
+	return 1
+}
+
+func (p *packet) wireGuard() model.WireGuardDevice {
+	return p.cfg.Snapshot().Felix.WireGuard.Device(p.family())
+}
+
+// inPodPool reports whether felix/wireguard treats the address as a pod's. That includes the blocks of deleted pools.
+func (p *packet) inPodPool(a netip.Addr) bool {
+	snap := p.cfg.Snapshot()
+	return slices.ContainsFunc(snap.Pools, func(pool model.Pool) bool { return pool.CIDR.Contains(a) && !pool.Allows(model.UseLoadBalancer) }) ||
+		slices.ContainsFunc(snap.Blocks, func(b model.Block) bool { return b.Node != "" && b.CIDR.Contains(a) })
+}
+
+// wireGuardAddr returns the address of a node's WireGuard device, or the zero Addr.
+func (p *packet) wireGuardAddr(node string) netip.Addr {
+	if n := p.cfg.Snapshot().Node(node); n != nil {
+		return n.WireGuard[p.family()].Addr
+	}
+	return netip.Addr{}
+}
+
+// bypassesWireGuard reports whether the rules of felix/wireguard give the packet model.WireGuardMark. The cases have the
+// order of those rules.
+func (p *packet) bypassesWireGuard() bool {
+	d, fromPod := p.wireGuard(), strings.HasPrefix(p.In, model.WorkloadPrefix)
+	switch {
+	case !d.Enabled:
+		return false
+	case p.In != "" && !fromPod && p.In != d.Name && p.inPodPool(p.q.From):
+		return true
+	case !p.inPodPool(p.q.To):
+		return false
+	case p.q.Reply && p.q.Service.IsValid():
+		return !p.inPodPool(p.q.Service)
+	case p.inPodPool(p.q.From), !p.q.Reply && fromPod && p.cfg.Snapshot().Felix.WireGuard.Required:
+		return false
+	}
+	return !p.masquerade || !p.wireGuardAddr(p.cfg.Name).IsValid()
+}
+
+// decrypt checks that the WireGuard device accepts the source of a packet that arrives on it.
+func (p *packet) decrypt(context.Context) error {
+	d := p.wireGuard()
+	if p.WireGuard = d.Enabled; p.q.Tunnel != d.Name {
+		return nil
+	}
+	peer, err := wireguard.PeerOf(d.Name, p.q.From)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", d.Name, err)
+	}
+	if !peer.Endpoint.IsValid() {
+		p.stop(placeEncryption, remedyNoPeer, "no WireGuard peer may send from %s, so %s drops the packet", p.q.From, d.Name)
+	}
+	return nil
+}
+
+// encrypt reports whether a packet for another node's pod is encrypted. If so, it sets the tunnel and returns true.
+func (p *packet) encrypt() (bool, error) {
+	snap, d := p.cfg.Snapshot(), p.wireGuard()
+	switch {
+	case !d.Enabled || !p.inPodPool(p.q.To) || p.fib.Name == d.Name:
+	case p.nodeAt(p.q.To) != "":
+		p.Pass(placeEncryption, "not encrypted, because the destination is a node's address")
+	case p.bypassesWireGuard() && p.q.Service.IsValid():
+		p.Pass(placeEncryption, "not encrypted, because the reply has the source %s, which is not a pod's address", p.q.Service)
+	case p.bypassesWireGuard():
+		p.Pass(placeEncryption, "not encrypted, because the packet is not from a pod or the WireGuard address of this node")
+	case snap.Felix.WireGuard.Required:
+		p.Next = nil
+		p.stop(placeEncryption, remedyNoPeer, "WireGuard is required, and the route does not lead to %s", d.Name)
+		return true, nil
+	default:
+		p.Pass(placeEncryption, "not encrypted, because the destination's node has no WireGuard key or no handshake with this node")
+	}
+	if p.fib.Name != d.Name {
+		return false, nil
+	}
+	peer, err := wireguard.PeerOf(d.Name, p.q.To)
+	if err != nil {
+		return true, fmt.Errorf("read %s: %w", d.Name, err)
+	}
+	self, node := snap.Node(p.cfg.Name), p.nodeAt(peer.Endpoint.Addr())
+	name := cmp.Or(node, "an unknown node")
+	switch {
+	case !peer.Endpoint.IsValid() || self == nil:
+		p.Next = nil
+		p.stop(placeEncryption, remedyNoPeer, "no WireGuard peer has %s, so %s drops the packet", p.q.To, d.Name)
+		return true, nil
+	case peer.Handshake.IsZero():
+		p.Next = nil
+		p.stop(placeEncryption, fmt.Sprintf("check that the node runs, and that UDP port %d is open in both directions", d.Port), "there is no WireGuard handshake with %s at %s", name, peer.Endpoint)
+		return true, nil
+	}
+	p.Pass(placeEncryption, "encrypted by WireGuard for %s at %s", name, peer.Endpoint)
+	p.Next.Tunnel = &explain.Tunnel{
+		Device: d.Name, Node: node, Overhead: model.WireGuardTunnel(p.family()).Overhead(),
+		Outer: explain.Packet{From: self.Address(p.q.To.Is6()), To: peer.Endpoint.Addr(), Protocol: model.ProtocolUDP, Port: peer.Endpoint.Port(), FromPort: uint16(d.Port)},
+	}
+	return true, nil
+}

@@ -1,0 +1,61 @@
+package felix
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+func (d *Dataplane) buildEgress() {
+	cfg := &d.cfg
+	d.egress = egress.New(egress.Config{
+		Log: cfg.Log, Node: cfg.Node, HasPods: cfg.Datastore.HasPods(), Takeover: cfg.Takeover, ProcSys: cfg.ProcSys, Resync: cfg.Resync,
+		Holds: func(holds []model.EgressHold) { d.to.BGP.SetEgress(holds) }, Reselected: d.offload.Flush,
+		Exempt: func(mark uint32) {
+			d.filter.SetExemptMark(mark)
+			d.policy.SetExemptMark(mark)
+		},
+	})
+}
+
+// SetEgress applies an update of the pods' egress selections, and of the clients of this node's egress addresses.
+func (d *Dataplane) SetEgress(u *model.EgressUpdate) { d.egress.Update(u) }
+
+// ExplainEgress returns how this node sends the packets of a connection that a local pod opens.
+func (h diagHost) ExplainEgress(from, to netip.Addr) egress.Path { return h.egress.Explain(from, to) }
+
+// EgressAccepts reports whether this node holds an egress address, and whether it translates a source to it.
+func (h diagHost) EgressAccepts(from, addr netip.Addr) (held, accepted bool) {
+	return h.egress.Accepts(from, addr)
+}
+
+// podRules adds the rules of egress addresses to a pod's policy, so that both precede the pod's routes.
+type podRules struct {
+	enforcer
+	egress *egress.Egress
+}
+
+func (r podRules) Restore(eps ...model.Endpoint) {
+	r.egress.Restore(eps...)
+	r.enforcer.Restore(eps...)
+}
+
+func (r podRules) Recovering(on bool) {
+	r.egress.Recovering(on)
+	r.enforcer.Recovering(on)
+}
+
+// Attach begins with egress addresses: a pod needs no route to send, so its packets can leave once policy permits them.
+func (r podRules) Attach(ctx context.Context, ep model.Endpoint) error {
+	if err := r.egress.Attach(ctx, ep); err != nil {
+		return err
+	}
+	return r.enforcer.Attach(ctx, ep)
+}
+
+func (r podRules) Detach(ep model.Endpoint) {
+	r.enforcer.Detach(ep)
+	r.egress.Detach(ep)
+}
