@@ -30,6 +30,9 @@ rules:
   - apiGroups: [projectcalico.org]
     resources: [ippools, kubecontrollersconfigurations] # causewayctl service, for a pending LoadBalancer
     verbs: [list]
+  - apiGroups: [causeway-net.github.io]
+    resources: [egressgateways] # causewayctl egress
+    verbs: [list]
   - apiGroups: [""]
     resources: [events] # causewayctl service, for a pending LoadBalancer
     verbs: [list]

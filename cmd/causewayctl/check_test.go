@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // TestCheckPrint checks that the output of --print is a valid manifest with the objects that were read and the
@@ -48,4 +50,47 @@ func TestCheckPrint(t *testing.T) {
 	printed := check(manifest, false, "--print")
 	contains(printed, "asNumber: 4259840001", "ipipMTU: 1400", "vxlanPort: 8472", "Secret kube-system/bgp is not shown")
 	contains(check(printed, false), "BGPPeer tor", "FelixConfiguration default", "IPPool default-ipv4-ippool")
+}
+
+// TestCheckPrintCalicoctl converts the lists that `calicoctl get KIND -o yaml` prints with the etcd datastore.
+func TestCheckPrintCalicoctl(t *testing.T) {
+	dir := t.TempDir()
+	specs := map[string]string{
+		"IPPool": "cidr: 10.244.0.0/16", "IPReservation": "reservedCIDRs: [10.244.0.0/30]", "BGPConfiguration": "asNumber: 64512",
+		"BGPPeer": "peerIP: 192.0.2.1, asNumber: 64513", "BGPFilter": "importV4: [{action: Reject}]", "FelixConfiguration": "vxlanPort: 8472",
+		"KubeControllersConfiguration": "controllers: {}", "Tier": "order: 1000000", "HostEndpoint": "node: n1, interfaceName: eth0",
+		"GlobalNetworkPolicy": "selector: all()", "GlobalNetworkSet": "nets: [10.0.0.0/8]", "StagedGlobalNetworkPolicy": "selector: all()",
+		"NetworkPolicy": "selector: all()", "NetworkSet": "nets: [10.0.0.0/8]", "StagedNetworkPolicy": "selector: all()", "StagedKubernetesNetworkPolicy": "podSelector: {}",
+	}
+	for kind, spec := range specs {
+		item := func(name string) string {
+			if watch.Namespaced(kind) {
+				name += ", namespace: shop"
+			}
+			return "- {apiVersion: projectcalico.org/v3, kind: " + kind + ", metadata: {name: " + name + `, resourceVersion: "42", uid: 7c9e}, spec: {` + spec + "}}\n"
+		}
+		list := "apiVersion: projectcalico.org/v3\nkind: " + kind + "List\nmetadata: {resourceVersion: \"43\"}\nitems:\n" + item("default")
+		if kind == "NetworkPolicy" {
+			list += item("knp.default.web")
+		}
+		if err := os.WriteFile(filepath.Join(dir, kind+".yaml"), []byte(list), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var stdout, stderr strings.Builder
+	cmd := checkCommand(new(bool))
+	cmd.SetArgs([]string{"--print", dir})
+	cmd.SetOut(&stdout)
+	cmd.SetErr(&stderr)
+	if err := cmd.Execute(); err != nil {
+		t.Fatalf("%v\n%s", err, &stderr)
+	}
+	for kind := range specs {
+		if strings.Count(stdout.String(), "\nkind: "+kind+"\n") != 1 {
+			t.Errorf("want one %s in\n%s", kind, &stdout)
+		}
+	}
+	if strings.Contains(stdout.String(), "resourceVersion") || strings.Contains(stdout.String(), "uid") {
+		t.Errorf("the output has the former datastore's metadata:\n%s", &stdout)
+	}
 }

@@ -29,6 +29,8 @@ func printManifests(w io.Writer, c checked) error {
 		case !remains:
 		case content == nil:
 			fmt.Fprintf(w, "# %s: %s is not shown\n", o.Source, o.Object)
+		case isPolicyCopy(o.Object):
+			fmt.Fprintf(w, "# %s: %s is omitted: it is Calico's copy of a Kubernetes policy\n", o.Source, o.Object)
 		default:
 			if err := printDocument(w, o.Source, content); err != nil {
 				return err
@@ -82,7 +84,21 @@ func printEquivalent(w io.Writer, c file.Converted, read map[model.Object]map[st
 	return nil
 }
 
+// isPolicyCopy reports whether calicoctl lists the object only to show a policy of Kubernetes (libcalico-go/lib/names).
+// An applied copy would still allow traffic after the original is deleted.
+func isPolicyCopy(o model.Object) bool {
+	return o.Kind == string(model.PolicyNamespaced) && strings.HasPrefix(o.Name, "knp.default.")
+}
+
+// printDocument omits the metadata that identifies an object in its former datastore, because the API server would reject it.
 func printDocument(w io.Writer, source string, object map[string]any) error {
+	if metadata, ok := object["metadata"].(map[string]any); ok {
+		object, metadata = maps.Clone(object), maps.Clone(metadata)
+		for _, field := range []string{"uid", "resourceVersion", "generation", "managedFields"} {
+			delete(metadata, field)
+		}
+		object["metadata"] = metadata
+	}
 	text, err := yaml.Marshal(object)
 	if err != nil {
 		return fmt.Errorf("%s: %w", source, err)

@@ -96,6 +96,12 @@ func clockSkewWarning(now time.Time, all []time.Time) string {
 // nodeLine returns a node's highest severity and its cells in `causewayctl nodes`.
 func nodeLine(st status.Status, unreachable []reach.Finding) (severity int, text string) {
 	var notes []string
+	if st.Takeover != nil {
+		notes = append(notes, "takeover: "+string(st.Takeover.Phase))
+	}
+	if st.WireGuard != nil {
+		notes = append(notes, "encryption: "+st.WireGuard.Summary())
+	}
 	for _, x := range unreachable {
 		severity, notes = int(status.SessionDown), append(notes, x.String())
 	}

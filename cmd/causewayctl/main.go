@@ -73,14 +73,15 @@ func command(plugin bool) *cobra.Command {
 	}
 	root.AddCommand(policyCommands(&socket, &asJSON)...)
 	root.AddCommand(serviceCommand(&socket, &asJSON), deniedCommand(&socket, &asJSON), routesCommand(&socket, &asJSON))
-	root.AddCommand(drainCommand(&socket, &asJSON), nodesCommand())
+	root.AddCommand(drainCommand(&socket, &asJSON), rotateKeyCommand(&socket, &asJSON), nodesCommand())
 	fleet := &cluster{socket: &socket, json: &asJSON, plugin: plugin}
 	fleet.flags(root.PersistentFlags())
 	fleet.wrap(root.Commands()...)
-	root.AddCommand(testCommand(fleet), probeCommand())
+	root.AddCommand(testCommand(fleet), probeCommand(), exportCommand(fleet))
 	root.AddCommand(ipamCommand(fleet), explainCommand(fleet), hopCommand(&socket), bundleCommand(fleet), fabricCommand(fleet))
+	root.AddCommand(egressCommand(fleet))
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
-	root.AddCommand(uninstallCommand(fleet))
+	root.AddCommand(uninstallCommand(fleet), takeoverCommand(fleet))
 	return root
 }
 

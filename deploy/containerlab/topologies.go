@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-//go:embed README.md bird-tor-md5 dual-stack one-subnet route-reflectors three-racks two-clusters two-racks two-tors unnumbered
+//go:embed README.md bird-tor-md5 dual-stack egress one-subnet route-reflectors three-racks two-clusters two-racks two-tors unnumbered
 var files embed.FS
 
 // Write copies the topologies into dir. It fails if one of the files exists.

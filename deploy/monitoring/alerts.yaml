@@ -158,6 +158,47 @@ groups:
         annotations:
           summary: "{{ $labels.device }} of {{ $labels.instance }} could not be configured correctly."
           description: "Run causewayctl status for the cause."
+      - alert: CausewayWireGuardDown
+        expr: "causeway_wireguard_up == 0"
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no WireGuard device for {{ $labels.family }}."
+          description: "Run causewayctl status for the cause."
+      - alert: CausewayWireGuardPeersMissing
+        expr: "max by (family, state) (causeway_wireguard_nodes{state!=\"encrypted\"}) > 0"
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} nodes have no WireGuard tunnel for {{ $labels.family }} ({{ $labels.state }})."
+          description: "Their pods' traffic is dropped or not encrypted. causewayctl problems names the nodes."
+      - alert: CausewayEgressUnreachable
+        expr: "count by (address, gateway) (causeway_egress_address_reachable == 0) > 0"
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} nodes reach no holder of the egress address {{ $labels.address }} of {{ $labels.gateway }}."
+          description: "Run kubectl causeway egress, and kubectl causeway routes for the address."
+      - alert: CausewayEgressSeveralActive
+        expr: "sum by (address, gateway) (causeway_egress_address_active) > 1"
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes are active for the egress address {{ $labels.address }} of {{ $labels.gateway }}."
+          description: "The routers must prefer the shortest AS path. kubectl causeway egress shows which nodes disagree."
+      - alert: CausewayEgressUnsteady
+        expr: "max by (address, gateway) (increase(causeway_egress_holder_changes_total[1h])) > 10"
+        labels: {severity: warning}
+        annotations:
+          summary: "The egress address {{ $labels.address }} of {{ $labels.gateway }} keeps moving between nodes."
+          description: "Check the BGP and BFD sessions of its holders with kubectl causeway peers."
+      - alert: CausewayEgressPodsBlocked
+        expr: "causeway_egress_blocked_pods > 0"
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} pods on {{ $labels.instance }} have no usable egress gateway."
+          description: "Their outgoing packets are dropped. kubectl causeway egress shows the reasons."
       - alert: CausewayEncapsulatedDropped
         expr: "increase(causeway_encapsulated_dropped_total[10m]) > 0"
         labels: {severity: warning}

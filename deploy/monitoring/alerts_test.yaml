@@ -34,6 +34,14 @@ tests:
       - {series: 'causeway_tunnel_peers_missing{instance="n1",device="tunl0"}', values: '0x360'}
       - {series: 'causeway_tunnel_errors{instance="n1",device="tunl0"}', values: '0x360'}
       - {series: 'causeway_encapsulated_dropped_total{instance="n1"}', values: '7x360'}
+      - {series: 'causeway_wireguard_up{instance="n1",family="IPv4"}', values: '1x360'}
+      - {series: 'causeway_wireguard_nodes{instance="n1",family="IPv4",state="encrypted"}', values: '2x360'}
+      - {series: 'causeway_wireguard_nodes{instance="n1",family="IPv4",state="no_key"}', values: '0x360'}
+      - {series: 'causeway_egress_address_reachable{instance="n1",address="203.0.113.1",gateway="a/red"}', values: '1x360'}
+      - {series: 'causeway_egress_address_active{instance="n1",address="203.0.113.1",gateway="a/red"}', values: '1x305 0x55'}
+      - {series: 'causeway_egress_address_active{instance="n2",address="203.0.113.1",gateway="a/red"}', values: '0x305 1x55'}
+      - {series: 'causeway_egress_holder_changes_total{instance="n1",address="203.0.113.1",gateway="a/red"}', values: '0x305 1x55'}
+      - {series: 'causeway_egress_blocked_pods{instance="n1"}', values: '0x360'}
       - {series: 'causeway_policy_synced{instance="n1"}', values: '1x360'}
       - {series: 'causeway_policy_waiting{instance="n1"}', values: '0x360'}
       - {series: 'causeway_policy_failing{instance="n1"}', values: '0x360'}
@@ -89,6 +97,14 @@ tests:
       - {series: 'causeway_tunnel_peers_missing{instance="n1",device="tunl0"}', values: '1x360'}
       - {series: 'causeway_tunnel_errors{instance="n1",device="tunl0"}', values: '1x360'}
       - {series: 'causeway_encapsulated_dropped_total{instance="n1"}', values: '0x305 9x60'}
+      - {series: 'causeway_wireguard_up{instance="n1",family="IPv4"}', values: '0x360'}
+      - {series: 'causeway_wireguard_nodes{instance="n1",family="IPv4",state="encrypted"}', values: '2x360'}
+      - {series: 'causeway_wireguard_nodes{instance="n1",family="IPv4",state="no_key"}', values: '1x360'}
+      - {series: 'causeway_egress_address_reachable{instance="n1",address="203.0.113.1",gateway="a/red"}', values: '0x360'}
+      - {series: 'causeway_egress_address_active{instance="n1",address="203.0.113.1",gateway="a/red"}', values: '1x360'}
+      - {series: 'causeway_egress_address_active{instance="n2",address="203.0.113.1",gateway="a/red"}', values: '1x360'}
+      - {series: 'causeway_egress_holder_changes_total{instance="n1",address="203.0.113.1",gateway="a/red"}', values: '0+1x360'}
+      - {series: 'causeway_egress_blocked_pods{instance="n1"}', values: '1x360'}
       - {series: 'causeway_policy_synced{instance="n1"}', values: '0x360'}
       - {series: 'causeway_policy_waiting{instance="n1"}', values: '1x360'}
       - {series: 'causeway_policy_failing{instance="n1"}', values: '1x360'}
@@ -134,6 +150,12 @@ tests:
           - {labels: '{alertname="CausewayTunnelDown"}', value: 1}
           - {labels: '{alertname="CausewayTunnelPeersMissing"}', value: 1}
           - {labels: '{alertname="CausewayTunnelErrors"}', value: 1}
+          - {labels: '{alertname="CausewayWireGuardDown"}', value: 1}
+          - {labels: '{alertname="CausewayWireGuardPeersMissing"}', value: 1}
+          - {labels: '{alertname="CausewayEgressUnreachable"}', value: 1}
+          - {labels: '{alertname="CausewayEgressSeveralActive"}', value: 1}
+          - {labels: '{alertname="CausewayEgressUnsteady"}', value: 1}
+          - {labels: '{alertname="CausewayEgressPodsBlocked"}', value: 1}
           - {labels: '{alertname="CausewayEncapsulatedDropped"}', value: 1}
           - {labels: '{alertname="CausewayPolicyNotSynced"}', value: 1}
           - {labels: '{alertname="CausewayPolicyWaiting"}', value: 1}

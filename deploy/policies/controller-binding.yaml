@@ -148,3 +148,31 @@ metadata:
 spec:
   policyName: causeway-nodeshards
   validationActions: [Deny]
+---
+# The status of EgressGateways. Agents advertise its addresses by BGP, so only the controller may write it. This policy
+# applies to all other users: a role with wildcards does not suffice.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-egressgateways
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [causeway-net.github.io], apiVersions: ["*"], resources: [egressgateways/status], operations: [UPDATE]}
+  matchConditions:
+    - name: not-the-controller
+      expression: request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller'
+  validations:
+    - expression: dyn(object).?status.?addresses == dyn(oldObject).?status.?addresses
+      message: only Causeway's controller may write .status.addresses of an EgressGateway; request an address in .spec.addresses
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-egressgateways
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-egressgateways
+  validationActions: [Deny]

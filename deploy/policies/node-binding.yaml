@@ -50,14 +50,21 @@ spec:
     - expression: |-
         request.operation != 'UPDATE' || variables.changed.all(k, k in [
           'projectcalico.org/IPv4Address', 'projectcalico.org/IPv6Address', 'projectcalico.org/IPv4IPIPTunnelAddr',
+          'projectcalico.org/Interfaces',
           'projectcalico.org/IPv4VXLANTunnelAddr', 'projectcalico.org/VXLANTunnelMACAddr',
-          'projectcalico.org/IPv6VXLANTunnelAddr', 'projectcalico.org/VXLANTunnelMACAddrV6'])
+          'projectcalico.org/IPv6VXLANTunnelAddr', 'projectcalico.org/VXLANTunnelMACAddrV6',
+          'projectcalico.org/IPv4WireguardInterfaceAddr', 'projectcalico.org/WireguardPublicKey',
+          'projectcalico.org/IPv6WireguardInterfaceAddr', 'projectcalico.org/WireguardPublicKeyV6'])
       message: an agent may change the annotations of its Node that hold its addresses and its tunnel endpoints, and no others
     - expression: |-
-        request.operation != 'UPDATE' || variables.changed.all(k, !k.endsWith('TunnelAddr') || !(k in variables.annotations)
+        request.operation != 'UPDATE' || variables.changed.all(k, !k.matches('(Tunnel|WireguardInterface)Addr$') || !(k in variables.annotations)
           || isIP(variables.annotations[k]) && ip(variables.annotations[k]).isGlobalUnicast()
             && ip(variables.annotations[k]).family() == (k.contains('IPv6') ? 6 : 4))
       message: a tunnel address annotation must be a global unicast address of the annotation's IP family
+    - expression: |-
+        request.operation != 'UPDATE' || variables.changed.all(k, !k.contains('WireguardPublicKey') || !(k in variables.annotations)
+          || variables.annotations[k].matches('^[A-Za-z0-9+/]{43}=$'))
+      message: a WireGuard key annotation must be 32 bytes in base64
     - expression: |-
         request.operation != 'UPDATE' ||
         variables.status.all(k, k == 'conditions' || k in variables.oldStatus && variables.status[k] == variables.oldStatus[k])

@@ -221,28 +221,8 @@ spec:
       message: spec.genericXDPEnabled is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.awsSrcDstCheck) && size(object.spec.awsSrcDstCheck) > 0)'
       message: spec.awsSrcDstCheck is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardEnabled) && object.spec.wireguardEnabled)'
-      message: spec.wireguardEnabled is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardEnabledV6) && object.spec.wireguardEnabledV6)'
-      message: spec.wireguardEnabledV6 is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardListeningPort))'
-      message: spec.wireguardListeningPort is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardListeningPortV6))'
-      message: spec.wireguardListeningPortV6 is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardRoutingRulePriority))'
-      message: spec.wireguardRoutingRulePriority is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardInterfaceName) && size(object.spec.wireguardInterfaceName) > 0)'
-      message: spec.wireguardInterfaceName is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardInterfaceNameV6) && size(object.spec.wireguardInterfaceNameV6) > 0)'
-      message: spec.wireguardInterfaceNameV6 is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardMTU))'
-      message: spec.wireguardMTU is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardMTUV6))'
-      message: spec.wireguardMTUV6 is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.wireguardHostEncryptionEnabled) && object.spec.wireguardHostEncryptionEnabled)'
       message: spec.wireguardHostEncryptionEnabled is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.wireguardKeepAlive))'
-      message: spec.wireguardKeepAlive is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.wireguardThreadingEnabled) && object.spec.wireguardThreadingEnabled)'
       message: spec.wireguardThreadingEnabled is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.healthEnabled) && object.spec.healthEnabled)'
@@ -287,8 +267,6 @@ spec:
       message: spec.prometheusGoMetricsEnabled is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.prometheusProcessMetricsEnabled) && object.spec.prometheusProcessMetricsEnabled)'
       message: spec.prometheusProcessMetricsEnabled is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.prometheusWireGuardMetricsEnabled) && object.spec.prometheusWireGuardMetricsEnabled)'
-      message: spec.prometheusWireGuardMetricsEnabled is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsFlushInterval))'
       message: spec.flowLogsFlushInterval is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsCollectorDebugTrace) && object.spec.flowLogsCollectorDebugTrace)'
@@ -466,8 +444,6 @@ spec:
       message: spec.controllers.node.reconcilerPeriod is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.controllers) && has(object.spec.controllers.node) && has(object.spec.controllers.node.syncLabels) && size(object.spec.controllers.node.syncLabels) > 0)'
       message: spec.controllers.node.syncLabels is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.controllers) && has(object.spec.controllers.node) && has(object.spec.controllers.node.hostEndpoint) && has(object.spec.controllers.node.hostEndpoint.templates) && size(object.spec.controllers.node.hostEndpoint.templates) > 0)'
-      message: spec.controllers.node.hostEndpoint.templates is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.controllers) && has(object.spec.controllers.policy) && has(object.spec.controllers.policy.reconcilerPeriod))'
       message: spec.controllers.policy.reconcilerPeriod is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.controllers) && has(object.spec.controllers.workloadEndpoint) && has(object.spec.controllers.workloadEndpoint.reconcilerPeriod))'
@@ -522,6 +498,51 @@ metadata:
   name: causeway-warnings-clusterinformation
 spec:
   policyName: causeway-warnings-clusterinformation
+  validationActions: [Warn]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: causeway
+  name: causeway-warnings-egressgateway
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [causeway-net.github.io]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources:
+          - egressgateways
+  validations:
+    - expression: '!(has(object.spec) && has(object.spec.template) && has(object.spec.template.spec) && has(object.spec.template.spec.affinity) && has(object.spec.template.spec.affinity.podAffinity))'
+      message: spec.template.spec.affinity.podAffinity is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.template) && has(object.spec.template.spec) && has(object.spec.template.spec.affinity) && has(object.spec.template.spec.affinity.podAntiAffinity))'
+      message: spec.template.spec.affinity.podAntiAffinity is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.template) && has(object.spec.template.spec) && has(object.spec.template.spec.tolerations) && size(object.spec.template.spec.tolerations) > 0)'
+      message: spec.template.spec.tolerations is stored, but Causeway ignores it (Taints do not exclude a node)
+    - expression: '!(has(object.spec) && has(object.spec.template) && has(object.spec.template.spec) && has(object.spec.template.spec.containers) && size(object.spec.template.spec.containers) > 0)'
+      message: spec.template.spec.containers is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.template) && has(object.spec.template.spec) && has(object.spec.template.spec.initContainers) && size(object.spec.template.spec.initContainers) > 0)'
+      message: spec.template.spec.initContainers is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.template) && has(object.spec.template.spec) && has(object.spec.template.spec.priorityClassName) && size(object.spec.template.spec.priorityClassName) > 0)'
+      message: spec.template.spec.priorityClassName is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.template) && has(object.spec.template.spec) && has(object.spec.template.spec.terminationGracePeriodSeconds))'
+      message: spec.template.spec.terminationGracePeriodSeconds is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.egressGatewayFailureDetection))'
+      message: spec.egressGatewayFailureDetection is stored, but Causeway ignores it (BGP and BFD detect a failed node)
+    - expression: '!(has(object.spec) && has(object.spec.logSeverity) && size(object.spec.logSeverity) > 0)'
+      message: spec.logSeverity is stored, but Causeway ignores it
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: causeway
+  name: causeway-warnings-egressgateway
+spec:
+  policyName: causeway-warnings-egressgateway
   validationActions: [Warn]
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -47,6 +47,9 @@ topology:
       binds:
         - tor2.conf:/etc/bird/bird.conf:ro
       sysctls:
+        # BIRD binds its BFD socket once. That fails while a new address is tentative, or has no local route yet.
+        net.ipv4.ip_nonlocal_bind: "1"
+        net.ipv6.ip_nonlocal_bind: "1"
         net.ipv4.ip_forward: "1"
         net.ipv6.conf.all.forwarding: "1"
       exec:

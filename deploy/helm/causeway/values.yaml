@@ -23,6 +23,7 @@ agent:
   ipAutodetectionMethod: ""
   ip6AutodetectionMethod: ""
   allowIPForwarding: false # pods may forward packets, as with Calico's allow_ip_forwarding
+  podAnnotations: false # write Calico's annotations cni.projectcalico.org/podIP, podIPs and containerID to pods
   # Mounts /run/netns, so that explain sees the sockets of pods, also those of UDP. The host's /run must be a shared mount.
   mountNetNS: false
   healthAddress: 127.0.0.1:9099 # on the host's loopback
@@ -73,3 +74,8 @@ controller:
 policies:
   nodeBinding: true
   warnings: true
+
+# Runs Causeway beside Calico, for `kubectl causeway takeover start --skip-install`. Install the chart with --skip-crds.
+# The default health ports become 9097 and 9096. Disable it after `kubectl causeway takeover finish`.
+takeover:
+  enabled: false

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -49,6 +50,8 @@ func (f *Fleet) Reachability(ctx context.Context, statuses map[string]status.Sta
 var errNoRoutesCommand = errors.New("the agent's release cannot list routes")
 
 func (f *Fleet) compareRoutes(ctx context.Context, statuses map[string]status.Status) (Reachability, error) {
+	statuses = maps.Clone(statuses)
+	maps.DeleteFunc(statuses, func(_ string, st status.Status) bool { return st.Passive })
 	cluster := reach.New(statuses)
 	queries := cluster.Queries()
 	if len(queries) == 0 {

@@ -93,6 +93,8 @@ func owner(a v3.AllocationAttribute) string {
 		return ""
 	case attrs["service"] != "":
 		return "Service " + attrs["namespace"] + "/" + attrs["service"]
+	case attrs["egressGateway"] != "":
+		return "EgressGateway " + attrs["namespace"] + "/" + attrs["egressGateway"]
 	case attrs["pod"] != "":
 		return "Pod " + attrs["namespace"] + "/" + attrs["pod"]
 	case attrs["node"] != "":

@@ -14,7 +14,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
+
+	"github.com/causeway-net/causeway/api/egress"
 )
 
 // stateResources are written by Causeway. Applying old copies would overwrite the allocations of a new installation.
@@ -26,9 +29,12 @@ func (p *Plan) backup(context.Context) error {
 	var config, state []any
 	for _, c := range p.crds {
 		for _, o := range c.items {
-			if c.resource.Group == ownGroup.Group || slices.Contains(stateResources, c.resource.Resource) {
+			switch {
+			case c.resource.Resource == egress.Resource:
+				config = append(config, withFixedAddresses(&o))
+			case c.resource.Group == ownGroup.Group || slices.Contains(stateResources, c.resource.Resource):
 				state = append(state, o.Object)
-			} else {
+			default:
 				config = append(config, applicable(&o))
 			}
 		}
@@ -76,6 +82,25 @@ func applicable(o *unstructured.Unstructured) map[string]any {
 	delete(out, "status")
 	for _, field := range strings.Fields("uid resourceVersion generation creationTimestamp deletionTimestamp deletionGracePeriodSeconds managedFields finalizers ownerReferences") {
 		unstructured.RemoveNestedField(out, "metadata", field)
+	}
+	return out
+}
+
+// withFixedAddresses returns an applicable EgressGateway that requests its present addresses, because firewalls outside
+// the cluster depend on them. It leaves the spec alone if the status is older, or lacks a requested address.
+func withFixedAddresses(o *unstructured.Unstructured) map[string]any {
+	out := applicable(o)
+	var g egress.EgressGateway
+	if runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &g) != nil || len(g.Status.Addresses) == 0 ||
+		!slices.ContainsFunc(g.Status.Conditions, func(c metav1.Condition) bool { return c.ObservedGeneration == g.Generation }) {
+		return out
+	}
+	var present []string
+	for _, a := range g.Status.Addresses {
+		present = append(present, a.Address)
+	}
+	if spec, ok := out["spec"].(map[string]any); ok && !slices.ContainsFunc(g.Spec.Addresses, func(a string) bool { return !slices.Contains(present, a) }) {
+		spec["addresses"] = present
 	}
 	return out
 }

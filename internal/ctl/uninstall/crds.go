@@ -21,7 +21,7 @@ import (
 
 var crdResource = v1("apiextensions.k8s.io", "customresourcedefinitions")
 
-// ownGroup has the kinds that only Causeway writes and reads.
+// ownGroup has the kinds that Calico does not have.
 var ownGroup = schema.GroupVersion{Group: "causeway-net.github.io", Version: "v1"}
 
 // finalizers are those of Causeway's controller.

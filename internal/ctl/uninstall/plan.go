@@ -58,7 +58,7 @@ func Inspect(ctx context.Context, api *rest.Config, cfg Config) (*Plan, error) {
 		return nil, err
 	}
 	for _, find := range []func(context.Context) error{
-		p.findInstallation, p.findObjects, p.findHelmRelease, p.findCalico, p.findCRDs, p.findUsers, p.findWebhooks, p.findDenied,
+		p.findInstallation, p.refuseTakeover, p.findObjects, p.findHelmRelease, p.findCalico, p.findCRDs, p.findUsers, p.findWebhooks, p.findDenied,
 	} {
 		if err := find(ctx); err != nil {
 			return nil, fmt.Errorf("inspect the cluster: %w", err)

@@ -27,3 +27,17 @@ imagePullSecrets:
 {{- $port := regexFind "[0-9]+$" .address -}}
 httpGet: {host: "{{ .address | trimSuffix (printf ":%s" $port) | trimAll "[]" }}", port: {{ $port }}, path: {{ .path }}}
 {{- end }}
+
+{{- /* Not empty during the takeover of a Calico cluster. With --reuse-values there may be no value "takeover". */ -}}
+{{- define "causeway.takeover" -}}
+{{- if (.Values.takeover | default dict).enabled }}true{{ end -}}
+{{- end }}
+
+{{- /* During a takeover the default health ports are in use: 9099 by Felix, and 9098 by Typha. */ -}}
+{{- define "causeway.agentHealth" -}}
+{{- if include "causeway.takeover" . }}{{ regexReplaceAll ":9099$" .Values.agent.healthAddress ":9097" }}{{ else }}{{ .Values.agent.healthAddress }}{{ end -}}
+{{- end }}
+
+{{- define "causeway.controllerHealth" -}}
+{{- if include "causeway.takeover" . }}{{ regexReplaceAll ":9098$" .Values.controller.healthAddress ":9096" }}{{ else }}{{ .Values.controller.healthAddress }}{{ end -}}
+{{- end }}

@@ -45,7 +45,7 @@ spec:
         - name: install # the CNI plugins, onto the host
           image: {{ include "causeway.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin]
+          args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin{{ if include "causeway.takeover" . }}, --takeover{{ end }}]
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: false
@@ -65,9 +65,13 @@ spec:
             - --proc-sys=/host/proc/sys
             - --cni-conf-dir=/host/etc/cni/net.d
             - --secret-namespace={{ .Release.Namespace }}
-            - --health-address={{ .Values.agent.healthAddress }}
+            - --health-address={{ include "causeway.agentHealth" . }}
             - --log-level={{ .Values.agent.logLevel }}
             - --iptables-backend={{ .Values.agent.iptablesBackend }}
+            {{- if include "causeway.takeover" . }}
+            - --takeover
+            - --takeover-cni-bin-dir=/host/opt/cni/bin
+            {{- end }}
             {{- with .Values.agent.metricsAddress }}
             - --metrics-address={{ . }}
             {{- end }}
@@ -83,6 +87,9 @@ spec:
             {{- if .Values.agent.allowIPForwarding }}
             - --allow-ip-forwarding
             {{- end }}
+            {{- if .Values.agent.podAnnotations }}
+            - --pod-annotations
+            {{- end }}
             {{- with .Values.agent.resync }}
             - --resync={{ . }}
             {{- end }}
@@ -93,13 +100,13 @@ spec:
             {{- . | nindent 12 }}
             {{- end }}
           livenessProbe:
-            {{- include "causeway.probe" (dict "address" .Values.agent.healthAddress "path" "/livez") | nindent 12 }}
+            {{- include "causeway.probe" (dict "address" (include "causeway.agentHealth" .) "path" "/livez") | nindent 12 }}
             initialDelaySeconds: 10
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            {{- include "causeway.probe" (dict "address" .Values.agent.healthAddress "path" "/readyz") | nindent 12 }}
+            {{- include "causeway.probe" (dict "address" (include "causeway.agentHealth" .) "path" "/readyz") | nindent 12 }}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -117,6 +124,9 @@ spec:
             - {name: cni-conf, mountPath: /host/etc/cni/net.d}
             - {name: sysctl-net, mountPath: /host/proc/sys/net}
             - {name: xtables-lock, mountPath: /run/xtables.lock}
+            {{- if include "causeway.takeover" . }}
+            - {name: cni-bin, mountPath: /host/opt/cni/bin}
+            {{- end }}
             {{- if .Values.agent.mountNetNS }}
             - {name: netns, mountPath: /run/netns, readOnly: true, mountPropagation: HostToContainer}
             {{- end }}

@@ -60,8 +60,11 @@ spec:
           args:
             - controller
             - --namespace={{ .Release.Namespace }}
-            - --health-address={{ .Values.controller.healthAddress }}
+            - --health-address={{ include "causeway.controllerHealth" . }}
             - --log-level={{ .Values.controller.logLevel }}
+            {{- if include "causeway.takeover" . }}
+            - --takeover
+            {{- end }}
             {{- with .Values.controller.metricsAddress }}
             - --metrics-address={{ . }}
             {{- end }}
@@ -78,13 +81,13 @@ spec:
             {{- . | nindent 12 }}
           {{- end }}
           livenessProbe:
-            {{- include "causeway.probe" (dict "address" .Values.controller.healthAddress "path" "/livez") | nindent 12 }}
+            {{- include "causeway.probe" (dict "address" (include "causeway.controllerHealth" .) "path" "/livez") | nindent 12 }}
             initialDelaySeconds: 10
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            {{- include "causeway.probe" (dict "address" .Values.controller.healthAddress "path" "/readyz") | nindent 12 }}
+            {{- include "causeway.probe" (dict "address" (include "causeway.controllerHealth" .) "path" "/readyz") | nindent 12 }}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

@@ -1,12 +1,18 @@
 {{- /* deploy/policies holds them, for the namespace kube-system. */ -}}
+{{- /* During a takeover the users' objects are Calico's, and Calico checks them. */ -}}
+{{- $takeover := include "causeway.takeover" . }}
 {{- if .Values.policies.nodeBinding }}
 {{- $methods := list (.Values.agent.ipAutodetectionMethod | default "") (.Values.agent.ip6AutodetectionMethod | default "") }}
-{{- range $name := list "node-binding" "controller-binding" "tiers" }}
+{{- range $name := without (list "node-binding" "controller-binding" "tiers") (and $takeover "tiers") }}
+{{- $text := $.Files.Get (printf "files/policies/%s.yaml" $name) }}
+{{- if $takeover }}
+{{- $text = replace "variables.changed.all(k, k in [\n" "variables.changed.all(k, k in [\n          'causeway-net.github.io/takeover-status',\n" $text }}
+{{- end }}
 ---
-{{ $.Files.Get (printf "files/policies/%s.yaml" $name) | replace "system:serviceaccount:kube-system:" (printf "system:serviceaccount:%s:" $.Release.Namespace) | replace `["",""]` (toJson $methods) }}
+{{ $text | replace "system:serviceaccount:kube-system:" (printf "system:serviceaccount:%s:" $.Release.Namespace) | replace `["",""]` (toJson $methods) }}
 {{- end }}
 {{- end }}
-{{- if .Values.policies.warnings }}
+{{- if and .Values.policies.warnings (not $takeover) }}
 {{- range $path, $content := .Files.Glob "files/policies/warnings*.yaml" }}
 ---
 {{ $content | toString }}

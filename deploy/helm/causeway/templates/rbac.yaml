@@ -9,7 +9,7 @@ rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # get: --cleanup
   - {apiGroups: [""], resources: [nodes/status], verbs: [patch]}
   - {apiGroups: [""], resources: [namespaces, pods, serviceaccounts, services], verbs: [list, watch]}
-  - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch]}
+  - {apiGroups: [causeway-net.github.io], resources: [egressgateways, nodeshards], verbs: [list, watch]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [get, list, watch, create, update, delete]}
@@ -21,6 +21,7 @@ rules:
   - apiGroups: [projectcalico.org]
     resources:
       - bfdconfigurations
+      - egressgatewaypolicies
       - felixconfigurations
       - globalnetworkpolicies
       - globalnetworksets
@@ -83,6 +84,8 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
   - {apiGroups: [""], resources: [services], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services/status], verbs: [patch]}
+  - {apiGroups: [causeway-net.github.io], resources: [egressgateways], verbs: [list, watch]}
+  - {apiGroups: [causeway-net.github.io], resources: [egressgateways/status], verbs: [update]}
   - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, create, update, delete]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [servicecidrs], verbs: [list]}
@@ -90,13 +93,14 @@ rules:
   - {apiGroups: [projectcalico.org], resources: [ippools/status], verbs: [patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [list, watch, create, update, delete]}
   - apiGroups: [projectcalico.org]
-    resources: [bfdconfigurations, ipamconfigurations, ipreservations, kubecontrollersconfigurations]
+    resources: [bfdconfigurations, bgpconfigurations, felixconfigurations, ipamconfigurations, ipreservations, kubecontrollersconfigurations]
     verbs: [list, watch]
   - apiGroups: [projectcalico.org] # the objects "default"
     resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
     verbs: [create]
   - {apiGroups: [projectcalico.org], resources: [kubecontrollersconfigurations/status], verbs: [update]}
   - {apiGroups: [projectcalico.org], resources: [clusterinformations], verbs: [get, create, patch]}
+  - {apiGroups: [projectcalico.org], resources: [hostendpoints], verbs: [list, watch, create, update, delete]} # the automatic ones
   - {apiGroups: [projectcalico.org], resources: [tiers], verbs: [list, watch, create, patch]}
   # What is wrong with policies is said once, here: events, and conditions where the kind has any.
   - {apiGroups: [projectcalico.org], resources: [tiers/status], verbs: [patch]}

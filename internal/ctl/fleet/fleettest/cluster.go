@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
 )
 
@@ -37,6 +38,8 @@ type Cluster struct {
 	Blocks []v3.IPAMBlock
 	Pools  []v3.IPPool
 	Events []corev1.Event
+	// Gateways are the EgressGateways of all namespaces.
+	Gateways []egress.EgressGateway
 	// Addresses has each node's InternalIPs. Pods excludes the agents' pods.
 	Addresses map[string][]string
 	Pods      []corev1.Pod
@@ -77,6 +80,9 @@ func (c *Cluster) Start(t testing.TB) string {
 	})
 	mux.HandleFunc("GET /api/v1/namespaces/{namespace}/events", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, corev1.EventList{Items: c.Events})
+	})
+	mux.HandleFunc("GET /apis/causeway-net.github.io/v1/egressgateways", func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, http.StatusOK, egress.EgressGatewayList{Items: c.Gateways})
 	})
 	srv := httptest.NewServer(mux)
 	t.Cleanup(srv.Close)

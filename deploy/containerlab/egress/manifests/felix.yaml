@@ -1,0 +1,4 @@
+apiVersion: projectcalico.org/v3
+kind: FelixConfiguration
+metadata: {name: default}
+spec: {egressIPSupport: EnabledPerNamespaceOrPerPod}

@@ -1,0 +1,13 @@
+package deploy
+
+import _ "embed" // for the manifests
+
+// Manifest is causeway.yaml, which `causewayctl takeover finish` applies.
+//
+//go:embed causeway.yaml
+var Manifest string
+
+// TakeoverManifest is takeover.yaml, which `causewayctl takeover start` applies.
+//
+//go:embed takeover.yaml
+var TakeoverManifest string
