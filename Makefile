@@ -12,10 +12,11 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 KUBERNETES_PACKAGES := gcc libc6-dev busybox-static runc iproute2 iptables nftables ipset conntrack iputils-ping iputils-arping tcpdump procps frr \
   curl netcat-openbsd socat bind9-dnsutils iperf
-PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntrack ipvsadm iputils-ping tcpdump procps bird2 frr gobgpd graphviz iperf3 prometheus
+PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntrack ipvsadm iputils-ping tcpdump procps bird2 frr gobgpd graphviz iperf3 prometheus \
+  wireguard-go wireguard-tools
 VM_PACKAGES := qemu-system-x86 kmod
 
-.PHONY: test-vm test-containerlab image-lab campaign test-upgrade
+.PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-egress test-encryption
 .PHONY: kubernetes cluster-up cluster-down test-cluster bench-cluster conformance
 .PHONY: all build plugins deps test race bench demo lint clean generate manifests image deb
 
@@ -85,11 +86,23 @@ campaign: deps build kubernetes
 test-upgrade: deps build kubernetes
 	$(GO) test -count=1 -timeout 20m -parallel 8 -v ./test/upgrade
 
+## test-encryption: switch WireGuard on and off under traffic, and prove its required mode under faults
+test-encryption: deps build plugins
+	$(GO) test -count=1 -timeout 15m -v ./test/topology/encryption -run '^TestLong' $(ARGS)
+
+## test-egress: prove egress addresses with 1,000 new pods, and failures under TCP connections; ARGS='-run Kubernetes -pods 100' for a part
+test-egress: deps build kubernetes
+	$(GO) test -count=1 -timeout 30m -v ./test/topology/egress -run '^TestLong' $(ARGS)
+
+## test-takeover: take over a real Calico on the test cluster, revert and finish, under traffic (test/cluster/README.md)
+test-takeover: deps build kubernetes image plugins
+	$(GO) test -count=1 -timeout 60m -v ./test/cluster/takeover $(ARGS)
+
 ## bench-cluster: measure CNI ADD and API server load on the test cluster, and update docs/benchmarks.md (5 minutes)
 bench-cluster: kubernetes image plugins
 	$(GO) run ./test/cluster/bench --command 'make bench-cluster'
 
-## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/benchmarks.md (8 minutes, 8 GB)
+## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/benchmarks.md (12 minutes, 12 GB)
 bench-watchers: kubernetes
 	$(GO) run ./test/bench/watchers --write docs/benchmarks.md $(ARGS)
 

@@ -11,6 +11,9 @@ import (
 
 const module = "github.com/causeway-net/causeway/"
 
+// supervisor is a part of the agent's wiring. The rule for internal does not apply to it, and only the agent imports it.
+const supervisor = "internal/takeover/handover"
+
 // rule forbids packages at or below from to import packages at or below a path in never, except those in but.
 type rule struct {
 	from  string
@@ -27,6 +30,7 @@ var rules = []rule{
 	{"ipam", []string{"bgp", "felix", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
 	{"felix", []string{"bgp", "ipam", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
 	{"cni-plugin", []string{"bgp", "ipam", "felix", "cmd", "test"}, nil, "the top-level components are independent"},
+	{supervisor, []string{"cmd", "test", "felix/*"}, nil, "it supervises the agent through the fronts"},
 	{"internal", []string{"bgp", "ipam", "felix", "cni-plugin", "cmd", "test"}, nil, "imports point down"},
 	{"api", []string{"bgp", "ipam", "felix", "cni-plugin", "cmd", "test", "internal"}, nil, "imports point down"},
 	{"cmd/causeway", []string{"felix/*"}, nil, "package felix is the dataplane's front"},
@@ -48,16 +52,18 @@ var exact = []rule{
 	{"felix/policy", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
 	{"felix/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
 	{"felix/trace", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
+	{"internal/watch/egressresolver", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
 	{"internal/nodeaddr", []string{"*"}, []string{"std"}, "pure"},
 }
 
 // soleImporters names, for an outside module, the only packages that may import it.
 var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
-	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/ctl/uninstall", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "cmd/causeway", "test"},
-	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/workload/limits", "felix/serviceguard", "test"},
+	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/ctl/uninstall", "internal/ctl/takeover", "internal/ctl/export", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "internal/takeover", "cmd/causeway", "cmd/causewayctl", "test"},
+	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/workload/limits", "felix/serviceguard", "felix/handover", "test"},
 	"github.com/google/nftables":    {"felix/nftables", "test"},
 	"github.com/coreos/go-iptables": {"felix/iptables", "test"},
+	"golang.zx2c4.com/wireguard":    {"felix/wireguard", "test"},
 }
 
 // restricted lists, for a directory of this module, the only packages outside of it that may import from it.
@@ -65,6 +71,7 @@ var restricted = map[string][]string{
 	"felix/diag":       {"felix", "felix/felixtest/kerneltest"},
 	"internal/ctl":     {"cmd/causewayctl"},
 	"bgp/controlplane": {"cmd/causeway"},
+	supervisor:         {"cmd/causeway"},
 }
 
 func under(pkg, path string) bool { return pkg == path || strings.HasPrefix(pkg, path+"/") }
@@ -100,7 +107,7 @@ func sandboxForTests(pkg, imp string) bool {
 func violations(pkg, imp string) []string {
 	var out []string
 	for _, r := range rules {
-		if under(pkg, r.from) && r.broken(imp) && !sandboxForTests(pkg, imp) {
+		if under(pkg, r.from) && r.broken(imp) && !sandboxForTests(pkg, imp) && (pkg != supervisor || r.from == supervisor) {
 			out = append(out, pkg+" imports "+imp+", which "+r.from+" must not: "+r.why)
 		}
 	}

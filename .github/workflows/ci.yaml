@@ -22,6 +22,7 @@ jobs:
           - test demo
           - race
           - test-cluster campaign test-upgrade # one job, because they share the build of Kubernetes
+          - test-takeover
           - test-containerlab
           - snapshot test-release
     steps:

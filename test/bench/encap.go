@@ -29,6 +29,7 @@ type path struct {
 	// device makes the plain nodes' tunnel, where OWN and OTHER are the nodes' numbers; empty:
 	// the router knows the pods.
 	device []string
+	keys   []string // pairs of a word in device and the public key that replaces it
 	// offload is the checksum offload of the VXLAN devices on both sides, "on" or "off".
 	offload string
 	least   float64 // the goal for the ratio of throughputs
@@ -142,8 +143,12 @@ func (b *bench) onPath(ctx context.Context, f *fabric.Fabric, p path) (err error
 		b.compare(cs...)
 		return nil
 	}
-	if err := measure(slices.Concat(sides, []side{tracked}), "processor time of one packet", "µs", 0, (*wire).packet); err != nil {
-		return err
+	if p.keys == nil { // WireGuard encrypts in other threads than the sender's
+		if err := measure(slices.Concat(sides, []side{tracked}), "processor time of one packet", "µs", 0, (*wire).packet); err != nil {
+			return err
+		}
+	} else {
+		sides = append(sides, tracked)
 	}
 	for _, streams := range []int{1, 8} {
 		name := fmt.Sprintf("TCP, %d streams", streams)
@@ -266,6 +271,9 @@ func (b *bench) causewayPods(ctx context.Context, f *fabric.Fabric, p path) (*wi
 			if err == nil && (st.MTU != p.mtu || st.Encapsulation.Waiting != "") {
 				err = fmt.Errorf("the pods' MTU is %d, want %d; waiting for %q", st.MTU, p.mtu, st.Encapsulation.Waiting)
 			}
+			if w := st.WireGuard; err == nil && p.keys != nil && (w == nil || w.Devices[0].Encrypted == 0) {
+				err = errors.New("the tunnel is not in use yet")
+			}
 			for _, t := range st.Encapsulation.Tunnels {
 				if err == nil && t.ChecksumOffload != p.offload {
 					err = fmt.Errorf("%s has checksum offload %q (%s), want %q", t.Device, t.ChecksumOffload, t.ChecksumOffloadReason, p.offload)
@@ -332,7 +340,7 @@ func plainPods(ctx context.Context, l *lab.Lab, p path) (*wire, func() error, er
 		run := func(exec func(context.Context, ...string) (string, error), lines ...string) {
 			for _, line := range lines {
 				if err == nil {
-					_, err = exec(ctx, strings.Fields(numbers.Replace(line))...)
+					_, err = exec(ctx, strings.Fields(strings.NewReplacer(p.keys...).Replace(numbers.Replace(line)))...)
 				}
 			}
 		}

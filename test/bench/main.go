@@ -66,6 +66,7 @@ type bench struct {
 	part      string   // the part that is running
 	began     time.Time
 	report    Report
+	exits     []error // of agents in the labs of the running part
 }
 
 func main() {
@@ -95,7 +96,7 @@ func run(ctx context.Context, args []string) error {
 	command := fs.String("command", "", "the command line to show in the results; default: this one")
 	state := fs.String("state", "/var/tmp/cwb", "directory for the labs' state; must be on a disk and have a short path")
 	bin := fs.String("bin", "bin", "directory with causeway and the CNI plugins")
-	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, policy, refused, services, flowtable; default: those of the page, which is then written")
+	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, policy, refused, services, flowtable, wireguard, egress; default: those of the page, which is then written")
 	details := fs.Bool("details", false, "also measure what the page omits: BFD, legacy iptables, 10,000 routes, 100 policies, a flood from one source")
 	update := fs.Bool("update", false, "with --only: replace the results of these parts in the --json file of the same commit, and write the page")
 	backendNames := make([]string, len(backends))
@@ -124,11 +125,11 @@ func run(ctx context.Context, args []string) error {
 	if b.size, ok = sizes[*mode]; !ok || fs.NArg() > 0 {
 		return fmt.Errorf("--size %q %v: want full or short, and nothing more", *mode, fs.Args())
 	}
-	parts := []part{{"attach", b.attachBench}, {"intake", b.intakeBench}, {"memory", b.memoryBench}, {"bfd", b.bfdBench}, {"encap", b.encapBench}, {"policy", b.policyBench}, {"refused", b.refusedBench}, {"services", b.servicesBench}, {"flowtable", b.flowtableBench}}
+	parts := []part{{"attach", b.attachBench}, {"intake", b.intakeBench}, {"memory", b.memoryBench}, {"bfd", b.bfdBench}, {"encap", b.encapBench}, {"policy", b.policyBench}, {"refused", b.refusedBench}, {"services", b.servicesBench}, {"flowtable", b.flowtableBench}, {"wireguard", b.wireGuardBench}, {"egress", b.egressBench}}
 	chosen := strings.Split(*only, ",")
 	for _, name := range chosen {
 		if name != "" && !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
-			return fmt.Errorf("--only %q: want some of attach, intake, memory, bfd, encap, policy, refused, services, flowtable", *only)
+			return fmt.Errorf("--only %q: want some of attach, intake, memory, bfd, encap, policy, refused, services, flowtable, wireguard, egress", *only)
 		}
 	}
 	if err := kubernetesThere(); err != nil && *only == "" {
@@ -194,13 +195,14 @@ func run(ctx context.Context, args []string) error {
 func (b *bench) measure(ctx context.Context, parts []part, jsonPath string) error {
 	var errs []error
 	for _, p := range parts {
-		b.part = p.name
+		b.part, b.exits = p.name, nil
 		began := time.Now()
 		err := ctx.Err()
 		if err == nil {
 			err = p.run(ctx)
 		}
 		if err != nil {
+			err = errors.Join(err, errors.Join(b.exits...))
 			b.say("%s failed: %v", p.name, err)
 			b.report.Failed = append(b.report.Failed, p.name)
 			errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
@@ -253,6 +255,7 @@ func (b *bench) up(ctx context.Context, topology, name string, change ...func(*l
 func (b *bench) down(ctx context.Context, l *lab.Lab) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
+	b.exits = append(b.exits, exitedAgents(ctx, l)...)
 	if err := l.Down(ctx); err != nil {
 		b.say("taking lab %s down: %v", l.Name, err)
 	}

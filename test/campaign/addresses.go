@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 
@@ -46,7 +47,8 @@ func (a *addressBook) remove(pod *lab.Pod) {
 	}
 }
 
-// compare returns nil if the blocks allocate each pod's addresses to that pod, and otherwise only stashes and tunnel addresses.
+// compare returns nil if the blocks allocate each pod's addresses to that pod, and otherwise only stashes, tunnel addresses
+// and egress addresses.
 func (a *addressBook) compare(blocks []v3.IPAMBlock) error {
 	a.mu.Lock()
 	unseen := maps.Clone(a.owner)
@@ -66,7 +68,7 @@ func (a *addressBook) compare(blocks []v3.IPAMBlock) error {
 			switch pod := unseen[address]; {
 			case pod != nil && !strings.HasSuffix(handle, "."+pod.ContainerID):
 				errs = append(errs, fmt.Errorf("address %s of pod %s is allocated to %q", address, pod, handle))
-			case pod == nil && handle != "" && !strings.HasPrefix(handle, ipam.StashPrefix) && !strings.Contains(handle, "-tunnel-addr-"):
+			case pod == nil && handle != "" && !strings.HasPrefix(handle, ipam.StashPrefix) && !strings.Contains(handle, "-tunnel-addr-") && !slices.Contains(slices.Collect(maps.Values(egressSources)), address):
 				errs = append(errs, fmt.Errorf("leaked address: %s is allocated to %q", address, handle))
 			}
 			delete(unseen, address)

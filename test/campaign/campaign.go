@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/causeway-net/causeway/test/lab"
 )
 
 // Config selects the faults of a run. Faults is required.
@@ -19,6 +21,7 @@ type Config struct {
 	Stream    uint64   // labs with one seed and different streams get different faults
 	Faults    int      // how many to apply
 	Kinds     []string // the kinds of fault; empty: all
+	Except    []string // kinds to omit
 	KeepGoing bool     // continue with the next round after unexcused packets
 }
 
@@ -29,7 +32,7 @@ const (
 
 // Kinds returns the names of all kinds of fault.
 func Kinds() (names []string) {
-	for _, k := range faultKinds {
+	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults) {
 		names = append(names, k.name)
 	}
 	return names
@@ -37,9 +40,18 @@ func Kinds() (names []string) {
 
 // Run builds a lab and applies the faults in rounds. The seed determines the faults and their planned times.
 func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
-	kinds := slices.DeleteFunc(slices.Clone(faultKinds), func(k faultKind) bool { return len(cfg.Kinds) > 0 && !slices.Contains(cfg.Kinds, k.name) })
+	kinds := slices.Concat(faultKinds, choose(cfg.WireGuard, wireGuardFaults, nil), choose(cfg.Egress, egressFaults, nil))
+	kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return len(cfg.Kinds) > 0 && !slices.Contains(cfg.Kinds, k.name) })
 	if len(kinds) < len(cfg.Kinds) {
 		return totals, fmt.Errorf("kinds %q: choose from %q", cfg.Kinds, Kinds())
+	}
+	for _, name := range cfg.Except {
+		if !slices.Contains(Kinds(), name) {
+			return totals, fmt.Errorf("kind %q to omit: choose from %q", name, Kinds())
+		}
+	}
+	if kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return slices.Contains(cfg.Except, k.name) }); len(kinds) == 0 {
+		return totals, errors.New("all kinds of fault are omitted")
 	}
 	err = withTestbed(ctx, cfg.Setup, true, func(ctx context.Context, b *testbed) error {
 		random := rand.New(rand.NewPCG(cfg.Seed, cfg.Stream))
@@ -91,7 +103,7 @@ func (b *testbed) plan(random *rand.Rand, kinds []faultKind, count int) []*fault
 		kind := subset[random.IntN(len(subset))]
 		faults[i] = &fault{
 			testbed: b, kind: kind, host: b.hosts[random.IntN(len(b.hosts)-choose(kind.restartsAgent, 1, 0))],
-			delay: time.Duration(random.Int64N(int64(roundLength) * int64(count) / faultsPerRound)), variant: random.IntN(1 << 20), fraction: random.Float64(),
+			delay: time.Duration(random.Int64N(int64(lab.Slow(roundLength)) * int64(count) / faultsPerRound)), variant: random.IntN(1 << 20), fraction: random.Float64(),
 		}
 	}
 	return faults
@@ -116,6 +128,8 @@ func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) er
 	for _, check := range []func(context.Context) error{
 		func(context.Context) error { return b.failed.err() },
 		func(ctx context.Context) error { return b.awaitConverged(ctx, repairTime) },
+		b.checkCaptures,
+		b.checkSources,
 		b.checkAddresses,
 		b.checkConnections,
 		b.checkOffload,
@@ -123,6 +137,7 @@ func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) er
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
 		func(ctx context.Context) error { return b.checkFreshAgent(ctx, fresh) },
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
+		b.checkSources,
 		func(context.Context) error { return b.failed.err() },
 	} {
 		if err := check(ctx); err != nil {

@@ -37,19 +37,22 @@ func exchange(conn net.Conn, timeout time.Duration) error {
 // reach waits until a client gets a reply from each address of a server.
 func reach(ctx context.Context, client, server *lab.Pod) error {
 	for _, address := range server.Addresses {
-		err := await(ctx, fmt.Sprintf("%s reaches %s at %s", client, server, address.Addr()), func() error {
-			conn, err := dial(client, "udp", netip.AddrPortFrom(address.Addr(), portAllowed))
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			return exchange(conn, 500*time.Millisecond)
-		})
-		if err != nil {
-			return err
+		if err := reachAddress(ctx, client, address.Addr()); err != nil {
+			return fmt.Errorf("%s: %w", server, err)
 		}
 	}
 	return nil
+}
+
+func reachAddress(ctx context.Context, client *lab.Pod, address netip.Addr) error {
+	return await(ctx, fmt.Sprintf("%s reaches %s", client, address), func() error {
+		conn, err := dial(client, "udp", netip.AddrPortFrom(address, portAllowed))
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		return exchange(conn, lab.Slow(500*time.Millisecond))
+	})
 }
 
 // serveTCP returns all data that connections to portAllowed send.

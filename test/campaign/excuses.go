@@ -10,7 +10,8 @@ import (
 
 // This file has all rules by which a fault excuses a wrong result. A fault that has no rule here excuses nothing:
 // restarts and stalls of agent and speaker (with the exception in excuseFor), edits of policies, filters and pools, a change of the backend, a broken
-// state directory and an unavailable datastore must not cost one packet.
+// state directory and an unavailable datastore must not cost one packet. The holders of the egress addresses are on
+// the path of every packet to the outside host.
 
 // excuse is a period in which some probes may have a wrong result. It starts with the fault. It ends when, after the
 // fault, the nodes have had the level until for grace without interruption: a dead agent cannot repair anything.
@@ -28,6 +29,7 @@ const (
 	nodeScope     scope = iota // packets from or to the pods of the fault's node; the excuse waits for that node
 	fabricScope                // packets between nodes, from or to the fault's node if it has one; it waits for all nodes
 	switchedScope              // packets to portSwitched; it waits for all nodes
+	egressScope                // packets to the outside host that pass the fault's node; it waits for all nodes
 )
 
 const (
@@ -76,6 +78,12 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		// RFC 4724 covers the restart of one end of a session, once. The ToR has no routes of a node that is down,
 		// and stale routes do not survive a second restart.
 		return convergence, slices.ContainsFunc(others, func(o event) bool { return o != e && interruptsBGP(o) })
+	case keyRotation, deviceRemoved:
+		// The other nodes drop the node's packets until they have read its new key.
+		convergence.grace += handshakeRetry
+		return convergence, true
+	case egressRemoved:
+		return excuse{loss: true, scope: egressScope, until: converged, grace: repairTime}, true
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime}, true
@@ -87,6 +95,18 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return excuse{loss: true, forbidden: true, scope: nodeScope, until: converged, grace: time.Second / 2}, true
 	}
 	return excuse{}, false
+}
+
+// pinnedInterfaceTime is how long wireguard-go may keep sending on the interface of a peer's last packet after the route
+// has moved. The kernel's module follows the route.
+const pinnedInterfaceTime = 15 * time.Second
+
+// withWireGuardGo extends the excuses of faults that move routes.
+func (x excuse) withWireGuardGo() excuse {
+	if x.loss && x.until == converged {
+		x.grace += pinnedInterfaceTime
+	}
+	return x
 }
 
 func interruptsBGP(e event) bool {

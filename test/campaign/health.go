@@ -72,7 +72,7 @@ func (h *health) monitor(ctx context.Context) {
 		}
 		h.sampled, h.reason = began, err
 		h.mu.Unlock()
-		sleep(ctx, 250*time.Millisecond)
+		sleep(ctx, lab.Slow(250*time.Millisecond))
 	}
 }
 
@@ -94,6 +94,9 @@ func levelOf(st status.Status, bfd bool) (level, error) {
 	}
 	if !st.Speaker.Synced || st.Routes.Stale > 0 {
 		return ready, fmt.Errorf("routes are not in sync; %d are stale", st.Routes.Stale)
+	}
+	if err := errors.Join(tunnelsUp(st.WireGuard), holdersKnown(st.Egress)); err != nil {
+		return ready, err
 	}
 	return converged, nil
 }

@@ -17,7 +17,8 @@ import (
 const freshAgent = "fresh-agent"
 
 // removeEverything deletes all of the agent's objects except the pods' links.
-const removeEverything = `nft flush ruleset; ipset destroy; ip route flush proto 82; ip -6 route flush proto 82
+const removeEverything = `ip link delete egress.cali; ip link delete egress.cali-tx
+nft flush ruleset; ipset destroy; ip route flush proto 82; ip -6 route flush proto 82
 ip link delete vxlan.calico; ip link delete vxlan-v6.calico; true`
 
 // checkFreshAgent compares the node's kernel state with the state that a new agent builds from nothing (I5).
@@ -32,10 +33,12 @@ func (b *testbed) checkFreshAgent(ctx context.Context, h *host) error {
 	if err != nil {
 		return err
 	}
-	if err := b.replaceAgent(ctx, h, freshAgent, removeEverything); err != nil {
-		return err
+	h.emptied.Lock()
+	if err = b.replaceAgent(ctx, h, freshAgent, removeEverything); err == nil {
+		err = b.awaitConverged(ctx, 0)
 	}
-	if err := b.awaitConverged(ctx, 0); err != nil {
+	h.emptied.Unlock()
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lab.Slow(5*resync))
@@ -130,6 +133,7 @@ var kernelDumps = []struct {
 }{
 	{"ip -o route show proto 82", routeLines},
 	{"ip -o -6 route show proto 82", routeLines},
+	{"ip rule; ip -6 rule; ip -o route show table all | grep -E '7179|egress' || true", plainLines},
 	{"ip -br address | awk '/^(cali|vxlan)/ {print $1, $3}'; bridge fdb | grep vxlan; ip neigh show nud permanent", plainLines},
 	{"cd /proc/sys/net; grep -H . ipv[46]/conf/all/forwarding ipv[46]/conf/cali*/forwarding ipv4/conf/cali*/proxy_arp ipv4/conf/cali*/rp_filter", plainLines},
 	{`ipset save | awk '{print $1, $2, $3}'`, plainLines},

@@ -3,13 +3,16 @@ package campaign
 import (
 	"fmt"
 	"strings"
+
+	egressapi "github.com/causeway-net/causeway/api/egress"
 )
 
 // object is one document of the datastore. body holds the top-level fields after metadata, in YAML flow style.
 type object struct{ kind, name, body string }
 
 func (o object) yaml() string {
-	return fmt.Sprintf("{apiVersion: projectcalico.org/v3, kind: %s, metadata: {name: %s, %s}\n", o.kind, o.name, o.body)
+	version := choose(o.kind == egressapi.Kind, egressapi.SchemeGroupVersion.String(), "projectcalico.org/v3")
+	return fmt.Sprintf("{apiVersion: %s, kind: %s, metadata: {name: %s, %s}\n", version, o.kind, o.name, o.body)
 }
 
 // newObject takes further fields of metadata, and the fields of spec.
@@ -24,6 +27,8 @@ type settings struct {
 	anySource    bool // Setup.AnySource
 	nftables     bool
 	flowOffload  bool
+	wireGuard    bool
+	egress       bool
 	switchedOpen bool // the policy allows portSwitched
 	policy       int  // variant of the servers' policy
 	networkSet   int  // variant of the set of allowed sources
@@ -80,7 +85,8 @@ func (s settings) secondPool() object {
 }
 
 func (s settings) felix() object {
-	return newObject("FelixConfiguration", "default", "", "nftablesMode: %s%s", choose(s.nftables, "Enabled", "Disabled"),
+	return newObject("FelixConfiguration", "default", choose(s.wireGuard, `annotations: {causeway-net.github.io/wireguard-required: "true"}`, ""),
+		"nftablesMode: %s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
 		choose(s.flowOffload, ", nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth", ""))
 }
 

@@ -31,7 +31,7 @@ const (
 
 // probe is a series of UDP packets from a client to one address and port.
 type probe struct {
-	from, to *host
+	from, to *host  // to is nil for the outside host
 	pod      string // the receiver
 	target   netip.AddrPort
 	// flow is the socket of a long flow, whose packets the server returns. nil: each packet opens a new connection.
@@ -62,6 +62,9 @@ type probes struct {
 	sockets map[*lab.Pod][]io.Closer
 	packets []packet // not evaluated yet; a packet carries its index plus offset
 	offset  uint64
+
+	wrongSources     int // packets at the outside host
+	firstWrongSource string
 }
 
 func startProbes(ctx context.Context, b *testbed) (*probes, error) {
@@ -78,6 +81,9 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 				return nil, err
 			}
 		}
+	}
+	if err := ps.connectOutside(ctx, b); err != nil {
+		return nil, err
 	}
 	for _, h := range b.hosts {
 		b.background.Go(func() {
@@ -105,18 +111,25 @@ func (ps *probes) connect(ctx context.Context, from, to *host) error {
 		}
 		for _, address := range pod.Addresses {
 			for _, port := range ports {
-				target := netip.AddrPortFrom(address.Addr(), port)
-				flow, err := dial(from.client, "udp", target)
-				if err != nil {
+				if err := ps.addProbes(from, to, pod.Name, netip.AddrPortFrom(address.Addr(), port)); err != nil {
 					return err
 				}
-				ps.track(from.client, flow)
-				go ps.receive(flow.(*net.UDPConn), func(p *packet) { p.returned = true })
-				ps.active[from] = append(ps.active[from], &probe{from, to, pod.Name, target, nil}, &probe{from, to, pod.Name, target, flow.(*net.UDPConn)})
 			}
 		}
 	}
 	return ps.connectTCP(from.client, to.server)
+}
+
+// addProbes adds a long flow and a series of new connections from a host's client. It is called before the probes start.
+func (ps *probes) addProbes(from, to *host, receiver string, target netip.AddrPort) error {
+	flow, err := dial(from.client, "udp", target)
+	if err != nil {
+		return err
+	}
+	ps.track(from.client, flow)
+	go ps.receive(flow.(*net.UDPConn), func(p *packet) { p.returned = true })
+	ps.active[from] = append(ps.active[from], &probe{from, to, receiver, target, nil}, &probe{from, to, receiver, target, flow.(*net.UDPConn)})
+	return nil
 }
 
 // addTarget sends forbidden packets to a short-lived pod until forget is called.
@@ -194,9 +207,21 @@ func (ps *probes) serve(pod *lab.Pod, ports ...int) error {
 	})
 }
 
+// serveAt listens on one address of a host until the probes end.
+func (ps *probes) serveAt(n *lab.Node, address netip.AddrPort) error {
+	return n.Do(func() error {
+		conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(address))
+		if err == nil {
+			ps.track(nil, conn)
+			go ps.receive(conn, func(p *packet) { p.arrived = true })
+		}
+		return err
+	})
+}
+
 // receive records the packets of a socket until it is closed. It returns the packets of long flows to their sender.
 func (ps *probes) receive(conn *net.UDPConn, mark func(*packet)) {
-	buffer := make([]byte, payloadSize)
+	buffer, local := make([]byte, payloadSize), conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr()
 	for {
 		n, from, err := conn.ReadFromUDPAddrPort(buffer)
 		if errors.Is(err, net.ErrClosed) {
@@ -205,6 +230,7 @@ func (ps *probes) receive(conn *net.UDPConn, mark func(*packet)) {
 		if err != nil || n != payloadSize {
 			continue // an ICMP error; the packet counts as lost
 		}
+		ps.checkSource(from.Addr(), local)
 		if buffer[8] == flagReturn {
 			buffer[8] = 0
 			_, _ = conn.WriteToUDPAddrPort(buffer, from)
@@ -226,30 +252,41 @@ func (ps *probes) update(number uint64, mark func(*packet)) {
 // send runs the probes of one host until ctx is canceled. The calling thread is in the client's network namespace.
 func (ps *probes) send(ctx context.Context, from *host) error {
 	for tick := 0; ctx.Err() == nil; tick++ {
-		sleep(ctx, probeInterval/probeSlots)
+		sleep(ctx, lab.Slow(probeInterval/probeSlots))
 		ps.mu.Lock()
 		active := ps.active[from]
 		ps.mu.Unlock()
 		// The ports are below the ephemeral range, and repeat long after their conntrack entries have expired.
 		sourcePort := 10000 + tick%20000
 		for i := tick % probeSlots; i < len(active); i += probeSlots {
-			p := active[i]
-			ps.mu.Lock()
-			number := ps.offset + uint64(len(ps.packets))
-			ps.packets = append(ps.packets, packet{probe: p, first: time.Now()})
-			ps.mu.Unlock()
-			if p.flow != nil {
-				// The first write fails if an ICMP error for an earlier packet is pending.
-				if _, err := p.flow.Write(payload(number, true)); err != nil {
-					_, _ = p.flow.Write(payload(number, true))
-				}
-			} else if err := sendOnce(sourcePort, p.target, payload(number, false)); err != nil && ctx.Err() == nil {
-				return fmt.Errorf("%s: %w", p, err)
+			if err := ps.sendPacket(active[i], sourcePort); err != nil && ctx.Err() == nil {
+				return fmt.Errorf("%s: %w", active[i], err)
 			}
-			ps.update(number, func(*packet) {})
 		}
 	}
 	return nil
+}
+
+// sendPacket records and sends one packet. sourcePort applies to a new connection.
+func (ps *probes) sendPacket(p *probe, sourcePort int) (err error) {
+	if p.to == nil {
+		if !p.from.emptied.TryRLock() {
+			return nil
+		}
+		defer p.from.emptied.RUnlock()
+	}
+	ps.mu.Lock()
+	number := ps.offset + uint64(len(ps.packets))
+	ps.packets = append(ps.packets, packet{probe: p, first: time.Now()})
+	ps.mu.Unlock()
+	if p.flow == nil {
+		err = sendOnce(sourcePort, p.target, payload(number, false))
+	} else if _, err := p.flow.Write(payload(number, true)); err != nil {
+		// The first write fails if an ICMP error for an earlier packet is pending.
+		_, _ = p.flow.Write(payload(number, true))
+	}
+	ps.update(number, func(*packet) {})
+	return err
 }
 
 // sendOnce sends one packet from a new socket.

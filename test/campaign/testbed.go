@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/topology/fabric"
 )
 
@@ -39,8 +41,12 @@ type Setup struct {
 	AnySource bool              // the policies use no set of prefixes
 	// FlowOffload enables the flowtable on all interfaces. The kernel must have one.
 	FlowOffload bool
-	LogDir      string // optional: receives the logs of all daemons after a failure
-	Out         io.Writer
+	// WireGuard requires encryption, and checks that the ToRs see no clear packet between pods.
+	WireGuard bool
+	// Egress gives the pods egress addresses, and checks the source of the packets that reach a host outside.
+	Egress bool
+	LogDir string // optional: receives the logs of all daemons after a failure
+	Out    io.Writer
 }
 
 // testbed is a running lab with its pods, its probes and the history of its faults.
@@ -53,6 +59,9 @@ type testbed struct {
 	pods    *addressBook
 	history history
 	failed  violations
+
+	captures    []*traffic.Capture // on the ToRs, with Setup.WireGuard
+	wireGuardGo bool               // the nodes use wireguard-go
 
 	kubernetes *kubernetes // nil with a directory
 
@@ -71,7 +80,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 		return err
 	}
 	defer os.RemoveAll(dir)
-	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables, flowOffload: s.FlowOffload}}
+	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables, flowOffload: s.FlowOffload, wireGuard: s.WireGuard, egress: s.Egress}}
 	topology, err := b.writeTopology(dir)
 	if err != nil {
 		return err
@@ -82,7 +91,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 	}
 	running, stop := context.WithCancel(ctx)
 	defer func() {
-		if err != nil {
+		if err = errors.Join(err, b.stopCaptures()); err != nil {
 			err = errors.Join(err, b.saveLogs(ctx))
 		}
 		stop()
@@ -102,7 +111,8 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Kubernetes": b.API != nil, "Resync": resync}
+	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Resync": lab.Slow(resync), "Egress": b.Egress}
+	values["Hosts"] = slices.Concat(nodeNumbers, choose(b.Egress, []int{outsideNumber}, nil))
 	for _, t := range templates.Templates() {
 		var text strings.Builder
 		if err := t.Execute(&text, values); err != nil {
@@ -125,6 +135,9 @@ func (b *testbed) start(ctx context.Context) (err error) {
 	for _, i := range nodeNumbers {
 		b.hosts = append(b.hosts, newHost(b.lab.Node(fmt.Sprint("n", i)), b.settings.bfd))
 	}
+	if err := b.startEncryption(ctx); err != nil {
+		return err
+	}
 	if b.API == nil {
 		d := &directory{path: filepath.Join(b.lab.Shared("shared"), "manifests")}
 		b.store, err = d, d.writeNodes()
@@ -139,6 +152,9 @@ func (b *testbed) start(ctx context.Context) (err error) {
 		if err := b.store.apply(ctx, o, 0); err != nil {
 			return err
 		}
+	}
+	if err := b.startEgress(ctx); err != nil {
+		return err
 	}
 	for _, h := range b.hosts {
 		if err := h.start(ctx, b); err != nil {
@@ -212,7 +228,7 @@ func (b *testbed) saveLogs(ctx context.Context) error {
 			errs = append(errs, os.Remove(file))
 		}
 		// A ToR lacks some of these commands; their errors are part of the file.
-		state, _ := n.Exec(ctx, "sh", "-c", "exec 2>&1; causewayctl --json status; ip route; ip -6 route; ip -d link; nft list ruleset; conntrack -L; conntrack -L -f ipv6; ipset save")
+		state, _ := n.Exec(ctx, "sh", "-c", "exec 2>&1; causewayctl --json status; ip route show table all; ip rule; ip -6 rule; wg; ip -d link; nft list ruleset; conntrack -L; conntrack -L -f ipv6; ipset save")
 		errs = append(errs, os.WriteFile(filepath.Join(dir, "state.txt"), []byte(state), 0o644))
 	}
 	fmt.Fprintln(b.Out, "logs are in", b.LogDir)

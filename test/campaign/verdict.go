@@ -21,10 +21,12 @@ func (w window) covers(p packet) bool {
 	if p.last.Before(w.begin) || p.first.After(w.end) {
 		return false
 	}
-	onPath := w.host == nil || w.host == p.probe.from || w.host == p.probe.to
+	onPath := w.host == nil || w.host == p.probe.from || w.host == p.probe.to || p.probe.passesHolder(w.host)
 	switch w.scope {
 	case switchedScope:
 		return p.probe.target.Port() == portSwitched
+	case egressScope:
+		return onPath && p.probe.to == nil
 	case fabricScope:
 		return onPath && p.probe.from != p.probe.to
 	default:
@@ -46,6 +48,7 @@ func (b *testbed) windows(since time.Time) (out []window, err error) {
 		// A node that is still recovering from an earlier fault counts as well.
 		others := b.history.between(b.lastConverged(since, e.begin), recovered(b.hosts, converged, time.Second/2))
 		if x, excused := excuseFor(e, others); excused {
+			x = choose(b.wireGuardGo, x.withWireGuardGo(), x)
 			out = append(out, window{x, e.host, e.begin, recovered(choose(x.scope == nodeScope, []*host{e.host}, b.hosts), x.until, x.grace)})
 		}
 	}

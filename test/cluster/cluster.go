@@ -56,6 +56,8 @@ type Config struct {
 	// Kubeadm bootstraps the cluster with kubeadm, which must be among the ready-made programs (apiserver.PrebuiltVar).
 	// Such a cluster has no audit log, and its API server and kube-proxy are pods.
 	Kubeadm bool `json:"kubeadm"`
+	// NoCrashBackOff makes kubelet restart a container one second after each crash.
+	NoCrashBackOff bool `json:"noCrashBackOff"`
 	// Log takes progress; default: discarded.
 	Log *slog.Logger `json:"-"`
 }
@@ -237,7 +239,7 @@ func Attach(cfg Config) (*Cluster, error) {
 	case !st.Complete:
 		return fail(errors.New("is half built: it is being brought up, or that was interrupted; taking it down removes it"))
 	}
-	cfg.ProxyMode, cfg.Kubeadm = st.ProxyMode, st.Kubeadm
+	cfg.ProxyMode, cfg.Kubeadm, cfg.NoCrashBackOff = st.ProxyMode, st.Kubeadm, st.NoCrashBackOff
 	c := newCluster(cfg)
 	if c.fabric, err = lab.Open(c.labRoot(), cfg.Name); err != nil {
 		return fail(err)

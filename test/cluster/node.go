@@ -125,7 +125,7 @@ func (n *Node) boot(ctx context.Context) error {
 		Files: map[string]string{
 			"/etc/hosts":                   fmt.Sprintf("127.0.0.1 localhost\n::1 localhost\n%s %s\n", p.v4.Addr(), p.name),
 			"/etc/containerd/config.toml":  containerdConfig(),
-			"/etc/kubernetes/kubelet.yaml": kubeletConfig(n.cluster.pki("ca.crt")),
+			"/etc/kubernetes/kubelet.yaml": kubeletConfig(n.cluster.pki("ca.crt")) + n.cluster.backOffConfig(),
 			"/etc/kubernetes/proxy.yaml":   n.proxyConfig(),
 			// Nobody answers there: names of registries are refused at once.
 			"/etc/resolv.conf": "nameserver 127.0.0.1\n",
@@ -195,6 +195,14 @@ serializeImagePulls: false
 registryPullQPS: 0
 eventRecordQPS: 0
 `, clientCAFile, DNSAddress)
+}
+
+// backOffConfig is kubelet's configuration for Config.NoCrashBackOff. The feature gate is off before Kubernetes 1.35.
+func (c *Cluster) backOffConfig() string {
+	if !c.cfg.NoCrashBackOff {
+		return ""
+	}
+	return "featureGates: {KubeletCrashLoopBackOffMax: true}\ncrashLoopBackOff: {maxContainerRestartPeriod: 1s}\n"
 }
 
 // sharedProxyConfig is the configuration of kube-proxy on every node. It leaves the limits of connection tracking

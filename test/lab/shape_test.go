@@ -1,9 +1,14 @@
 package lab
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // TestShapes compares the Shape of each shipped topology with a golden file. test/containerlab compares containerlab's
@@ -11,20 +16,21 @@ import (
 func TestShapes(t *testing.T) {
 	for name := range topologies(t) {
 		t.Run(name, func(t *testing.T) {
-			got, err := upShipped(t, name).Shape()
-			if err != nil {
-				t.Fatal(err)
-			}
-			file := filepath.Join("../containerlab/shapes", name+".txt")
-			if os.Getenv("UPDATE") != "" {
-				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-					t.Fatal(err)
+			l, file := upShipped(t, name), filepath.Join("../containerlab/shapes", name+".txt")
+			// A new IPv6 address is tentative until a kernel worker has run, also without duplicate address detection.
+			sandbox.Wait{}.Succeeds(t, func() error {
+				got, err := l.Shape()
+				if err == nil && os.Getenv("UPDATE") != "" && !strings.Contains(got, "tentative") {
+					err = os.WriteFile(file, []byte(got), 0o644)
 				}
-			}
-			want, err := os.ReadFile(file)
-			if err != nil || got != string(want) {
-				t.Errorf("%s (%v):\n%s\nthe lab:\n%s", file, err, want, got)
-			}
+				if err != nil {
+					return err
+				}
+				if want, err := os.ReadFile(file); err != nil || got != string(want) {
+					return errors.Join(err, fmt.Errorf("%s:\n%s\nthe lab:\n%s", file, want, got))
+				}
+				return nil
+			})
 		})
 	}
 }

@@ -11,10 +11,10 @@ topology:
       image: bird-lab:dev
       cmd: /usr/sbin/bird -f -R -c /etc/bird/bird.conf -s /run/bird/bird.ctl
       binds: ["tor2.conf:/etc/bird/bird.conf:ro"]
-      # BIRD binds its BFD socket once. That fails while the address is tentative after a link flap.
-      sysctls: {net.ipv6.ip_nonlocal_bind: "1"}
+      # BIRD binds its BFD socket once. That fails while a new address is tentative, or has no local route yet.
+      sysctls: {net.ipv4.ip_nonlocal_bind: "1", net.ipv6.ip_nonlocal_bind: "1"}
       exec:
-{{- range .Nodes}}
+{{- range .Hosts}}
         - ip address add 10.2.{{.}}.0/31 dev eth{{.}}
         - ip address add fd00:2:{{.}}::1/64 dev eth{{.}}
 {{- end}}
@@ -27,12 +27,7 @@ topology:
         # By default a heap above 16 MiB may grow fivefold between collections, which looks like a leak.
         GOGC: "100"
         CAUSEWAY_RESYNC: {{$.Resync}}
-{{- if $.Kubernetes}}
-        CAUSEWAY_DATASTORE: kubernetes
-        CAUSEWAY_KUBECONFIG: /etc/causeway/shared/n{{.}}.kubeconfig
-{{- else}}
         CAUSEWAY_DATASTORE: file:///etc/causeway/shared/manifests?shared=true
-{{- end}}
       exec:
         - mount -t tmpfs -o size=1m,mode=700 state /var/lib/causeway
         - ip address add 10.0.0.1{{.}}/32 dev lo
@@ -42,7 +37,24 @@ topology:
         - ip address add 10.2.{{.}}.1/31 dev eth2
         - ip address add fd00:2:{{.}}::2/64 dev eth2
 {{- end}}
+{{- if .Egress}}
+    outside:
+      image: host
+      exec:
+        - ip address add 10.0.0.19/32 dev lo
+        - ip address add fd00::19/128 dev lo
+        - ip address add 10.1.9.1/31 dev eth1
+        - ip address add fd00:1:9::2/64 dev eth1
+        - ip address add 10.2.9.1/31 dev eth2
+        - ip address add fd00:2:9::2/64 dev eth2
+        - ip route add default nexthop via 10.1.9.0 nexthop via 10.2.9.0
+        - ip -6 route add default nexthop via fd00:1:9::1 nexthop via fd00:2:9::1
+{{- end}}
   links:
+{{- if .Egress}}
+    - {endpoints: ["tor1:eth9", "outside:eth1"], mtu: 1500}
+    - {endpoints: ["tor2:eth9", "outside:eth2"], mtu: 1500}
+{{- end}}
 {{- range .Nodes}}
     - {endpoints: ["tor1:eth{{.}}", "n{{.}}:eth1"], mtu: 1500}
     - {endpoints: ["tor2:eth{{.}}", "n{{.}}:eth2"], mtu: 1500}

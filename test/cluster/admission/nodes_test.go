@@ -33,6 +33,7 @@ func TestNodes(t *testing.T) {
 		notes    = "its addresses and its tunnel endpoints, and no others"
 		address  = "in .status.addresses"
 		statuses = "NetworkUnavailable"
+		key      = "AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyA="
 	)
 	for _, tc := range []struct {
 		name, node, patch string
@@ -44,6 +45,8 @@ func TestNodes(t *testing.T) {
 		{"own annotations changed and removed", own, `{"metadata":{"annotations":{"projectcalico.org/IPv4Address":"192.0.2.1/25","projectcalico.org/IPv6Address":null}}}`, mergePatch, nil, ""},
 		{"own ends of tunnels", own, `{"metadata":{"annotations":{"projectcalico.org/IPv4IPIPTunnelAddr":"10.244.0.1","projectcalico.org/IPv4VXLANTunnelAddr":"10.244.0.2","projectcalico.org/VXLANTunnelMACAddr":"66:00:00:00:00:02","projectcalico.org/IPv6VXLANTunnelAddr":"fd00::3","projectcalico.org/VXLANTunnelMACAddrV6":"66:00:00:00:00:03"}}}`, mergePatch, nil, ""},
 		{"own ends of tunnels removed", own, `{"metadata":{"annotations":{"projectcalico.org/IPv4IPIPTunnelAddr":null,"projectcalico.org/IPv4VXLANTunnelAddr":null,"projectcalico.org/VXLANTunnelMACAddr":null,"projectcalico.org/IPv6VXLANTunnelAddr":null,"projectcalico.org/VXLANTunnelMACAddrV6":null}}}`, mergePatch, nil, ""},
+		{"own WireGuard key", own, `{"metadata":{"annotations":{"projectcalico.org/WireguardPublicKey":"` + key + `","projectcalico.org/IPv6WireguardInterfaceAddr":"fd00::4"}}}`, mergePatch, nil, ""},
+		{"own WireGuard key removed", own, `{"metadata":{"annotations":{"projectcalico.org/WireguardPublicKey":null,"projectcalico.org/IPv6WireguardInterfaceAddr":null}}}`, mergePatch, nil, ""},
 		{"own condition", own, `{"status":{"conditions":[{"type":"NetworkUnavailable","status":"False","reason":"CausewayIsUp","message":"m"}]}}`, strategicPatch, []string{"status"}, ""},
 		{"own condition again", own, `{"status":{"conditions":[{"type":"NetworkUnavailable","status":"True","reason":"CausewayIsDown","message":"m"}]}}`, strategicPatch, []string{"status"}, ""},
 
@@ -59,6 +62,9 @@ func TestNodes(t *testing.T) {
 
 		{"another's annotation", other, `{"metadata":{"annotations":{"projectcalico.org/IPv4Address":"none"}}}`, mergePatch, nil, one},
 		{"another's end of a tunnel", other, `{"metadata":{"annotations":{"projectcalico.org/IPv4VXLANTunnelAddr":"10.244.0.66"}}}`, mergePatch, nil, one},
+		{"another's WireGuard key", other, `{"metadata":{"annotations":{"projectcalico.org/WireguardPublicKey":"` + key + `"}}}`, mergePatch, nil, one},
+		{"a malformed WireGuard key", own, `{"metadata":{"annotations":{"projectcalico.org/WireguardPublicKeyV6":"x"}}}`, mergePatch, nil, "a WireGuard key annotation"},
+		{"a WireGuard address of the other family", own, `{"metadata":{"annotations":{"projectcalico.org/IPv4WireguardInterfaceAddr":"fd00::4"}}}`, mergePatch, nil, "a tunnel address annotation"},
 		{"another's condition", other, `{"status":{"conditions":[{"type":"NetworkUnavailable","status":"False"}]}}`, strategicPatch, []string{"status"}, one},
 		{"a foreign annotation", own, `{"metadata":{"annotations":{"example.net/mine":"y"}}}`, mergePatch, nil, notes},
 		{"a foreign annotation changed", own, `{"metadata":{"annotations":{"example.net/theirs":"y"}}}`, mergePatch, nil, notes},

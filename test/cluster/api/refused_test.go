@@ -201,8 +201,8 @@ func TestWarnings(t *testing.T) {
 		object("Tier", "default", "spec: {order: 1000000}"):                                                                                                                  nil,
 		object("Tier", "w", "spec: {order: 3}"):                                                                                                                              nil,
 		object("FelixConfiguration", "default", "spec: {natPortRange: '32768:65535', natOutgoingExclusions: IPPoolsAndHostIPs, bpfEnabled: false, logSeverityScreen: Info}"): nil,
-		object("FelixConfiguration", "default", "spec: {bpfEnabled: true, wireguardEnabled: true, ipv6Support: false, nftablesMode: Enabled, routeTableRanges: [{min: 1, max: 2}]}"): {
-			"spec.bpfEnabled", "spec.wireguardEnabled", "spec.ipv6Support", "spec.routeTableRanges"},
+		object("FelixConfiguration", "default", "spec: {bpfEnabled: true, wireguardHostEncryptionEnabled: true, ipv6Support: false, nftablesMode: Enabled, routeTableRanges: [{min: 1, max: 2}]}"): {
+			"spec.bpfEnabled", "spec.wireguardHostEncryptionEnabled", "spec.ipv6Support", "spec.routeTableRanges"},
 		object("GlobalNetworkPolicy", "w", "spec: {types: [Ingress], selector: all()}"): nil,
 		object("IPAMHandle", "w", "spec: {handleID: w, block: {}}"):                     {"IPAMHandle w is stored"},
 		kubernetesPolicy: nil,

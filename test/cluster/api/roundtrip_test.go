@@ -74,6 +74,7 @@ var values = map[string]any{
 	"BGPConfiguration .spec.asNumber":                                             float64(4294967295),
 	"BGPConfiguration .spec.localWorkloadPeeringIPV4":                             "192.0.2.1",
 	"BGPConfiguration .spec.localWorkloadPeeringIPV6":                             "2001:db8::1",
+	"EgressGatewayPolicy .spec.rules[].destination.cidr":                          "192.0.2.0/24",
 	"IPAMBlock .spec.allocations[]":                                               nil,
 	"HostEndpoint .spec.expectedIPs[]":                                            "192.0.2.1",
 	"FelixConfiguration .spec.featureDetectOverride":                              "a=true",

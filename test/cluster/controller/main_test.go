@@ -28,8 +28,10 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/autodetection"
 	"github.com/causeway-net/causeway/internal/controller/defaultconfig"
 	"github.com/causeway-net/causeway/internal/controller/defaulttiers"
+	"github.com/causeway-net/causeway/internal/controller/hostendpoints"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
+	"github.com/causeway-net/causeway/internal/controller/takeovermode"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	ipamcontroller "github.com/causeway-net/causeway/ipam/controller"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
@@ -88,7 +90,11 @@ func newCluster(t *testing.T) *cluster {
 	c.clear()
 	_, err = c.Core.CoreV1().Namespaces().Create(c.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: c.namespace}}, metav1.CreateOptions{})
 	c.must(err)
-	c.grant()
+	rules := c.documentedRules("doc.go")
+	if len(rules) != 3 || len(rules["the cluster (ClusterRole):"]) < 12 {
+		c.Fatalf("controller/doc.go: read %d places and these rules: %v", len(rules), rules)
+	}
+	c.grant(rbacv1.UserKind, user, rules)
 	return c
 }
 
@@ -142,17 +148,17 @@ func (c *cluster) clear() {
 			c.Fatal(err)
 		}
 	}
-	for _, r := range []string{"tiers", "clusterinformations", "felixconfigurations", "ipamconfigurations", "ipreservations", "kubecontrollersconfigurations"} {
+	for _, r := range []string{"tiers", "clusterinformations", "felixconfigurations", "hostendpoints", "ipamconfigurations", "ipreservations", "kubecontrollersconfigurations"} {
 		c.must(c.V3.Delete().Resource(r).Do(c.ctx).Error())
 	}
 }
 
 var right = regexp.MustCompile(`^//\t\s+(\S+)\s{2,}(\S+)((?: [a-z-]+,?)*)\s{2,}([a-z]+(?:, [a-z]+)*)$`)
 
-// grant gives the controller's user the rights that the package's documentation lists.
-func (c *cluster) grant() {
+// documentedRules returns the rights that a file below internal/controller lists, by the place where they apply.
+func (c *cluster) documentedRules(file string) map[string][]rbacv1.PolicyRule {
 	c.Helper()
-	f, err := os.Open("../../../internal/controller/doc.go")
+	f, err := os.Open("../../../internal/controller/" + file)
 	c.must(err)
 	defer f.Close()
 	var place string
@@ -176,11 +182,14 @@ func (c *cluster) grant() {
 			ResourceNames: strings.FieldsFunc(m[3], func(r rune) bool { return r == ' ' || r == ',' }),
 		})
 	}
-	if len(rules) != 3 || len(rules["the cluster (ClusterRole):"]) < 12 {
-		c.Fatalf("controller/doc.go: read %d places and these rules: %v", len(rules), rules)
-	}
+	return rules
+}
+
+// grant gives rights to a user or a group.
+func (c *cluster) grant(kind, user string, rules map[string][]rbacv1.PolicyRule) {
+	c.Helper()
 	rbac := c.Core.RbacV1()
-	subject := []rbacv1.Subject{{Kind: "User", APIGroup: rbacv1.GroupName, Name: user}}
+	subject := []rbacv1.Subject{{Kind: kind, APIGroup: rbacv1.GroupName, Name: user}}
 	name := metav1.ObjectMeta{Name: user}
 	for place, list := range rules {
 		if strings.Contains(place, "ClusterRole") {
@@ -221,28 +230,44 @@ type replica struct {
 type replicaConfig struct {
 	controller.Config
 	ipam ipamcontroller.Config
+
+	takeover bool // as --takeover, with the rights of takeoverGroup
+	// only returns a loop that replaces all others.
+	only func(*rest.Config) controller.Loop
 }
 
 // replica starts one; it ends with the test, if not before.
 func (c *cluster) replica(set ...func(*replicaConfig)) replica {
 	c.Helper()
-	rc := rest.CopyConfig(server.Config)
-	rc.Impersonate.UserName = user
-	clients, err := kubeapi.New(rc)
-	c.must(err)
 	var cfg replicaConfig
 	cfg.ipam = ipamcontroller.Config{NodeGrace: grace, StatusInterval: 200 * time.Millisecond, Defaults: ipamcontroller.Defaults{None: true}}
 	cfg.Config = controller.Config{
-		Clients: clients, Namespace: c.namespace, Identity: fmt.Sprintf("replica-%d", namespaces.Add(1)),
+		Namespace: c.namespace, Identity: fmt.Sprintf("replica-%d", namespaces.Add(1)),
 		Log:           slog.New(slog.NewTextHandler(c.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})),
 		LeaseDuration: 3 * time.Second, RenewDeadline: 2 * time.Second, RetryPeriod: 200 * time.Millisecond,
 	}
 	for _, s := range set {
 		s(&cfg)
 	}
+	rc := rest.CopyConfig(server.Config)
+	rc.Impersonate.UserName = user
+	if cfg.takeover {
+		rc.Impersonate.Groups = []string{takeoverGroup}
+	}
+	if cfg.Clients == nil {
+		var err error
+		cfg.Clients, err = kubeapi.New(rc)
+		c.must(err)
+	}
 	ipamLoop, err := ipamcontroller.New(cfg.ipam)
 	c.must(err)
-	cfg.Loops = []controller.Loop{ipamLoop, announcekey.Loop, autodetection.Loop, defaultconfig.Loop, defaulttiers.Loop, nodeshards.Loop{RenewSeconds: 1}, policystatus.Loop}
+	cfg.Loops = []controller.Loop{ipamLoop, announcekey.Loop, autodetection.Loop, defaultconfig.Loop, defaulttiers.Loop, hostendpoints.Loop, nodeshards.Loop{RenewSeconds: 1}, policystatus.Loop}
+	if cfg.takeover {
+		cfg.Lead = takeovermode.Config{Normal: cfg.Config, REST: rc, Sweeper: ipamLoop.BesideCalico(), Interval: 50 * time.Millisecond}.Lead
+	}
+	if cfg.only != nil {
+		cfg.Loops, cfg.Lead = []controller.Loop{cfg.only(rc)}, nil
+	}
 	r, err := controller.New(cfg.Config)
 	c.must(err)
 	ctx, cancel := context.WithCancel(c.ctx)

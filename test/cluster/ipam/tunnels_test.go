@@ -29,16 +29,16 @@ func TestTunnels(t *testing.T) {
 	journals := t.TempDir()
 
 	// life runs the agents until their tunnels have what done asks for, and tells what that is.
-	life := func(want []model.Tunnel, done func(map[string][model.Tunnels]netip.Addr) bool) map[string][model.Tunnels]netip.Addr {
+	life := func(want []model.Tunnel, done func(map[string][model.AddressedTunnels]netip.Addr) bool) map[string][model.AddressedTunnels]netip.Addr {
 		t.Helper()
 		var mu sync.Mutex
-		told := map[string][model.Tunnels]netip.Addr{}
+		told := map[string][model.AddressedTunnels]netip.Addr{}
 		ctx, cancel := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
 		for i := range nodes {
 			node := name(i)
 			dir := filepath.Join(journals, node)
-			a := allocatorIn(t, node, dir, s, func(now [model.Tunnels]netip.Addr) {
+			a := allocatorIn(t, node, dir, s, func(now [model.AddressedTunnels]netip.Addr) {
 				mu.Lock()
 				defer mu.Unlock()
 				told[node] = now
@@ -64,7 +64,7 @@ func TestTunnels(t *testing.T) {
 		return told
 	}
 	both := []model.Tunnel{model.TunnelIPIP, model.TunnelVXLAN4}
-	whole := func(told map[string][model.Tunnels]netip.Addr) bool {
+	whole := func(told map[string][model.AddressedTunnels]netip.Addr) bool {
 		for _, now := range told {
 			if !now[model.TunnelIPIP].IsValid() || !now[model.TunnelVXLAN4].IsValid() || now[model.TunnelVXLAN6].IsValid() {
 				return false
@@ -100,7 +100,7 @@ func TestTunnels(t *testing.T) {
 
 	again := func(what string) {
 		t.Helper()
-		var second map[string][model.Tunnels]netip.Addr
+		var second map[string][model.AddressedTunnels]netip.Addr
 		writes, _ := cost(t, what, 1, func() { second = life(both, whole) })
 		if writes != 0 {
 			t.Errorf("%s: %g writes, want none", what, writes)
@@ -119,9 +119,9 @@ func TestTunnels(t *testing.T) {
 	}
 	again("restart without the journal")
 
-	life(nil, func(told map[string][model.Tunnels]netip.Addr) bool {
+	life(nil, func(told map[string][model.AddressedTunnels]netip.Addr) bool {
 		for _, now := range told {
-			if now != [model.Tunnels]netip.Addr{} {
+			if now != [model.AddressedTunnels]netip.Addr{} {
 				return false
 			}
 		}
@@ -135,7 +135,7 @@ func TestTunnels(t *testing.T) {
 }
 
 // allocatorIn returns an Allocator that does not run yet, with its journal in a folder.
-func allocatorIn(t *testing.T, node, dir string, s *model.Snapshot, hear func([model.Tunnels]netip.Addr)) *ipam.Allocator {
+func allocatorIn(t *testing.T, node, dir string, s *model.Snapshot, hear func([model.AddressedTunnels]netip.Addr)) *ipam.Allocator {
 	t.Helper()
 	a, err := ipam.New(ipam.Config{Node: node, Store: store(t, node), JournalDir: dir, Log: slog.New(slog.DiscardHandler), Resync: kube.Resync, Tunnels: hear})
 	if err != nil {

@@ -76,6 +76,7 @@ func TestInterrupted(t *testing.T) {
 		`{apiVersion: projectcalico.org/v3, kind: NetworkPolicy, metadata: {name: deny, namespace: default}, spec: {tier: security}}`,
 		`{apiVersion: projectcalico.org/v3, kind: IPAMBlock, metadata: {name: 10-244-0-0-30}, spec: {cidr: 10.244.0.0/30, strictAffinity: false, unallocated: [],
 allocations: [0, 0, 0, 1], attributes: [{handle_id: pods}, {handle_id: lb-1, secondary: {namespace: default, service: ours}}]}}`,
+		`{apiVersion: causeway-net.github.io/v1, kind: EgressGateway, metadata: {name: red, namespace: default}, spec: {ipPools: [{name: egress}]}}`,
 		`{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: causeway-controller, namespace: net}}`,
 		`{apiVersion: v1, kind: Secret, metadata: {name: causeway-announce, namespace: net, labels: {app.kubernetes.io/name: causeway}}}`,
 		`{apiVersion: v1, kind: Secret, metadata: {name: bgp-secrets, namespace: net, labels: {app.kubernetes.io/name: causeway}}}`,
@@ -84,6 +85,9 @@ allocations: [0, 0, 0, 1], attributes: [{handle_id: pods}, {handle_id: lb-1, sec
 scope: Cluster, names: {kind: IPPool, plural: ippools}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`)
 	apply(t, `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: samples.causeway-net.github.io}, spec: {group: causeway-net.github.io,
 scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`)
+	kubectl(t, "patch", "egressgateway", "red", "--as=system:serviceaccount:net:causeway-controller", "--as-group=system:masters", "--subresource=status", "--type=merge", "-p",
+		`{"status":{"addresses":[{"address":"198.51.100.7"}],"conditions":[{"type":"Ready","status":"True","reason":"Assigned","message":"",
+"observedGeneration":1,"lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`)
 	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "web"}, "up", "10.244.0.0")
 	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "stuck"}, "unready", "10.244.0.1")
 	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "away"}, "down", "10.244.0.2")
@@ -160,6 +164,9 @@ scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, se
 	if got := kubectl(t, "get", "ippools.projectcalico.org", "-o", "jsonpath={.items[*].spec.disabled}"); got != "" {
 		t.Errorf("the restored pool has disabled: %s", got)
 	}
+	if got := kubectl(t, "get", "egressgateway", "red", "-o", "jsonpath={.spec.addresses[*]}"); got != "198.51.100.7" {
+		t.Errorf("the restored gateway requests the addresses %q", got)
+	}
 
 	// A Job that never starts does not block the uninstall. A deleted node needs no cleanup.
 	c.setNode(t, "hung", corev1.ConditionTrue)
@@ -229,7 +236,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: reader},
 		})
 	})
 	plan, out = inspect(t, watched, cfg)
-	contains(t, out.String(), "delete 22 CRDs", "not Causeway's, and stay with their objects: bgppeers.projectcalico.org")
+	contains(t, out.String(), "delete 23 CRDs", "not Causeway's, and stay with their objects: bgppeers.projectcalico.org")
 	contains(t, fmt.Sprint(plan.Run(ctx)), "the finalizer example.com/hold of IPPool held", "Run the command again")
 	contains(t, kubectl(t, "get", "ippool/held", "-o", "yaml"), "example.com/hold")
 	kubectl(t, "patch", "ippool/held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)

@@ -31,8 +31,11 @@ var (
 	faults    = flag.Int("faults", 300, "number of faults for each lab")
 	labs      = flag.String("labs", strings.Join(allLabs, ","), "labs to run at the same time: datastore and first backend")
 	kinds     = flag.String("kinds", "", "apply only these kinds of fault, of: "+strings.Join(campaign.Kinds(), ","))
+	except    = flag.String("except", "", "omit these kinds of fault")
 	keepGoing = flag.Bool("keep-going", false, "go on after a round with unexcused packets")
 	offload   = flag.Bool("flow-offload", false, "enable nftablesFlowTableOffload; needs a kernel with a flowtable")
+	wireGuard = flag.Bool("wireguard", false, "require WireGuard, add its faults, and fail if a ToR sees a clear packet between pods")
+	egress    = flag.Bool("egress", false, "use egress addresses, add their faults, and fail if a packet leaves with another source")
 	bin       = flag.String("bin", "bin", "directory of the binaries")
 	logs      = flag.String("logs", filepath.Join(os.TempDir(), "causeway-campaign-logs"), "directory for the logs of a failed lab")
 	child     = flag.String("child", "", "internal: run this lab in this process")
@@ -114,15 +117,19 @@ func startChild(ctx context.Context, name string) (totals campaign.Totals, err e
 	return totals, errors.Join(err, cmd.Wait())
 }
 
+func splitList(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
+}
+
 func runOne(ctx context.Context) error {
 	datastore, backend, _ := strings.Cut(*child, "-")
 	cfg := campaign.Config{
 		Setup: campaign.Setup{
 			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
-			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload,
+			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress,
 		},
 		Seed: *seed, Stream: uint64(slices.Index(allLabs, *child)), Faults: *faults, KeepGoing: *keepGoing,
-		Kinds: strings.FieldsFunc(*kinds, func(r rune) bool { return r == ',' }),
+		Kinds: splitList(*kinds), Except: splitList(*except),
 	}
 	if datastore == "kubernetes" {
 		dir, err := os.MkdirTemp("", "causeway-apiserver-")

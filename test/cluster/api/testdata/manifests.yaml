@@ -337,3 +337,14 @@ apiVersion: projectcalico.org/v3
 kind: ClusterInformation
 metadata: {name: default}
 spec: {clusterGUID: 2f6a1c1d5d0a4c1c9b1e2a3f4d5c6b7a, clusterType: "typha,kdd,k8s,bgp", calicoVersion: v3.30.0, datastoreReady: true}
+---
+apiVersion: projectcalico.org/v3
+kind: EgressGatewayPolicy
+metadata:
+  name: partners
+spec:
+  rules:
+    - description: the data centre is reached directly
+      destination: {cidr: 10.0.0.0/8}
+    - gateway: {namespaceSelector: projectcalico.org/name == 'default', selector: egress-code == 'red', maxNextHops: 2}
+      gatewayPreference: PreferNodeLocal

@@ -62,6 +62,7 @@ func parse(args []string) (options, error) {
 	names := f.String("suites", "network,netpol,clusternetpol", "`names` of the suites to run")
 	policies := f.String("policy", "iptables,nftables", "packet `filters` that policy is written to")
 	proxies := f.String("proxy-mode", "nftables,iptables", "`modes` of kube-proxy")
+	wireGuard := f.Bool("wireguard", false, "require WireGuard; needs the kernel's module or wireguard-go")
 	f.StringVar(&o.focus, "focus", "", "`regexp` of the specs to run instead of all of one suite's; nothing is recorded")
 	f.BoolVar(&o.short, "short", false, "run only a few representative specs of each suite; nothing is recorded")
 	f.IntVar(&o.atOnce, "at-once", 0, "`number` of specs that run at a time; default what suits the suite")
@@ -83,6 +84,9 @@ func parse(args []string) (options, error) {
 	}
 	if o.combinations, err = combinations(*policies, *proxies); err != nil {
 		return o, err
+	}
+	for i := range o.combinations {
+		o.combinations[i].wireGuard = *wireGuard
 	}
 	if o.focus != "" && len(o.suites) > 1 {
 		return o, errors.New("-focus: name one suite with -suites")
@@ -138,6 +142,11 @@ func runCombination(ctx context.Context, o options, on combination) (err error) 
 	}
 	if err := setPolicyBackend(ctx, c, on.policy); err != nil {
 		return err
+	}
+	if on.wireGuard {
+		if err := requireWireGuard(ctx, c); err != nil {
+			return err
+		}
 	}
 	run, err := c.CausewayVersion(ctx)
 	if err != nil {
@@ -221,6 +230,19 @@ func setPolicyBackend(ctx context.Context, c *cluster.Cluster, policy string) er
 		}
 	}
 	return nil
+}
+
+// requireWireGuard returns when all nodes encrypt both families. wireguard-go ends with the cluster.
+func requireWireGuard(ctx context.Context, c *cluster.Cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute)
+	defer cancel()
+	if _, err := c.ProvideWireGuard(ctx); err != nil {
+		return err
+	}
+	if _, err := c.Kubectl(ctx, "annotate", "felixconfiguration.projectcalico.org", "default", "causeway-net.github.io/wireguard-required=true"); err != nil {
+		return err
+	}
+	return c.AwaitEncryption(ctx, fmt.Sprintf("WireGuard, required, to %d of %[1]d nodes", len(c.Nodes())-1), 2)
 }
 
 // hasBackend is nil when a node's policy is in that packet filter and not in the other.

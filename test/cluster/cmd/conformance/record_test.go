@@ -21,7 +21,7 @@ func TestRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a, b := combination{"iptables", "nftables"}, combination{"nftables", "nftables"}
+	a, b := combination{policy: "iptables", proxy: "nftables"}, combination{policy: "nftables", proxy: "nftables"}
 	put("netpol", a, "c1", spec{name: "repaired", outcome: "failed"})
 	put("netpol", b, "c2", spec{name: "one | two", outcome: "failed"}, spec{name: "sctp", outcome: notRun, why: "no SCTP\nhere"})
 	put("network", a, "c1", spec{name: "unlisted", outcome: "passed"})

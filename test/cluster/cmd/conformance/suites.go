@@ -113,12 +113,17 @@ func (s *suite) inShort(spec string) bool {
 
 // combination is what the specs run against: a row of the record.
 type combination struct {
-	policy string // the packet filter of policy: "iptables" or "nftables"
-	proxy  string // mode of kube-proxy: "iptables" or "nftables"
+	policy    string // the packet filter of policy: "iptables" or "nftables"
+	proxy     string // mode of kube-proxy: "iptables" or "nftables"
+	wireGuard bool   // in required mode
 }
 
 func (c combination) String() string {
-	return "policy " + c.policy + ", kube-proxy " + c.proxy
+	text := "policy " + c.policy + ", kube-proxy " + c.proxy
+	if c.wireGuard {
+		text += ", WireGuard required"
+	}
+	return text
 }
 
 // combinations are all pairs of two lists of packet filters.
@@ -133,7 +138,7 @@ func combinations(policies, proxies string) ([]combination, error) {
 	var out []combination
 	for _, policy := range strings.Split(policies, ",") {
 		for _, proxy := range strings.Split(proxies, ",") {
-			if c := (combination{policy, proxy}); !slices.Contains(out, c) {
+			if c := (combination{policy: policy, proxy: proxy}); !slices.Contains(out, c) {
 				out = append(out, c)
 			}
 		}

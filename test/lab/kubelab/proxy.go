@@ -1,4 +1,4 @@
-package campaign
+package kubelab
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-net/causeway/test/lab"
 )
 
-// apiAddress is the API server's address in the campaign's network namespace, and the proxy's address in each node.
+// apiAddress is the API server's address in the network namespace of the test, and the proxy's address in each node.
 const apiAddress = "127.0.0.1:6443"
 
 // proxy forwards the agents' connections to the API server, so that the lab needs no management network.
@@ -22,7 +22,7 @@ type proxy struct {
 func newProxy() *proxy { return &proxy{conns: map[net.Conn]bool{}} }
 
 // listen accepts connections inside the node until ctx is canceled.
-func (p *proxy) listen(ctx context.Context, node *lab.Node, background *sync.WaitGroup) error {
+func (p *proxy) listen(ctx context.Context, node *lab.Node) error {
 	var listener net.Listener
 	err := node.Do(func() (err error) {
 		listener, err = net.Listen("tcp", apiAddress)
@@ -35,7 +35,7 @@ func (p *proxy) listen(ctx context.Context, node *lab.Node, background *sync.Wai
 		listener.Close()
 		p.setOpen(false)
 	})
-	background.Go(func() {
+	go func() {
 		for {
 			conn, err := listener.Accept()
 			if err != nil {
@@ -43,7 +43,7 @@ func (p *proxy) listen(ctx context.Context, node *lab.Node, background *sync.Wai
 			}
 			go p.forward(conn)
 		}
-	})
+	}()
 	return nil
 }
 

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/topology/fabric"
+)
+
+// wireGuardBench measures throughput against a tunnel made with wg(8), and the cost of a node that joins. Both sides use
+// the kernel's module if there is one, and wireguard-go otherwise.
+func (b *bench) wireGuardBench(ctx context.Context) error {
+	return errors.Join(b.wireGuardThroughput(ctx), b.wireGuardJoin(ctx))
+}
+
+func (b *bench) wireGuardThroughput(ctx context.Context) error {
+	l, err := b.up(ctx, "test/bench/encap/encap.clab.yml", "cwb-wg")
+	if err != nil {
+		return err
+	}
+	defer b.down(ctx, l)
+	f := &fabric.Fabric{Lab: l}
+	p := path{name: "WireGuard", pool: "ipipMode: Never, vxlanMode: Never", felix: "wireguardEnabled: true", mtu: 1440, least: 0.95, device: []string{
+		"wg set tunnel listen-port 51820 private-key /run/key peer KEYOTHER endpoint 10.60.OTHER.2:51820 allowed-ips 10.61.OTHER.0/24",
+	}}
+	native, err := l.Node("p1").HasWireGuard()
+	if err != nil {
+		return err
+	}
+	if native {
+		p.device = append([]string{"ip link add tunnel type wireguard"}, p.device...)
+	} else {
+		p.name = "wireguard-go"
+	}
+	for i, name := range []string{"p1", "p2"} {
+		key, err := wgtypes.GeneratePrivateKey()
+		if err != nil {
+			return err
+		}
+		p.keys = append(p.keys, fmt.Sprint("KEY", 3+i), key.PublicKey().String())
+		n := l.Node(name)
+		if err := errors.Join(os.WriteFile(n.Path("/run/key"), []byte(key.String()), 0o600), n.ProvideWireGuard(ctx, "tunnel"), f.Agents()[i].ProvideWireGuard(ctx, "wireguard.cali")); err != nil {
+			return err
+		}
+	}
+	return b.onPath(ctx, f, p)
+}
+
+// joinSide is one agent with simulated other nodes.
+type joinSide struct {
+	node  *lab.Node
+	nodes int // written so far
+}
+
+func (s *joinSide) write(file, format string, args ...any) error {
+	path := s.node.Path(filepath.Join("/var/lib/causeway/manifests", file))
+	temporary := s.node.Path("/var/lib/causeway/next")
+	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(temporary, fmt.Appendf(nil, format, args...), 0o644), os.Rename(temporary, path))
+}
+
+// addNode writes a Node with a key and a block, and returns the block.
+func (s *joinSide) addNode() (netip.Prefix, error) {
+	s.nodes++
+	high, low, name := byte(1+s.nodes/250), byte(1+s.nodes%250), fmt.Sprint("node-", s.nodes)
+	cidr := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 128 + high, low, 0}), 30)
+	key, err := wgtypes.GenerateKey()
+	if err != nil {
+		return cidr, err
+	}
+	block, err := json.Marshal(map[string]any{"cidr": cidr, "affinity": "host:" + name, "allocations": make([]any, 4), "unallocated": []int{0, 1, 2, 3}, "attributes": []any{}})
+	return cidr, errors.Join(err,
+		s.write("ipam/blocks/"+v3.BlockName(cidr)+".yaml", "{apiVersion: projectcalico.org/v3, kind: IPAMBlock, metadata: {name: %s}, spec: %s}\n", v3.BlockName(cidr), block),
+		s.write(name+".yaml", "{apiVersion: v1, kind: Node, metadata: {name: %s, annotations: {projectcalico.org/IPv4Address: 10.70.%d.%d/16, projectcalico.org/WireguardPublicKey: '%s'}}}\n...\n", name, high, low, key))
+}
+
+// await returns when the device has all peers. Reading a route is cheap for the agent, unlike its status.
+func (s *joinSide) await(ctx context.Context, block netip.Prefix) error {
+	return fabric.Poll(ctx, "the route to "+block.String(), func() error {
+		out, err := s.node.Exec(ctx, "ip", "route", "show", "table", "all", "exact", block.String())
+		if err == nil && !strings.Contains(out, "wireguard.cali") {
+			err = errors.New("it is missing")
+		}
+		return err
+	})
+}
+
+// join returns the agent's CPU time for one more node, in ms.
+func (s *joinSide) join(ctx context.Context) (float64, error) {
+	pid, err := s.node.Daemon("agent").PID(ctx)
+	if err != nil {
+		return 0, err
+	}
+	before, err := exactCPUOf(pid)
+	block, addErr := s.addNode()
+	if err := errors.Join(err, addErr, s.await(ctx, block)); err != nil {
+		return 0, err
+	}
+	after, err := exactCPUOf(pid)
+	return milliseconds(after - before), err
+}
+
+// wireGuardJoin measures the whole agent, including its work on the snapshot. BenchmarkJoin in felix/wireguard measures
+// that package alone.
+func (b *bench) wireGuardJoin(ctx context.Context) error {
+	l, err := b.up(ctx, "test/bench/wireguard/wireguard.clab.yml", "cwb-wgjoin", func(o *lab.Options) { o.NoAgents = true })
+	if err != nil {
+		return err
+	}
+	defer b.down(ctx, l)
+	ctx, cancel := context.WithTimeout(ctx, lab.Slow(3*time.Minute))
+	defer cancel()
+	many, few := &joinSide{node: l.Node("many")}, &joinSide{node: l.Node("few")}
+	for s, count := range map[*joinSide]int{many: 1000, few: 10} {
+		err := errors.Join(s.node.ProvideWireGuard(ctx, "wireguard.cali"), s.write("cluster.yaml", `
+{apiVersion: v1, kind: Node, metadata: {name: self, annotations: {projectcalico.org/IPv4Address: 10.70.0.1/16}}}
+---
+{apiVersion: projectcalico.org/v3, kind: BGPConfiguration, metadata: {name: default}, spec: {nodeToNodeMeshEnabled: false}}
+---
+{apiVersion: projectcalico.org/v3, kind: IPPool, metadata: {name: pods}, spec: {cidr: 10.128.0.0/12, blockSize: 30}}
+---
+{apiVersion: projectcalico.org/v3, kind: FelixConfiguration, metadata: {name: default, annotations: {causeway-net.github.io/wireguard-required: "true"}}, spec: {}}
+`))
+		var last netip.Prefix
+		for err == nil && s.nodes < count {
+			last, err = s.addNode()
+		}
+		if err := errors.Join(err, s.node.Daemon("agent").Start(ctx), s.await(ctx, last)); err != nil {
+			return err
+		}
+	}
+	select { // the work of the start must not be counted
+	case <-ctx.Done():
+	case <-time.After(b.size.settle):
+	}
+	c := &Comparison{Name: "agent CPU for a node that joins 1,000 WireGuard peers", Versus: "10 peers", Unit: "ms", Goal: 1}
+	for range 2 * b.size.pairs {
+		large, err1 := many.join(ctx)
+		small, err2 := few.join(ctx)
+		if err := errors.Join(err1, err2); err != nil {
+			return err
+		}
+		c.add(large, small)
+	}
+	b.compare(c)
+	return nil
+}

@@ -1,0 +1,156 @@
+package campaign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	egressapi "github.com/causeway-net/causeway/api/egress"
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+// With Setup.Egress the clients and the servers use egress addresses, and each client also sends to a host behind both ToRs.
+
+// The kinds of fault that need Setup.Egress.
+const egressRemoved, drain = "egress-removed", "drain"
+
+var egressFaults = []faultKind{
+	{egressRemoved, false, func(ctx context.Context, f *fault) error {
+		return f.damage(ctx, "ip link delete egress.cali", "ip link delete egress.cali-tx", "ip link set egress.cali down",
+			"for family in -4 -6; do while ip $family rule delete priority 100; do :; done; done",
+			"for table in 7201 7202 7203 7204; do ip route flush table $table; ip -6 route flush table $table; done")
+	}},
+	{drain, false, drainNode},
+}
+
+// outsideNumber is the number of the outside host in the address plan of the nodes.
+const outsideNumber = 9
+
+// egressSources maps each address of the outside host to the only source that may arrive there.
+var egressSources = map[netip.Addr]netip.Addr{
+	netip.MustParseAddr("10.0.0.19"): netip.MustParseAddr("10.8.0.1"),
+	netip.MustParseAddr("fd00::19"):  netip.MustParseAddr("fd00:8::1"),
+}
+
+var holders = []string{"n1", "n2"}
+
+// egressObjects returns the gateway and its pools. In a directory the gateway selects its clients by address.
+func egressObjects(directory bool) []object {
+	return []object{
+		newObject("IPPool", "egress-ipv4", "", `cidr: 10.8.0.0/28, blockSize: 32, nodeSelector: "!all()"`),
+		newObject("IPPool", "egress-ipv6", "", `cidr: "fd00:8::/124", blockSize: 128, nodeSelector: "!all()"`),
+		newObject(egressapi.Kind, "outside", "namespace: default"+choose(directory, `, annotations: {causeway-net.github.io/clients: "10.244.0.0/16,fd00:244::/64"}`, ""),
+			`ipPools: [{name: egress-ipv4}, {name: egress-ipv6}], addresses: [10.8.0.1, "fd00:8::1"], template: {spec: {affinity: {nodeAffinity: {
+  requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [%s, %s]}]}]}}}}}`,
+			holders[0], holders[1]),
+	}
+}
+
+// startEgress creates the gateway. With Kubernetes it also annotates the namespaces, and starts the controller.
+func (b *testbed) startEgress(ctx context.Context) error {
+	if !b.Egress {
+		return nil
+	}
+	for _, o := range egressObjects(b.kubernetes == nil) {
+		if err := b.store.apply(ctx, o, 0); err != nil {
+			return err
+		}
+	}
+	if b.kubernetes == nil {
+		return nil
+	}
+	const patch = `{"metadata":{"annotations":{"egress.projectcalico.org/selector":"all()","egress.projectcalico.org/namespaceSelector":"all()"}}}`
+	for _, name := range []string{"client", "server"} {
+		if _, err := b.kubernetes.Core.Namespaces().Patch(ctx, name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err != nil {
+			return err
+		}
+	}
+	daemon, err := b.kubernetes.Controller(ctx, b.lab.Node("outside"), holders[0])
+	if err != nil {
+		return err
+	}
+	controller := &process{daemon: daemon}
+	if err := controller.start(ctx); err != nil {
+		return err
+	}
+	// The controller exits if it cannot renew its Lease during an outage.
+	b.background.Go(func() { controller.supervise(ctx, func(time.Time, string) {}) })
+	return nil
+}
+
+// connectOutside waits until each client reaches the outside host, and adds the probes to it.
+func (ps *probes) connectOutside(ctx context.Context, b *testbed) error {
+	if !b.Egress {
+		return nil
+	}
+	outside := b.lab.Node("outside")
+	for address := range egressSources {
+		target := netip.AddrPortFrom(address, portAllowed)
+		if err := ps.serveAt(outside, target); err != nil {
+			return err
+		}
+		for _, from := range b.hosts {
+			if err := errors.Join(reachAddress(ctx, from.client, address), ps.addProbes(from, nil, outside.Name(), target)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkSource records a packet that the outside host has received from another source than the egress address.
+func (ps *probes) checkSource(from, to netip.Addr) {
+	if want, ok := egressSources[to]; ok && from != want {
+		ps.mu.Lock()
+		defer ps.mu.Unlock()
+		if ps.wrongSources++; ps.wrongSources == 1 {
+			ps.firstWrongSource = fmt.Sprintf("from %s to %s at %s", from, to, time.Now().Format(clock))
+		}
+	}
+}
+
+// checkSources fails if a packet has had a wrong source. No fault excuses that.
+func (b *testbed) checkSources(context.Context) error {
+	b.probes.mu.Lock()
+	defer b.probes.mu.Unlock()
+	if n := b.probes.wrongSources; n > 0 {
+		return fmt.Errorf("%d packets had a WRONG SOURCE, the first %s", n, b.probes.firstWrongSource)
+	}
+	return nil
+}
+
+// passesHolder reports whether the probe's packets may pass the host as the holder of their egress address.
+func (p *probe) passesHolder(h *host) bool {
+	return p.to == nil && slices.Contains(holders, h.String())
+}
+
+// holdersKnown returns an error unless the node uses the holder that its probes observe.
+func holdersKnown(e *status.Egress) error {
+	if e == nil {
+		return nil
+	}
+	for _, a := range e.Addresses {
+		if a.Active == "" || a.Via != "" && a.Via != a.Active {
+			return fmt.Errorf("egress address %s: the active holder is %q, and the node uses %q", a.Address, a.Active, a.Via)
+		}
+	}
+	return nil
+}
+
+// drainNode drains a node and returns it to service. The commands are repeated while the agent is down.
+func drainNode(ctx context.Context, f *fault) error {
+	f.host.drainMu.Lock()
+	defer f.host.drainMu.Unlock()
+	defer f.begin(ctx, f.host, "")()
+	if err := await(ctx, "drain", func() error { return f.run(ctx, "causewayctl drain") }); err != nil {
+		return err
+	}
+	sleep(ctx, f.length(2*time.Second))
+	return await(ctx, "end of the drain", func() error { return f.run(ctx, "causewayctl drain --undo") })
+}

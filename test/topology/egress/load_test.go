@@ -1,0 +1,285 @@
+package egress
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
+	"github.com/causeway-net/causeway/test/topology/scenario"
+)
+
+const (
+	loadInterval  = 100 * time.Millisecond // between two writes of a TCP connection
+	probeInterval = 10 * time.Millisecond  // between two packets of a UDP probe
+)
+
+var kinds = map[uint16]string{portEcho: "echo", portDownload: "download", portPush: "push"}
+
+// load is the traffic of all clients to partner.
+type load struct {
+	server      *server
+	connections []*connection
+	probes      []*probe
+}
+
+// connection is the client's end of a TCP connection. Only with portEcho does the client send data.
+type connection struct {
+	net.Conn
+	node string
+	port uint16
+	// collides is set if another pod uses the same source port and destination, or did until a moment ago. The holder then
+	// changes one of the two ports, and the next holder cannot know the result.
+	collides bool
+
+	mu       sync.Mutex
+	received time.Time     // the last data
+	gap      time.Duration // the longest time without data since the last check
+	err      error
+}
+
+// probe is a UDP flow whose packets the server returns. It measures the outage without TCP's retransmission timer.
+type probe struct {
+	node string
+
+	mu       sync.Mutex
+	sent     []time.Time
+	returned []bool
+	checked  int // packets that were evaluated
+}
+
+// startLoad opens count connections of each kind and family from each client. It returns when each has carried
+// data. They end with the test.
+func (f *fabric) startLoad(t *testing.T, count int) *load {
+	l := &load{server: f.server}
+	byPorts := map[string]*connection{}
+	for node, pod := range f.clients {
+		for _, to := range partner {
+			l.probes = append(l.probes, startProbe(t, pod, to))
+			for port := range kinds {
+				for range count {
+					conn, err := dial(pod, "tcp", to, port, time.Minute)
+					must(t, err)
+					t.Cleanup(func() { conn.Close() })
+					c := &connection{Conn: conn, node: node, port: port, received: time.Now()}
+					key := ports(conn.LocalAddr(), conn.RemoteAddr())
+					if other := byPorts[key]; other != nil {
+						c.collides, other.collides = true, true
+					}
+					byPorts[key], l.connections = c, append(l.connections, c)
+					go c.read()
+					go c.write(t.Context())
+				}
+			}
+		}
+	}
+	if r := l.check(t, "n1", "n2", "n3"); r.survived < r.connections {
+		t.Fatalf("before any fault: %s", r)
+	}
+	changed := 0
+	for _, c := range l.connections {
+		if _, kept := f.server.open.Load(ports(c.LocalAddr(), c.RemoteAddr())); !kept || c.collides {
+			c.collides, changed = true, changed+1
+		}
+	}
+	// Linux gives neighbouring ports to a pod's connections to one destination, so collisions come in groups.
+	if changed > 0 {
+		t.Logf("%d of %d connections have a source port that collides", changed, len(l.connections))
+	}
+	if changed > len(l.connections)/4 {
+		t.Fatal("the holder does not keep the source ports")
+	}
+	return l
+}
+
+func (c *connection) String() string {
+	return fmt.Sprintf("%s from %s on %s", kinds[c.port], c.LocalAddr(), c.node)
+}
+
+func (c *connection) write(ctx context.Context) {
+	if c.port == portPush {
+		fmt.Fprintln(c, c.LocalAddr())
+	}
+	for ; c.port == portEcho && ctx.Err() == nil; time.Sleep(lab.Slow(loadInterval)) {
+		if _, err := c.Write([]byte{0}); err != nil {
+			return
+		}
+	}
+}
+
+func (c *connection) read() {
+	for buffer := make([]byte, 16<<10); ; {
+		_, err := c.Read(buffer)
+		c.mu.Lock()
+		if c.err = err; err == nil {
+			c.gap, c.received = max(c.gap, time.Since(c.received)), time.Now()
+		}
+		c.mu.Unlock()
+		if err != nil {
+			return
+		}
+	}
+}
+
+// state reports whether data has arrived since a time, and the error that ended the connection.
+func (c *connection) state(since time.Time) (alive bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err == nil && c.received.After(since), c.err
+}
+
+func (c *connection) takeGap() (gap time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	gap, c.gap = c.gap, 0
+	return gap
+}
+
+func startProbe(t *testing.T, pod *lab.Pod, to netip.Addr) *probe {
+	conn, err := dial(pod, "udp", to, portEcho, time.Minute)
+	must(t, err)
+	t.Cleanup(func() { conn.Close() })
+	must(t, control(conn, func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 4<<20) }))
+	p := &probe{node: pod.Node().Name()}
+	go func() {
+		for number := uint64(0); t.Context().Err() == nil; number++ {
+			p.mu.Lock()
+			p.sent, p.returned = append(p.sent, time.Now()), append(p.returned, false)
+			p.mu.Unlock()
+			_, _ = conn.Write(binary.BigEndian.AppendUint64(nil, number)) // after an error the packet counts as lost
+			time.Sleep(lab.Slow(probeInterval))
+		}
+	}()
+	go func() {
+		for buffer := make([]byte, 8); ; {
+			n, err := conn.Read(buffer)
+			if errors.Is(err, net.ErrClosed) {
+				return
+			}
+			if n == len(buffer) {
+				p.mu.Lock()
+				p.returned[binary.BigEndian.Uint64(buffer)] = true
+				p.mu.Unlock()
+			}
+		}
+	}()
+	return p
+}
+
+// take evaluates the packets since the last call. It waits until later packets have returned, so that none is in flight.
+func (p *probe) take(t *testing.T) (lost int, outage time.Duration) {
+	const later = 10
+	p.mu.Lock()
+	end := len(p.sent)
+	p.mu.Unlock()
+	scenario.Eventually(t, time.Minute, "the UDP flow from "+p.node, func() error {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if len(p.returned) <= end+later || !slices.Contains(p.returned[end+later:], true) {
+			return errors.New("no packet returns")
+		}
+		return nil
+	})
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for ; p.checked < end; p.checked++ {
+		if n := slices.Index(p.returned[p.checked:], true); n > 0 {
+			lost, outage = lost+n, max(outage, p.sent[p.checked+n].Sub(p.sent[p.checked]))
+			p.checked += n
+		}
+	}
+	return lost, outage
+}
+
+// result describes the load of some nodes since the last check.
+type result struct {
+	connections, survived int
+	lost                  int           // packets of the UDP probes
+	outage                time.Duration // the longest run of them
+	gap                   time.Duration // the longest time without data of an echo or download connection
+}
+
+func (r result) String() string {
+	return fmt.Sprintf("outage %s (%d UDP packets lost), longest TCP pause %s, %s", r.outage.Round(time.Millisecond), r.lost, r.gap.Round(time.Millisecond), r.survival())
+}
+
+func (r result) survival() string {
+	return fmt.Sprintf("%d of %d connections survived (%.1f %%)", r.survived, r.connections, 100*float64(r.survived)/float64(r.connections))
+}
+
+// check makes the server write to the idle connections of the nodes' clients, and waits until each of their connections
+// has received new data. A broken connection fails the test unless its port collides, and is not counted again.
+func (l *load) check(t *testing.T, nodes ...string) (r result) {
+	t.Helper()
+	for _, p := range l.probes {
+		if slices.Contains(nodes, p.node) {
+			lost, outage := p.take(t)
+			r.lost, r.outage = r.lost+lost, max(r.outage, outage)
+		}
+	}
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	var broken []string
+	since := time.Now()
+	for _, c := range slices.Clone(l.connections) {
+		if !slices.Contains(nodes, c.node) {
+			continue
+		}
+		r.connections++
+		wg.Go(func() {
+			err := l.await(t.Context(), c, since)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				l.connections = slices.DeleteFunc(l.connections, func(other *connection) bool { return other == c })
+				if !c.collides {
+					broken = append(broken, fmt.Sprintf("%s: %v", c, err))
+				}
+				return
+			}
+			if r.survived++; c.port != portPush {
+				r.gap = max(r.gap, c.takeGap())
+			}
+		})
+	}
+	wg.Wait()
+	if slices.Sort(broken); len(broken) > 0 {
+		t.Fatalf("%s; these have broken:\n%s", r, strings.Join(broken, "\n"))
+	}
+	return r
+}
+
+// await returns nil when the connection has received data after since.
+func (l *load) await(ctx context.Context, c *connection, since time.Time) error {
+	wait := sandbox.Wait{Interval: 50 * time.Millisecond}
+	if c.collides {
+		wait.Timeout = 5 * time.Second // either result passes
+	}
+	pushed := c.port != portPush
+	var ended error
+	err := wait.Poll(ctx, func() error {
+		if far, ok := l.server.idle.Load(c.LocalAddr().String()); ok && !pushed {
+			pushed = true
+			if _, ended = far.(net.Conn).Write([]byte{0}); ended != nil {
+				return nil
+			}
+		}
+		alive, err := c.state(since)
+		if ended = err; !alive && err == nil {
+			return errors.New("no data arrives")
+		}
+		return nil
+	})
+	return errors.Join(err, ended)
+}

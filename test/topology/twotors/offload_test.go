@@ -1,0 +1,190 @@
+package twotors
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
+	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/topology/operator"
+	"github.com/causeway-net/causeway/test/topology/scenario"
+	"github.com/causeway-net/causeway/test/topology/uplinks"
+)
+
+// offloadManifests enables the flowtable. The policy admits replies only by their conntrack entry. The BFD intervals
+// are parameters, because an emulated machine misses the default ones.
+const offloadManifests = `apiVersion: projectcalico.org/v3
+kind: FelixConfiguration
+metadata: {name: default}
+spec: {nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth}
+---
+apiVersion: projectcalico.org/v3
+kind: GlobalNetworkPolicy
+metadata: {name: servers}
+spec:
+  ingress:
+    - {action: Allow, protocol: TCP, destination: {ports: ["7000:7099"]}}
+    - {action: Allow, protocol: UDP, destination: {ports: ["7000:7099"]}}
+    - {action: Allow, protocol: ICMP}
+    - {action: Allow, protocol: ICMPv6}
+---
+apiVersion: projectcalico.org/v3
+kind: BFDConfiguration
+metadata: {name: default}
+spec:
+  interfaces: [{matchPattern: "*", minimumSendInterval: %[1]s, minimumRecvInterval: %[1]s}]
+`
+
+// countForwarded counts the TCP and UDP packets in the forward hook. An offloaded packet bypasses that hook.
+const countForwarded = `table inet watch { counter forwarded {}; chain forward { type filter hook forward priority -10; ` +
+	`iifname "%s*" meta l4proto { tcp, udp } counter name forwarded; }; }`
+
+// TestOffload checks that connections in the flowtable follow drains and a BFD failover.
+func TestOffload(t *testing.T) {
+	if !kerneltest.HasFlowtable() {
+		t.Skip("this kernel has no flowtable; run make test-vm")
+	}
+	f := &offloadFabric{Fabric: &uplinks.Fabric{Fabric: scenario.Up(t, "two-tors"), Peers: peers, BFD: true}}
+	operator.ManifestsOf(f.Fabric.Fabric).Write(t, "offload.yaml", fmt.Sprintf(offloadManifests, lab.Slow(300*time.Millisecond)))
+	for _, n := range f.Agents() {
+		operator.StartBFD(t, n)
+	}
+	for node, input := range map[string]string{"n1": "cali", "n2": "cali", "tor1": "eth"} {
+		f.exec(t, node, "nft", fmt.Sprintf(countForwarded, input))
+	}
+	f.AddPods(t, 1)
+	f.AwaitHealthy(t)
+	f.PodsTalk(t, 20*time.Second)
+	f.conns = connect(t, f.Pods[0], f.Pods[1])
+	f.awaitOffloaded(t)
+	f.awaitToR1(t, true)
+	for _, s := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"01 a ToR is drained and returns", f.drainToR},
+		{"02 a node is drained and returns", f.drainNode},
+		{"03 a ToR is dead, its links are not", f.failOver},
+	} {
+		if !t.Run(s.name, s.run) {
+			t.FailNow() // later scenarios depend on this one
+		}
+	}
+	// A deletion of the table would move the connections too, and hide flows that keep an old route.
+	for _, n := range f.Agents() {
+		if st := operator.Status(t, n); st.FlowOffload.Flushes != 0 || st.Policy.Policies == 0 {
+			t.Errorf("%s: %d flushes and %d policies, want no flush and a policy", n, st.FlowOffload.Flushes, st.Policy.Policies)
+		}
+	}
+}
+
+type offloadFabric struct {
+	*uplinks.Fabric
+	conns connections
+}
+
+func (f *offloadFabric) drainToR(t *testing.T) {
+	defer f.conns.loseNothing(t)()
+	for _, step := range []struct {
+		command string
+		used    bool
+	}{{"bgp graceful-shutdown", false}, {"no bgp graceful-shutdown", true}} {
+		f.exec(t, "tor1", "vtysh", "-c", "configure terminal", "-c", "router bgp 65001", "-c", step.command)
+		f.awaitToR1(t, step.used)
+		f.awaitOffloaded(t)
+	}
+	f.AwaitHealthy(t)
+}
+
+// drainNode changes only the attributes of routes: the drained node has the only path to its pod.
+func (f *offloadFabric) drainNode(t *testing.T) {
+	defer f.conns.loseNothing(t)()
+	for _, args := range [][]string{{"causewayctl", "drain"}, {"causewayctl", "drain", "--undo"}} {
+		f.exec(t, "n2", args...)
+		want := !slices.Contains(args, "--undo")
+		scenario.Eventually(t, time.Minute, "tor1 receives the change", func() error {
+			paths := f.exec(t, "tor1", "vtysh", "-c", "show bgp ipv4 unicast "+f.Pods[1].Address(false).String())
+			if strings.Contains(paths, "graceful-shutdown") != want {
+				return fmt.Errorf("after %s:\n%s", args, paths)
+			}
+			return nil
+		})
+		f.awaitOffloaded(t)
+	}
+	f.AwaitHealthy(t)
+}
+
+func (f *offloadFabric) failOver(t *testing.T) {
+	ctx := scenario.Context(t, 2*time.Minute)
+	before := f.conns.losses(t)
+	operator.Silence(ctx, t, f.Node("tor1"), "prerouting")
+	for _, n := range f.Agents() {
+		v4, _ := peers(n, false)
+		v6, _ := peers(n, true)
+		operator.Await(t, 30*time.Second, n, "BFD detects the dead ToR", func(st status.Status) error { return operator.BFDDown(st, v4[0], v6[0]) })
+	}
+	f.awaitOffloaded(t)
+	lost := f.conns.losses(t).since(before)
+	t.Logf("packets lost until the failover: %v", lost)
+	if len(lost) != len(networks) {
+		t.Errorf("the dead ToR carried only %v, want connections of each of %v", lost, networks)
+	}
+	operator.Unsilence(ctx, t, f.Node("tor1"))
+	f.AwaitHealthy(t)
+	f.awaitToR1(t, true)
+	f.awaitOffloaded(t)
+}
+
+// awaitOffloaded waits until all connections work, and no packet of a pod traverses the forward hook of its node.
+func (f *offloadFabric) awaitOffloaded(t *testing.T) {
+	t.Helper()
+	scenario.Eventually(t, time.Minute, "all connections are offloaded", func() error {
+		if n := f.forwarded(t, "n1", "n2"); n != 0 {
+			return fmt.Errorf("%d packets took the normal path", n)
+		}
+		return nil
+	})
+}
+
+// awaitToR1 waits until tor1 forwards some of the connections' packets, or none.
+func (f *offloadFabric) awaitToR1(t *testing.T, used bool) {
+	t.Helper()
+	scenario.Eventually(t, time.Minute, fmt.Sprint("tor1 is used: ", used), func() error {
+		if n := f.forwarded(t, "tor1"); (n > 0) != used {
+			return fmt.Errorf("it forwarded %d packets", n)
+		}
+		return nil
+	})
+}
+
+// forwarded returns the packets that countForwarded counts on the hosts while each connection makes a round trip.
+func (f *offloadFabric) forwarded(t *testing.T, hosts ...string) int {
+	t.Helper()
+	read := func() (sum int) {
+		for _, host := range hosts {
+			var n int
+			_, value, _ := strings.Cut(f.exec(t, host, "nft", "list", "counter", "inet", "watch", "forwarded"), "packets")
+			if _, err := fmt.Sscan(value, &n); err != nil {
+				t.Fatalf("%s: counter %q: %v", host, value, err)
+			}
+			sum += n
+		}
+		return sum
+	}
+	before := read()
+	f.conns.awaitRoundTrip(t)
+	return read() - before
+}
+
+func (f *offloadFabric) exec(t *testing.T, host string, args ...string) string {
+	t.Helper()
+	out, err := f.Node(host).Exec(scenario.Context(t, time.Minute), args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
