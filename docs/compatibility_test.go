@@ -65,6 +65,13 @@ var byController = map[string]string{
 	"KubeControllersConfiguration .status.runningConfig":                    "RunningConfig: f.running",
 	"ClusterInformation .spec.clusterGUID":                                  "ClusterGUID:",
 	"ClusterInformation .spec.clusterType":                                  "ClusterType:",
+
+	"KubeControllersConfiguration .spec.controllers.node.hostEndpoint.templates[].generateName":     "t.GenerateName",
+	"KubeControllersConfiguration .spec.controllers.node.hostEndpoint.templates[].interfaceCIDRs":   "t.CIDRs",
+	"KubeControllersConfiguration .spec.controllers.node.hostEndpoint.templates[].interfacePattern": "t.Pattern.MatchString",
+	"KubeControllersConfiguration .spec.controllers.node.hostEndpoint.templates[].labels":           "t.Labels",
+	"KubeControllersConfiguration .spec.controllers.node.hostEndpoint.templates[].annotations":      "t.Annotations",
+	"KubeControllersConfiguration .spec.controllers.node.hostEndpoint.templates[].nodeSelector":     "t.Selector.Matches",
 }
 
 // readTables returns the rows of compatibility.md by the heading they stand under.
@@ -85,7 +92,7 @@ func readTables(t *testing.T) map[string][]compat.Row {
 func otherKinds() []string {
 	out := []string{"Profile", "RemoteClusterConfiguration", "WorkloadEndpoint"}
 	for _, k := range compat.Kinds {
-		if types[k.Name] == nil {
+		if types[k.Name] == nil && k.Name != v3.KindEgressGatewayPolicy {
 			out = append(out, k.Name)
 		}
 	}
@@ -95,7 +102,7 @@ func otherKinds() []string {
 // TestEveryFieldHasARow compares the tables with the types, both ways.
 func TestEveryFieldHasARow(t *testing.T) {
 	tables := readTables(t)
-	want := map[string][]string{}
+	want := map[string][]string{compat.EgressGateway.Name: compat.Paths(compat.EgressGateway.Type)}
 	for _, k := range compat.Kinds {
 		want[k.Name] = compat.Paths(k.Type)
 	}
@@ -133,6 +140,7 @@ func TestWhatNoAgentReads(t *testing.T) {
 			words, named := byController[k.Name+" "+r.Name]
 			switch {
 			case k.Name == v3.KindCalicoNodeStatus: // TestNodeStatus
+			case k.Name == v3.KindEgressGatewayPolicy: // TestEgressPolicyFields
 			case named && (r.Status != works || !strings.Contains(code, words)):
 				t.Errorf("line %d: %s %s is said to be %s; the controller's code has %q: %v", r.Line, k.Name, r.Name, r.Status, words, strings.Contains(code, words))
 			case !named && r.Status == works && (types[k.Name] == nil || strings.HasPrefix(r.Name, ".status")):
@@ -381,7 +389,8 @@ func TestNodeAnnotations(t *testing.T) {
 	want := []string{
 		watch.AnnotationASNumber, watch.AnnotationIPv4Address, watch.AnnotationIPv6Address, watch.AnnotationRouteReflectorClusterID,
 		watch.AnnotationIPv4IPIPTunnelAddr, watch.AnnotationIPv4VXLANTunnelAddr, watch.AnnotationIPv6VXLANTunnelAddr,
-		watch.AnnotationVXLANTunnelMACAddr, watch.AnnotationVXLANTunnelMACAddrV6, watch.AnnotationDrain,
+		watch.AnnotationVXLANTunnelMACAddr, watch.AnnotationVXLANTunnelMACAddrV6, watch.AnnotationDrain, "projectcalico.org/Interfaces",
+		watch.AnnotationWireGuardKey, watch.AnnotationWireGuardKeyV6, watch.AnnotationWireGuardAddr, watch.AnnotationWireGuardAddrV6,
 	}
 	slices.Sort(want)
 	var got []string

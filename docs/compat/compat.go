@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
 )
 
@@ -54,11 +56,15 @@ var Kinds = []Kind{
 	{v3.KindNetworkSet, "networksets", reflect.TypeFor[v3.NetworkSet]()},
 	{v3.KindGlobalNetworkSet, "globalnetworksets", reflect.TypeFor[v3.GlobalNetworkSet]()},
 	{v3.KindHostEndpoint, "hostendpoints", reflect.TypeFor[v3.HostEndpoint]()},
+	{v3.KindEgressGatewayPolicy, "egressgatewaypolicies", reflect.TypeFor[v3.EgressGatewayPolicy]()},
 	{v3.KindFelixConfiguration, "felixconfigurations", reflect.TypeFor[v3.FelixConfiguration]()},
 	{v3.KindKubeControllersConfiguration, "kubecontrollersconfigurations", reflect.TypeFor[v3.KubeControllersConfiguration]()},
 	{v3.KindCalicoNodeStatus, "caliconodestatuses", reflect.TypeFor[v3.CalicoNodeStatus]()},
 	{v3.KindClusterInformation, "clusterinformations", reflect.TypeFor[v3.ClusterInformation]()},
 }
+
+// EgressGateway is the only kind of the page that is in Causeway's own API group.
+var EgressGateway = Kind{egress.Kind, egress.Resource, reflect.TypeFor[egress.EgressGateway]()}
 
 // Parts are types that stand in several places and have one table of their own, by its
 // heading.
@@ -73,6 +79,7 @@ var Parts = map[string][]reflect.Type{
 var whole = []reflect.Type{
 	reflect.TypeFor[metav1.Time](), reflect.TypeFor[metav1.Duration](), reflect.TypeFor[metav1.Condition](),
 	reflect.TypeFor[metav1.LabelSelector](), reflect.TypeFor[networkingv1.NetworkPolicyIngressRule](), reflect.TypeFor[networkingv1.NetworkPolicyEgressRule](),
+	reflect.TypeFor[corev1.NodeAffinity](), reflect.TypeFor[corev1.TopologySpreadConstraint](),
 }
 
 var runningConfig = reflect.TypeFor[v3.KubeControllersConfigurationSpec]()
@@ -192,7 +199,7 @@ func Tables(page []byte) (map[string][]Row, error) {
 		if len(names) > 1 {
 			note = ""
 		}
-		isKind := slices.ContainsFunc(Kinds, func(k Kind) bool { return k.Name == heading })
+		isKind := heading == EgressGateway.Name || slices.ContainsFunc(Kinds, func(k Kind) bool { return k.Name == heading })
 		for _, name := range names {
 			if isKind && !strings.HasPrefix(name, ".") {
 				name = ".spec." + name

@@ -9,6 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
 )
 
@@ -86,6 +87,14 @@ func Warnings(tables map[string][]Row) ([]byte, error) {
 		default:
 			unused = append(unused, k.Plural)
 		}
+	}
+	// The CRD rejects the fields that are not supported.
+	ignored, err := fieldWarnings(EgressGateway, slices.DeleteFunc(slices.Clone(tables[egress.Kind]), func(r Row) bool { return r.Status == NotSupported }), asked)
+	if err != nil {
+		return nil, err
+	}
+	if err := write(&out, policyName(egress.Kind), egress.SchemeGroupVersion.Group, egress.SchemeGroupVersion.Version, []string{egress.Resource}, ignored); err != nil {
+		return nil, err
 	}
 	for field := range asksFor {
 		if kind, path, _ := strings.Cut(field, " "); !asked[field] && !slices.ContainsFunc(tables[kind], func(r Row) bool { return r.Name == path }) {
