@@ -89,7 +89,8 @@ func transportOf(p *api.Peer) *transport {
 }
 
 // changePeer runs a call that adds, updates or (with a nil transport) deletes a peer. A new MD5 key or TTL check is
-// installed before the call, and an old one is removed after it.
+// installed before the call, and an old one is removed after it. A new peer is recorded before the call, because its
+// state can change before AddPeer returns.
 func (s *Sessions) changePeer(address string, want *transport, call func() (any, error)) (resp any, err error) {
 	a, err := netip.ParseAddr(address)
 	if err != nil {
@@ -98,7 +99,7 @@ func (s *Sessions) changePeer(address string, want *transport, call func() (any,
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	old := s.transport(a)
-	if want != nil && (want.password != "" || want.minTTL > 0) {
+	if want != nil && (old == nil || want.password != "" || want.minTTL > 0) {
 		err = s.setTransport(a, want)
 	}
 	if err == nil {
