@@ -36,6 +36,7 @@ type otherNodes struct {
 	rejected  *shardCommit // the last commit that could not be used
 	rejection error        // why
 	reachable time.Time    // since when the API server has been reachable; zero if it is not
+	hadOutage bool         // the API server has been unreachable
 }
 
 // nodeIPs are the addresses in a Node's status.

@@ -222,8 +222,10 @@ func TestNodeSourceTimeouts(t *testing.T) {
 		r.step(time.Hour)
 		own.stands()
 		r.must(own.Replace(nil, ""))
-		r.step(49 * time.Second)
+		r.step(249 * time.Second) // 200 s are for the recovery of 1,000 nodes
 		r.want(NodesFromShards, "not renewed", false)
+		r.step(time.Second)
+		r.want(NodesFromShards, "not renewed", true)
 
 		r.write(r.objects(0))
 		r.n.setWantIPs(true)

@@ -28,6 +28,9 @@ const (
 	staleAfter, staleAfterForPolicy = 4.5, 2
 	// switchSpread times the number of nodes is the period over which the agents spread a switch; maxSwitchSpread at most.
 	switchSpread, maxSwitchSpread = 10 * time.Millisecond, time.Minute
+	// recoveryPerNode times the number of nodes, maxRecovery at most, is added to staleAfter after an outage. All agents
+	// and the controller then list again, and a Node watch from each agent would prolong that overload.
+	recoveryPerNode, maxRecovery = 200 * time.Millisecond, 5 * time.Minute
 	// shardsTimeout is how long a starting agent waits for the list of the shards while the API server is reachable.
 	shardsTimeout = 15 * time.Second
 	// commitTimeout is how long a starting agent waits for the controller to finish a write.
@@ -64,7 +67,7 @@ func (n *otherNodes) run(ctx context.Context) {
 // step applies new shards, and starts or stops the Node watch. It returns the time of the next timeout, or zero.
 func (n *otherNodes) step(now time.Time) (next time.Time) {
 	if own := n.s.feeds[0]; own.awayCounted || own.synced.IsZero() && own.failing == nil {
-		n.reachable = time.Time{}
+		n.reachable, n.hadOutage = time.Time{}, n.hadOutage || own.awayCounted
 	} else if n.reachable.IsZero() {
 		n.reachable = now
 	}
@@ -135,7 +138,9 @@ func (n *otherNodes) deadline(now time.Time) time.Time {
 	}
 	since, intervals := n.applied.renewed, staleAfter
 	if n.reachable.After(since) {
-		since = n.reachable
+		if since = n.reachable; n.hadOutage && !n.wantIPs { // with wantIPs, new pods wait for current nodes
+			since = since.Add(min(time.Duration(n.table.len())*recoveryPerNode, maxRecovery))
+		}
 	}
 	if n.wantIPs {
 		intervals = staleAfterForPolicy
