@@ -25,8 +25,9 @@ var pools = []string{"routed", "vxlan"}
 
 type pod = corev1.Pod
 
-// podWait outlasts the outage of the API server.
-var podWait = sandbox.Wait{Timeout: 150 * time.Second, Interval: 500 * time.Millisecond}
+// podWait outlasts the outage of the API server and two back-offs after it: that of kube-proxy's watches, until which
+// Calico's plugin cannot reach the API's Service, and that of the kubelet's next attempt.
+var podWait = sandbox.Wait{Timeout: 5 * time.Minute, Interval: 500 * time.Millisecond}
 
 func podName(pool, role string, number int) string {
 	return fmt.Sprintf("%s-%s-%d", pool, role, number)
