@@ -7,7 +7,8 @@
 // on the holder itself takes the same path through a veth pair.
 //
 // Each IP family has an nftables table, which works beside either policy backend. Its last rules drop every packet that
-// would leave with another source. All state survives the agent, and the next agent adopts it (I3).
+// would leave with another source, and a routing rule does so while the table is missing. All state survives the
+// agent, and the next agent adopts it (I3).
 package egress
 
 import (

@@ -10,6 +10,9 @@ import (
 // OwnMark is the bit in the mark of the tunnel's outer packets. The host's iptables firewall accepts them by it.
 const OwnMark = markOwn
 
+// DirectMark is the mark with which a packet from or to a steered pod is routed, unless it enters the tunnel.
+const DirectMark = uint32(slotDirect) << slotShift
+
 // Path is how this node sends the packets of a connection that a local pod opens.
 type Path struct {
 	// Rule has neither Via nor Blocked if the packets are routed as without egress addresses. The other fields are set if

@@ -87,7 +87,7 @@ func TestRestart(t *testing.T) {
 	l.pods = l.pods[1:3]
 	l.c.start()
 	l.c.sync(l.snap, true)
-	if k := l.c.kernel(); strings.Contains(k, gone.HostInterface) || strings.Contains(k, "via-1-") || strings.Count(k, "fwmark") != 2 {
+	if k := l.c.kernel(); strings.Contains(k, gone.HostInterface) || strings.Contains(k, "via-1-") || strings.Count(k, "fwmark") != 4 {
 		t.Errorf("stale state remains:\n%s", sandbox.In(t, l.c.ns, "sh", "-c", "nft list ruleset; ip rule"))
 	}
 	l.pods[0].wantSource(serverAddr, first)
@@ -130,9 +130,10 @@ func TestRepair(t *testing.T) {
 		resync  bool
 	}{
 		{"nft delete table ip causeway-egress", false}, {"nft flush table ip6 causeway-egress", false},
-		{"ip rule flush protocol 82", false}, {"ip link delete egress.cali", false}, {"ip link set egress.cali-rx down", false},
+		{"ip rule flush protocol 82", false}, {"ip -6 rule delete table 7200", false},
+		{"ip link delete egress.cali", false}, {"ip link set egress.cali-rx down", false},
 		{"nft flush map ip causeway-egress clients; nft insert rule ip causeway-egress internal accept; nft add element ip causeway-egress nodes { 10.9.9.9 }", true},
-		{"ip route flush table 7711; ip -6 route flush table 7201; ip route replace default via 10.0.1.1 table 7201 proto 82; ip neighbour flush nud permanent dev egress.cali", true},
+		{"ip route flush table 7711; ip route flush table 7200; ip -6 route flush table 7201; ip route replace default via 10.0.1.1 table 7201 proto 82; ip neighbour flush nud permanent dev egress.cali", true},
 	} {
 		t.Log(c.command)
 		if sandbox.In(t, l.a.ns, "sh", "-ec", c.command); c.resync {
@@ -202,7 +203,8 @@ func TestCostOfAPod(t *testing.T) {
 		return touched, written
 	}
 	addPod := func(i int) {
-		ep := model.Endpoint{Key: model.AttachmentKey{ContainerID: fmt.Sprint(i)}, Pod: fmt.Sprint(i), Addresses: []netip.Addr{numbered(1, 1, i)[ipv4]}}
+		ep := model.Endpoint{Key: model.AttachmentKey{ContainerID: fmt.Sprint(i)}, Pod: fmt.Sprint(i), HostInterface: fmt.Sprint("cali", i)}
+		ep.Addresses = []netip.Addr{numbered(1, 1, i)[ipv4]}
 		in.update(&model.EgressUpdate{Pods: map[model.PodName]*model.EgressPod{{Name: ep.Pod}: {Rules: via(first)}}, PodsKnown: true, ClientsKnown: true})
 		in.attach(ep, false)
 	}
@@ -220,12 +222,12 @@ func TestCostOfAPod(t *testing.T) {
 		want   map[kind]int
 	}{
 		// This node is the holder, so its pods are also its clients.
-		{func() { addPod(200) }, map[kind]int{kindElement: 2, kindRoute: 1}},
-		{func() { in.detach(model.AttachmentKey{ContainerID: "7"}) }, map[kind]int{kindElement: 2, kindRoute: 1}},
+		{func() { addPod(200) }, map[kind]int{kindElement: 3, kindRoute: 1, kindGuard: 1}},
+		{func() { in.detach(model.AttachmentKey{ContainerID: "7"}) }, map[kind]int{kindElement: 3, kindRoute: 1, kindGuard: 1}},
 		{func() { addClient(5000) }, map[kind]int{kindElement: 1, kindRoute: 1}},
 	} {
 		c.change()
-		if touched, written := pass(); touched > 11 || !maps.Equal(written, c.want) {
+		if touched, written := pass(); touched > 13 || !maps.Equal(written, c.want) {
 			t.Errorf("compared %d objects and wrote %v, want %v", touched, written, c.want)
 		}
 	}

@@ -68,11 +68,12 @@ const (
 )
 
 // slot is the number of an egress address on this node and in its family. It selects the mark, the routing table, the
-// conntrack zone and the next hop. 0 is no slot.
+// conntrack zone and the next hop. 0 is no slot; its routing table belongs to the guards.
 type slot int
 
 const (
-	maxAddresses      = 509
+	maxAddresses      = 508
+	slotDirect   slot = 509 // a packet from or to a steered pod takes its ordinary route; the slot ends after routing
 	slotDiscard  slot = 510 // a holder discards the packet after conntrack has recorded its connection
 	slotReturn   slot = 511 // a holder returns the packet to a client, or relays it to another holder
 )

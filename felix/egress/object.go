@@ -25,6 +25,7 @@ const (
 	kindNeighbour kind = iota
 	kindRoute
 	kindRule
+	kindGuard
 	kindTable // this and the following kinds belong to nftables
 	kindSet
 	kindChain
@@ -42,12 +43,13 @@ func (n neighbour) key() key {
 	return key{kind: kindNeighbour, name: n.device, prefix: hostPrefix(n.addr)}
 }
 
-// route is a route in the table of a slot. Without a device it is a throw route.
+// route is a route in the table of a slot. Without a device it is a blackhole or a throw route.
 type route struct {
-	slot    slot
-	to      netip.Prefix
-	device  string
-	gateway netip.Addr
+	slot      slot
+	to        netip.Prefix
+	device    string
+	gateway   netip.Addr
+	blackhole bool
 	// The outer header, if the device is linkTunnel.
 	local, remote netip.Addr
 	vni           int

@@ -31,6 +31,7 @@ func (p *planner) held() (out []netip.Addr) {
 func (p *planner) base(mtu int) []object {
 	held := p.held()
 	out := append(p.fixedChains(p.view, mtu), table{}, p.natChain(held, p.slots.of))
+	out = append(out, p.guardRoutes()...)
 	for s := range setTypes {
 		out = append(out, s)
 	}
@@ -67,7 +68,7 @@ func (p *planner) routeTo(node string, s slot, to netip.Prefix) []object {
 	return []object{r}
 }
 
-// pod returns the objects of a local pod: one element for a steered pod, beside the chains that it shares.
+// pod returns the objects of a local pod: two elements and a guard for a steered pod, beside the chains that it shares.
 func (p *planner) pod(x *pod) (out []object) {
 	if x.known && len(x.rules) == 0 && x.HostInterface != "" {
 		out = []object{element{set: setOpen, member: strconv.Quote(x.HostInterface)}}
@@ -84,6 +85,9 @@ func (p *planner) pod(x *pod) (out []object) {
 	case len(rules) > 0:
 		out = p.selectionChains(rules)
 		verdict = "jump " + out[0].(chain).name // a flushed chain returns, and the pod is then unknown
+	}
+	if verdict != "accept" {
+		out = append(out, p.guardObjects(x, x.Addresses[i])...)
 	}
 	return append(out, element{mapPods, x.Addresses[i].String(), verdict})
 }

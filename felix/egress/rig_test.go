@@ -144,7 +144,7 @@ func (l *lab) addNode(name string, number int) *node {
 	n := &node{lab: l, name: name, number: number, ns: l.connect(number), addr: numbered(0, number, 2)}
 	block := numbered(1, number, 0)
 	ip(l.t, l.router, "route add %s via %s; route add %s via %s", subnet(block[ipv4]), n.addr[ipv4], subnet(block[ipv6]), n.addr[ipv6])
-	sysctls(l.t, n.ns, "ipv4/conf/all/rp_filter=1", "ipv4/conf/all/src_valid_mark=1")
+	sysctls(l.t, n.ns, "ipv4/conf/all/rp_filter=1")
 	n.masquerade()
 	snap := *l.snap // running nodes read the previous snapshot
 	snap.Nodes = append(slices.Clip(snap.Nodes), model.Node{Name: name, IPv4: netip.PrefixFrom(n.addr[ipv4], 24), IPv6: netip.PrefixFrom(n.addr[ipv6], 64)})

@@ -74,7 +74,7 @@ func (s *routeSocket) request(typ, flags uint16, header unix.RtMsg, n slot, attr
 
 // list returns the routes in the tables of all slots.
 func (s *routeSocket) list() (out []object, err error) {
-	for n := slot(1); n <= slotReturn; n++ {
+	for n := range slotReturn + 1 {
 		routes, err := nlmsg.RetryDump(func() (routes []object, err error) {
 			err = s.request(unix.RTM_GETROUTE, unix.NLM_F_DUMP, unix.RtMsg{}, n, func(*nlmsg.Encoder) {}, func(b []byte) {
 				if r, ok := s.parse(b, n); ok {
@@ -110,7 +110,7 @@ func (s *routeSocket) parse(b []byte, n slot) (r route, ok bool) {
 			r.parseOuter(v)
 		}
 	}
-	if header.Type != unix.RTN_THROW && r.device == "" {
+	if r.blackhole = header.Type == unix.RTN_BLACKHOLE; header.Type != unix.RTN_THROW && !r.blackhole && r.device == "" {
 		r.device = "another device"
 	}
 	return r, ok
@@ -133,6 +133,8 @@ func (s *routeSocket) replace(r route) error {
 	header := unix.RtMsg{Dst_len: uint8(r.to.Bits()), Type: unix.RTN_THROW}
 	if r.device != "" {
 		header.Type, header.Flags = unix.RTN_UNICAST, pick[uint32](s.family, unix.RTNH_F_ONLINK, 0)
+	} else if r.blackhole {
+		header.Type = unix.RTN_BLACKHOLE
 	}
 	err := s.request(unix.RTM_NEWROUTE, unix.NLM_F_ACK|unix.NLM_F_CREATE|unix.NLM_F_REPLACE, header, r.slot, func(e *nlmsg.Encoder) {
 		e.Bytes(unix.RTA_DST, r.to.Addr().AsSlice()...)

@@ -29,7 +29,12 @@ func readRouting(f family, l links) ([]object, error) {
 		return nil, fmt.Errorf("list routing rules: %w", err)
 	}
 	for _, r := range rules {
-		if s := slot(r.Table - tableBase); s >= 1 && s <= slotReturn && r.Protocol == fib.DefaultProtocol && r.Mark == s.mark() {
+		if r.Protocol != fib.DefaultProtocol {
+			continue
+		}
+		if g, ok := parseGuard(&r); ok {
+			out = append(out, g)
+		} else if s := slot(r.Table - tableBase); s >= 1 && s <= slotReturn && r.Mark == s.mark() {
 			out = append(out, rule{s, r.Priority})
 		}
 	}
@@ -72,6 +77,8 @@ func (s *routeSocket) apply(c change) error {
 		return s.replace(next)
 	case rule:
 		return describe(netlink.RuleAdd(next.message(s.family)), unix.EEXIST, "add the routing rule for table %d", next.slot.table())
+	case guard:
+		return describe(netlink.RuleAdd(next.message(s.family)), unix.EEXIST, "add the routing rule for %s", next.addr)
 	case neighbour:
 		return describe(netlink.NeighSet(next.message(s.links)), nil, "add the neighbour %s on %s", next.addr, next.device)
 	}
@@ -80,6 +87,8 @@ func (s *routeSocket) apply(c change) error {
 		return s.remove(old)
 	case rule:
 		return describe(netlink.RuleDel(old.message(s.family)), unix.ENOENT, "remove the routing rule for table %d", old.slot.table())
+	case guard:
+		return describe(netlink.RuleDel(old.message(s.family)), unix.ENOENT, "remove the routing rule for %s", old.addr)
 	case neighbour:
 		return describe(netlink.NeighDel(old.message(s.links)), unix.ENOENT, "remove the neighbour %s from %s", old.addr, old.device)
 	}

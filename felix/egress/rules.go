@@ -12,6 +12,7 @@ import (
 const (
 	mapPods    set = "pods"    // a local pod's address: its chain, or accept
 	setOpen    set = "open"    // the links of the local pods that select no gateway, which may use further sources
+	setGuarded set = "guarded" // the addresses of the local pods that have a guard
 	mapClients set = "clients" // a client's address: the chain with its egress addresses
 	mapInbound set = "inbound" // a held address: its chain
 	setHeld    set = "held"
@@ -22,7 +23,7 @@ const (
 // setTypes has the type of each set. $addr is the family's address type.
 var setTypes = map[set]string{
 	mapPods: "$addr : verdict", mapClients: "$addr : verdict", mapInbound: "$addr : verdict",
-	setOpen: "ifname", setHeld: "$addr", setRelayed: "$addr", setNodes: "$addr",
+	setOpen: "ifname", setGuarded: "$addr", setHeld: "$addr", setRelayed: "$addr", setNodes: "$addr",
 }
 
 // dropReasons name the chains that count and drop packets, after the prefix "drop-".
@@ -93,6 +94,7 @@ func setSlot(s slot) string {
 func (d dialect) fixedChains(v *view, mtu int) []object {
 	port := fmt.Sprintf("meta l4proto 17 th dport %d", v.config.Port)
 	relayed := slotReturn.mark() | markOwn
+	direct := fmt.Sprintf("meta mark set meta mark and %#x or %#x", ^uint32(markSlots), slotDirect.mark())
 	out := []object{
 		// Priority -310 precedes conntrack and the untracked policies.
 		d.chain("prerouting-raw", "filter hook prerouting priority -310",
@@ -113,6 +115,7 @@ func (d dialect) fixedChains(v *view, mtu int) []object {
 
 		// Priority -90 follows DNAT, also the reversal of the holder's SNAT, and precedes routing.
 		d.chain("prerouting", "filter hook prerouting priority -90",
+			"$ip daddr @guarded "+direct, // for the reverse path check
 			"iifname $pod goto from-pod",
 			"$ip daddr @held goto unclaimed",
 			"ct direction reply ct reply $ip daddr @held "+setSlot(slotReturn)+" accept",
@@ -122,7 +125,7 @@ func (d dialect) fixedChains(v *view, mtu int) []object {
 			"ct direction reply ct mark & $slots != 0 accept",
 			"goto drop-no-connection",
 		),
-		d.chain("from-pod", "", "$ip saddr vmap @pods", "iifname @open accept", "goto unknown-pod"),
+		d.chain("from-pod", "", "$ip saddr @guarded "+direct, "$ip saddr vmap @pods", "iifname @open accept", "goto unknown-pod"),
 		d.chain("unknown-pod", "", "jump internal", "goto drop-unknown-pod"),
 		d.chain("internal", "",
 			"ct direction reply accept",
@@ -157,7 +160,10 @@ func (d dialect) fixedChains(v *view, mtu int) []object {
 		),
 
 		// Priority 90 precedes SNAT, which would give a pod's packet the source of a node.
-		d.chain("postrouting-guard", "filter hook postrouting priority 90", port+" $ip daddr @nodes $ip saddr != @nodes goto drop-not-node"),
+		d.chain("postrouting-guard", "filter hook postrouting priority 90",
+			fmt.Sprintf("meta mark & $slots == %#x meta mark set meta mark and %#x", slotDirect.mark(), ^uint32(markSlots)),
+			port+" $ip daddr @nodes $ip saddr != @nodes goto drop-not-node",
+		),
 		// Priority 200 follows SNAT.
 		d.chain("postrouting", "filter hook postrouting priority 200",
 			"oifname $tunnel goto to-tunnel",

@@ -48,7 +48,7 @@ func startSession(ctx context.Context, e *Egress) (*session, error) {
 			return (typ == unix.NFT_MSG_DELTABLE || typ == unix.NFT_MSG_DELRULE) && bytes.Contains(m.Body, []byte(Table))
 		}),
 		s.watch(ctx, unix.NETLINK_ROUTE, []uint{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE}, func(m nlmsg.Message) bool {
-			return m.Type == unix.RTM_DELRULE || bytes.Contains(m.Body, []byte(model.EgressDevice))
+			return m.Type == unix.RTM_DELRULE && e.needsRule(m.Body) || bytes.Contains(m.Body, []byte(model.EgressDevice))
 		}),
 	)
 	if err != nil {
@@ -102,7 +102,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 	r, errs := report{views: s.views, addresses: map[netip.Addr]addressReport{}}, []error{linksErr}
 	var complete [2]bool
 	for _, st := range s.stacks {
-		w := st.write(ctx, s.links)
+		w := st.write(ctx, s.links, s.cfg.ProcSys)
 		if len(st.holds) > 0 && w.tableErr == nil && (reread || len(s.holds) == 0) {
 			errs = append(errs, relaxConntrack(s.cfg.ProcSys))
 		}

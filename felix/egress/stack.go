@@ -23,6 +23,9 @@ type stack struct {
 	outcomes  map[netip.Addr]outcome // of the addresses that this node uses or holds, as planned
 	moves     map[netip.Addr]uint64  // outcome.moves, when the connections were last refreshed
 	handovers map[netip.Addr]uint64  // outcome.handovers, when the zone was last emptied
+
+	hadGuards     bool // at the last read of the kernel
+	sysctlChecked bool // since that read
 }
 
 // basis is what a plan depends on, beside the view and the single pods and clients.
@@ -64,6 +67,7 @@ func (s *stack) read(l links) error {
 			}
 		}
 	}
+	s.sysctlChecked, s.hadGuards = false, slices.ContainsFunc(routing, func(o object) bool { return o.key().kind == kindGuard })
 	s.ledger.observe(append(objects, routing...))
 	s.current = true
 	return nil
@@ -185,19 +189,22 @@ type written struct {
 }
 
 // write brings the kernel to the plan. Routes are added before the rules that use them, and removed after those.
-func (s *stack) write(ctx context.Context, l links) (w written) {
-	var added, rules, removed []change
+// Guards have the opposite order, because they drop the packets that the rules have not marked.
+func (s *stack) write(ctx context.Context, l links, procSys string) (w written) {
+	var before, rules, guards, removed []change
 	for _, c := range s.ledger.changes() {
-		switch {
-		case c.key().kind >= kindTable:
+		switch k := c.key().kind; {
+		case k >= kindTable:
 			rules = append(rules, c)
-		case c.next != nil:
-			added = append(added, c)
+		case k == kindGuard && c.next != nil:
+			guards = append(guards, c)
+		case k == kindGuard || c.next != nil:
+			before = append(before, c)
 		default:
 			removed = append(removed, c)
 		}
 	}
-	w.routingErr = writeRouting(s.family, l, added, s.ledger.record)
+	w.routingErr = writeRouting(s.family, l, before, s.ledger.record)
 	if w.tableErr = writeTable(ctx, s.family, rules); w.tableErr == nil {
 		w.reselected, s.unswept = s.unswept, false
 		for _, c := range rules {
@@ -205,10 +212,21 @@ func (s *stack) write(ctx context.Context, l links) (w written) {
 			w.reselected = w.reselected || reselects(c)
 		}
 		slices.Reverse(removed)
-		w.routingErr = errors.Join(w.routingErr, writeRouting(s.family, l, removed, s.ledger.record))
+		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, l, procSys), writeRouting(s.family, l, removed, s.ledger.record))
 	}
 	s.current = w.tableErr == nil && w.routingErr == nil
 	return w
+}
+
+// addGuards adds guards. Once after each read of the kernel, it checks the sysctl that guards need.
+func (s *stack) addGuards(guards []change, l links, procSys string) error {
+	if s.family == ipv4 && !s.sysctlChecked && (s.hadGuards || len(guards) > 0) {
+		if err := checkReversePathByMark(procSys); err != nil {
+			return err
+		}
+		s.sysctlChecked = true
+	}
+	return writeRouting(s.family, l, guards, s.ledger.record)
 }
 
 // reselects reports whether a change can move the connections of a running pod.

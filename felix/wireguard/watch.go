@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
@@ -18,7 +19,9 @@ var subscriptions = []struct {
 	groups   []uint
 	concerns func(nlmsg.Message) bool
 }{
-	{unix.NETLINK_ROUTE, []uint{unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE}, func(m nlmsg.Message) bool { return m.Type == unix.RTM_DELRULE }},
+	{unix.NETLINK_ROUTE, []uint{unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE}, func(m nlmsg.Message) bool {
+		return m.Type == unix.RTM_DELRULE && !bytes.Contains(m.Body, []byte(model.WorkloadPrefix)) // felix/egress has rules for pods
+	}},
 	{unix.NETLINK_NETFILTER, []uint{unix.NFNLGRP_NFTABLES}, func(m nlmsg.Message) bool { return bytes.Contains(m.Body, []byte(FilterTable)) }},
 }
 

@@ -23,7 +23,8 @@ const egressRemoved, drain = "egress-removed", "drain"
 var egressFaults = []faultKind{
 	{egressRemoved, false, func(ctx context.Context, f *fault) error {
 		return f.damage(ctx, "ip link delete egress.cali", "ip link delete egress.cali-tx", "ip link set egress.cali down",
-			"for family in -4 -6; do while ip $family rule delete priority 100; do :; done; done",
+			// The rules of table 7200 stay. Together with rulesRemoved, deleting them would remove every protection.
+			"for table in 7201 7202 7203 7204 7710 7711; do ip rule delete table $table; ip -6 rule delete table $table; done",
 			"for table in 7201 7202 7203 7204; do ip route flush table $table; ip -6 route flush table $table; done")
 	}},
 	{drain, false, drainNode},

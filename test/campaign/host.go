@@ -30,8 +30,6 @@ type host struct {
 	transient []*lab.Pod // short-lived pods that are attached, oldest first
 
 	stateMu, linkMu, drainMu sync.Mutex // held by the fault that has broken the state directory or an uplink, or drained the node
-	// emptied is held for writing while checkFreshAgent has removed all protections. The client then sends nothing outside.
-	emptied sync.RWMutex
 }
 
 func newHost(n *lab.Node, bfd bool) *host {

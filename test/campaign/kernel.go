@@ -16,7 +16,7 @@ import (
 // freshAgent is the kind of the event that records checkFreshAgent.
 const freshAgent = "fresh-agent"
 
-// removeEverything deletes all of the agent's objects except the pods' links.
+// removeEverything deletes all of the agent's objects except the pods' links and the routing rules.
 const removeEverything = `ip link delete egress.cali; ip link delete egress.cali-tx
 nft flush ruleset; ipset destroy; ip route flush proto 82; ip -6 route flush proto 82
 ip link delete vxlan.calico; ip link delete vxlan-v6.calico; true`
@@ -33,12 +33,10 @@ func (b *testbed) checkFreshAgent(ctx context.Context, h *host) error {
 	if err != nil {
 		return err
 	}
-	h.emptied.Lock()
-	if err = b.replaceAgent(ctx, h, freshAgent, removeEverything); err == nil {
-		err = b.awaitConverged(ctx, 0)
+	if err := b.replaceAgent(ctx, h, freshAgent, removeEverything); err != nil {
+		return err
 	}
-	h.emptied.Unlock()
-	if err != nil {
+	if err := b.awaitConverged(ctx, 0); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lab.Slow(5*resync))

@@ -269,12 +269,6 @@ func (ps *probes) send(ctx context.Context, from *host) error {
 
 // sendPacket records and sends one packet. sourcePort applies to a new connection.
 func (ps *probes) sendPacket(p *probe, sourcePort int) (err error) {
-	if p.to == nil {
-		if !p.from.emptied.TryRLock() {
-			return nil
-		}
-		defer p.from.emptied.RUnlock()
-	}
 	ps.mu.Lock()
 	number := ps.offset + uint64(len(ps.packets))
 	ps.packets = append(ps.packets, packet{probe: p, first: time.Now()})

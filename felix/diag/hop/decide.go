@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
+	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
@@ -26,6 +27,9 @@ func (p *packet) route(ctx context.Context) (err error) {
 	}
 	if p.bypassesWireGuard() {
 		p.kernel.Mark = model.WireGuardMark
+	}
+	if in != "" && p.cfg.Snapshot().Felix.Egress.Enabled() { // without a mark, a routing rule drops a steered pod's packets
+		p.kernel.Mark |= egress.DirectMark
 	}
 	if p.fib, err = p.kernel.Route(source, p.q.To, in); err != nil {
 		return err

@@ -39,7 +39,9 @@ ip route add default via 10.0.0.254
 ip route add default dev egress.cali table 7201
 ip route add default dev egress.cali-tx table 7202
 ip rule add fwmark 0x800000/0xff800000 table 7201 protocol 82
-ip rule add fwmark 0x1000000/0xff800000 table 7202 protocol 82`)
+ip rule add fwmark 0x1000000/0xff800000 table 7202 protocol 82
+ip route add blackhole default table 7200
+ip rule add from 10.1.0.1 iif cali1 fwmark 0/0xff800000 table 7200 protocol 82`)
 	snap := &model.Snapshot{
 		Nodes:  []model.Node{{Name: "n1", IPv4: prefix("10.0.0.1/24")}, {Name: "n2", IPv4: prefix("10.0.0.2/24")}},
 		Pools:  []model.Pool{{CIDR: prefix("10.1.0.0/16"), NATOutgoing: true}},

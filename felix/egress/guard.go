@@ -1,0 +1,101 @@
+package egress
+
+import (
+	"bytes"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// guard is a routing rule that drops a steered pod's packets to the outside while the nftables table is missing, as
+// after `nft flush ruleset`. The table gives each packet from or to the pod a slot. The rule sends a packet without one
+// to the routing table of slot 0, whose default route is a blackhole.
+type guard struct {
+	link     string
+	addr     netip.Addr
+	priority int
+}
+
+func (g guard) key() key {
+	return key{kind: kindGuard, name: g.link, prefix: hostPrefix(g.addr), number: g.priority}
+}
+
+func (g guard) message(f family) *netlink.Rule {
+	out := rule{priority: g.priority}.message(f)
+	out.IifName, out.Src = g.link, &net.IPNet{IP: g.addr.AsSlice(), Mask: net.CIDRMask(g.addr.BitLen(), g.addr.BitLen())}
+	return out
+}
+
+func parseGuard(r *netlink.Rule) (g guard, ok bool) {
+	if r.Table != tableBase || r.Src == nil {
+		return g, false
+	}
+	addr, ok := netip.AddrFromSlice(r.Src.IP)
+	return guard{r.IifName, addr.Unmap(), r.Priority}, ok
+}
+
+// guardRoutes returns the routing table of the guards. Destinations in the cluster stay reachable, and so does the
+// gateway address of pods, for proxy ARP.
+func (p *planner) guardRoutes() []object {
+	out := []object{route{to: p.family.everything(), blackhole: true}}
+	for _, to := range p.internal {
+		if to.Bits() > 0 {
+			out = append(out, route{to: to})
+		}
+	}
+	return out
+}
+
+// guardObjects returns the guard of a pod's address, and the element that marks its packets.
+func (p *planner) guardObjects(x *pod, addr netip.Addr) []object {
+	if x.HostInterface == "" {
+		return nil
+	}
+	return []object{element{set: setGuarded, member: addr.String()}, guard{x.HostInterface, addr, p.config.RulePriority}}
+}
+
+// needsRule reports whether the notification of a deleted routing rule concerns anything but the guard of a pod that is
+// no longer steered.
+func (e *Egress) needsRule(notification []byte) bool {
+	if !bytes.Contains(notification, []byte(model.WorkloadPrefix)) {
+		return true
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, p := range e.in.pods {
+		if (!p.known || len(p.rules) > 0) && p.HostInterface != "" && bytes.Contains(notification, []byte(p.HostInterface+"\x00")) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkReversePathByMark sets src_valid_mark if a link has rp_filter. The reverse path check of a packet to a pod looks
+// up a packet from that pod, and would match the pod's guard without the mark.
+func checkReversePathByMark(procSys string) error {
+	const sysctl = "ipv4/conf/all/src_valid_mark"
+	if readSysctl(procSys, sysctl) == "1" {
+		return nil
+	}
+	links, err := os.ReadDir(filepath.Join(procSys, "net/ipv4/conf"))
+	if err != nil {
+		return describe(err, nil, "list the sysctls of links")
+	}
+	if !slices.ContainsFunc(links, func(l os.DirEntry) bool {
+		if strings.HasPrefix(l.Name(), model.WorkloadPrefix) {
+			return false
+		}
+		mode := readSysctl(procSys, "ipv4/conf/"+l.Name()+"/rp_filter")
+		return mode == "1" || mode == "2"
+	}) {
+		return nil
+	}
+	return writeSysctl(procSys, sysctl, "1")
+}
