@@ -129,6 +129,7 @@ func TestJournal(t *testing.T) {
 	n := newNode(t)
 	a := n.start()
 	a.tell()
+	sandbox.Until(t, "the overlay has received the sync", a.Overlay.synced.Load)
 	step := func(snap *model.Snapshot, want ...string) {
 		t.Helper()
 		n.mu.Lock()

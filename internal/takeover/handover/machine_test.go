@@ -442,10 +442,11 @@ func TestChangesThatAreIgnored(t *testing.T) {
 
 func TestRevertIsAbandoned(t *testing.T) {
 	w := newWorld(t)
-	w.release = 20 * time.Millisecond
 	w.start()
 	w.take()
 	w.set(func() { w.label = takeover.Revert })
+	w.await(takeover.Released, false)
+	w.set(func() { w.release = time.Millisecond; w.crash() }) // the next machine has the short timeout
 	w.until("the node taken again", func() bool {
 		return w.reported.Phase == takeover.Taken && len(w.reported.Problems) == 1 && w.agents == 1 && slices.Contains(w.finished, restoreCNI)
 	})
