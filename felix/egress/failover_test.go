@@ -66,7 +66,7 @@ func TestFailover(t *testing.T) {
 		c.exchange(t, 1)
 	}
 	udp.reply([]byte("push"), source)
-	wantNothing(t, udp.server) // the holder has discarded the packet that made it track the flow
+	wantNothing(t, udp.server, "before") // the holder has discarded the packet that made it track the flow
 	for _, c := range resets {
 		_ = c.server.(*net.TCPConn).SetLinger(0)
 		_, _ = c.server.Close(), c.client.SetDeadline(deadline())

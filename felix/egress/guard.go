@@ -61,6 +61,11 @@ func (p *planner) guardObjects(x *pod, addr netip.Addr) []object {
 	return []object{element{set: setGuarded, member: addr.String()}, guard{x.HostInterface, addr, p.config.RulePriority}}
 }
 
+// sameGuards reports whether the guards and throw routes of all pods are the same in both views.
+func sameGuards(a, b *view) bool {
+	return a.config.RulePriority == b.config.RulePriority && slices.Equal(a.pools, b.pools)
+}
+
 // needsRule reports whether the notification of a deleted routing rule concerns anything but the guard of a pod that is
 // no longer steered.
 func (e *Egress) needsRule(notification []byte) bool {
@@ -79,8 +84,9 @@ func (e *Egress) needsRule(notification []byte) bool {
 
 // checkReversePathByMark sets src_valid_mark if a link has rp_filter. The reverse path check of a packet to a pod looks
 // up a packet from that pod, and would match the pod's guard without the mark.
-func checkReversePathByMark(procSys string) error {
+func checkReversePathByMark(cfg *Config) error {
 	const sysctl = "ipv4/conf/all/src_valid_mark"
+	procSys := cfg.ProcSys
 	if readSysctl(procSys, sysctl) == "1" {
 		return nil
 	}
@@ -97,5 +103,6 @@ func checkReversePathByMark(procSys string) error {
 	}) {
 		return nil
 	}
+	cfg.Log.Info("setting net.ipv4.conf.all.src_valid_mark=1, because a link has rp_filter; reverse path checks now use the packet mark")
 	return writeSysctl(procSys, sysctl, "1")
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -26,7 +27,7 @@ func TestFlushedRuleset(t *testing.T) {
 		if from := udp.request([]byte("not steered")); from.Addr() != plain.Addresses[f] {
 			t.Errorf("a pod without a gateway has the source %s", from)
 		}
-		wantNothing(t, udp.server)
+		wantNothing(t, udp.server, "not steered")
 	}
 	l.c.start()
 	l.c.sync(l.snap, true)
@@ -36,7 +37,10 @@ func TestFlushedRuleset(t *testing.T) {
 // TestSourceValidMark checks that only a node with a steered pod and with rp_filter gets the sysctl.
 func TestSourceValidMark(t *testing.T) {
 	l := newLab(t)
+	l.b.stop()
 	sandbox.In(t, l.b.ns, "sh", "-ec", "for f in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 >$f; done")
+	l.b.start()
+	l.b.sync(l.snap, true)
 	l.a.addPod(nil)
 	l.b.addPod(via(first))
 	l.c.addPod(via(first))
@@ -49,6 +53,48 @@ func TestSourceValidMark(t *testing.T) {
 	sysctls(t, l.b.ns, "ipv4/conf/eth0/rp_filter=2")
 	l.b.loop.PokeResync()
 	wait.Until(t, "the resync sets src_valid_mark", func() bool { return value(l.b) == "1" })
+}
+
+// TestPodsOutsidePools checks the reverse paths of pods with addresses outside the pools, with and without src_valid_mark.
+func TestPodsOutsidePools(t *testing.T) {
+	l := newLab(t)
+	l.b.stop()
+	sandbox.In(t, l.b.ns, "sh", "-ec", "for f in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 >$f; done")
+	l.b.start()
+	l.b.sync(l.snap, true)
+	pods := [][2]*testPod{{l.b.addPod(via(first)), l.b.addPod(nil)}, {l.c.addPod(via(first)), l.c.addPod(nil)}}
+	snap := *l.snap
+	snap.Pools = []model.Pool{snap.Pools[1], snap.Pools[3]} // those of the egress addresses
+	for _, p := range pods {
+		steered, plain := p[0], p[1]
+		steered.node.sync(&snap, false)
+		steered.wantSource(serverAddr, first)
+		connect(t, plain.ns, steered.ns, steered.Addresses[ipv4]).exchange(t, 1)
+	}
+}
+
+func TestGuardsFollowThePriority(t *testing.T) {
+	l := newLab(t)
+	l.c.addPod(via(first))
+	snap := *l.snap
+	snap.Felix.Egress.RulePriority = 50
+	if l.c.sync(&snap, false); strings.Contains(l.c.kernel(), "100:") || strings.Count(l.c.kernel(), "lookup 7200") != 2 {
+		t.Errorf("want all rules at priority 50:\n%s", sandbox.In(t, l.c.ns, "sh", "-c", "ip rule; ip -6 rule"))
+	}
+}
+
+// TestInheritedGuard starts an agent without the pods' selections after a flush. Connections to a guarded pod must work (I4).
+func TestInheritedGuard(t *testing.T) {
+	l := newLab(t)
+	p := l.c.addPod(via(first))
+	l.c.stop()
+	run(t, l.c.ns, "flush ruleset", "nft", "-f", "-")
+	l.c.start()
+	l.c.sync(l.snap, false)
+	for _, f := range families {
+		connect(t, l.server, p.ns, p.Addresses[f]).exchange(t, 1)
+		l.c.drops("unknown-pod", newFlow(t, p.ns, l.server, serverAddr[f]).send)
+	}
 }
 
 // TestRemovedGuardNeedsNoResync checks that the removal of a pod costs no full read of the kernel (I8).

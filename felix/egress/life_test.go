@@ -187,6 +187,7 @@ func TestDisable(t *testing.T) {
 func TestCostOfAPod(t *testing.T) {
 	snap := &model.Snapshot{EgressKnown: true, Egress: []model.EgressAddress{{Addr: first[ipv4], Holders: []string{"a"}}}}
 	snap.Nodes = []model.Node{{Name: "a", IPv4: netip.MustParsePrefix("10.0.1.2/24")}, {Name: "c", IPv4: netip.MustParsePrefix("10.0.3.2/24")}}
+	snap.Pools = []model.Pool{{CIDR: netip.MustParsePrefix("10.1.0.0/16")}}
 	in, s := newInput("a", true), newStack(ipv4, "a", nil)
 	in.setSnapshot(snap)
 	s.ledger.observe(nil)
@@ -227,7 +228,7 @@ func TestCostOfAPod(t *testing.T) {
 		{func() { addClient(5000) }, map[kind]int{kindElement: 1, kindRoute: 1}},
 	} {
 		c.change()
-		if touched, written := pass(); touched > 13 || !maps.Equal(written, c.want) {
+		if touched, written := pass(); touched > 14 || !maps.Equal(written, c.want) {
 			t.Errorf("compared %d objects and wrote %v, want %v", touched, written, c.want)
 		}
 	}

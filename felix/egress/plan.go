@@ -74,12 +74,13 @@ func (p *planner) pod(x *pod) (out []object) {
 		out = []object{element{set: setOpen, member: strconv.Quote(x.HostInterface)}}
 	}
 	i := slices.IndexFunc(x.Addresses, func(a netip.Addr) bool { return familyOf(a) == p.family })
-	verdict := "accept"
-	switch rules := rulesOf(x.rules, p.family); {
-	case i < 0:
+	if i < 0 {
 		return out
+	}
+	addr, rules, verdict := x.Addresses[i], rulesOf(x.rules, p.family), "accept"
+	switch {
 	case !x.known && x.restored: // the previous agent's element stays; without one the pod is unknown, too
-		return nil
+		return slices.Concat(p.guardObjects(x, addr), p.throws(addr, nil))
 	case !x.known:
 		verdict = "goto unknown-pod"
 	case len(rules) > 0:
@@ -87,9 +88,22 @@ func (p *planner) pod(x *pod) (out []object) {
 		verdict = "jump " + out[0].(chain).name // a flushed chain returns, and the pod is then unknown
 	}
 	if verdict != "accept" {
-		out = append(out, p.guardObjects(x, x.Addresses[i])...)
+		out = append(out, p.guardObjects(x, addr)...)
 	}
-	return append(out, element{mapPods, x.Addresses[i].String(), verdict})
+	return append(append(out, p.throws(addr, rules)...), element{mapPods, addr.String(), verdict})
+}
+
+// throws returns the throw routes for a local pod's address outside the pools, which reverse path checks look up in the
+// table of the guards and in those of the pod's slots.
+func (p *planner) throws(addr netip.Addr, rules []model.EgressRule) []object {
+	if contains(p.pools, addr) {
+		return nil
+	}
+	out := []object{route{to: hostPrefix(addr)}}
+	for _, r := range rules {
+		out = append(out, route{slot: p.slots.of[r.Via], to: hostPrefix(addr)})
+	}
+	return out
 }
 
 // selectionChains returns the chain of a pod's rules, followed by the chains to which it leads.

@@ -262,6 +262,7 @@ func (n *node) newPod() *testPod {
 	}}
 	ip(l.t, n.ns, "link add %s up type veth peer name eth0 netns %s; address add 169.254.1.1 dev %[1]s scope link; address add fe80::1/64 dev %[1]s; route add %[3]s dev %[1]s; route add %[4]s dev %[1]s",
 		p.HostInterface, p.ns, addr[ipv4], addr[ipv6])
+	sysctls(l.t, n.ns, "ipv4/conf/"+p.HostInterface+"/rp_filter=1")
 	ip(l.t, p.ns, "link set eth0 up; address add %s dev eth0; address add %s dev eth0; route add default via 169.254.1.1 dev eth0 onlink; route add ::/0 via fe80::1 dev eth0",
 		addr[ipv4], addr[ipv6])
 	l.pods = append(l.pods, p)

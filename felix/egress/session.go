@@ -102,7 +102,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 	r, errs := report{views: s.views, addresses: map[netip.Addr]addressReport{}}, []error{linksErr}
 	var complete [2]bool
 	for _, st := range s.stacks {
-		w := st.write(ctx, s.links, s.cfg.ProcSys)
+		w := st.write(ctx, s.links, &s.cfg)
 		if len(st.holds) > 0 && w.tableErr == nil && (reread || len(s.holds) == 0) {
 			errs = append(errs, relaxConntrack(s.cfg.ProcSys))
 		}

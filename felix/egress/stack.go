@@ -77,7 +77,7 @@ func (s *stack) read(l links) error {
 func (s *stack) plan(in *input, v *view, now basis, reread bool) {
 	everything := s.view == nil || reread && s.slots.exhausted
 	allClients := everything || v != s.view && !sameTunnels(s.view, v)
-	allPods := everything || now.podsKnown != s.planned.podsKnown || reread && !now.podsKnown
+	allPods := everything || v != s.view && !sameGuards(s.view, v) || now.podsKnown != s.planned.podsKnown || reread && !now.podsKnown
 	s.unswept = s.unswept || now.podsKnown && !s.planned.podsKnown
 	changed := everything || reread || v != s.view || now != s.planned
 	s.view, s.planned, s.slots.exhausted = v, now, s.slots.exhausted && !everything
@@ -190,7 +190,7 @@ type written struct {
 
 // write brings the kernel to the plan. Routes are added before the rules that use them, and removed after those.
 // Guards have the opposite order, because they drop the packets that the rules have not marked.
-func (s *stack) write(ctx context.Context, l links, procSys string) (w written) {
+func (s *stack) write(ctx context.Context, l links, cfg *Config) (w written) {
 	var before, rules, guards, removed []change
 	for _, c := range s.ledger.changes() {
 		switch k := c.key().kind; {
@@ -212,16 +212,16 @@ func (s *stack) write(ctx context.Context, l links, procSys string) (w written) 
 			w.reselected = w.reselected || reselects(c)
 		}
 		slices.Reverse(removed)
-		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, l, procSys), writeRouting(s.family, l, removed, s.ledger.record))
+		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, l, cfg), writeRouting(s.family, l, removed, s.ledger.record))
 	}
 	s.current = w.tableErr == nil && w.routingErr == nil
 	return w
 }
 
 // addGuards adds guards. Once after each read of the kernel, it checks the sysctl that guards need.
-func (s *stack) addGuards(guards []change, l links, procSys string) error {
+func (s *stack) addGuards(guards []change, l links, cfg *Config) error {
 	if s.family == ipv4 && !s.sysctlChecked && (s.hadGuards || len(guards) > 0) {
-		if err := checkReversePathByMark(procSys); err != nil {
+		if err := checkReversePathByMark(cfg); err != nil {
 			return err
 		}
 		s.sysctlChecked = true

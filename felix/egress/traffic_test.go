@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -132,12 +133,20 @@ func (f flow) reply(data []byte, to netip.AddrPort) {
 	deliver(f.t, f.client, data, func() { _, _ = f.server.WriteToUDPAddrPort(data, to) })
 }
 
-// wantNothing checks that a socket has no datagram and no error. The caller has seen the packet being dropped.
-func wantNothing(t *testing.T, c *net.UDPConn) {
+// wantNothing checks that a socket has no datagram and no error. The caller has seen the packet being dropped. It
+// skips the datagrams in repeated, which deliver may have sent twice.
+func wantNothing(t *testing.T, c *net.UDPConn, repeated ...string) {
 	t.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
-	if n, from, err := c.ReadFrom(make([]byte, 64)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("received %d bytes from %v, %v", n, from, err)
+	for buf := make([]byte, 64); ; {
+		_ = c.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
+		n, from, err := c.ReadFrom(buf)
+		if err == nil && slices.Contains(repeated, string(buf[:n])) {
+			continue
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("received %d bytes from %v, %v", n, from, err)
+		}
+		return
 	}
 }
 
