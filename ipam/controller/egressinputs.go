@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -115,7 +114,7 @@ func (a *egressAssigner) runInputs(ctx context.Context) error {
 // egressCluster is the state of the egressInputs at the start of a pass.
 type egressCluster struct {
 	nodes     []model.Node
-	enabled   []model.Node          // the nodes on which egressIPSupport is enabled
+	enabled   bool                  // egressIPSupport, which agents read from the FelixConfiguration "default" only
 	notReady  map[string]bool       // by node
 	nodeAddrs map[netip.Addr]string // the node of each address
 	services  []netip.Prefix        // the Service ranges of the BGPConfiguration
@@ -135,16 +134,11 @@ func (in *egressInputs) read() *egressCluster {
 	snap := watch.Build(input, watch.Options{})
 	c.nodes, c.services = snap.Nodes, snap.BGP.Services.All()
 
-	support := func(name string) model.EgressSupport {
-		if config := controller.Cached[v3.FelixConfiguration](in.felix, name); config != nil {
-			return model.EgressSupport(config.Spec.EgressIPSupport)
-		}
-		return ""
+	if config := controller.Cached[v3.FelixConfiguration](in.felix, "default"); config != nil {
+		support := model.EgressSupport(config.Spec.EgressIPSupport)
+		c.enabled = support == model.EgressPerNamespace || support == model.EgressPerNamespaceOrPod
 	}
 	for _, n := range c.nodes {
-		if s := cmp.Or(support("node."+n.Name), support("default")); s == model.EgressPerNamespace || s == model.EgressPerNamespaceOrPod {
-			c.enabled = append(c.enabled, n)
-		}
 		for _, addr := range n.Addresses() {
 			c.nodeAddrs[addr] = n.Name
 		}

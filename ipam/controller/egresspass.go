@@ -151,9 +151,7 @@ func (p *egressPass) reconcile(ctx context.Context, g *api.EgressGateway, held [
 // A holder that is not Ready is not replaced. If only its connection to the API server has failed, it still advertises
 // the address, and a replacement would compete with it at the same rank.
 func (p *egressPass) place(g *api.EgressGateway, addresses []netip.Addr, found *problems) []api.Address {
-	nodes := p.cluster.enabled
-	if len(nodes) == 0 && len(p.cluster.nodes) > 0 {
-		nodes = p.cluster.nodes // the holders stay while the feature is switched off
+	if !p.cluster.enabled { // the holders stay while the feature is switched off
 		found.add(reasonSupportDisabled, "egressIPSupport is Disabled; set it to %s or %s in the FelixConfiguration default", model.EgressPerNamespace, model.EgressPerNamespaceOrPod)
 	}
 	previous := map[string][]string{}
@@ -164,11 +162,11 @@ func (p *egressPass) place(g *api.EgressGateway, addresses []netip.Addr, found *
 	for _, addr := range addresses {
 		before := previous[addr.String()]
 		p.count(before, -1)
-		holders := egress.HoldersByCost(g, addr, nodes, before, p.cost)
+		holders := egress.HoldersByCost(g, addr, p.cluster.nodes, before, p.cost)
 		p.count(holders, 1)
 		out = append(out, api.Address{Address: addr.String(), Nodes: holders})
 
-		eligible := fmt.Sprintf("match spec.template.spec, have an %s address and have egressIPSupport enabled", family(addr))
+		eligible := fmt.Sprintf("match spec.template.spec and have an %s address", family(addr))
 		switch want := egress.NodesPerAddress(g); {
 		case len(holders) == 0:
 			found.add(reasonNoNodes, "no nodes %s, so the traffic of clients is dropped; label a node or change the selection", eligible)

@@ -312,7 +312,9 @@ func TestEgressHolders(t *testing.T) {
 	c.stays(300*time.Millisecond, holders(second, neighbour[first]))
 	c.must(c.Core.CoreV1().Nodes().Delete(c.ctx, second, metav1.DeleteOptions{}))
 	c.until(holders(neighbour[first], neighbour[second]))
-	c.applyV3("FelixConfiguration", "node."+neighbour[second], "egressIPSupport: Disabled")
+	c.applyV3("FelixConfiguration", "node."+neighbour[second], "egressIPSupport: Disabled") // the agents ignore it
+	c.stays(300*time.Millisecond, holders(neighbour[first], neighbour[second]))
+	label(neighbour[second], "no")
 	c.until(holders(neighbour[first], first))
 
 	label(neighbour[first], "no")
