@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -19,6 +20,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // defaultObject is the name of the cluster-wide object of each configuration kind.
@@ -71,9 +73,10 @@ func typeMeta(kind string) metav1.TypeMeta {
 // configurer creates missing default configurations once per leadership term and never modifies an existing spec. It
 // also writes the effective settings to the status of the KubeControllersConfiguration.
 type configurer struct {
-	log  *slog.Logger
-	kcc  cache.Store
-	mode func() v3.AssignIPs
+	log   *slog.Logger
+	kcc   cache.Store
+	nodes cache.Store
+	mode  func() v3.AssignIPs
 
 	felixClient kubeapi.Resource[*v3.FelixConfiguration, *v3.FelixConfigurationList]
 	bgpClient   kubeapi.Resource[*v3.BGPConfiguration, *v3.BGPConfigurationList]
@@ -88,6 +91,7 @@ var Loop controller.LoopFunc = func(t *controller.Term) error {
 	c, kcc := t.Clients.V3, t.KubeControllers()
 	f := &configurer{
 		log: t.Log, kcc: kcc.GetStore(), mode: func() v3.AssignIPs { return controller.AssignIPs(kcc) },
+		nodes:       t.Nodes(watch.AnnotationWireGuardKey, watch.AnnotationWireGuardKeyV6).GetStore(),
 		felixClient: kubeapi.NewResource[v3.FelixConfiguration, v3.FelixConfigurationList](c, "felixconfigurations", ""),
 		bgpClient:   kubeapi.NewResource[v3.BGPConfiguration, v3.BGPConfigurationList](c, "bgpconfigurations", ""),
 		ipamClient:  kubeapi.NewResource[v3.IPAMConfiguration, v3.IPAMConfigurationList](c, "ipamconfigurations", ""),
@@ -104,7 +108,7 @@ func (f *configurer) apply(ctx context.Context, _ bool) error {
 	defer cancel()
 	if !f.created {
 		err := errors.Join(
-			create(ctx, f.log, f.felixClient, defaultFelix()),
+			f.createFelix(ctx),
 			create(ctx, f.log, f.bgpClient, defaultBGP()),
 			create(ctx, f.log, f.ipamClient, defaultIPAM()),
 			create(ctx, f.log, f.kccClient, defaultKubeControllers()))
@@ -128,6 +132,17 @@ func (f *configurer) apply(ctx context.Context, _ bool) error {
 		return fmt.Errorf("write the status of KubeControllersConfiguration %s: %w", o.Name, err)
 	}
 	return nil
+}
+
+// createFelix creates nothing while a node has a WireGuard key. The agents keep WireGuard required while the object is
+// missing, and a new object would switch it off.
+func (f *configurer) createFelix(ctx context.Context) error {
+	for _, obj := range f.nodes.List() {
+		if a := obj.(*corev1.Node).Annotations; a[watch.AnnotationWireGuardKey] != "" || a[watch.AnnotationWireGuardKeyV6] != "" {
+			return nil
+		}
+	}
+	return create(ctx, f.log, f.felixClient, defaultFelix())
 }
 
 // running returns the effective configuration: the supported fields of s, with defaults for those that are unset.

@@ -61,6 +61,22 @@ func TestDefaultConfigurations(t *testing.T) {
 	}
 }
 
+// TestDeletedFelixConfiguration checks that the controller does not end WireGuard's required mode with a new default object.
+func TestDeletedFelixConfiguration(t *testing.T) {
+	c := newCluster(t)
+	felix := kubeapi.NewResource[v3.FelixConfiguration, v3.FelixConfigurationList](c.V3, "felixconfigurations", "")
+	c.node("n1", "10.0.0.1")
+	c.patchNode("n1", `{"metadata":{"annotations":{"projectcalico.org/WireguardPublicKey":"AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE="}}}`)
+	c.replica()
+	c.until(func() error { // this object is created last
+		_, err := c.kcc.Get(c.ctx, "default", metav1.GetOptions{})
+		return err
+	})
+	if _, err := felix.Get(c.ctx, "default", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+		t.Errorf("FelixConfiguration default: %v, want NotFound", err)
+	}
+}
+
 // TestTierInUse checks that a deleted tier remains until its last policy is deleted or moved to another tier.
 func TestTierInUse(t *testing.T) {
 	c := newCluster(t)
