@@ -41,6 +41,10 @@ func (e *Encryption) Complete(snap *model.Snapshot) *model.Snapshot {
 		return with(*last, "is missing or invalid, so WireGuard stays required; to end that, apply the object without the annotation")
 	case snap.FelixUnknown && (last.Required || !w.Required):
 		return with(*last, "")
+	case snap.FelixUnknown && !snap.FelixDefault: // an invalid object requires WireGuard, and its ports and names are unknown
+		required := *last
+		required.Required, required.Devices[0].Enabled, required.Devices[1].Enabled = true, true, true
+		return with(required, "")
 	}
 	return snap
 }

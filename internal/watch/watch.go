@@ -162,6 +162,8 @@ func Check(obj metav1.Object, opt Options) *Object {
 	c.metadata(obj)
 	if !c.invalid {
 		c.o.value = value
+	} else if f, ok := value.(felixConfiguration); ok && f.wireGuardRequired && obj.GetName() == defaultConfiguration {
+		c.ignored(annotation(AnnotationWireGuardRequired), requiredAlthoughInvalid)
 	}
 	for i := range c.o.Problems {
 		c.o.Problems[i].Object = c.o.Key

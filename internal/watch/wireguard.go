@@ -92,6 +92,10 @@ func (c *checker) wireGuardRequired(f *v3.FelixConfiguration, ofNode bool) bool 
 	return false
 }
 
+// requiredAlthoughInvalid is the problem of an invalid FelixConfiguration "default" with AnnotationWireGuardRequired. Of
+// an invalid object, Build receives only the problems.
+const requiredAlthoughInvalid = "requires WireGuard also on the nodes that have no valid version of this object; correct its other fields"
+
 var deviceName = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]{0,14}$`)
 
 func parseWireGuardName(c *checker, path, name string) (string, bool) {
@@ -117,6 +121,9 @@ func parseKeepAlive(c *checker, path string, d *metav1.Duration) (time.Duration,
 func (b *builder) wireGuard(w *model.WireGuard, configs map[string]felixConfiguration, given map[string]Sourced) {
 	_, b.s.FelixDefault = configs[""]
 	w.Required, b.s.FelixUnknown = configs[""].wireGuardRequired, b.felixUnknown(configs)
+	if !b.s.FelixDefault {
+		w.Required = slices.ContainsFunc(b.s.Problems, func(p model.Problem) bool { return p.Message == requiredAlthoughInvalid })
+	}
 	for family, field := range []string{"wireguardEnabled", "wireguardEnabledV6"} {
 		if o, set := given[field]; set && w.Required && !w.Devices[family].Enabled {
 			b.problem(o, true, ".spec."+field, "is false, but the annotation %s keeps WireGuard enabled; remove one of them", AnnotationWireGuardRequired)

@@ -26,6 +26,7 @@ func TestWireGuardConfiguration(t *testing.T) {
 		{[]string{"{name: node.a, " + required + "}"}, "false false false false false", "applies to the whole cluster"},
 		{[]string{"{name: default, annotations: {" + AnnotationWireGuardRequired + ": Required}}"}, "false false false true false", `must be "true" or "false"`},
 		{[]string{"{name: default}, spec: {wireguardEnabled: true, wireguardMTU: 9}"}, "false false false true false", "must be 576 to 65535"},
+		{[]string{"{name: default, " + required + "}, spec: {wireguardMTU: 9}"}, "true true true true false", "requires WireGuard also"},
 		{[]string{"{name: node.b}, spec: {wireguardKeepAlive: 10ms}"}, "false false false false false", "must be 1s to 65535s"},
 		{[]string{"{name: node.a}, spec: {wireguardInterfaceName: cali0}"}, "false false false true false", "is reserved"},
 		{[]string{`{name: default}, spec: {wireguardInterfaceName: 'a"b'}`}, "false false false true false", "must be an interface name"},
