@@ -1,10 +1,12 @@
 package wireguard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,8 +113,8 @@ func (t *tunnel) ensureLink(name string) (netlink.Link, error) {
 	case !t.plan.enabled && (found == nil || found.Attrs().Alias != alias(t.family)):
 		return nil, errNoDevice
 	case found == nil:
-	case found.Type() != "wireguard" && found.Type() != "tuntap" || found.Attrs().Alias != "" && found.Attrs().Alias != alias(t.family):
-		return nil, fmt.Errorf("another link already has the name %s; remove it, or change wireguardInterfaceName%s", name, t.suffix())
+	case t.isForeign(found):
+		return nil, t.nameTaken(name)
 	default:
 		return found, nil
 	}
@@ -124,6 +126,36 @@ func (t *tunnel) ensureLink(name string) (netlink.Link, error) {
 		return nil, fmt.Errorf("create %s: %w", name, err)
 	}
 	return netlink.LinkByName(name)
+}
+
+// refuseTakenName keeps the previous name of the device, or the default, if a foreign link has the configured one.
+func (t *tunnel) refuseTakenName(previous string) error {
+	name, fallback := t.config.Name, cmp.Or(previous, model.WireGuardTunnel(t.family).Device())
+	if !t.inUse() || name == fallback {
+		return nil
+	}
+	if l, err := netlink.LinkByName(name); err != nil || !t.isForeign(l) {
+		return nil //nolint:nilerr // the link does not exist, or ensureLink reports the error
+	}
+	t.config.Name = fallback
+	return fmt.Errorf("%w; the device keeps the name %s", t.nameTaken(name), fallback)
+}
+
+// isForeign reports whether a link belongs to other software (I5). A device without an alias is adopted if it is unused,
+// or has the default name, which is also Calico's.
+func (t *tunnel) isForeign(l netlink.Link) bool {
+	switch at := l.Attrs(); {
+	case l.Type() != "wireguard" && l.Type() != "tuntap":
+		return true
+	case at.Alias != "" || at.Name == model.WireGuardTunnel(t.family).Device():
+		return at.Alias != "" && at.Alias != alias(t.family)
+	}
+	addrs, err := nlmsg.RetryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
+	return err != nil || slices.ContainsFunc(addrs, func(a netlink.Addr) bool { return !a.IP.IsLinkLocalUnicast() })
+}
+
+func (t *tunnel) nameTaken(name string) error {
+	return fmt.Errorf("another link already has the name %s; remove it, or change wireguardInterfaceName%s", name, t.suffix())
 }
 
 // suffix ends the names of the family's FelixConfiguration fields.

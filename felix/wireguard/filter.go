@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -128,7 +129,7 @@ func (t *tunnel) writeFilter(ctx context.Context, addr netip.Addr) error {
 			count++
 		}
 	}
-	if exists, _ := table.Exists(); exists && t.snap.Saved { // the kernel may protect pools that the cache lacks
+	if t.snap.Saved && hasChains(table, chains) { // the kernel may protect pools that the cache lacks
 		return nil
 	}
 	if !hasRules(table, digest, count) {
@@ -138,6 +139,13 @@ func (t *tunnel) writeFilter(ctx context.Context, addr netip.Addr) error {
 	}
 	t.filter = digest
 	return nil
+}
+
+// hasChains reports whether the table has some rules in each of the chains that need any.
+func hasChains(table nft.Table, chains []chain) bool {
+	filled := map[string]bool{}
+	err := nft.With(func(c *nft.Conn) error { return c.Rules(table, "", func(r nft.Rule) { filled[r.Chain] = true }) })
+	return err == nil && len(filled) > 0 && !slices.ContainsFunc(chains, func(c chain) bool { return len(c.rules) > 0 && !filled[c.name] })
 }
 
 // hasRules reports whether the table is active and has exactly count rules, all with the comment digest.

@@ -20,7 +20,7 @@ func (now programmed) growth(last programmed) *plan {
 	p, old := now.plan, last.plan
 	if old == nil || now.device != last.device || now.keepAlive != last.keepAlive || !slices.Equal(now.local, last.local) ||
 		!p.enabled || !old.enabled || !p.complete || p.required != old.required || len(p.hosts)+len(old.hosts) > 0 ||
-		!slices.Equal(p.pods, old.pods) || !slices.Equal(p.onLink, old.onLink) {
+		!slices.Equal(p.pods, old.pods) || !slices.Equal(p.shared, old.shared) {
 		return nil
 	}
 	if p == old {

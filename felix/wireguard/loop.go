@@ -42,7 +42,7 @@ func (e *Encryption) apply(ctx context.Context, resync bool) error {
 	defer e.mu.Unlock()
 	e.applied, e.err, e.unguarded = requested, err, nil
 	for family, t := range e.tunnels {
-		if e.reports[family] = t.report(); t.plan != nil && t.plan.required && t.plan.enabled && !t.guarded {
+		if e.reports[family] = t.report(); t.plan != nil && t.plan.required && t.plan.enabled && !t.routed {
 			e.unguarded = fmt.Errorf("WireGuard is required, and its rules cannot be programmed: %w", err)
 		}
 	}
@@ -51,8 +51,11 @@ func (e *Encryption) apply(ctx context.Context, resync bool) error {
 }
 
 func (e *Encryption) applyInput(ctx context.Context, in input, resync bool) error {
+	var taken error
 	for _, t := range e.tunnels {
+		previous := t.config.Name
 		t.prepare(in)
+		taken = errors.Join(taken, t.refuseTakenName(previous))
 	}
 	// The file comes first, so that the next agent knows about everything in the kernel.
 	errs := []error{e.reportUse(in, resync)}
@@ -69,7 +72,7 @@ func (e *Encryption) applyInput(ctx context.Context, in input, resync bool) erro
 	if errs[0] == nil {
 		errs[0] = e.reportUse(in, false)
 	}
-	return errors.Join(append(errs, e.publish(resync))...)
+	return errors.Join(append(errs, taken, e.publish(resync))...)
 }
 
 // reportUse updates everything that depends on which families are in use.

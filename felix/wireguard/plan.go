@@ -18,7 +18,7 @@ type plan struct {
 	addr              netip.Addr // this node's address
 
 	pods     []netip.Prefix // the pools of pods, and the blocks outside them
-	onLink   []netip.Prefix // those of pods that overlap a subnet of nodes, and may contain other hosts
+	shared   []netip.Prefix // those of pods that may contain other hosts: they overlap a subnet of nodes, or are disabled and empty
 	hosts    []netip.Addr   // addresses of nodes within pods
 	peers    map[string]peer
 	keyless  []string // other nodes that have an address of the family and no usable key
@@ -63,13 +63,13 @@ func (p *plan) addBlocks(snap *model.Snapshot, v6 bool) {
 	p.claims = make([]claim, 0, len(snap.Blocks))
 	for i := range snap.Blocks {
 		b := &snap.Blocks[i]
-		if b.CIDR.Addr().Is6() == v6 && b.Node != "" && !p.inPods(b.CIDR.Addr()) { // its pool was deleted
+		if b.CIDR.Addr().Is6() == v6 && (b.Node != "" || len(b.Lent) > 0) && !p.inPods(b.CIDR.Addr()) { // its pool was deleted
 			p.pods = append(p.pods, b.CIDR)
 		}
 	}
 	slices.SortFunc(p.pods, dataplane.ComparePrefix)
 	subnets := slices.DeleteFunc(snap.Subnets(), func(s netip.Prefix) bool { return !slices.ContainsFunc(p.pods, s.Overlaps) })
-	p.onLink = slices.DeleteFunc(slices.Clone(p.pods), func(q netip.Prefix) bool { return !slices.ContainsFunc(subnets, q.Overlaps) })
+	p.shared = slices.DeleteFunc(slices.Clone(p.pods), func(q netip.Prefix) bool { return !slices.ContainsFunc(subnets, q.Overlaps) && !unused(snap, q) })
 	for i := range snap.Blocks {
 		b := &snap.Blocks[i]
 		switch {
@@ -84,6 +84,12 @@ func (p *plan) addBlocks(snap *model.Snapshot, v6 bool) {
 			p.claims = append(p.claims, claim{hostPrefix(l.Addr), l.Node})
 		}
 	}
+}
+
+// unused reports whether a prefix is a disabled pool without blocks. Such a pool exempts other hosts from natOutgoing.
+func unused(snap *model.Snapshot, cidr netip.Prefix) bool {
+	return slices.ContainsFunc(snap.Pools, func(p model.Pool) bool { return p.CIDR == cidr && p.Disabled }) &&
+		!slices.ContainsFunc(snap.Blocks, func(b model.Block) bool { return cidr.Overlaps(b.CIDR) })
 }
 
 // addPeers decides which nodes are peers. If several nodes publish one key, the node that is configured with it keeps
@@ -137,7 +143,7 @@ func (p *plan) routes(sending map[string]bool, local []netip.Addr) map[routeKey]
 		return out
 	}
 	for _, pool := range p.pods {
-		if p.required && !slices.Contains(p.onLink, pool) {
+		if p.required && !slices.Contains(p.shared, pool) {
 			// The device drops packets for which it has no peer. The second route applies if the device is missing.
 			out[routeKey{pool, metricNormal}], out[routeKey{pool, metricFallback}] = toDevice, unreachable
 		}

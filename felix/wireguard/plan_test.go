@@ -71,6 +71,12 @@ func TestRoutes(t *testing.T) {
 			want: "10.0.1.200/32 throw, 10.0.2.0/26 device"},
 		"the pool was deleted": {required: true, change: func(s *model.Snapshot) { s.Pools, s.Blocks = nil, s.Blocks[:2] },
 			want: "10.0.0.0/26 throw, 10.0.0.0/26 unreachable, 10.0.1.0/26 device, 10.0.1.0/26 unreachable"},
+		"a borrowed address of a deleted pool": {required: true, change: func(s *model.Snapshot) {
+			s.Pools, s.Blocks = nil, []model.Block{{CIDR: prefix("10.0.9.0/26"), Lent: []model.Loan{{Addr: addr("10.0.9.1"), Node: nodeName(1)}}}}
+		}, want: "10.0.9.0/26 device, 10.0.9.0/26 unreachable, 10.0.9.1/32 device"},
+		"disabled pools": {required: true, change: func(s *model.Snapshot) {
+			s.Pools, s.Blocks = []model.Pool{{CIDR: prefix("10.0.0.0/8"), Disabled: true}, {CIDR: prefix("192.0.2.0/24"), Disabled: true}}, s.Blocks[:1]
+		}, want: "10.0.0.0/26 throw, 10.0.0.0/8 device, 10.0.0.0/8 unreachable"},
 		"a pool of load balancers": {required: true, change: func(s *model.Snapshot) {
 			s.Pools[0].AllowedUses, s.Blocks = []model.Use{model.UseLoadBalancer}, []model.Block{{CIDR: prefix("10.0.0.0/26")}}
 		}},

@@ -32,6 +32,7 @@ type tunnel struct {
 
 	snap   *model.Snapshot // the source of plan
 	plan   *plan
+	blind  bool                  // plan was made before the device's peers were read
 	config model.WireGuardDevice // while the family is in use, its last configuration
 	clean  bool                  // the kernel has nothing of this family
 
@@ -40,8 +41,7 @@ type tunnel struct {
 	priority int
 	routes   map[routeKey]routeType
 	device   *device
-	guarded  bool // the nftables table and the routing rule are programmed
-	routed   bool // the routes are programmed, too
+	routed   bool // the nftables table, the routing rule and the routes are programmed
 	last     programmed
 
 	end      model.WireGuardEnd // to be published
@@ -73,6 +73,7 @@ func (t *tunnel) inUse() bool { return t.config.Port != 0 }
 func (t *tunnel) prepare(in input) {
 	if unused := t.clean && !in.snap.Felix.WireGuard.Devices[t.family].Enabled; t.snap != in.snap && !unused {
 		t.snap, t.plan = in.snap, newPlan(in.snap, t.cfg.Node, t.family, t.keyOf)
+		t.blind = t.device == nil
 	}
 	if !t.endKnown { // the previous agent's key stays published until the device was read
 		t.end, t.endKnown = in.snap.Node(t.cfg.Node).WireGuard[t.family], true
@@ -131,8 +132,12 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 		addr = t.end.Addr
 	}
 	rulesErr := errors.Join(t.writeFilter(ctx, addr), t.writeRule(w.RulePriority))
-	t.guarded = rulesErr == nil
+	t.routed = false
 	deviceErr := t.ensureDevice(in, resync)
+	if t.blind && t.device != nil { // the peers show the owner of a key that several nodes publish
+		p = newPlan(t.snap, t.cfg.Node, t.family, t.keyOf)
+		t.plan, t.blind = p, false
+	}
 	if t.routes == nil {
 		t.last = programmed{}
 	}
@@ -166,7 +171,7 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 		compared = p.part(confirmed, growth.claims)
 	}
 	routesErr := t.writeRoutes(compared.routes(t.sending, in.local), growth == nil && p.complete)
-	t.routed = t.guarded && routesErr == nil
+	t.routed = rulesErr == nil && routesErr == nil
 	if deviceErr == nil && routesErr == nil && t.device != nil && p.complete {
 		if growth == nil {
 			deviceErr = t.device.prunePeers(p, allowed)

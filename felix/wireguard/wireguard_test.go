@@ -269,6 +269,64 @@ func TestNoDevice(t *testing.T) {
 	sandbox.Run(t, "ip", "route", "get", "10.0.0.9") // local pods stay reachable
 }
 
+// TestTakenName configures the names of foreign links. They must stay as they are, and so must the tunnel (I5).
+func TestTakenName(t *testing.T) {
+	provideDevice(t)
+	sandbox.Run(t, "sh", "-ec", "ip link add uplink type veth peer name far; ip tuntap add vpn mode tun; ip address add 192.0.2.1/24 dev vpn")
+	defer sandbox.Run(t, "sh", "-ec", "ip link delete uplink; ip link delete vpn")
+	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a.apply(t, cluster(3, true))
+	state := func() string { return kernelState(t) + sandbox.Run(t, "ip", "-4", "-br", "address") + a.key() }
+	want := state()
+	for _, name := range []string{"uplink", "vpn"} {
+		s := cluster(3, true)
+		s.Felix.WireGuard.Devices[0].Name = name
+		a.apply(t, s)
+		if a.awaitError(t, "another link already has the name "+name); state() != want {
+			t.Errorf("with the name %s:\n%s\nwant:\n%s", name, state(), want)
+		}
+	}
+}
+
+// TestCopiedKeyAfterRestart checks that the next agent keeps the owner of a key that another node publishes, too.
+func TestCopiedKeyAfterRestart(t *testing.T) {
+	provideDevice(t)
+	dir := t.TempDir()
+	a, s := startAgent(t, Config{StateDir: dir}), cluster(3, true)
+	a.apply(t, cluster(3, true))
+	s.Nodes[1].WireGuard[0].Key = testKey(2).String()
+	a.apply(t, s)
+	want := kernelState(t)
+	a.stop()
+	if startAgent(t, Config{StateDir: dir}).apply(t, s); kernelState(t) != want || !strings.Contains(want, testKey(2).String()) {
+		t.Errorf("%s\nbefore the restart:\n%s", kernelState(t), want)
+	}
+}
+
+// TestFlushedTableWithCache checks that an agent without the datastore restores the rules of required mode.
+func TestFlushedTableWithCache(t *testing.T) {
+	provideDevice(t)
+	dir := t.TempDir()
+	a, s := startAgent(t, Config{StateDir: dir}), cluster(3, true)
+	a.apply(t, cluster(3, true))
+	want := kernelState(t)
+	a.stop()
+	sandbox.Run(t, "nft", "flush", "table", "ip", FilterTable)
+	s.Saved, s.FelixUnknown = true, true
+	if startAgent(t, Config{StateDir: dir}).apply(t, s); kernelState(t) != want {
+		t.Errorf("%s\nwant:\n%s", kernelState(t), want)
+	}
+}
+
+// TestRequiredByInvalidObject checks that the device keeps its port when an invalid FelixConfiguration requires WireGuard.
+func TestRequiredByInvalidObject(t *testing.T) {
+	e, s := &Encryption{saved: &model.WireGuard{Devices: [2]model.WireGuardDevice{{Enabled: true, Port: 51900}}}}, cluster(3, true)
+	s.FelixDefault, s.FelixUnknown = false, true
+	if w := e.Complete(s).Felix.WireGuard; !w.Required || w.Devices[0].Port != 51900 || !w.Devices[1].Enabled {
+		t.Errorf("%+v", w)
+	}
+}
+
 // TestGrowth applies random changes, most of them additions. A full resync must find nothing to correct.
 func TestGrowth(t *testing.T) {
 	provideDevice(t)
