@@ -131,6 +131,7 @@ func TestTierOfPolicy(t *testing.T) {
 		{"v3.31.7", "web", "sec", "default"},
 		{"v3.31.7", "default.web", "sec", "default"},
 		{"v3.31.7", "default.web", "", ""},
+		{"v3.31.7", "default.allow.dns", "", ""},
 		{"v3.31.7", "sec.web", "sec", "sec"},
 		{"v3.32.1", "web", "sec", "sec"},
 		{"v3.32.1", "sec.web", "", ""},

@@ -125,9 +125,10 @@ func Deleted(o *unstructured.Unstructured) bool {
 	return mark == true || mark == "true"
 }
 
-// policyName returns the name that Calico shows for a policy without a recorded name.
+// policyName returns the name that Calico shows for a policy without a recorded name. A name with a further dot keeps its
+// prefix, because the rest would name another tier.
 func policyName(o *unstructured.Unstructured) string {
-	if tier, _ := specOf(o)["tier"].(string); tier == "" || tier == v3.DefaultTier {
+	if tier, _ := specOf(o)["tier"].(string); (tier == "" || tier == v3.DefaultTier) && strings.Count(o.GetName(), ".") == 1 {
 		return strings.TrimPrefix(o.GetName(), v3.DefaultTier+".")
 	}
 	return o.GetName()
