@@ -92,7 +92,7 @@ the node affinity, or after a change of Calico's settings or BGP passwords.`,
 // takeoverChecker returns a function that runs the check and prints its report.
 func takeoverChecker(c *cluster, cmd *cobra.Command) func(context.Context, *rest.Config) (takeover.Calico, bool, error) {
 	return func(ctx context.Context, api *rest.Config) (takeover.Calico, bool, error) {
-		report, err := check.RunIn(ctx, api, c.Namespace)
+		report, err := check.Run(ctx, api, c.Namespace)
 		if err != nil {
 			return takeover.Calico{}, false, err
 		}

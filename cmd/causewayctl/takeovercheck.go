@@ -26,7 +26,7 @@ The exit status is 1 if something blocks the takeover.`,
 				return err
 			}
 			defer cancel()
-			report, err := check.RunIn(ctx, api, c.Namespace)
+			report, err := check.Run(ctx, api, c.Namespace)
 			if err != nil {
 				return err
 			}

@@ -90,11 +90,25 @@ func TestConvertRefuses(t *testing.T) {
 	const policy = "{apiVersion: crd.projectcalico.org/v1, kind: GlobalNetworkPolicy, metadata: {name: p}}\n---\n"
 	for manifests, want := range map[string]string{
 		"": "calicoctl get",
-		strings.Replace(cluster, "value: kubernetes", "value: etcdv3", 1):           "calicoctl get",
-		cluster + policy + strings.Replace(policy, "name: p", "name: default.p", 1): "stored twice",
+		strings.Replace(cluster, "value: kubernetes", "value: etcdv3", 1):                                                          "calicoctl get",
+		cluster + policy + strings.Replace(policy, "name: p", "name: default.p", 1):                                                "stored twice",
+		cluster + strings.Replace(policy, "p}}", "p}, spec: {egress: [{action: Allow, destination: {domains: [a.example]}}]}}", 1): "destination.domains",
 	} {
 		if _, err := export.Convert(t.Context(), detecttest.NewServer(t, manifests).Config, export.Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want an error with %q, got %v", want, err)
 		}
+	}
+}
+
+func TestAutodetection(t *testing.T) {
+	for _, c := range []struct{ ip, method, want string }{
+		{"autodetect", "", "first-found"}, {"autodetect", "cidr=10.0.0.0/8", "cidr=10.0.0.0/8"}, {"none", "first-found", "none"}, {"", "", ""},
+	} {
+		if got, err := export.Autodetection(map[string]string{"IP": c.ip, "IP_AUTODETECTION_METHOD": c.method}, "IP"); err != nil || got != c.want {
+			t.Errorf("%+v: %q, %v", c, got, err)
+		}
+	}
+	if _, err := export.Autodetection(map[string]string{"IP_AUTODETECTION_METHOD": "eth0"}, "IP"); err == nil {
+		t.Error("an unknown method was accepted")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/takeover/detect"
 	"github.com/causeway-net/causeway/internal/installation"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 )
 
@@ -48,6 +49,14 @@ func Settings() []string {
 		}
 	}
 	return out
+}
+
+// Enforced reports whether the objects of a kind decide which packets pass.
+func Enforced(kind string) bool {
+	return slices.Contains([]string{
+		string(model.PolicyKubernetes), string(model.PolicyCluster), v3.KindNetworkPolicy, v3.KindGlobalNetworkPolicy,
+		v3.KindTier, v3.KindNetworkSet, v3.KindGlobalNetworkSet, v3.KindHostEndpoint,
+	}, kind)
 }
 
 // Convert reads Calico's objects, calico-node's environment and the operator's Installation, and converts them.
@@ -87,6 +96,9 @@ func Convert(ctx context.Context, cfg *rest.Config, opt Options) (*Manifests, er
 		}
 		names[key] = o.GetName()
 		for _, field := range convert.Unknown(o) {
+			if Enforced(key.Kind) {
+				return nil, fmt.Errorf("%s: Causeway does not have the field %s, and the policy could allow more without it; remove the field or the object in Calico first", key, field)
+			}
 			m.Notes = append(m.Notes, fmt.Sprintf("%s: %s is omitted, because Causeway does not have this field", key, field))
 		}
 		if support := detect.Field(converted, "spec", "egressIPSupport"); support != "" && support != "Disabled" {
@@ -148,7 +160,14 @@ func (m *Manifests) setHelmValues(c *detect.Cluster) error {
 	set("controller.defaultPools.ipv6.cidr", "none", true)
 	env, cni := c.Calico.Env, c.Calico.CNI
 	for _, family := range []string{"IP", "IP6"} {
-		set("agent."+strings.ToLower(family)+"AutodetectionMethod", cmp.Or(env[family+"_AUTODETECTION_METHOD"], "first-found"), env[family] == "autodetect")
+		method, err := Autodetection(env, family)
+		if err != nil {
+			m.Notes = append(m.Notes, err.Error())
+		}
+		set("agent."+strings.ToLower(family)+"AutodetectionMethod", method, method != "")
+	}
+	for key, variable := range map[string]string{"host": "KUBERNETES_SERVICE_HOST", "port": "KUBERNETES_SERVICE_PORT"} {
+		set("kubernetesService."+key, env[variable], env[variable] != "")
 	}
 	set("agent.cniBinDir", cni.BinDir, cni.BinDir != "" && cni.BinDir != "/opt/cni/bin")
 	set("agent.cniConfDir", cni.ConfDir, cni.ConfDir != "" && cni.ConfDir != "/etc/cni/net.d")
@@ -160,6 +179,25 @@ func (m *Manifests) setHelmValues(c *detect.Cluster) error {
 	}
 	m.HelmValues = e.HelmValues()
 	return nil
+}
+
+// Autodetection returns the method for calico-node's variable IP or IP6. Calico's default is first-found. Without the
+// value autodetect the address is fixed or the pod's host IP, and the agent's default applies.
+func Autodetection(env map[string]string, variable string) (string, error) {
+	method := env[variable+"_AUTODETECTION_METHOD"]
+	switch env[variable] {
+	case "none":
+		return "none", nil
+	case "autodetect":
+		method = cmp.Or(method, "first-found")
+	}
+	if method == "" {
+		return "", nil
+	}
+	if _, err := nodeaddr.Parse(method, variable == "IP6"); err != nil {
+		return "", fmt.Errorf("calico-node's %s_AUTODETECTION_METHOD: %w", variable, err)
+	}
+	return method, nil
 }
 
 // PasswordSecrets returns the sorted names of the Secrets that BGPPeers and BGPConfigurations refer to.

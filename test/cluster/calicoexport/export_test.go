@@ -32,7 +32,7 @@ func TestCheckAndExport(t *testing.T) {
 	}
 	report := func(cfg *rest.Config, want string) {
 		t.Helper()
-		r, err := check.Run(ctx, cfg)
+		r, err := check.Run(ctx, cfg, "kube-system")
 		must(err)
 		var text strings.Builder
 		if r.Print(&text); !strings.Contains(text.String(), want) {

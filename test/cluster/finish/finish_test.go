@@ -175,6 +175,19 @@ func (c *cluster) get(resource schema.GroupVersionResource, name string) *unstru
 	return o
 }
 
+// withoutCalicoNode runs f while Calico's DaemonSet is deleted.
+func (c *cluster) withoutCalicoNode(f func()) {
+	ctx, sets := c.t.Context(), c.Core.AppsV1().DaemonSets(calico.Namespace)
+	ds, err := sets.Get(ctx, calico.DaemonSet, metav1.GetOptions{})
+	must(c.t, err)
+	_, err = sets.Patch(ctx, ds.Name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
+	must(c.t, errors.Join(err, sets.Delete(ctx, ds.Name, metav1.DeleteOptions{})))
+	f()
+	ds.ResourceVersion, ds.UID = "", ""
+	_, err = sets.Create(ctx, ds, metav1.CreateOptions{})
+	must(c.t, err)
+}
+
 func TestFinish(t *testing.T) {
 	ctx, c := t.Context(), newCluster(t)
 	if err := c.finish("", false, true); err == nil || !strings.Contains(err.Error(), "not taken and healthy: n1") {
@@ -193,6 +206,12 @@ func TestFinish(t *testing.T) {
 	})
 
 	must(t, c.finish("", true, true))
+	c.withoutCalicoNode(func() {
+		if err := c.finish("no longer exists", true, true); !errors.Is(err, context.Canceled) {
+			t.Errorf("finish has not noticed the missing DaemonSet: %v", err)
+		}
+		must(t, c.finish("", true, true))
+	})
 	if err := c.finish("", false, false); err == nil || c.stage(ctx) != takeover.Open {
 		t.Fatalf("after a dry run and a run without confirmation: stage %s, %v", c.stage(ctx), err)
 	}

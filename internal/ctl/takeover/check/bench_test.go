@@ -50,7 +50,7 @@ func BenchmarkLargeCluster(b *testing.B) {
 		}
 	}
 	for b.Loop() {
-		r, err := check.Run(b.Context(), s.Config)
+		r, err := check.Run(b.Context(), s.Config, "kube-system")
 		if err != nil || r.Blocked() || r.Pods != 150002 {
 			b.Fatalf("%v, %+v", err, r)
 		}

@@ -12,20 +12,34 @@ import (
 
 	"github.com/causeway-net/causeway/internal/ctl/takeover/detect"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // migrate is the remedy for a cluster that can only be moved by restarting its pods.
 const migrate = "Drain one node at a time, as docs/migration.md describes."
 
-// Run is RunIn for Causeway's default namespace.
-func Run(ctx context.Context, cfg *rest.Config) (*Report, error) {
-	return RunIn(ctx, cfg, "kube-system")
+// Run checks the cluster for a Causeway that will be installed into namespace. A request that the user may not make is
+// a blocker. Any other failed request is an error.
+func Run(ctx context.Context, cfg *rest.Config, namespace string) (*Report, error) {
+	return report(cfg, namespace, func(c *checker) error { return c.run(ctx) })
 }
 
-// RunIn checks the cluster for a Causeway that will be installed into namespace. A request that the user may not make is
-// a blocker. Any other failed request is an error.
-func RunIn(ctx context.Context, cfg *rest.Config, namespace string) (*Report, error) {
+// Objects checks only Calico's objects, in a cluster whose calico-node was deleted. calico has its last settings.
+func Objects(ctx context.Context, cfg *rest.Config, calico takeover.Calico) (*Report, error) {
+	return report(cfg, "", func(c *checker) error {
+		c.Calico, c.Datastore, c.options.SecretNamespace = calico, detect.Kubernetes, calico.Namespace
+		for _, step := range []func(context.Context) error{c.readObjects, c.readKubernetesPolicies, c.readSecrets, c.readNodes} {
+			if err := step(ctx); err != nil {
+				return err
+			}
+		}
+		c.checkObjects()
+		return c.checkPolicies()
+	})
+}
+
+func report(cfg *rest.Config, namespace string, run func(*checker) error) (*Report, error) {
 	client, err := detect.NewClient(cfg)
 	if err != nil {
 		return nil, err
@@ -35,7 +49,7 @@ func RunIn(ctx context.Context, cfg *rest.Config, namespace string) (*Report, er
 		stored: map[model.Object]string{}, faulty: map[string]bool{},
 		client: client, namespace: namespace, options: watch.Options{Policy: true, NamespaceLabels: true},
 	}
-	if err := c.run(ctx); apierrors.IsForbidden(err) {
+	if err := run(c); apierrors.IsForbidden(err) {
 		c.block("The check is incomplete, because a request was forbidden.", rightsRemedy, err.Error())
 	} else if err != nil {
 		return nil, err

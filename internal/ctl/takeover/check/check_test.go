@@ -9,11 +9,12 @@ import (
 
 	"github.com/causeway-net/causeway/internal/ctl/takeover/check"
 	"github.com/causeway-net/causeway/internal/ctl/takeover/detect/detecttest"
+	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 func run(t *testing.T, s *detecttest.Server) (*check.Report, string) {
 	t.Helper()
-	r, err := check.Run(t.Context(), s.Config)
+	r, err := check.Run(t.Context(), s.Config, "kube-system")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,6 +49,21 @@ func TestAllKinds(t *testing.T) {
 	for _, want := range []string{"2 IPPools, 1 IPReservation, 1 IPAMConfiguration", "1 BGPPeer, 1 BGPFilter", "1 KubernetesNetworkPolicy, 1 NetworkPolicy, 1 GlobalNetworkPolicy, 3 Tiers"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in\n%s", want, text)
+		}
+	}
+}
+
+// TestObjects checks a cluster whose calico-node was deleted.
+func TestObjects(t *testing.T) {
+	objects := detecttest.Fixture(t, "objects")
+	for extra, blocked := range map[string]bool{"": false, stored("GlobalNetworkPolicy", "p", "egress: [{action: Allow, destination: {domains: [a.example]}}]"): true} {
+		r, err := check.Objects(t.Context(), detecttest.NewServer(t, objects+extra).Config, takeover.Calico{Version: "v3.28.5", Namespace: "kube-system"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		if r.Print(&text); r.Blocked() != blocked {
+			t.Errorf("want blocked %t:\n%s", blocked, &text)
 		}
 	}
 }

@@ -182,7 +182,7 @@ func (c *checker) checkDaemonSet() {
 
 func (c *checker) checkCNI() {
 	if c.cluster.CNI == nil {
-		c.differ("Calico's network configuration is a file on the nodes, which this check cannot read. Its mtu, pools and additional plugins do not carry over.",
+		c.differ("Calico's network configuration is a file on the nodes, which this check cannot read. Nodes that join later do not get its mtu, pools and additional plugins.",
 			"Compare "+c.Calico.CNI.ConfDir+"/10-calico.conflist on a node with docs/compatibility.md.")
 		return
 	}
@@ -194,9 +194,9 @@ func (c *checker) checkCNI() {
 			}
 		case "portmap", "bandwidth":
 		case "tuning":
-			c.differ("Causeway does not call the plugin tuning for new pods.", "Set its sysctls in the pods' securityContext.sysctls.")
+			c.differ("Nodes that join later do not call the plugin tuning.", "Set its sysctls in the pods' securityContext.sysctls.")
 		default:
-			c.block("Calico's network configuration has plugins that Causeway would not call for new pods.", "Remove them from the configuration.", p.Type)
+			c.block("Calico's network configuration has plugins that nodes which join later would not call.", "Remove them from the configuration.", p.Type)
 		}
 	}
 }

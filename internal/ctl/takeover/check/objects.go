@@ -184,7 +184,7 @@ func (c *checker) addProblem(p model.Problem) {
 		c.reject(p)
 	case kind == v3.KindFelixConfiguration:
 		c.addIgnoredSetting(strings.TrimPrefix(p.Field, ".spec."), p.Object.String()+": "+p.Field, p.String())
-	case enforced(kind) && (unknown || kind == string(model.PolicyCluster) || strings.HasPrefix(p.Field, ".spec.profiles")):
+	case export.Enforced(kind) && (unknown || kind == string(model.PolicyCluster) || strings.HasPrefix(p.Field, ".spec.profiles")):
 		c.blockPolicy(p)
 	case kind == watch.KindNode, kind == v3.KindBGPConfiguration && p.Field == ".spec.programClusterRoutes",
 		unknown && (kind == v3.KindBGPFilter || kind == v3.KindBGPPeer || kind == v3.KindIPPool):

@@ -8,18 +8,11 @@ import (
 	"strings"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/ctl/export"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/selector"
 	"github.com/causeway-net/causeway/internal/watch"
 )
-
-// enforced reports whether objects of the kind decide the verdict of packets.
-func enforced(kind string) bool {
-	return slices.Contains([]string{
-		string(model.PolicyKubernetes), string(model.PolicyCluster), v3.KindNetworkPolicy, v3.KindGlobalNetworkPolicy,
-		v3.KindTier, v3.KindNetworkSet, v3.KindGlobalNetworkSet, v3.KindHostEndpoint,
-	}, kind)
-}
 
 func (c *checker) blockPolicy(p model.Problem) {
 	c.faulty[p.Object.Kind] = true
@@ -50,7 +43,7 @@ func (in *policyInputs) Set(input model.PolicyInput) error {
 func (c *checker) checkPolicies() error {
 	source := watch.NewPolicies(c.options, func(*watch.PolicyUpdate) {}, func() {})
 	for _, o := range c.objects {
-		if enforced(o.Key.Kind) && o.Key.Kind != v3.KindHostEndpoint {
+		if export.Enforced(o.Key.Kind) && o.Key.Kind != v3.KindHostEndpoint {
 			source.Set(o.Object)
 		}
 	}

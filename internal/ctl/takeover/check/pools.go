@@ -27,7 +27,7 @@ func (c *checker) checkPools(pools []model.Pool) {
 			c.block("Calico runs without BGP, but Causeway needs BGP for pools without VXLAN.", "Enable BGP in Calico, or use vxlanMode.", name)
 		}
 		if !p.Disabled && !p.Manual && p.Allows(model.UseWorkload) && !c.calicoAllocatesFrom(p) {
-			c.differ("Calico's network configuration excludes these pools or their family. New pods on taken nodes would get addresses from them.",
+			c.differ("Calico's network configuration excludes these pools or their family. Pods on nodes that join later would get addresses from them.",
 				"Set disabled: true or assignmentMode: Manual in them.", name)
 		}
 	}

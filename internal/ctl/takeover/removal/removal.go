@@ -1,4 +1,5 @@
-// Package removal finds and deletes Calico's installation. Namespaces and Secrets stay, because they can hold users' data.
+// Package removal finds and deletes Calico's installation. Namespaces stay, and so do the Secrets that the operator does
+// not own, because they can hold users' data.
 //
 // It stops the operator first and deletes the operator's objects itself. The operator's own uninstall often hangs on its
 // finalizers (tigera/operator#2031, #3413, #4103), and it deletes the namespace calico-system.

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/ctl/export"
+	"github.com/causeway-net/causeway/internal/ctl/takeover/check"
 	"github.com/causeway-net/causeway/internal/ctl/takeover/detect"
 	"github.com/causeway-net/causeway/internal/ctl/takeover/removal"
 	"github.com/causeway-net/causeway/internal/ctl/takeover/transfer"
@@ -104,7 +106,7 @@ func (f *finisher) requireFinishable(ctx context.Context) error {
 	if err := f.requireAllTaken(ctx); err != nil {
 		return err
 	}
-	calico, blocked, err := f.Check(ctx, f.api)
+	calico, blocked, err := f.check(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -114,6 +116,21 @@ func (f *finisher) requireFinishable(ctx context.Context) error {
 		return fmt.Errorf("calico-node's settings have changed since the start; run %s again, so that the agents use them", f.hint("start"))
 	}
 	return nil
+}
+
+// check checks the cluster, or only Calico's objects if calico-node was deleted before the end of the takeover.
+func (f *finisher) check(ctx context.Context) (calico takeover.Calico, blocked bool, err error) {
+	_, err = f.core.AppsV1().DaemonSets(f.calico.Namespace).Get(ctx, f.calico.DaemonSet, metav1.GetOptions{})
+	if !apierrors.IsNotFound(err) {
+		return f.Check(ctx, f.api)
+	}
+	f.printf("The DaemonSet %s no longer exists. Checking Calico's objects with its last settings.", f.calico.DaemonSet)
+	report, err := check.Objects(ctx, f.api, f.calico)
+	if err != nil {
+		return calico, false, err
+	}
+	report.Print(f.cfg.Out)
+	return f.calico, report.Blocked(), nil
 }
 
 func sameSettings(a, b takeover.Calico) bool {

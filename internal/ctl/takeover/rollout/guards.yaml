@@ -58,7 +58,7 @@ spec:
       - {apiGroups: [crd.projectcalico.org], apiVersions: ["*"], resources: ["*"], operations: ["*"]}
   validations:
     - expression: "false"
-      message: the takeover is being finished; use the API projectcalico.org/v3 instead
+      message: the takeover is being finished; when `takeover finish` has ended, change the object in projectcalico.org/v3
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -52,16 +52,3 @@ func TestReleaseImage(t *testing.T) {
 		}
 	}
 }
-
-func TestAutodetection(t *testing.T) {
-	for _, c := range []struct{ ip, method, want string }{
-		{"autodetect", "", "first-found"}, {"autodetect", "cidr=10.0.0.0/8", "cidr=10.0.0.0/8"}, {"none", "first-found", "none"}, {"", "", ""},
-	} {
-		if got, err := autodetection(map[string]string{"IP": c.ip, "IP_AUTODETECTION_METHOD": c.method}, "IP"); err != nil || got != c.want {
-			t.Errorf("%+v: %q, %v", c, got, err)
-		}
-	}
-	if _, err := autodetection(map[string]string{"IP_AUTODETECTION_METHOD": "eth0"}, "IP"); err == nil {
-		t.Error("an unknown method was accepted")
-	}
-}

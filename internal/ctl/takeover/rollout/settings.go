@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,7 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/ctl/export"
 )
 
 const (
@@ -100,10 +99,10 @@ func (r *Rollout) calicoSettings(ctx context.Context) (c InstallConfig, err erro
 	env, cni := r.calico.Env, r.calico.CNI
 	c = InstallConfig{Namespace: r.cfg.Namespace, Takeover: true, CNIBinDir: cni.BinDir, CNIConfDir: cni.ConfDir, IPForwarding: cni.IPForwarding}
 	c.PodAnnotations = true
-	if c.IPAutodetection, err = autodetection(env, "IP"); err != nil {
+	if c.IPAutodetection, err = export.Autodetection(env, "IP"); err != nil {
 		return c, err
 	}
-	if c.IP6Autodetection, err = autodetection(env, "IP6"); err != nil {
+	if c.IP6Autodetection, err = export.Autodetection(env, "IP6"); err != nil {
 		return c, err
 	}
 	if c.BGPSecrets, err = r.passwordSecrets(ctx); err != nil {
@@ -122,25 +121,6 @@ func (r *Rollout) calicoSettings(ctx context.Context) (c InstallConfig, err erro
 		}
 	}
 	return c, nil
-}
-
-// autodetection returns the method for calico-node's variable IP or IP6. Calico's default is first-found. Without the
-// value autodetect the address is fixed or the pod's host IP, and the agent's default applies.
-func autodetection(env map[string]string, variable string) (string, error) {
-	method := env[variable+"_AUTODETECTION_METHOD"]
-	switch env[variable] {
-	case "none":
-		return "none", nil
-	case "autodetect":
-		method = cmp.Or(method, "first-found")
-	}
-	if method == "" {
-		return "", nil
-	}
-	if _, err := nodeaddr.Parse(method, variable == "IP6"); err != nil {
-		return "", fmt.Errorf("calico-node's %s_AUTODETECTION_METHOD: %w", variable, err)
-	}
-	return method, nil
 }
 
 // HelmValues returns the settings, except the image and its pull secrets, as values of the chart.
