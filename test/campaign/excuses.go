@@ -84,6 +84,9 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return convergence, true
 	case egressRemoved:
 		return excuse{loss: true, scope: egressScope, until: converged, grace: repairTime}, true
+	case drain:
+		// The agent of a drained node withdraws its routes when it stops (docs/bgp.md).
+		return convergence, slices.ContainsFunc(others, func(o event) bool { return o.host == e.host && o.terminates && o.overlaps(e.begin, e.end) })
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime}, true

@@ -78,8 +78,9 @@ type fault struct {
 	variant  int
 	fraction float64 // from 0 to 1
 
-	cni    *sync.WaitGroup // the round's ADDs and DELs
-	silent time.Duration   // for event.silent
+	cni        *sync.WaitGroup // the round's ADDs and DELs
+	silent     time.Duration   // for event.silent
+	terminates bool            // for event.terminates
 }
 
 // length returns the duration of the fault, up to limit. Short durations are more frequent.
@@ -90,7 +91,9 @@ func (f *fault) length(limit time.Duration) time.Duration {
 // begin records the fault for a host, or for all with nil, and starts an ADD and a DEL on the fault's host.
 func (f *fault) begin(ctx context.Context, on *host, format string, args ...any) (end func()) {
 	f.cni.Go(func() { f.failed.add(f.replacePod(ctx, f.host)) })
-	return f.history.record(event{kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent, readvertises: f.readvertises.Load()})
+	return f.history.record(event{
+		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent, readvertises: f.readvertises.Load(), terminates: f.terminates,
+	})
 }
 
 // restartAgent stops the agent with signal, calls whileDown if it is not nil, and starts the agent after a pause.
@@ -109,6 +112,7 @@ func (f *fault) restartAgent(ctx context.Context, signal syscall.Signal, whileDo
 			return err
 		}
 	}
+	f.terminates = signal == syscall.SIGTERM
 	pause := f.length(1500 * time.Millisecond)
 	defer f.begin(ctx, f.host, "%s, down for %s", signal, pause)()
 	return f.host.agent.restart(ctx, signal, func() (err error) {

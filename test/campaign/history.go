@@ -20,6 +20,8 @@ type event struct {
 	silent time.Duration
 	// readvertises is set if the BGPFilter had an export rule with Accept at some time in the round.
 	readvertises bool
+	// terminates is set if the fault sent SIGTERM to the agent.
+	terminates bool
 }
 
 const clock = "15:04:05.000"

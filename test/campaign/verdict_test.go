@@ -71,6 +71,23 @@ func TestStableAt(t *testing.T) {
 	}
 }
 
+func TestDrainExcusesOnlyAStoppedAgent(t *testing.T) {
+	drained, other := &host{}, &host{}
+	for _, c := range []struct {
+		with event
+		want bool
+	}{
+		{event{host: drained, terminates: true, begin: at(5), end: at(15)}, true},
+		{event{host: drained, terminates: true, begin: at(11), end: at(15)}, false},
+		{event{host: other, terminates: true, begin: at(5), end: at(15)}, false},
+		{event{host: drained, begin: at(5), end: at(15)}, false},
+	} {
+		if _, excused := excuseFor(event{kind: drain, host: drained, begin: at(0), end: at(10)}, []event{c.with}); excused != c.want {
+			t.Errorf("with SIGTERM %t from %s: excused %t, want %t", c.with.terminates, c.with.begin.Format(clock), excused, c.want)
+		}
+	}
+}
+
 // The faults of I2 and I3 must never get an excuse, whichever faults overlap with them.
 func TestRestartsExcuseNothing(t *testing.T) {
 	var all []event
