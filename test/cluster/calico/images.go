@@ -78,7 +78,7 @@ func (r *Release) nodeImage(ctx context.Context, name string) (*image.Image, err
 	return img, err
 }
 
-// addTree adds the files below source. All become executable, because the Go module cache has no file modes.
+// addTree adds the files below source. All become executable, because a source archive can lack file modes.
 func addTree(img *image.Image, target, source string) error {
 	return filepath.WalkDir(source, func(file string, d fs.DirEntry, err error) error {
 		if err != nil || file == source {

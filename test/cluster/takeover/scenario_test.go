@@ -44,7 +44,7 @@ func newScenario(ctx context.Context, t *testing.T) *scenario {
 	if *rate <= 0 {
 		t.Fatal("-rate must be positive")
 	}
-	release, err := calico.Open(ctx, os.Stdout)
+	release, err := calico.Open()
 	s.must(err)
 	name := cmp.Or(os.Getenv("CAUSEWAY_CLUSTER"), "takeover")
 	s.c, err = cluster.Up(ctx, cluster.Config{Name: name, ProxyMode: os.Getenv("CAUSEWAY_PROXY_MODE"), NoCrashBackOff: true})

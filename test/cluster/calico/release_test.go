@@ -1,0 +1,34 @@
+package calico
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestOpen(t *testing.T) {
+	checkout := func(files []string) string {
+		dir := t.TempDir()
+		for _, file := range files {
+			if err := os.MkdirAll(filepath.Join(dir, file), 0o755); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return dir
+	}
+	for dir, want := range map[string]string{
+		"":                          "is not set",
+		"calico":                    "is not absolute",
+		checkout(requiredFiles[:4]): "lacks bin/calico, bin/install, bin/kube-controllers, bin/check-status;",
+	} {
+		t.Setenv(PrebuiltVar, dir)
+		if _, err := Open(); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), PrebuiltVar) {
+			t.Errorf("directory %q: got %v, want an error with %q and the variable's name", dir, err, want)
+		}
+	}
+	t.Setenv(PrebuiltVar, checkout(requiredFiles))
+	if _, err := Open(); err != nil {
+		t.Error(err)
+	}
+}
