@@ -7,11 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 
 	cluster "github.com/causeway-net/causeway/test/cluster"
 	"github.com/causeway-net/causeway/test/cluster/internal/image"
+	"github.com/causeway-net/causeway/test/cluster/internal/pki"
 )
 
 // itself is part of what an image depends on.
@@ -19,19 +20,37 @@ import (
 //go:embed images.go
 var itself []byte
 
-// images makes those that are missing, or made by another version of this file or of the
-// program in them. Names and tags are what upstream's tests of that version ask for.
-func (b *builder) images(conformance bool) error {
-	type recipe struct {
-		name    string
-		make    func(to string) error
-		modules []string // whose programs or sources are in it
+// The names under which the conformance suite requests upstream's images.
+const (
+	pauseName      = "registry.k8s.io/pause:3.10.2"
+	busyboxName    = "registry.k8s.io/e2e-test-images/busybox:1.37.0-2"
+	agnhostName    = "registry.k8s.io/e2e-test-images/agnhost:2.66.1"
+	dnsTestingName = "registry.k8s.io/e2e-test-images/glibc-dns-testing:2.1.1"
+)
+
+// checkUpstreamNames returns an error if the conformance suite requests an image under another name. The nodes cannot
+// pull images, so its specs would time out.
+func (b *builder) checkUpstreamNames() error {
+	list, err := exec.Command(filepath.Join(b.bin, "e2e.test"), "-list-images").Output()
+	if err != nil {
+		return fmt.Errorf("e2e.test -list-images: %w", err)
 	}
-	recipes := []recipe{{"pause", b.pause, []string{"e2e"}}, {"busybox", b.busyboxImage, nil}, {"agnhost", b.agnhost, []string{"e2e", "sctp"}},
-		{"skipper", b.skipper, []string{"ingress"}}}
-	if conformance {
-		recipes = append(recipes, recipe{"coredns", b.coredns, []string{"coredns"}}, recipe{"glibc-dns-testing", b.dnsTesting, []string{"e2e"}})
+	for _, name := range []string{pauseName, busyboxName, agnhostName, dnsTestingName} {
+		if !slices.Contains(strings.Fields(string(list)), name) {
+			return fmt.Errorf("`e2e.test -list-images` does not list %s: update the tag in images.go", name)
+		}
 	}
+	return nil
+}
+
+type recipe struct {
+	name    string
+	make    func(b *builder, to string) error
+	modules []string // the modules of the image's programs
+}
+
+// images makes the images that are missing, or were made by another version of this file or of their programs.
+func (b *builder) images(recipes []recipe) error {
 	for _, r := range recipes {
 		tar := filepath.Join(cluster.Images(), r.name+".tar")
 		h := sha256.New()
@@ -45,7 +64,7 @@ func (b *builder) images(conformance bool) error {
 		if was, err := os.ReadFile(tar + ".sum"); err == nil && string(was) == sum && exists(tar) {
 			continue
 		}
-		if err := r.make(tar); err != nil {
+		if err := r.make(b, tar); err != nil {
 			return err
 		}
 		if err := os.WriteFile(tar+".sum", []byte(sum), 0o644); err != nil {
@@ -56,21 +75,32 @@ func (b *builder) images(conformance bool) error {
 	return nil
 }
 
+// pauseSource is the first process of a pod. It is C, because tests run hundreds of pods. SIG_IGN lets the kernel reap
+// orphans (wait(2)).
+const pauseSource = `#include <signal.h>
+#include <unistd.h>
+static void stop(int number) { _exit(0); }
+int main(void) {
+	signal(SIGINT, stop);
+	signal(SIGTERM, stop);
+	signal(SIGCHLD, SIG_IGN);
+	for (;;) pause();
+}
+`
+
 func (b *builder) pause(to string) error {
-	sources, err := b.sources()
-	if err != nil {
-		return err
-	}
 	dir, err := os.MkdirTemp("", "causeway-pause-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
 	bin := filepath.Join(dir, "pause")
-	if out, err := exec.Command("gcc", "-Os", "-s", "-static", "-DVERSION=3.10.2", "-o", bin, filepath.Join(sources, "build/pause/linux/pause.c")).CombinedOutput(); err != nil {
+	gcc := exec.Command("gcc", "-Os", "-s", "-static", "-o", bin, "-x", "c", "-")
+	gcc.Stdin = strings.NewReader(pauseSource)
+	if out, err := gcc.CombinedOutput(); err != nil {
 		return fmt.Errorf("pause: gcc: %w: %s", err, out)
 	}
-	m := &image.Image{Names: []string{"registry.k8s.io/pause:3.10.2"},
+	m := &image.Image{Names: []string{pauseName},
 		Config: image.Config{Entrypoint: []string{"/pause"}, Env: []string{"PATH=/"}, User: "65535:65535", WorkingDir: "/"}}
 	m.Copy("/pause", bin, 0o755)
 	return m.Write(to)
@@ -99,11 +129,7 @@ func busybox(m *image.Image) error {
 }
 
 func (b *builder) busyboxImage(to string) error {
-	name, err := b.upstream("BusyBox", "busybox")
-	if err != nil {
-		return err
-	}
-	m := &image.Image{Names: []string{name, "docker.io/library/busybox:latest"},
+	m := &image.Image{Names: []string{busyboxName, "docker.io/library/busybox:latest"},
 		Config: image.Config{Cmd: []string{"sh"}, Env: []string{image.Path}}}
 	if err := busybox(m); err != nil {
 		return err
@@ -111,36 +137,11 @@ func (b *builder) busyboxImage(to string) error {
 	return m.Write(to)
 }
 
-// upstream is the name, with the tag that tests ask for, of one of upstream's test images.
-func (b *builder) upstream(key, name string) (string, error) {
-	sources, err := b.sources()
-	if err != nil {
-		return "", err
-	}
-	list, err := os.ReadFile(filepath.Join(sources, "test/utils/image/manifest.go"))
-	if err != nil {
-		return "", err
-	}
-	tag := regexp.MustCompile(`configs\[` + key + `\] += Config\{.*"` + name + `", "(.*)"\}`).FindSubmatch(list)
-	if tag == nil {
-		return "", fmt.Errorf("%s: k8s.io/kubernetes' list of test images names no tag for it", name)
-	}
-	return "registry.k8s.io/e2e-test-images/" + name + ":" + string(tag[1]), nil
-}
-
 // agnhost is busybox, the program with SCTP of its own, and real tools in busybox's place: its own wget and
 // nslookup cannot resolve names when linked statically. bash is the shell, since
 // busybox's would run its own tools first.
 func (b *builder) agnhost(to string) error {
-	sources, err := b.sources()
-	if err != nil {
-		return err
-	}
-	name, err := b.upstream("Agnhost", "agnhost")
-	if err != nil {
-		return err
-	}
-	m := &image.Image{Names: []string{name, cluster.AgnhostImage},
+	m := &image.Image{Names: []string{agnhostName, cluster.AgnhostImage},
 		Config: image.Config{Entrypoint: []string{"/agnhost"}, Cmd: []string{"pause"}, Env: []string{image.Path}}}
 	if err := busybox(m); err != nil {
 		return err
@@ -156,8 +157,21 @@ func (b *builder) agnhost(to string) error {
 	m.Copy("/agnhost", filepath.Join(b.bin, "agnhost-sctp"), 0o755)
 	m.Symlink("/agnhost-2", "agnhost")
 	m.Dir("/uploads", 0o755)
+	// `agnhost porter` serves TLS with this certificate.
+	keys, err := os.MkdirTemp("", "causeway-agnhost-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(keys)
+	authority, err := pki.New(keys)
+	if err != nil {
+		return err
+	}
+	if err := authority.Issue(pki.Subject{File: "localhost", User: "localhost", Server: []string{"127.0.0.1", "::1"}}); err != nil {
+		return err
+	}
 	for _, file := range []string{"localhost.crt", "localhost.key"} {
-		m.Copy("/"+file, filepath.Join(sources, "test/images/agnhost/porter", file), 0o644)
+		m.Copy("/"+file, filepath.Join(keys, file), 0o644)
 	}
 	// Specs about users run as these.
 	m.Text("/etc/passwd", "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\nuser-defined-in-image:x:1000:1000::/:/bin/sh\n")
@@ -167,11 +181,7 @@ func (b *builder) agnhost(to string) error {
 
 // dnsTesting asks for names as glibc does, which agnhost's image upstream (musl) does not.
 func (b *builder) dnsTesting(to string) error {
-	name, err := b.upstream("GlibcDnsTesting", "glibc-dns-testing")
-	if err != nil {
-		return err
-	}
-	m := &image.Image{Names: []string{name}, Config: image.Config{Cmd: []string{"sh"}, Env: []string{image.Path}}}
+	m := &image.Image{Names: []string{dnsTestingName}, Config: image.Config{Cmd: []string{"sh"}, Env: []string{image.Path}}}
 	if err := busybox(m); err != nil {
 		return err
 	}

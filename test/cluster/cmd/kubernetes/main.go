@@ -1,9 +1,11 @@
 // Command kubernetes builds what the test cluster runs, out of the modules in
 // test/cluster/kubernetes, into the user's cache: programs in kubernetes/bin, images as
 // docker archives in kubernetes/images. What is there and of the wanted versions is kept.
+// Its argument selects a level, which includes the levels before it. The default is suite.
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"debug/buildinfo"
 	"encoding/json"
@@ -30,26 +32,39 @@ type program struct {
 	test   bool // pkg's tests, instead of its command
 }
 
-var programs = func() []program {
-	var out []program
-	for _, name := range apiserver.Kubernetes {
-		out = append(out, program{module: "kubernetes", name: name, pkg: "k8s.io/kubernetes/cmd/" + name})
-	}
-	out = append(out, program{module: "etcd", name: "etcd", pkg: "go.etcd.io/etcd/server/v3"})
-	for _, name := range []string{"containerd", "containerd-shim-runc-v2", "ctr"} {
-		out = append(out, program{module: "containerd", name: name, pkg: "github.com/containerd/containerd/v2/cmd/" + name, tags: "no_btrfs,no_zfs,no_devmapper"})
-	}
-	return append(out,
-		program{module: "e2e", name: "agnhost", pkg: "k8s.io/kubernetes/test/images/agnhost"},
-		program{module: "sctp", name: "agnhost-sctp", pkg: "."},
-		program{module: "ingress", name: "skipper", pkg: "github.com/zalando/skipper/cmd/skipper"})
-}()
+// level is the programs and images that one kind of tests needs in addition to those of the levels before it.
+type level struct {
+	name     string
+	programs []program
+	images   []recipe
+}
 
-// conformancePrograms are built when asked for with the argument "conformance".
-var conformancePrograms = []program{
-	{module: "coredns", name: "coredns", pkg: "."},
-	{module: "e2e", name: "e2e.test", pkg: ".", test: true},
-	{module: "policyapi", name: "policyapi.test", pkg: ".", test: true},
+var levels = []level{
+	{name: "api", programs: append(commands("kubernetes", "k8s.io/kubernetes/cmd/", "", apiserver.Kubernetes...),
+		program{module: "etcd", name: "etcd", pkg: "go.etcd.io/etcd/server/v3"})},
+	{name: "nodes",
+		programs: append(commands("containerd", "github.com/containerd/containerd/v2/cmd/", "no_btrfs,no_zfs,no_devmapper", "containerd", "containerd-shim-runc-v2", "ctr"),
+			program{module: "e2e", name: "agnhost", pkg: "k8s.io/kubernetes/test/images/agnhost"},
+			program{module: "sctp", name: "agnhost-sctp", pkg: "."}),
+		images: []recipe{{"pause", (*builder).pause, nil}, {"busybox", (*builder).busyboxImage, nil}, {"agnhost", (*builder).agnhost, []string{"e2e", "sctp"}}}},
+	{name: "suite",
+		programs: []program{{module: "ingress", name: "skipper", pkg: "github.com/zalando/skipper/cmd/skipper"}},
+		images:   []recipe{{"skipper", (*builder).skipper, []string{"ingress"}}}},
+	{name: "conformance",
+		programs: []program{
+			{module: "coredns", name: "coredns", pkg: "."},
+			{module: "e2e", name: "e2e.test", pkg: ".", test: true},
+			{module: "policyapi", name: "policyapi.test", pkg: ".", test: true}},
+		images: []recipe{{"coredns", (*builder).coredns, []string{"coredns"}}, {"glibc-dns-testing", (*builder).dnsTesting, nil}}},
+}
+
+// commands returns a program for each named package below parent.
+func commands(module, parent, tags string, names ...string) []program {
+	var out []program
+	for _, name := range names {
+		out = append(out, program{module: module, name: name, pkg: parent + name, tags: tags})
+	}
+	return out
 }
 
 func main() {
@@ -60,12 +75,15 @@ func main() {
 }
 
 func run(args []string) error {
-	want := programs
-	switch {
-	case len(args) == 1 && args[0] == "conformance":
-		want = append(slices.Clone(programs), conformancePrograms...)
-	case len(args) != 0:
-		return errors.New("usage: kubernetes [conformance]")
+	name := cmp.Or(strings.Join(args, " "), "suite")
+	last := slices.IndexFunc(levels, func(l level) bool { return l.name == name })
+	if last < 0 {
+		return errors.New("usage: kubernetes [api|nodes|suite|conformance]")
+	}
+	var want []program
+	var images []recipe
+	for _, l := range levels[:last+1] {
+		want, images = append(want, l.programs...), append(images, l.images...)
 	}
 	b := &builder{modules: "test/cluster/kubernetes", bin: apiserver.Bin(), checked: map[string]*module{}}
 	if _, err := os.Stat(b.modules); err != nil {
@@ -86,8 +104,13 @@ func run(args []string) error {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
-	if err := b.images(len(want) > len(programs)); err != nil {
+	if err := b.images(images); err != nil {
 		return err
+	}
+	if name == "conformance" {
+		if err := b.checkUpstreamNames(); err != nil {
+			return err
+		}
 	}
 	version, err := exec.Command(apiserver.Program("kubelet"), "--version").Output()
 	if err != nil {
@@ -220,15 +243,4 @@ func (m *module) made(binary string) bool {
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
-}
-
-// sources is the folder of Kubernetes' sources: pause is C, and agnhost has files beside.
-func (b *builder) sources() (string, error) {
-	cmd := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "k8s.io/kubernetes")
-	cmd.Dir = filepath.Join(b.modules, "e2e")
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("sources of k8s.io/kubernetes: %w", err)
-	}
-	return strings.TrimSpace(string(out)), nil
 }
