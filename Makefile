@@ -5,8 +5,9 @@ BIN := bin
 export PATH := $(CURDIR)/$(BIN):/usr/sbin:/sbin:$(PATH)
 # One way to build for programs, linters and tests, so that each package is compiled once. The race detector needs cgo.
 # Without gRPC's tracing the linker drops unused methods, which is 22 MB of the agent.
+# Compiling takes a third less time without DWARF, which the linker drops anyway, and with fewer garbage collections.
 export CGO_ENABLED := 0
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=grpcnotrace
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
@@ -17,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-egress test-encryption
-.PHONY: kubernetes cluster-up cluster-down test-cluster bench-cluster conformance
+.PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster conformance tier tiers
 .PHONY: all build plugins deps test race bench demo lint clean generate manifests image deb
 
 all: build
@@ -38,7 +39,7 @@ deps:
 demo: deps build plugins
 	$(BIN)/causeway-lab demo
 
-## test: run all tests that need no Kubernetes (under 15 minutes the first time)
+## test: run all tests that need no Kubernetes
 test: deps build plugins
 	@deploy/scripts/deps chromium
 	deploy/scripts/test
@@ -52,38 +53,57 @@ race: deps build plugins
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "gofmt:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet ./...
-	deploy/scripts/golangci-lint run
+	GOGC=200 deploy/scripts/golangci-lint run
 
 ## bench: run the benchmarks of docs/benchmarks.md; BENCH=short for a quick run, BENCH=vm for IPIP under a stock kernel,
 ## ARGS='--only PART,...' for selected parts
 bench: deps build plugins
-	@[ -n "$(BENCH)" ] || $(MAKE) kubernetes
+	@[ -n "$(BENCH)" ] || $(MAKE) kubernetes-api
 	@[ "$(BENCH)" != vm ] || deploy/scripts/deps $(VM_PACKAGES)
 	deploy/scripts/bench $(ARGS)
 
-## kubernetes: build Kubernetes, etcd and containerd for the test cluster into ~/.cache/causeway (25 minutes the first time)
-kubernetes:
+## kubernetes: build the test cluster's programs and images into ~/.cache/causeway (test/cluster/README.md)
+## kubernetes-api: only Kubernetes and etcd; kubernetes-nodes: also containerd and the images of every node
+kubernetes kubernetes-nodes:
 	@deploy/scripts/deps $(KUBERNETES_PACKAGES)
-	$(GO) run ./test/cluster/cmd/kubernetes
+	$(GO) run ./test/cluster/cmd/kubernetes $(word 2,$(subst -, ,$@))
+kubernetes-api:
+	$(GO) run ./test/cluster/cmd/kubernetes api
 
 ## cluster-up: start a local Kubernetes cluster (four nodes, two racks, no CNI plugin) and print how to use it
-cluster-up: kubernetes
+cluster-up: kubernetes-nodes
 	$(GO) run ./test/cluster/cmd/cluster up
 
 ## cluster-down: stop that cluster and remove its state
 cluster-down:
 	$(GO) run ./test/cluster/cmd/cluster down
 
-## test-cluster: run the tests that need an API server, then the end-to-end suite on the test cluster
-test-cluster: deps build kubernetes image plugins
-	deploy/scripts/test-cluster
+## test-api: run the tests that need an API server, but no cluster
+test-api: deps build plugins kubernetes-api
+	deploy/scripts/test-cluster api
+
+## test-smoke: install the Helm chart on the test cluster, and test pods, Services, a policy and the removal
+test-smoke: deps build plugins kubernetes-nodes image
+	deploy/scripts/test-cluster smoke
+
+## test-cluster: run the end-to-end suite on the test cluster
+test-cluster: deps build plugins kubernetes image
+	deploy/scripts/test-cluster suite
+
+## tiers: list the long tiers of test/tiers.txt as current or outdated
+tiers:
+	@deploy/scripts/tier list
+
+## tier: run the long tier NAME, and record its pass in test/tiers.txt
+tier:
+	@deploy/scripts/tier run '$(NAME)'
 
 ## campaign: inject random, overlapping faults under traffic, with both datastores and both backends (test/campaign/README.md); ARGS=-help for the options
-campaign: deps build kubernetes
+campaign: deps build kubernetes-api
 	$(GO) run ./test/campaign/cmd/campaign $(ARGS)
 
 ## test-upgrade: upgrade from each release to this tree and back, under traffic; needs the full git history
-test-upgrade: deps build kubernetes
+test-upgrade: deps build kubernetes-api
 	$(GO) test -count=1 -timeout 20m -parallel 8 -v ./test/upgrade
 
 ## test-encryption: switch WireGuard on and off under traffic, and prove its required mode under faults
@@ -91,24 +111,26 @@ test-encryption: deps build plugins
 	$(GO) test -count=1 -timeout 15m -v ./test/topology/encryption -run '^TestLong' $(ARGS)
 
 ## test-egress: prove egress addresses with 1,000 new pods, and failures under TCP connections; ARGS='-run Kubernetes -pods 100' for a part
-test-egress: deps build kubernetes
+test-egress: deps build kubernetes-api
 	$(GO) test -count=1 -timeout 30m -v ./test/topology/egress -run '^TestLong' $(ARGS)
 
-## test-takeover: take over a real Calico on the test cluster, revert and finish, under traffic (test/cluster/README.md)
-test-takeover: deps build kubernetes image plugins
+## test-takeover: take over the Calico in CAUSEWAY_CALICO_PREBUILT, revert and finish, under traffic (test/cluster/README.md)
+test-takeover:
+	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "test-takeover: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/cluster/README.md)" >&2; exit 1; }
+	@$(MAKE) --no-print-directory deps build plugins kubernetes-nodes image
 	$(GO) test -count=1 -timeout 60m -v ./test/cluster/takeover $(ARGS)
 
 ## bench-cluster: measure CNI ADD and API server load on the test cluster, and update docs/benchmarks.md (5 minutes)
-bench-cluster: kubernetes image plugins
+bench-cluster: kubernetes-nodes image plugins
 	$(GO) run ./test/cluster/bench --command 'make bench-cluster'
 
 ## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/benchmarks.md (12 minutes, 12 GB)
-bench-watchers: kubernetes
+bench-watchers: kubernetes-api
 	$(GO) run ./test/bench/watchers --write docs/benchmarks.md $(ARGS)
 
 ## conformance: run the upstream networking and policy conformance suites, and update docs/conformance.md (an hour);
 ## ARGS='-suites netpol -policy iptables -short' for a part, ARGS=-help for more
-conformance: kubernetes image
+conformance: kubernetes-nodes image
 	$(GO) run ./test/cluster/cmd/kubernetes conformance
 	$(GO) run ./test/cluster/cmd/conformance $(ARGS)
 
@@ -149,10 +171,12 @@ image-lock:
 	@deploy/scripts/deps debian-archive-keyring
 	deploy/image/lock
 
-## release: build all files of a release into dist/ (deploy/release/README.md); needs a clean tree at a tag vX.Y.Z
+## release: build all files of a release into dist/ (deploy/release/README.md); needs a clean tree at a tag vX.Y.Z,
+## and no outdated tier
 ## snapshot: the same from any tree, with the version v0.0.0-snapshot.TIME.COMMIT
 release snapshot:
 	@deploy/release/version $@ > /dev/null
+	@[ $@ = snapshot ] || deploy/scripts/tier check
 	@deploy/scripts/deps file help2man jq
 	deploy/release/build $@
 

@@ -10,21 +10,9 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  make:
-    name: make ${{ matrix.targets }}
+  ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
-    strategy:
-      fail-fast: false
-      matrix:
-        targets:
-          - lint lint-workflows
-          - test demo
-          - race
-          - test-cluster campaign test-upgrade # one job, because they share the build of Kubernetes
-          - test-takeover
-          - test-containerlab
-          - snapshot test-release
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
@@ -35,5 +23,8 @@ jobs:
           go-version: 1.26.x
           check-latest: true
           cache: false # root has its own cache
-      # The targets install packages and create network namespaces.
-      - run: sudo env "PATH=$PATH" make ${{ matrix.targets }}
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      # The steps install packages and create network namespaces. git accepts the runner's checkout through SUDO_UID.
+      - run: sudo env "PATH=$PATH" bash .ci/run
