@@ -245,7 +245,8 @@ func TestGoInstall(t *testing.T) {
 	// cache serves as the proxy for the dependencies.
 	known, proxy := run(t, dir, nil, "go", "env", "GOMODCACHE"), run(t, dir, nil, "go", "env", "GOPROXY")
 	run(t, dir, []string{
-		"GOMODCACHE=" + filepath.Join(dir, "modules"), "GOFLAGS=-modcacherw", "GOPROXY=file://" + known + "/cache/download," + proxy, "GOSUMDB=off",
+		"GOMODCACHE=" + filepath.Join(dir, "modules"), "GOFLAGS=-modcacherw " + os.Getenv("GOFLAGS"),
+		"GOPROXY=file://" + known + "/cache/download," + proxy, "GOSUMDB=off",
 		"GOBIN=" + bin, "CGO_ENABLED=0", "GOPRIVATE=" + module, "GIT_CONFIG_COUNT=1",
 		"GIT_CONFIG_KEY_0=url.file://" + repository + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 	}, "go", "install", "-trimpath", module+"/cmd/causeway-lab@v0.0.1")
