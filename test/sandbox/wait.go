@@ -12,7 +12,7 @@ import (
 // Wait holds the timing of a polling wait. Its methods call the check at least once, on the caller's goroutine, so a
 // check may call t.Fatal.
 type Wait struct {
-	Timeout  time.Duration // multiplied by the factor in SlowVar; default one minute
+	Timeout  time.Duration // multiplied by the factor in SlowVar and by the machine's load; default one minute
 	Interval time.Duration // pause between two checks; default one millisecond
 	// MaxInterval, if set, adds twice the duration of a check to the pause after it, up to this total. This keeps an
 	// expensive check from starving the code that it waits for.
@@ -37,19 +37,22 @@ func Until(t testing.TB, what string, cond func() bool) {
 // Poll calls check until it returns nil. After the timeout, or when ctx is done, it returns an error that wraps the
 // last error of check.
 func (w Wait) Poll(ctx context.Context, check func() error) error {
-	return w.poll(ctx, Slow(cmp.Or(w.Timeout, time.Minute)), check)
+	return w.poll(ctx, Slow(cmp.Or(w.Timeout, time.Minute)), load, check)
 }
 
-func (w Wait) poll(ctx context.Context, timeout time.Duration, check func() error) error {
-	deadline := time.Now().Add(timeout)
+// poll reads factor only after the timeout, which it then multiplies.
+func (w Wait) poll(ctx context.Context, timeout time.Duration, factor func() float64, check func() error) error {
+	start := time.Now()
 	for {
 		began := time.Now()
 		err := check()
 		if err == nil {
 			return nil
 		}
-		if timeout >= 0 && time.Now().After(deadline) {
-			return fmt.Errorf("timed out after %v: %w", timeout, err)
+		if elapsed := time.Since(start); timeout >= 0 && elapsed > timeout {
+			if limit := time.Duration(float64(timeout) * factor()); elapsed > limit {
+				return fmt.Errorf("timed out after %v: %w", limit.Round(time.Millisecond), err)
+			}
 		}
 		pause := cmp.Or(w.Interval, time.Millisecond)
 		if w.MaxInterval > 0 {
@@ -109,12 +112,12 @@ func (w Wait) Reached(cond func() bool) bool {
 	return w.Poll(context.Background(), func() error { return pendingUnless(cond()) }) == nil
 }
 
-// Consistently calls check for the duration d, and fails the test at the first error. d is not multiplied by the
-// factor in SlowVar, and w.Timeout is not used.
+// Consistently calls check for the duration d, and fails the test at the first error. d is the same on a slow or
+// busy machine, and w.Timeout is not used.
 func (w Wait) Consistently(t testing.TB, d time.Duration, check func() error) {
 	t.Helper()
 	var err error
-	if w.poll(context.Background(), d, func() error { err = check(); return pendingUnless(err != nil) }) == nil {
+	if w.poll(context.Background(), d, func() float64 { return 1 }, func() error { err = check(); return pendingUnless(err != nil) }) == nil {
 		t.Fatal(err)
 	}
 }

@@ -35,6 +35,7 @@ func failure(t *testing.T, f func(testing.TB)) string {
 
 // TestWait runs on synctest's clock, so the number of checks is exact.
 func TestWait(t *testing.T) {
+	setLoad(t, 1)
 	w := Wait{Timeout: 10 * time.Second, Interval: 3 * time.Second}
 	var checks int
 	failsUntil := func(n int) func() error {
