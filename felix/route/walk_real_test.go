@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -130,17 +131,19 @@ func TestChurnOnTheKernel(t *testing.T) {
 			w.ns.ip("route flush proto 82")
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if err := w.table.Wait(ctx, prefixes...); err != nil {
-		t.Fatal(err)
-	}
+	// `ip route flush` makes up to ten rounds while routes return, so a route can be in its backoff.
+	poll.Until(t, "no route is contested", func() bool { return !errors.Is(w.table.Wait(ctx, prefixes...), ErrContested) })
 	poll.Eventually(t, func() string {
 		if n := len(w.show("82")); n != 2400 {
 			return fmt.Sprintf("%d routes and not 2400", n)
 		}
 		return ""
 	})
+	if err := w.table.Wait(ctx, prefixes...); err != nil {
+		t.Fatal(err)
+	}
 	w.table.Replace(model.OwnerBGP, nil)
 	if err := w.table.Wait(ctx, prefixes...); err != nil {
 		t.Fatal(err)
