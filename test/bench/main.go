@@ -23,6 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/test/bench/revision"
 	"github.com/causeway-net/causeway/test/lab"
 )
 
@@ -150,7 +151,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	defer os.Remove(b.stateRoot) // fails while another run's labs are there, and should
-	b.report = Report{Date: b.began.UTC().Format("2006-01-02"), Command: *command, Commit: commit(), Size: *mode, Pairs: b.size.pairs}
+	b.report = Report{Date: b.began.UTC().Format("2006-01-02"), Command: *command, Commit: revision.Describe(), Size: *mode, Pairs: b.size.pairs}
 	if b.report.Command == "" {
 		b.report.Command = strings.Join(os.Args, " ")
 	}

@@ -29,6 +29,9 @@ func (r *Report) page() string {
 	byBackend := newTable(append([]string{"measure"}, used...)...)
 	for _, f := range r.Figures {
 		value := strings.TrimSpace(number(f.Value) + " " + f.Unit)
+		if f.Value < 0 { // a difference of two measurements that is below their noise
+			value = "not measurable"
+		}
 		if name, backend := cutBackend(short.Replace(f.Name)); backend != "" {
 			byBackend.row("", name)[1+slices.Index(used, backend)] = value
 		} else {

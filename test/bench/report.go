@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -171,15 +170,6 @@ func (r *Report) summary() *Report {
 	s.Figures = slices.DeleteFunc(slices.Clone(r.Figures), func(f Figure) bool { return isDetail(f.Name) })
 	s.PolicyChanges = slices.DeleteFunc(slices.Clone(r.PolicyChanges), func(c PolicyChange) bool { return c.GrowthTime == 0 })
 	return &s
-}
-
-// commit names the source tree in the working directory.
-func commit() string {
-	out, err := exec.Command("git", "describe", "--always", "--dirty").Output()
-	if err != nil {
-		return "unknown"
-	}
-	return strings.TrimSpace(string(out))
 }
 
 // number shows about three digits that count.

@@ -96,7 +96,7 @@ func TestPage(t *testing.T) {
 			pair("ADD", "ptp", 1), pair("routes", "BIRD", 2), pair("DEL", "ptp", 3),
 			pair("ADD, iptables-nft, median", "ptp", 1), pair("ADD, nftables, median", "ptp", 2),
 		},
-		Figures: []Figure{{Name: "at rest", Unit: "MB", Value: 40}, {Name: "large, nftables: memory", Unit: "MB", Value: 90}, {Name: "nftables, lost"}},
+		Figures: []Figure{{Name: "at rest", Unit: "MB", Value: 40}, {Name: "large, nftables: memory", Unit: "MB", Value: 90}, {Name: "nftables, lost"}, {Name: "additional CPU", Unit: "%", Value: -0.12}},
 	}
 	got := r.page()
 	for _, want := range []string{
@@ -105,7 +105,7 @@ func TestPage(t *testing.T) {
 		"| measure | iptables-nft | nftables |\n",
 		"| large: memory |  | 90.0 MB |\n| lost |  | 0 |\n",
 		"| ADD, median | 1.00 ms, **0.25** (0.25–0.25) | 2.00 ms, **0.50** (0.50–0.50) |\n",
-		"| at rest | 40.0 MB |\n",
+		"| at rest | 40.0 MB |\n| additional CPU | not measurable |\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"github.com/causeway-net/causeway/test/bench/revision"
 )
 
 // The extrapolated cluster: the limits of Kubernetes, and the kubelet's default nodeStatusReportFrequency.
@@ -85,7 +87,7 @@ func rows(o options, small, large *figures) []row {
 // report returns the results as Markdown.
 func report(o options, small, large *figures) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Bytes to one agent / API server CPU time, which includes the writes; %d cores:\n\n", runtime.NumCPU())
+	fmt.Fprintf(&b, "On commit %s, with %d cores. Bytes to one agent / API server CPU time, which includes the writes:\n\n", revision.Describe(), runtime.NumCPU())
 	fmt.Fprintf(&b, "| | %d agents, %d pods | %d agents, %d pods | model: %d agents, %d pods |\n|---|--:|--:|--:|\n",
 		small.agents, o.pods, large.agents, o.pods, targetNodes, targetPods)
 	cell := func(c cost, agents int) string { return size(c.bytes/float64(agents)) + " / " + seconds(c.cpu) }

@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/test/bench/revision"
 	"github.com/causeway-net/causeway/test/cluster"
 	"github.com/causeway-net/causeway/test/cluster/bench/driver"
 )
@@ -92,7 +93,7 @@ func run(ctx context.Context, o options) (err error) {
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build ./test/bench/hello: %w: %s", err, out)
 	}
-	r := Report{Command: o.command, Commit: commit(), Pairs: z.pairs, Machine: machine(c.Dir())}
+	r := Report{Command: o.command, Commit: revision.Describe(), Pairs: z.pairs, Machine: machine(c.Dir())}
 	m := &measurement{cluster: c, size: z, began: began, plugins: []string{"/opt/cni/bin", o.bin, dir}}
 	if err := m.prepare(ctx); err != nil {
 		return errors.Join(err, m.end())

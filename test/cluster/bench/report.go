@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"runtime"
 	"strconv"
 	"strings"
@@ -161,15 +160,6 @@ func machine(dir string) string {
 	fmt.Sscan(field("/proc/meminfo", "MemTotal"), &kib) // zero shows that it is unknown
 	return fmt.Sprintf("%s, %d cores, %.0f GiB, Linux %s, %s, %s", field("/proc/cpuinfo", "model name"),
 		runtime.NumCPU(), kib/(1<<20), release, runtime.Version(), disk)
-}
-
-// commit names the source tree in the working directory.
-func commit() string {
-	out, err := exec.Command("git", "describe", "--always", "--dirty").Output()
-	if err != nil {
-		return "unknown"
-	}
-	return strings.TrimSpace(string(out))
 }
 
 // field returns the value of the first line "name : value" of a file.
