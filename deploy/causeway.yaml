@@ -8926,7 +8926,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
 ---
-# Made by `go generate ./docs/...` from docs/compatibility.md.
+# Made by `go generate ./docs/...` from docs/reference/fields.md.
 #
 # These policies refuse nothing. An object that sets a field that Causeway ignores is
 # stored, and kubectl prints a warning that names the field.

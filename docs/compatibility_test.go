@@ -1,4 +1,4 @@
-// Package docs_test holds docs/compatibility.md to the code: every field has one row, and
+// Package docs_test holds docs/reference/fields.md to the code: every field has one row, and
 // what the row says is what happens.
 package docs_test
 
@@ -74,10 +74,10 @@ var byController = map[string]string{
 	"KubeControllersConfiguration .spec.controllers.node.hostEndpoint.templates[].nodeSelector":     "t.Selector.Matches",
 }
 
-// readTables returns the rows of compatibility.md by the heading they stand under.
+// readTables returns the rows of reference/fields.md by the heading they stand under.
 func readTables(t *testing.T) map[string][]compat.Row {
 	t.Helper()
-	text, err := os.ReadFile("compatibility.md")
+	text, err := os.ReadFile("reference/fields.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,7 +233,7 @@ func TestWarningsAreUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != string(want) {
-		t.Error("deploy/policies/warnings.yaml does not say what compatibility.md says: run `go generate ./docs/...`")
+		t.Error("deploy/policies/warnings.yaml does not say what reference/fields.md says: run `go generate ./docs/...`")
 	}
 }
 

@@ -22,7 +22,7 @@ func TestManifests(t *testing.T) {
 		t.Fatal(err)
 	}
 	found := 0
-	for _, page := range pages {
+	for _, page := range append(pages, "reference/fields.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

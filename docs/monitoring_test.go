@@ -82,7 +82,7 @@ func queried(t *testing.T, known map[string]string, query string) (found []strin
 var alertRow = regexp.MustCompile("(?m)^\\| `(causeway_[a-z0-9_]+)[^|]*\\|[^|]*\\| *([^| ][^|]*?) *\\|$")
 
 // TestAlerts checks that the alert rules use existing metrics. It also checks that each metric with an alert condition
-// in reference.md has a rule.
+// in reference/metrics.md has a rule.
 func TestAlerts(t *testing.T) {
 	text, err := os.ReadFile("../deploy/monitoring/alerts.yaml")
 	if err != nil {
@@ -115,13 +115,13 @@ func TestAlerts(t *testing.T) {
 			names[r.Alert] = true
 		}
 	}
-	page, err := os.ReadFile("reference.md")
+	page, err := os.ReadFile("reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rows := alertRow.FindAllStringSubmatch(string(page), -1)
 	if len(rows) < 30 {
-		t.Errorf("reference.md has only %d metrics with an alert condition", len(rows))
+		t.Errorf("reference/metrics.md has only %d metrics with an alert condition", len(rows))
 	}
 	for _, m := range rows {
 		if !alerted[m[1]] && m[1] != "causeway_policy_packets_total" { // the threshold depends on the policy

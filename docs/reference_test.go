@@ -31,14 +31,14 @@ func compare(t *testing.T, what string, documented, actual map[string]string) {
 		have, ok := documented[name]
 		switch {
 		case !ok:
-			t.Errorf("%s: %s is missing in reference.md", what, name)
+			t.Errorf("%s: %s is missing in docs/reference", what, name)
 		case have != actual[name]:
-			t.Errorf("%s: reference.md has %q for %s, want %q", what, have, name, actual[name])
+			t.Errorf("%s: docs/reference has %q for %s, want %q", what, have, name, actual[name])
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(documented)) {
 		if _, ok := actual[name]; !ok {
-			t.Errorf("%s: reference.md has %s, which does not exist", what, name)
+			t.Errorf("%s: docs/reference has %s, which does not exist", what, name)
 		}
 	}
 }
@@ -47,20 +47,26 @@ var (
 	flagRow     = regexp.MustCompile("(?m)^\\| `--([a-z0-9-]+)` \\|([^|]*)\\|")
 	flagLine    = regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z0-9-]+) .*$`)
 	flagDefault = regexp.MustCompile(`\(default ("[^"]*"|[^" ]+)\)$`)
-	subcommand  = regexp.MustCompile(`(?m)^  ([a-z]+) `)
+	subcommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) `)
+	commandRow  = regexp.MustCompile("(?m)^\\| `([a-z][a-z -]*)` \\|")
 )
 
-// TestFlags compares each command's flags and defaults in reference.md with its --help output.
+// TestFlags compares each command's flags and defaults in reference/commands.md with its --help output. Each command
+// of causewayctl must also have a row in the page's overview.
 func TestFlags(t *testing.T) {
 	bin := t.TempDir()
 	if out, err := exec.Command("go", "build", "-o", bin, "../cmd/causeway", "../cmd/causewayctl").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	text, err := os.ReadFile("reference.md")
+	text, err := os.ReadFile("reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	page := string(text)
+	listed, leaves := map[string]string{}, map[string]string{}
+	for _, m := range commandRow.FindAllStringSubmatch(section(page, "## causewayctl"), -1) {
+		listed[m[1]] = ""
+	}
 	var visit func(command ...string)
 	visit = func(command ...string) {
 		name := strings.Join(command, " ")
@@ -71,6 +77,9 @@ func TestFlags(t *testing.T) {
 		_, help, _ := strings.Cut(string(out), "\nUsage:\n")
 		_, commands, _ := strings.Cut(help, "\nAvailable Commands:\n")
 		commands, _, _ = strings.Cut(commands, "\n\n")
+		if leaf, ok := strings.CutPrefix(name, "causewayctl "); ok && commands == "" {
+			leaves[leaf] = ""
+		}
 		for _, m := range subcommand.FindAllStringSubmatch(commands, -1) {
 			if m[1] != "completion" && m[1] != "help" { // added by cobra
 				visit(append(slices.Clone(command), m[1])...)
@@ -92,13 +101,14 @@ func TestFlags(t *testing.T) {
 			}
 			actual[m[1]] = value
 		}
-		for _, m := range flagRow.FindAllStringSubmatch(section(page, "### "+name), -1) {
+		for _, m := range flagRow.FindAllStringSubmatch(section(page, "## "+name), -1) {
 			documented[m[1]] = strings.Trim(m[2], "` ")
 		}
 		compare(t, name, documented, actual)
 	}
 	visit("causeway")
 	visit("causewayctl")
+	compare(t, "commands of causewayctl", listed, leaves)
 }
 
 // metrics returns the name and labels of each metric in the source code. It finds calls of desc and of
@@ -169,9 +179,9 @@ func literal(e ast.Expr) string {
 
 var metricRow = regexp.MustCompile("(?m)^\\| `(causeway_[a-z0-9_]+)(?:{([a-z,]+)})?` \\|")
 
-// TestMetrics compares the metrics and labels in reference.md with the source code.
+// TestMetrics compares the metrics and labels in reference/metrics.md with the source code.
 func TestMetrics(t *testing.T) {
-	text, err := os.ReadFile("reference.md")
+	text, err := os.ReadFile("reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,24 +234,29 @@ func anchors(page string) map[string]bool {
 	return out
 }
 
-// TestLinks checks that each relative link in the repository's Markdown files points to an existing file and heading.
-func TestLinks(t *testing.T) {
-	var pages []string
+// sourceFiles returns the paths of the repository's files that end in suffix.
+func sourceFiles(t *testing.T, suffix string) (paths []string) {
+	t.Helper()
 	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && path != ".." && (path == "../bin" || strings.HasPrefix(d.Name(), ".")):
+		case d.IsDir() && path != ".." && (path == "../bin" || path == "../dist" || strings.HasPrefix(d.Name(), ".")):
 			return filepath.SkipDir
-		case strings.HasSuffix(path, ".md"):
-			pages = append(pages, path)
+		case strings.HasSuffix(path, suffix):
+			paths = append(paths, path)
 		}
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, page := range pages {
+	return paths
+}
+
+// TestLinks checks that each relative link in the repository's Markdown files points to an existing file and heading.
+func TestLinks(t *testing.T) {
+	for _, page := range sourceFiles(t, ".md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -44,6 +44,7 @@ contents:
   - {dst: /etc/causeway, type: dir}
   - {dst: /usr/libexec/causeway, type: dir}
   - {dst: /usr/share/doc/causeway, type: dir}
+  - {dst: /usr/share/doc/causeway/reference, type: dir}
 
 # The scripts accept the arguments of dpkg and of rpm.
 scripts:

@@ -1,4 +1,4 @@
-# Prometheus alerts for the conditions in docs/reference.md. The label instance is the node or the controller replica.
+# Prometheus alerts for the conditions in docs/reference/metrics.md. The label instance is the node or the controller replica.
 groups:
   - name: causeway-agent
     rules:

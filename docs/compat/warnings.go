@@ -58,7 +58,7 @@ type validation struct {
 // of which nothing works bring one warning together.
 func Warnings(tables map[string][]Row) ([]byte, error) {
 	var out bytes.Buffer
-	out.WriteString("# Made by `go generate ./docs/...` from docs/compatibility.md.\n#\n" +
+	out.WriteString("# Made by `go generate ./docs/...` from docs/reference/fields.md.\n#\n" +
 		"# These policies refuse nothing. An object that sets a field that Causeway ignores is\n" +
 		"# stored, and kubectl prints a warning that names the field.\n")
 	var unused, unenforced, never []string
@@ -67,7 +67,7 @@ func Warnings(tables map[string][]Row) ([]byte, error) {
 		rows := tables[k.Name]
 		switch {
 		case len(rows) == 0:
-			return nil, fmt.Errorf("compatibility.md has no rows for %s", k.Name)
+			return nil, fmt.Errorf("reference/fields.md has no rows for %s", k.Name)
 		case k.Name == v3.KindIPAMBlock: // agents write these, not people
 			continue
 		case slices.ContainsFunc(rows, func(r Row) bool { return r.Status == Works }):
@@ -98,7 +98,7 @@ func Warnings(tables map[string][]Row) ([]byte, error) {
 	}
 	for field := range asksFor {
 		if kind, path, _ := strings.Cut(field, " "); !asked[field] && !slices.ContainsFunc(tables[kind], func(r Row) bool { return r.Name == path }) {
-			return nil, fmt.Errorf("compatibility.md has no row %s, which asksFor names", field)
+			return nil, fmt.Errorf("reference/fields.md has no row %s, which asksFor names", field)
 		}
 	}
 	const enforced = "is stored, but policies are not enforced yet: all traffic is allowed"

@@ -1,4 +1,4 @@
-// Command genwarnings writes deploy/policies/warnings.yaml out of docs/compatibility.md.
+// Command genwarnings writes deploy/policies/warnings.yaml out of docs/reference/fields.md.
 // `go generate ./docs/...` runs it.
 package main
 
@@ -18,13 +18,13 @@ func main() {
 
 // run works in docs/compat, where go generate starts it.
 func run() error {
-	page, err := os.ReadFile("../compatibility.md")
+	page, err := os.ReadFile("../reference/fields.md")
 	if err != nil {
 		return err
 	}
 	tables, err := compat.Tables(page)
 	if err != nil {
-		return fmt.Errorf("docs/compatibility.md: %w", err)
+		return fmt.Errorf("docs/reference/fields.md: %w", err)
 	}
 	text, err := compat.Warnings(tables)
 	if err != nil {
