@@ -35,6 +35,7 @@ contents:
   - {src: debian/10-causeway.conflist, dst: /etc/cni/net.d/10-causeway.conflist, type: config|noreplace}
   - {dst: /etc/causeway/manifests, type: dir, file_info: {mode: 0o700}} # may contain Secrets
   - {src: doc/*, dst: /usr/share/doc/causeway/}
+  - {src: reference/*, dst: /usr/share/doc/causeway/reference/}
   - {src: man/*, dst: /usr/share/man/man8/}
   - {src: bash/*, dst: /usr/share/bash-completion/completions/}
   - {src: zsh/*, dst: /usr/share/zsh/vendor-completions/, packager: deb}
