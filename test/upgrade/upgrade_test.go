@@ -17,7 +17,7 @@ import (
 
 const root = "../.."
 
-var releases = []string{"3af8cfb", "0035af7"}
+var releases = []string{"3af8cfb", "0035af7", "d06be91"}
 
 // binVar names the directory with one subdirectory of binaries for each release. It is set for the inner process.
 const binVar = "UPGRADE_TEST_RELEASES"
