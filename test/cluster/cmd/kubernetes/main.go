@@ -44,7 +44,7 @@ var levels = []level{
 		program{module: "etcd", name: "etcd", pkg: "go.etcd.io/etcd/server/v3"})},
 	{name: "nodes",
 		programs: append(commands("containerd", "github.com/containerd/containerd/v2/cmd/", "no_btrfs,no_zfs,no_devmapper", "containerd", "containerd-shim-runc-v2", "ctr"),
-			program{module: "e2e", name: "agnhost", pkg: "k8s.io/kubernetes/test/images/agnhost"},
+			program{module: "e2e", name: "agnhost", pkg: "./agnhost"},
 			program{module: "sctp", name: "agnhost-sctp", pkg: "."}),
 		images: []recipe{{"pause", (*builder).pause, nil}, {"busybox", (*builder).busyboxImage, nil}, {"agnhost", (*builder).agnhost, []string{"e2e", "sctp"}}}},
 	{name: "suite",
@@ -182,7 +182,7 @@ func (b *builder) build(p program, progress string) error {
 	}
 	out := filepath.Join(b.bin, p.name)
 	// Our own packages have no version: their binaries carry the sum of the sources.
-	own := p.pkg == "."
+	own := strings.HasPrefix(p.pkg, ".")
 	if own {
 		if sum, err := os.ReadFile(out + ".sum"); err == nil && string(sum) == m.sum && exists(out) {
 			return nil
