@@ -11,9 +11,6 @@ import (
 
 const module = "github.com/causeway-net/causeway/"
 
-// supervisor is a part of the agent's wiring. The rule for internal does not apply to it, and only the agent imports it.
-const supervisor = "internal/takeover/handover"
-
 // rule forbids packages at or below from to import packages at or below a path in never, except those in but.
 type rule struct {
 	from  string
@@ -30,7 +27,9 @@ var rules = []rule{
 	{"ipam", []string{"bgp", "felix", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
 	{"felix", []string{"bgp", "ipam", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
 	{"cni-plugin", []string{"bgp", "ipam", "felix", "cmd", "test"}, nil, "the top-level components are independent"},
-	{supervisor, []string{"cmd", "test", "felix/*"}, nil, "it supervises the agent through the fronts"},
+	{"takeover", []string{"cmd", "test"}, nil, "imports point down"},
+	{"takeover", []string{"felix/*"}, nil, "package felix is the dataplane's front"},
+	{"takeover", []string{"bgp"}, []string{"bgp/bfd/control"}, "the agent runs BGP"},
 	{"internal", []string{"bgp", "ipam", "felix", "cni-plugin", "cmd", "test"}, nil, "imports point down"},
 	{"api", []string{"bgp", "ipam", "felix", "cni-plugin", "cmd", "test", "internal"}, nil, "imports point down"},
 	{"cmd/causeway", []string{"felix/*"}, nil, "package felix is the dataplane's front"},
@@ -59,7 +58,7 @@ var exact = []rule{
 // soleImporters names, for an outside module, the only packages that may import it.
 var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
-	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/ctl/uninstall", "internal/ctl/takeover", "internal/ctl/export", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "internal/takeover", "cmd/causeway", "cmd/causewayctl", "test"},
+	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/ctl/uninstall", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "takeover", "cmd/causeway", "cmd/causewayctl", "test"},
 	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/workload/limits", "felix/serviceguard", "felix/handover", "test"},
 	"github.com/google/nftables":    {"felix/nftables", "test"},
 	"github.com/coreos/go-iptables": {"felix/iptables", "test"},
@@ -68,10 +67,11 @@ var soleImporters = map[string][]string{
 
 // restricted lists, for a directory of this module, the only packages outside of it that may import from it.
 var restricted = map[string][]string{
-	"felix/diag":       {"felix", "felix/felixtest/kerneltest"},
-	"internal/ctl":     {"cmd/causewayctl"},
-	"bgp/controlplane": {"cmd/causeway"},
-	supervisor:         {"cmd/causeway"},
+	"felix/diag":          {"felix", "felix/felixtest/kerneltest"},
+	"internal/ctl":        {"cmd/causewayctl"},
+	"bgp/controlplane":    {"cmd/causeway"},
+	"takeover":            {"cmd/causeway", "cmd/causewayctl"},
+	"takeover/supervisor": {"cmd/causeway"},
 }
 
 func under(pkg, path string) bool { return pkg == path || strings.HasPrefix(pkg, path+"/") }
@@ -107,7 +107,7 @@ func sandboxForTests(pkg, imp string) bool {
 func violations(pkg, imp string) []string {
 	var out []string
 	for _, r := range rules {
-		if under(pkg, r.from) && r.broken(imp) && !sandboxForTests(pkg, imp) && (pkg != supervisor || r.from == supervisor) {
+		if under(pkg, r.from) && r.broken(imp) && !sandboxForTests(pkg, imp) {
 			out = append(out, pkg+" imports "+imp+", which "+r.from+" must not: "+r.why)
 		}
 	}
@@ -178,6 +178,16 @@ func TestImportRulesBite(t *testing.T) {
 		"internal/status":   module + "internal/ctl/fleet",
 		"felix":             module + "internal/watch/kube",
 		"cni-plugin/veth":   "k8s.io/client-go/rest",
+
+		"internal/takeover":      module + "felix",
+		"internal/ctl/uninstall": module + "takeover/rollout",
+		"ipam/controller":        module + "takeover/mirror",
+		"cmd/causewayctl":        module + "takeover/supervisor",
+		"takeover/supervisor":    module + "felix/handover",
+		"takeover/check":         module + "bgp",
+		"takeover/controller":    module + "bgp/bfd/server",
+		"takeover/detect":        module + "test/sandbox",
+		"takeover/removal":       "sigs.k8s.io/knftables",
 	} {
 		if len(violations(pkg, imp)) == 0 {
 			t.Errorf("%s may import %s", pkg, imp)
@@ -189,6 +199,11 @@ func TestImportRulesBite(t *testing.T) {
 		"cmd/causeway":      module + "ipam",
 		"cmd/causeway-cni":  module + "cni-plugin/client",
 		"cni-plugin/server": module + "internal/model",
+
+		"cmd/causewayctl":     module + "takeover/rollout",
+		"test/cluster":        module + "takeover/detect",
+		"takeover/supervisor": module + "bgp/bfd/control",
+		"takeover/check":      module + "felix",
 	} {
 		if v := violations(pkg, imp); len(v) != 0 {
 			t.Errorf("%v", v)

@@ -22,9 +22,9 @@ import (
 	"github.com/causeway-net/causeway/internal/heap"
 	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/internal/rundir"
-	"github.com/causeway-net/causeway/internal/takeover/handover"
 	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/ipam"
+	"github.com/causeway-net/causeway/takeover/supervisor"
 )
 
 // options are the agent's settings; each is a flag and an environment variable.
@@ -57,7 +57,7 @@ type options struct {
 
 	takeover       bool
 	takeoverBinDir string
-	supervised     *handover.AgentConfig // not a flag; set under --takeover
+	supervised     *supervisor.AgentConfig // not a flag; set under --takeover
 }
 
 // The agent needs no privileged container. Of the capabilities (capabilities(7)) it needs,
@@ -244,7 +244,7 @@ func runAgent(ctx context.Context, o options) error {
 	if o.takeover {
 		return runTakeover(ctx, o, log, run)
 	}
-	if err := handover.Conclude(log, o.stateDir, install.Calico{ConfDir: o.cniConfDir, Socket: run.Path(rundir.CNISocket)}); err != nil {
+	if err := supervisor.Conclude(log, o.stateDir, install.Calico{ConfDir: o.cniConfDir, Socket: run.Path(rundir.CNISocket)}); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancelCause(ctx)

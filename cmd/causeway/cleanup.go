@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/internal/node"
 	"github.com/causeway-net/causeway/internal/rundir"
-	"github.com/causeway-net/causeway/internal/takeover/handover"
 	"github.com/causeway-net/causeway/internal/watch/source"
+	"github.com/causeway-net/causeway/takeover/supervisor"
 )
 
 // runCleanup removes Causeway from this host and prints a line for each removal. It continues after an error. The
@@ -24,7 +24,7 @@ func runCleanup(ctx context.Context, o options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := handover.AllowCleanup(o.stateDir); err != nil {
+	if err := supervisor.AllowCleanup(o.stateDir); err != nil {
 		return err
 	}
 	// The lock keeps an agent from starting meanwhile.

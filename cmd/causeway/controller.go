@@ -20,10 +20,10 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/hostendpoints"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
-	"github.com/causeway-net/causeway/internal/controller/takeovermode"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/task"
 	ipamcontroller "github.com/causeway-net/causeway/ipam/controller"
+	takeovercontroller "github.com/causeway-net/causeway/takeover/controller"
 )
 
 // controllerOptions are the controller's settings; each is a flag and an environment
@@ -156,7 +156,7 @@ func runController(ctx context.Context, o controllerOptions) error {
 		Identity: fmt.Sprintf("%s_%d_%d", hostname, os.Getpid(), time.Now().UnixNano()),
 	}
 	if o.takeover {
-		settings.Lead = takeovermode.Config{Normal: settings, REST: cfg, Sweeper: ipamLoop.BesideCalico()}.Lead
+		settings.Lead = takeovercontroller.Config{Normal: settings, REST: cfg, Sweeper: ipamLoop.BesideCalico()}.Lead
 	}
 	c, err := controller.New(settings)
 	if err != nil {

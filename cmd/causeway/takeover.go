@@ -11,20 +11,20 @@ import (
 
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/takeover/handover"
 	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/takeover/supervisor"
 )
 
-// runTakeover runs the agent under the supervisor of package handover.
+// runTakeover runs the agent under the supervisor of a takeover.
 func runTakeover(ctx context.Context, o options, log *slog.Logger, run *rundir.Dir) error {
 	api, err := o.restConfig()
 	if err != nil {
 		return err
 	}
-	err = handover.Run(ctx, handover.Config{
+	err = supervisor.Run(ctx, supervisor.Config{
 		Log: log, Node: o.nodeName, Version: version, API: api, Namespace: o.secretNamespace, RunDir: run, StateDir: o.stateDir, ProcSys: o.procSys,
 		ConfDir: o.cniConfDir, BinDir: o.takeoverBinDir, HealthAddress: o.healthAddress, MetricsAddress: o.metricsAddress,
-		NewAgent: func(cfg handover.AgentConfig) (handover.Agent, error) {
+		NewAgent: func(cfg supervisor.AgentConfig) (supervisor.Agent, error) {
 			// The supervisor writes the network configuration, and the Node has the addresses that Calico detected.
 			o := o
 			o.supervised, o.cniConfDir, o.ipv4, o.ipv6 = &cfg, "", "", ""
@@ -39,7 +39,7 @@ func runTakeover(ctx context.Context, o options, log *slog.Logger, run *rundir.D
 			return s, nil
 		},
 	})
-	if !errors.Is(err, handover.ErrRestart) || ctx.Err() != nil {
+	if !errors.Is(err, supervisor.ErrRestart) || ctx.Err() != nil {
 		return err
 	}
 	exe, err := os.Executable()
@@ -53,7 +53,7 @@ func runTakeover(ctx context.Context, o options, log *slog.Logger, run *rundir.D
 // takeoverOpen reports whether the agent shares the cluster and its objects with Calico.
 func (o options) takeoverOpen() bool { return o.supervised != nil && o.supervised.Open }
 
-// supervised implements handover.Agent.
+// supervised implements supervisor.Agent.
 type supervised struct {
 	*agent
 	stages              [][]task.Task

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/ctl/export"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/takeover/export"
 )
 
 func exportCommand(c *cluster) *cobra.Command {

@@ -13,10 +13,10 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
-	"github.com/causeway-net/causeway/internal/ctl/takeover/check"
-	"github.com/causeway-net/causeway/internal/ctl/takeover/rollout"
 	"github.com/causeway-net/causeway/internal/release"
 	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/takeover/check"
+	"github.com/causeway-net/causeway/takeover/rollout"
 )
 
 func takeoverCommand(c *cluster) *cobra.Command {

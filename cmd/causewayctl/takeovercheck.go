@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-net/causeway/internal/ctl/takeover/check"
 	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/takeover/check"
 )
 
 func takeoverCheckCommand(c *cluster) *cobra.Command {

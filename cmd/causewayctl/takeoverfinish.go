@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-net/causeway/internal/ctl/takeover/rollout"
+	"github.com/causeway-net/causeway/takeover/rollout"
 )
 
 func takeoverFinishCommand(c *cluster) *cobra.Command {

@@ -49,5 +49,5 @@
 //	  projectcalico.org    stagedglobalnetworkpolicies        list, watch
 //	  projectcalico.org    stagedkubernetesnetworkpolicies    list, watch
 //
-// Only the takeover mode reads or writes IPAMHandles and BlockAffinities. Package takeovermode lists its permissions.
+// Only the takeover mode reads or writes IPAMHandles and BlockAffinities. Package takeover/controller lists its permissions.
 package controller

@@ -15,8 +15,8 @@ import (
 
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/takeover"
-	"github.com/causeway-net/causeway/internal/takeover/calicoapi"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
+	"github.com/causeway-net/causeway/takeover/calicoapi"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/cluster/calicocrd"
 	"github.com/causeway-net/causeway/test/sandbox"

@@ -11,9 +11,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/ctl/export"
-	"github.com/causeway-net/causeway/internal/ctl/takeover/check"
-	"github.com/causeway-net/causeway/internal/ctl/takeover/detect/detecttest"
+	"github.com/causeway-net/causeway/takeover/check"
+	"github.com/causeway-net/causeway/takeover/detect/detecttest"
+	"github.com/causeway-net/causeway/takeover/export"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/cluster/calicocrd"
 )

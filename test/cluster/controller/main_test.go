@@ -31,9 +31,9 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/hostendpoints"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
-	"github.com/causeway-net/causeway/internal/controller/takeovermode"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	ipamcontroller "github.com/causeway-net/causeway/ipam/controller"
+	takeovercontroller "github.com/causeway-net/causeway/takeover/controller"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -90,7 +90,7 @@ func newCluster(t *testing.T) *cluster {
 	c.clear()
 	_, err = c.Core.CoreV1().Namespaces().Create(c.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: c.namespace}}, metav1.CreateOptions{})
 	c.must(err)
-	rules := c.documentedRules("doc.go")
+	rules := c.documentedRules("internal/controller/doc.go")
 	if len(rules) != 3 || len(rules["the cluster (ClusterRole):"]) < 12 {
 		c.Fatalf("controller/doc.go: read %d places and these rules: %v", len(rules), rules)
 	}
@@ -155,10 +155,10 @@ func (c *cluster) clear() {
 
 var right = regexp.MustCompile(`^//\t\s+(\S+)\s{2,}(\S+)((?: [a-z-]+,?)*)\s{2,}([a-z]+(?:, [a-z]+)*)$`)
 
-// documentedRules returns the rights that a file below internal/controller lists, by the place where they apply.
+// documentedRules returns the rights that a file of the repository lists, by the place where they apply.
 func (c *cluster) documentedRules(file string) map[string][]rbacv1.PolicyRule {
 	c.Helper()
-	f, err := os.Open("../../../internal/controller/" + file)
+	f, err := os.Open("../../../" + file)
 	c.must(err)
 	defer f.Close()
 	var place string
@@ -263,7 +263,7 @@ func (c *cluster) replica(set ...func(*replicaConfig)) replica {
 	c.must(err)
 	cfg.Loops = []controller.Loop{ipamLoop, announcekey.Loop, autodetection.Loop, defaultconfig.Loop, defaulttiers.Loop, hostendpoints.Loop, nodeshards.Loop{RenewSeconds: 1}, policystatus.Loop}
 	if cfg.takeover {
-		cfg.Lead = takeovermode.Config{Normal: cfg.Config, REST: rc, Sweeper: ipamLoop.BesideCalico(), Interval: 50 * time.Millisecond}.Lead
+		cfg.Lead = takeovercontroller.Config{Normal: cfg.Config, REST: rc, Sweeper: ipamLoop.BesideCalico(), Interval: 50 * time.Millisecond}.Lead
 	}
 	if cfg.only != nil {
 		cfg.Loops, cfg.Lead = []controller.Loop{cfg.only(rc)}, nil

@@ -18,8 +18,8 @@ import (
 
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/takeover"
-	"github.com/causeway-net/causeway/internal/takeover/mirror"
 	"github.com/causeway-net/causeway/ipam"
+	"github.com/causeway-net/causeway/takeover/mirror"
 	"github.com/causeway-net/causeway/test/cluster/calicocrd"
 )
 
@@ -39,7 +39,7 @@ func newCalicoCluster(t *testing.T) *calicoCluster {
 	for _, resource := range []string{"ipamblocks", "blockaffinities", "ipamhandles"} {
 		c.must(c.calico(resource).DeleteCollection(c.ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
 	}
-	c.grant(rbacv1.GroupKind, takeoverGroup, c.documentedRules("takeovermode/takeovermode.go"))
+	c.grant(rbacv1.GroupKind, takeoverGroup, c.documentedRules("takeover/controller/controller.go"))
 	return c
 }
 

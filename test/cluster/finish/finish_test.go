@@ -24,11 +24,11 @@ import (
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/ctl/takeover/detect"
-	"github.com/causeway-net/causeway/internal/ctl/takeover/removal"
-	"github.com/causeway-net/causeway/internal/ctl/takeover/rollout"
 	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
+	"github.com/causeway-net/causeway/takeover/detect"
+	"github.com/causeway-net/causeway/takeover/removal"
+	"github.com/causeway-net/causeway/takeover/rollout"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/cluster/calicocrd"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -64,7 +64,7 @@ func newCluster(t *testing.T) *cluster {
 	must(t, err)
 	must(t, calicocrd.Install(ctx, config, 31))
 	must(t, apiserver.Apply(ctx, config, "testdata/calico.yaml"))
-	guards, err := os.ReadFile("../../../internal/ctl/takeover/rollout/guards.yaml")
+	guards, err := os.ReadFile("../../../takeover/rollout/guards.yaml")
 	must(t, err)
 	for document := range strings.SplitSeq(string(guards), "\n---\n") {
 		if strings.Contains(document, "name: causeway-calico-crds") { // as `takeover start` leaves it

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/causeway-net/causeway/deploy"
-	"github.com/causeway-net/causeway/internal/ctl/takeover/rollout"
+	"github.com/causeway-net/causeway/takeover/rollout"
 	"github.com/causeway-net/causeway/test/cluster/rights"
 )
 
@@ -61,7 +61,7 @@ func TestTakeoverIsOptional(t *testing.T) {
 // TestTakeoverControllerRights checks that the controller gets only the documented rights on Calico's objects.
 // test/cluster/controller runs it with those.
 func TestTakeoverControllerRights(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join(root, "internal/controller/takeovermode/takeovermode.go"))
+	doc, err := os.ReadFile(filepath.Join(root, "takeover/controller/controller.go"))
 	must(t, err)
 	var got, want []string
 	for _, m := range regexp.MustCompile(`(?m)^//\s+crd\.projectcalico\.org +(\w+) +(.+)$`).FindAllStringSubmatch(string(doc), -1) {

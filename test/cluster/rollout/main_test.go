@@ -11,7 +11,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/ctl/takeover/rollout"
+	"github.com/causeway-net/causeway/takeover/rollout"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/sandbox"
 )

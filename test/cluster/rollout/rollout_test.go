@@ -17,8 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/ctl/takeover/rollout"
 	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/takeover/rollout"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -1,0 +1,104 @@
+package check
+
+import (
+	"slices"
+	"strings"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/takeover/detect"
+)
+
+const (
+	bpfProblem       = "Calico uses its eBPF dataplane, whose programs Causeway cannot remove or replace."
+	bpfRemedy        = "Restore kube-proxy and switch Calico to iptables or nftables, or follow docs/migration.md."
+	wireGuardProblem = "Calico encrypts traffic with WireGuard. Causeway cannot take over its keys, and would send the traffic in clear text until the takeover ends."
+	wireGuardRemedy  = "If you do not need encryption, set wireguardEnabled and wireguardEnabledV6 to false, and wait until calico-node has removed its keys."
+)
+
+func isNot(harmless ...string) func(string) bool {
+	return func(value string) bool {
+		return !slices.ContainsFunc(harmless, func(h string) bool { return strings.EqualFold(h, value) })
+	}
+}
+
+// felixBlockers are the fields of a FelixConfiguration with values that prevent a takeover.
+var felixBlockers = []struct {
+	field           string
+	blocks          func(value string) bool // called if the field is set
+	problem, remedy string
+}{
+	{"bpfEnabled", detect.IsTrue, bpfProblem, bpfRemedy},
+	{"wireguardEnabled", detect.IsTrue, wireGuardProblem, wireGuardRemedy},
+	{"wireguardEnabledV6", detect.IsTrue, wireGuardProblem, wireGuardRemedy},
+	{"interfacePrefix", isNot("cali"), "Pods' interfaces have another prefix than cali, so Causeway would not protect them.", migrate},
+	{"useInternalDataplaneDriver", func(v string) bool { return !detect.IsTrue(v) }, "Felix uses an external dataplane driver.", migrate},
+	{"routeSource", isNot("CalicoIPAM"), "Felix does not derive its routes from IPAMBlocks.", migrate},
+	{"routeSyncDisabled", detect.IsTrue, "Felix does not program routes, and Causeway would.", migrate},
+}
+
+// checkFelix checks the variables of Felix, and the FelixConfigurations that they do not override.
+func (c *checker) checkFelix() {
+	for _, b := range felixBlockers {
+		if value := detect.FelixEnv(c.Calico.Env, b.field); value != "" {
+			if b.blocks(value) {
+				c.block(b.problem, b.remedy, "calico-node: FELIX_"+strings.ToUpper(b.field)+" is "+value)
+			}
+			continue
+		}
+		for _, o := range c.converted {
+			if value := detect.Field(o, "spec", b.field); o.GetKind() == v3.KindFelixConfiguration && value != "" && b.blocks(value) {
+				c.block(b.problem, b.remedy, keyOf(o).String()+": .spec."+b.field+" is "+value)
+			}
+		}
+	}
+}
+
+// felixTopics group the ignored fields of a FelixConfiguration by the prefixes of their names. A topic without a problem
+// has the fields that tune a feature that is off or a blocker, or Felix's internals.
+var felixTopics = []struct {
+	prefixes        string
+	problem, remedy string
+}{
+	{
+		"bpf wireguard interfacePrefix useInternal routeSource routeSync cgroupV2 typha usageReporting reporting endpointReporting debug " +
+			"goGC goMax goMemory iptablesLock iptablesPostWrite ipsetsRefresh nftablesRefresh interfaceRefresh netlinkTimeout " +
+			"dataplaneWatchdog requireMTUFile ipv6Support endpointStatus", "", "",
+	},
+	{
+		"log health prometheus", "Felix's settings for logs, health checks and metrics are ignored.",
+		"Use the Helm values agent.logLevel, agent.healthAddress and agent.metricsAddress.",
+	},
+	{"flowLogs", "Causeway has no flow logs, so Goldmane and Whisker show nothing for taken nodes.", "`kubectl causeway denied` lists denied flows."},
+	{"xdp genericXDP", "Causeway does not use XDP.", "None: doNotTrack policies still apply, after the kernel has received the packet."},
+	{
+		"chainInsertMode iptablesFilter iptablesMangle nftablesFilter nftablesMangle", "Causeway's place among the host's firewall rules and its actions are fixed.",
+		"Test the host's own rules on the first taken node; docs/operations.md describes the order.",
+	},
+}
+
+// addIgnoredSetting reports an ignored parameter of Felix under its topic. place names the object or variable, and detail
+// also has the reason.
+func (c *checker) addIgnoredSetting(parameter, place, detail string) {
+	for _, topic := range felixTopics {
+		for prefix := range strings.FieldsSeq(strings.ToLower(topic.prefixes)) {
+			if !strings.HasPrefix(strings.ToLower(parameter), prefix) {
+				continue
+			}
+			if topic.problem != "" {
+				c.differ(topic.problem, topic.remedy, place)
+			}
+			return
+		}
+	}
+	c.differ("Causeway ignores these settings of Felix.", "Make sure that you do not need them; docs/compatibility.md lists all fields.", detail)
+}
+
+// addNote reports a note of convert.Settings. A note about a variable begins with NAME=VALUE.
+func (c *checker) addNote(note string) {
+	variable, _, _ := strings.Cut(note, "=")
+	if parameter, ok := strings.CutPrefix(strings.ToUpper(variable), "FELIX_"); ok {
+		c.addIgnoredSetting(parameter, "calico-node: "+variable, note)
+		return
+	}
+	c.differ("These settings of Calico's installation have no exact equivalent.", "Review the converted objects with `kubectl causeway export`.", note)
+}
