@@ -12,6 +12,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/rundir"
 )
 
 // stateFile holds the last configuration while WireGuard is in use, and no key. It survives a reboot, so that an
@@ -98,12 +99,9 @@ func writeState(path string, w *model.WireGuard) error {
 	if w == nil {
 		return os.RemoveAll(path)
 	}
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	data, err := json.Marshal(w)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(json.NewEncoder(f).Encode(w), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return rundir.SaveDurable(path, append(data, '\n'))
 }

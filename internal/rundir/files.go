@@ -78,6 +78,28 @@ func Save(path string, data []byte) error {
 	return err
 }
 
+// SaveDurable replaces a file atomically, with mode 0600. After it succeeds, the contents survive a power failure. It is
+// for files outside the run directory. Calls for one path must not overlap.
+func SaveDurable(path string, data []byte) error {
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		os.Remove(f.Name())
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(path)) // the rename is durable only after the directory is synced
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
 // SaveList saves a state file with one value per line.
 func SaveList[T fmt.Stringer](path string, values []T) error {
 	var text strings.Builder

@@ -216,3 +216,42 @@ func TestList(t *testing.T) {
 		t.Errorf("after the error %v the file has %v", err, LoadList(path, netip.ParseAddr))
 	}
 }
+
+// TestSaveDurable checks the contents and the mode, and that a failure leaves the old contents and no temporary file.
+func TestSaveDurable(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "state")
+	expect := func(want string) {
+		t.Helper()
+		if got, err := os.ReadFile(path); err != nil || string(got) != want {
+			t.Errorf("the file has %q (%v), want %q", got, err, want)
+		}
+	}
+	if err := os.WriteFile(path+".new", []byte("left by a crash"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{"first", "2nd"} {
+		if err := SaveDurable(path, []byte(text)); err != nil {
+			t.Fatal(err)
+		}
+		expect(text)
+		if st, err := os.Stat(path); err != nil || st.Mode() != 0o600 {
+			t.Errorf("want mode 0600: %v, %v", st, err)
+		}
+	}
+
+	obstacle := path + ".new"
+	if err := os.Mkdir(obstacle, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := SaveDurable(path, []byte("third")); err == nil {
+		t.Error("no error although the temporary file cannot be created")
+	}
+	expect("2nd")
+	if err := SaveDurable(obstacle, []byte("third")); err == nil {
+		t.Error("no error although the path is a directory")
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 2 {
+		t.Errorf("want only the file and the obstacle: %v, %v", entries, err)
+	}
+}

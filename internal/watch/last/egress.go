@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/rundir"
 )
 
 // egressLine is one line of egress-clients.json. The first line has all entries, and each further line has one update.
@@ -177,7 +178,7 @@ func (k *EgressKeeper) save(u *model.EgressUpdate) error {
 		return os.RemoveAll(k.path)
 	case k.room < 0:
 		k.room = total + 100
-		return writeJSON(k.path, k.line(k.pods.all, k.clients.all), false)
+		return writeJSON(rundir.Save, k.path, k.line(k.pods.all, k.clients.all))
 	}
 	f, err := os.OpenFile(k.path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {

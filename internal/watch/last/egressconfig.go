@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/rundir"
 )
 
 // EgressConfig stores the configuration of egress addresses while they are enabled. The file survives a reboot, so that
@@ -55,7 +56,7 @@ func (f *EgressConfig) Save(snap *model.Snapshot) {
 	}
 	var err error
 	if c.Enabled() {
-		err = writeJSON(f.Path, c, true)
+		err = writeJSON(rundir.SaveDurable, f.Path, c)
 	} else {
 		err = os.RemoveAll(f.Path)
 	}
@@ -66,18 +67,11 @@ func (f *EgressConfig) Save(snap *model.Snapshot) {
 	f.stored = c
 }
 
-// writeJSON replaces a file atomically. With durable set, the content survives a crash of the node.
-func writeJSON(path string, value any, durable bool) error {
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+// writeJSON replaces a file with one line of JSON.
+func writeJSON(save func(path string, data []byte) error, path string, value any) error {
+	data, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
-	if err = json.NewEncoder(f).Encode(value); err == nil && durable {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return save(path, append(data, '\n'))
 }
