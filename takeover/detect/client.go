@@ -9,33 +9,24 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/pager"
 
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 )
 
 // Client reads a cluster. It requests lists in pages, and holds at most three pages.
-type Client struct {
-	Core    kubernetes.Interface
-	Dynamic dynamic.Interface
-}
+type Client struct{ *admin.Client }
 
 // NewClient returns a Client. It sends no request.
 func NewClient(cfg *rest.Config) (*Client, error) {
 	cfg = rest.CopyConfig(cfg)
-	cfg.QPS, cfg.Burst, cfg.WarningHandler = 100, 200, rest.NoWarnings{}
-	clients, err := kubeapi.New(cfg)
+	cfg.QPS, cfg.Burst = 100, 200
+	client, err := admin.NewClient(cfg)
 	if err != nil {
 		return nil, err
 	}
-	d, err := dynamic.NewForConfig(cfg)
-	if err != nil {
-		return nil, err
-	}
-	return &Client{Core: clients.Core, Dynamic: d}, nil
+	return &Client{client}, nil
 }
 
 // Each calls visit for each object of a resource, in all namespaces. A resource that is not served has no objects.

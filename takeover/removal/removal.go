@@ -7,16 +7,12 @@ package removal
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/takeover/detect"
@@ -56,10 +52,9 @@ func Delete(ctx context.Context, client *detect.Client, o Object) error {
 		err = release(ctx, client, o.resource, o.Unstructured)
 	}
 	if err == nil {
-		background := metav1.DeletePropagationBackground
-		err = client.Dynamic.Resource(o.resource).Namespace(o.GetNamespace()).Delete(ctx, o.GetName(), metav1.DeleteOptions{PropagationPolicy: &background})
+		err = client.Delete(ctx, o.resource, o)
 	}
-	if err != nil && !apierrors.IsNotFound(err) {
+	if err != nil {
 		return fmt.Errorf("delete %s: %w", o, err)
 	}
 	return nil
@@ -67,13 +62,10 @@ func Delete(ctx context.Context, client *detect.Client, o Object) error {
 
 // release removes Calico's finalizers from an object. It fails with a conflict if the object has changed.
 func release(ctx context.Context, client *detect.Client, resource schema.GroupVersionResource, o *unstructured.Unstructured) error {
-	kept := slices.DeleteFunc(o.GetFinalizers(), func(f string) bool {
+	_, err := client.RemoveFinalizers(ctx, resource, o, func(f string) bool {
 		return strings.Contains(f, "tigera.io/") || strings.Contains(f, "projectcalico.org/")
 	})
-	if len(kept) == len(o.GetFinalizers()) {
-		return nil
-	}
-	return patchMetadata(ctx, client, resource, o, "finalizers", kept)
+	return err
 }
 
 // releaseInstances releases the objects of a CRD. Their finalizers would block its deletion.
@@ -89,16 +81,8 @@ func KeepNamespaces(ctx context.Context, client *detect.Client) error {
 		if !ownedByOperator(o) {
 			return nil
 		}
-		return patchMetadata(ctx, client, resource, o, "ownerReferences", slices.DeleteFunc(o.GetOwnerReferences(), isOperators))
+		return client.PatchMetadata(ctx, resource, o, "ownerReferences", slices.DeleteFunc(o.GetOwnerReferences(), isOperators))
 	})
-}
-
-func patchMetadata(ctx context.Context, client *detect.Client, resource schema.GroupVersionResource, o *unstructured.Unstructured, field string, value any) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": o.GetResourceVersion(), field: value}})
-	if err == nil {
-		_, err = client.Dynamic.Resource(resource).Namespace(o.GetNamespace()).Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
-	}
-	return err
 }
 
 // forEach calls f for each object of a resource, until f fails.

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
 
@@ -25,7 +26,7 @@ func (r *Rollout) Abort(ctx context.Context) error {
 		return err
 	}
 	return r.locked(ctx, "abort", func() error {
-		if err := r.retry(ctx, func() error { return r.requireReverted(ctx) }); err != nil {
+		if err := r.retrier.Retry(ctx, func() error { return r.requireReverted(ctx) }); err != nil {
 			return err
 		}
 		r.printf("Removing the agents and the controller.")
@@ -42,14 +43,14 @@ func (r *Rollout) Abort(ctx context.Context) error {
 		if err := withGuard(ctx, crdGuard, r.remove); err != nil {
 			return err
 		}
-		if err := r.retry(ctx, func() error { return r.removeLeftovers(ctx) }); err != nil {
+		if err := r.retrier.Retry(ctx, func() error { return r.removeLeftovers(ctx) }); err != nil {
 			return err
 		}
-		if err := r.updateCalico(ctx, false); ignoreNotFound(err) != nil {
+		if err := r.updateCalico(ctx, false); admin.IgnoreNotFound(err) != nil {
 			return err
 		}
-		err := r.retry(ctx, func() error {
-			return ignoreNotFound(r.core.CoreV1().ConfigMaps(r.cfg.Namespace).Delete(ctx, takeover.ConfigMap, metav1.DeleteOptions{}))
+		err := r.retrier.Retry(ctx, func() error {
+			return admin.IgnoreNotFound(r.core.CoreV1().ConfigMaps(r.cfg.Namespace).Delete(ctx, takeover.ConfigMap, metav1.DeleteOptions{}))
 		})
 		if err == nil {
 			r.printf("The takeover is aborted. Causeway's CNI plugin and /var/lib/causeway stay on the nodes.")
@@ -70,12 +71,12 @@ func (r *Rollout) requireReverted(ctx context.Context) error {
 	if actual.External {
 		return errors.New("another tool has installed Causeway; remove it there, for example with `helm uninstall`, then run this command again")
 	}
-	return ignoreNotFound(err)
+	return admin.IgnoreNotFound(err)
 }
 
 // awaitNoPods waits until the agents and controllers on Ready nodes have ended.
 func (r *Rollout) awaitNoPods(ctx context.Context) error {
-	return r.wait(ctx, r.cfg.Timeout, func() (string, error) {
+	return r.retrier.Wait(ctx, r.cfg.Timeout, func() (string, error) {
 		nodes, err := r.nodes(ctx)
 		if err != nil {
 			return "", err
@@ -92,8 +93,8 @@ func (r *Rollout) awaitNoPods(ctx context.Context) error {
 func (r *Rollout) removeLeftovers(ctx context.Context) error {
 	core, opts := r.core.CoreV1(), metav1.DeleteOptions{}
 	err := errors.Join(
-		ignoreNotFound(r.core.CoordinationV1().Leases(r.cfg.Namespace).Delete(ctx, controllerName, opts)),
-		ignoreNotFound(core.Secrets(r.cfg.Namespace).Delete(ctx, announceSecret, opts)),
+		admin.IgnoreNotFound(r.core.CoordinationV1().Leases(r.cfg.Namespace).Delete(ctx, controllerName, opts)),
+		admin.IgnoreNotFound(core.Secrets(r.cfg.Namespace).Delete(ctx, announceSecret, opts)),
 		core.Secrets(r.cfg.Namespace).DeleteCollection(ctx, opts, metav1.ListOptions{LabelSelector: copiedFrom}),
 		core.Pods(r.calico.Namespace).DeleteCollection(ctx, opts, metav1.ListOptions{LabelSelector: pullSelector}),
 	)
@@ -108,8 +109,8 @@ func (r *Rollout) removeLeftovers(ctx context.Context) error {
 		takeover.StatusAnnotation: nil, "causeway-net.github.io/ip-autodetection-method": nil, "causeway-net.github.io/ip6-autodetection-method": nil,
 	}
 	for _, n := range nodes {
-		err := r.retry(ctx, func() error {
-			return ignoreNotFound(r.patchNode(ctx, n.Name, map[string]any{"annotations": annotations}))
+		err := r.retrier.Retry(ctx, func() error {
+			return admin.IgnoreNotFound(r.patchNode(ctx, n.Name, map[string]any{"annotations": annotations}))
 		})
 		if err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
@@ -68,7 +69,7 @@ func (r *Rollout) Finish(ctx context.Context, c FinishConfig) error {
 
 func (f *finisher) run(ctx context.Context) error {
 	var stage takeover.Stage
-	if err := f.retry(ctx, func() (err error) { stage, err = f.load(ctx); return err }); err != nil {
+	if err := f.retrier.Retry(ctx, func() (err error) { stage, err = f.load(ctx); return err }); err != nil {
 		return err
 	}
 	var steps []func(context.Context) error
@@ -180,7 +181,7 @@ func (f *finisher) printPlan(ctx context.Context, stage takeover.Stage) error {
 // deletion of the CRDs.
 func (f *finisher) backup(ctx context.Context) error {
 	var objects []*unstructured.Unstructured
-	err := f.retry(ctx, func() error {
+	err := f.retrier.Retry(ctx, func() error {
 		installation, err := removal.Find(ctx, f.client, f.calico)
 		if err != nil {
 			return err
@@ -210,7 +211,7 @@ func (f *finisher) backup(ctx context.Context) error {
 
 // close ends the stage Open. The nodes are checked again, now under the lock.
 func (f *finisher) close(ctx context.Context) error {
-	if err := f.retry(ctx, func() error { return f.requireAllTaken(ctx) }); err != nil {
+	if err := f.retrier.Retry(ctx, func() error { return f.requireAllTaken(ctx) }); err != nil {
 		return err
 	}
 	return f.setStage(ctx, takeover.Finishing)
@@ -218,7 +219,7 @@ func (f *finisher) close(ctx context.Context) error {
 
 func (f *finisher) setStage(ctx context.Context, stage takeover.Stage) error {
 	configMaps := f.core.CoreV1().ConfigMaps(f.cfg.Namespace)
-	return f.retry(ctx, func() error {
+	return f.retrier.Retry(ctx, func() error {
 		if err := f.renew(ctx); err != nil {
 			return err
 		}
@@ -236,11 +237,11 @@ func (f *finisher) setStage(ctx context.Context, stage takeover.Stage) error {
 // before that would make the peers drop the node's routes (RFC 4724, section 4.2).
 func (f *finisher) awaitSwitch(ctx context.Context) error {
 	var installed InstallConfig
-	if err := f.retry(ctx, func() (err error) { installed, err = f.installed(ctx); return err }); err != nil || !installed.Takeover {
+	if err := f.retrier.Retry(ctx, func() (err error) { installed, err = f.installed(ctx); return err }); err != nil || !installed.Takeover {
 		return err
 	}
 	f.printf("Waiting for the agents to use Causeway's CRDs.")
-	return f.waitForProgress(ctx, f.cfg.Timeout, func() (string, int, error) {
+	return f.retrier.WaitForProgress(ctx, f.cfg.Timeout, func() (string, int, error) {
 		nodes, err := f.observeNodes(ctx)
 		total := len(nodes)
 		// Nodes that are not Ready count too: their agents may still be reading Calico's CRDs.
@@ -256,7 +257,7 @@ func (f *finisher) awaitSwitch(ctx context.Context) error {
 // installNormal removes the flag --takeover from the agents and the controller.
 func (f *finisher) installNormal(ctx context.Context) error {
 	var c InstallConfig
-	if err := f.retry(ctx, func() (err error) { c, err = f.installed(ctx); return err }); err != nil {
+	if err := f.retrier.Retry(ctx, func() (err error) { c, err = f.installed(ctx); return err }); err != nil {
 		return err
 	}
 	switch {
@@ -273,16 +274,16 @@ func (f *finisher) installNormal(ctx context.Context) error {
 // deleteRecords removes the labels and annotations of the Nodes, and then the ConfigMap.
 func (f *finisher) deleteRecords(ctx context.Context) error {
 	var nodes []Node
-	if err := f.retry(ctx, func() (err error) { nodes, err = f.nodes(ctx); return err }); err != nil {
+	if err := f.retrier.Retry(ctx, func() (err error) { nodes, err = f.nodes(ctx); return err }); err != nil {
 		return err
 	}
 	patch := map[string]any{"labels": map[string]any{takeover.Label: nil}, "annotations": map[string]any{takeover.StatusAnnotation: nil}}
 	for _, n := range nodes {
-		if err := f.retry(ctx, func() error { return ignoreNotFound(f.patchNode(ctx, n.Name, patch)) }); err != nil {
+		if err := f.retrier.Retry(ctx, func() error { return admin.IgnoreNotFound(f.patchNode(ctx, n.Name, patch)) }); err != nil {
 			return err
 		}
 	}
-	return f.retry(ctx, func() error {
-		return ignoreNotFound(f.core.CoreV1().ConfigMaps(f.cfg.Namespace).Delete(ctx, takeover.ConfigMap, metav1.DeleteOptions{}))
+	return f.retrier.Retry(ctx, func() error {
+		return admin.IgnoreNotFound(f.core.CoreV1().ConfigMaps(f.cfg.Namespace).Delete(ctx, takeover.ConfigMap, metav1.DeleteOptions{}))
 	})
 }

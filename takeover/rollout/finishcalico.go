@@ -37,7 +37,7 @@ func (f *finisher) stopCalico(ctx context.Context) error {
 	if err := f.deleteGroup(ctx, removal.Operator); err != nil {
 		return err
 	}
-	err := f.wait(ctx, f.cfg.Timeout, func() (string, error) {
+	err := f.retrier.Wait(ctx, f.cfg.Timeout, func() (string, error) {
 		pods, err := f.core.CoreV1().Pods("").List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=tigera-operator"})
 		if err == nil && slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning }) {
 			return "waiting for the operator's pod to end", nil
@@ -47,7 +47,7 @@ func (f *finisher) stopCalico(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := f.retry(ctx, func() error { return removal.KeepNamespaces(ctx, f.client) }); err != nil {
+	if err := f.retrier.Retry(ctx, func() error { return removal.KeepNamespaces(ctx, f.client) }); err != nil {
 		return err
 	}
 	return f.deleteGroup(ctx, removal.Workloads)
@@ -61,7 +61,7 @@ func (f *finisher) deleteCalico(ctx context.Context) error {
 			return err
 		}
 	}
-	return f.wait(ctx, f.cfg.Timeout, func() (string, error) {
+	return f.retrier.Wait(ctx, f.cfg.Timeout, func() (string, error) {
 		left, err := f.deleteObjects(ctx, removal.Rest)
 		if refusedBy(freezeGuard, err) || refusedBy(crdGuard, err) {
 			return "waiting for the end of the freeze", nil
@@ -74,7 +74,7 @@ func (f *finisher) deleteCalico(ctx context.Context) error {
 }
 
 func (f *finisher) deleteGroup(ctx context.Context, group removal.Group) error {
-	return f.retry(ctx, func() error {
+	return f.retrier.Retry(ctx, func() error {
 		_, err := f.deleteObjects(ctx, group)
 		return err
 	})

@@ -50,7 +50,7 @@ func (f *finisher) installCRDs(ctx context.Context) error {
 	if err := f.apply(ctx, crds); err != nil {
 		return err
 	}
-	return f.wait(ctx, f.cfg.Timeout, func() (string, error) {
+	return f.retrier.Wait(ctx, f.cfg.Timeout, func() (string, error) {
 		for _, crd := range crds {
 			served, err := f.client.Serves(ctx, v3.SchemeGroupVersion.WithResource(detect.Field(crd, "spec", "names", "plural")))
 			if !served {
@@ -66,7 +66,7 @@ func (f *finisher) copyObjects(ctx context.Context) error {
 	objects := transfer.New(f.client, f.calico)
 	sync := func() (int, error) { return objects.Sync(ctx, func() error { return f.renewIfDue(ctx) }) }
 	f.printf("Copying the objects.")
-	if err := f.retry(ctx, func() error { _, err := sync(); return err }); err != nil {
+	if err := f.retrier.Retry(ctx, func() error { _, err := sync(); return err }); err != nil {
 		return err
 	}
 	f.printf("Freezing Calico's objects, and comparing the copies.")
@@ -74,7 +74,7 @@ func (f *finisher) copyObjects(ctx context.Context) error {
 		return err
 	}
 	frozen := 0
-	return f.wait(ctx, f.cfg.Timeout, func() (string, error) {
+	return f.retrier.Wait(ctx, f.cfg.Timeout, func() (string, error) {
 		refused, err := f.writeIsRefused(ctx)
 		if frozen++; !refused {
 			frozen = 0

@@ -11,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 )
 
 const pullSelector = "app.kubernetes.io/name=causeway,app.kubernetes.io/component=image-pull"
@@ -18,7 +20,7 @@ const pullSelector = "app.kubernetes.io/name=causeway,app.kubernetes.io/componen
 // pullImages makes the kubelet pull calico-node's images. It may have removed them while they were unused.
 func (r *Rollout) pullImages(ctx context.Context, node string) error {
 	var pod *corev1.Pod
-	err := r.retry(ctx, func() error {
+	err := r.retrier.Retry(ctx, func() error {
 		ds, err := r.calicoDaemonSet(ctx)
 		if err == nil {
 			pod = pullPod(ds, node)
@@ -30,12 +32,12 @@ func (r *Rollout) pullImages(ctx context.Context, node string) error {
 	}
 	pods := r.core.CoreV1().Pods(pod.Namespace)
 	remove := func() error {
-		return r.retry(ctx, func() error { return ignoreNotFound(pods.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0))) })
+		return r.retrier.Retry(ctx, func() error { return admin.IgnoreNotFound(pods.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0))) })
 	}
 	if err := remove(); err != nil { // that of an interrupted command
 		return err
 	}
-	err = r.wait(ctx, r.cfg.Timeout, func() (string, error) {
+	err = r.retrier.Wait(ctx, r.cfg.Timeout, func() (string, error) {
 		actual, err := pods.Get(ctx, pod.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			actual, err = pods.Create(ctx, pod, metav1.CreateOptions{})

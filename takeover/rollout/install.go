@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
+
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 )
 
 // fieldManager is that of `kubectl apply --server-side`, so that a later upgrade with a manifest has no conflicts.
@@ -78,7 +80,7 @@ func (r *Rollout) apply(ctx context.Context, objects []*unstructured.Unstructure
 		if o.GetKind() == "DaemonSet" {
 			annotate(o, installedBy, "causewayctl")
 		}
-		err := r.retry(ctx, func() error {
+		err := r.retrier.Retry(ctx, func() error {
 			_, err := r.client(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: fieldManager, Force: true})
 			return err
 		})
@@ -92,7 +94,9 @@ func (r *Rollout) apply(ctx context.Context, objects []*unstructured.Unstructure
 // remove deletes objects in the reverse order of apply.
 func (r *Rollout) remove(ctx context.Context, objects []*unstructured.Unstructured) error {
 	for _, o := range slices.Backward(sorted(objects)) {
-		err := r.retry(ctx, func() error { return ignoreNotFound(r.client(o).Delete(ctx, o.GetName(), metav1.DeleteOptions{})) })
+		err := r.retrier.Retry(ctx, func() error {
+			return admin.IgnoreNotFound(r.client(o).Delete(ctx, o.GetName(), metav1.DeleteOptions{}))
+		})
 		if err != nil {
 			return fmt.Errorf("delete %s %s: %w", o.GetKind(), o.GetName(), err)
 		}

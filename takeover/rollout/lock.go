@@ -11,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 )
 
 // lockName is the Lease that a command holds while it changes the takeover.
@@ -33,7 +35,7 @@ func (r *Rollout) acquire(ctx context.Context, holder string) error {
 	leases := r.core.CoordinationV1().Leases(r.cfg.Namespace)
 	var seen string // the other command's resourceVersion
 	var since time.Time
-	return r.wait(ctx, 2*r.cfg.LockDuration, func() (string, error) {
+	return r.retrier.Wait(ctx, 2*r.cfg.LockDuration, func() (string, error) {
 		spec := coordinationv1.LeaseSpec{HolderIdentity: &holder, RenewTime: ptr.To(metav1.NowMicro())}
 		lease, err := leases.Get(ctx, lockName, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -73,7 +75,7 @@ func (r *Rollout) renewIfDue(ctx context.Context) error {
 func (r *Rollout) renew(ctx context.Context) error {
 	leases := r.core.CoordinationV1().Leases(r.cfg.Namespace)
 	lease, err := leases.Get(ctx, lockName, metav1.GetOptions{})
-	if ignoreNotFound(err) != nil {
+	if admin.IgnoreNotFound(err) != nil {
 		return err
 	}
 	if err != nil || ptr.Deref(lease.Spec.HolderIdentity, "") != r.holder {

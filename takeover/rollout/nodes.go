@@ -169,7 +169,7 @@ func (s Selection) parse() (labels.Selector, error) {
 // nodes keep their order; otherwise route reflectors are last, because other nodes depend on them.
 func (r *Rollout) selectNodes(ctx context.Context, names []string, selector labels.Selector) ([]Node, error) {
 	var all, selected []Node
-	if err := r.retry(ctx, func() (err error) { all, err = r.nodes(ctx); return err }); err != nil {
+	if err := r.retrier.Retry(ctx, func() (err error) { all, err = r.nodes(ctx); return err }); err != nil {
 		return nil, err
 	}
 	for at, name := range names {

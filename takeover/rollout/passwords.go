@@ -12,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 )
 
 // copiedFrom labels a copy of a Secret with the original's namespace.
@@ -45,7 +47,7 @@ func (r *Rollout) outdatedCopy(ctx context.Context, name string) (*corev1.Secret
 	}
 	original, err := r.core.CoreV1().Secrets(r.calico.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return nil, ignoreNotFound(err) // Calico has no password either
+		return nil, admin.IgnoreNotFound(err) // Calico has no password either
 	}
 	own, err := r.core.CoreV1().Secrets(r.cfg.Namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
@@ -108,7 +110,7 @@ func (r *Rollout) requirePasswords(ctx context.Context) error {
 func (r *Rollout) readableSecrets(ctx context.Context) ([]string, error) {
 	role, err := r.core.RbacV1().Roles(r.cfg.Namespace).Get(ctx, agentName, metav1.GetOptions{})
 	if err != nil {
-		return nil, ignoreNotFound(err)
+		return nil, admin.IgnoreNotFound(err)
 	}
 	var names []string
 	for _, rule := range role.Rules {

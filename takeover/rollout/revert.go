@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
 
@@ -17,7 +18,7 @@ func (r *Rollout) Revert(ctx context.Context, s Selection, pull bool) error {
 
 func (r *Rollout) revert(ctx context.Context, name string, pull bool) error {
 	var n Node
-	if err := r.retry(ctx, func() (err error) { n, err = r.node(ctx, name); return err }); err != nil {
+	if err := r.retrier.Retry(ctx, func() (err error) { n, err = r.node(ctx, name); return err }); err != nil {
 		return err
 	}
 	if n.withCalico() {
@@ -44,7 +45,7 @@ func (r *Rollout) revert(ctx context.Context, name string, pull bool) error {
 // releaseNode requests the revert, and removes the label when the agent has released the node.
 func (r *Rollout) releaseNode(ctx context.Context, name string) error {
 	requested := false // by this command
-	err := r.wait(ctx, r.cfg.Timeout, func() (string, error) {
+	err := r.retrier.Wait(ctx, r.cfg.Timeout, func() (string, error) {
 		n, err := r.observeNode(ctx, name)
 		if err != nil || !n.labelled {
 			return "", err
@@ -65,7 +66,7 @@ func (r *Rollout) releaseNode(ctx context.Context, name string) error {
 		}
 		return n.describe(), nil
 	})
-	if errors.Is(err, errTimeout) {
+	if errors.Is(err, admin.ErrTimeout) {
 		return fmt.Errorf("%w\nRepair the agent and run the command again, or keep the node with %s. "+
 			"If the agent cannot run, `kubectl label node %s %s-` starts calico-node without it", err, r.hint("node "+name), name, takeover.Label)
 	}
@@ -93,8 +94,8 @@ func (r *Rollout) awaitCalico(ctx context.Context, name string) error {
 		}
 		return n.describe(), nil
 	}
-	err := r.wait(ctx, r.cfg.CalicoTimeout, func() (string, error) { return check(false) })
-	if errors.Is(err, errTimeout) {
+	err := r.retrier.Wait(ctx, r.cfg.CalicoTimeout, func() (string, error) { return check(false) })
+	if errors.Is(err, admin.ErrTimeout) {
 		r.printf("  calico-node is not up; taking the node again")
 		if again := r.take(ctx, name); again != nil {
 			return fmt.Errorf("%w\nTaking the node again failed too: %w", err, again)
@@ -103,5 +104,5 @@ func (r *Rollout) awaitCalico(ctx context.Context, name string) error {
 	} else if err != nil {
 		return err
 	}
-	return r.wait(ctx, r.cfg.Timeout, func() (string, error) { return check(true) })
+	return r.retrier.Wait(ctx, r.cfg.Timeout, func() (string, error) { return check(true) })
 }

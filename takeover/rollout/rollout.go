@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
 
@@ -44,6 +44,7 @@ type Rollout struct {
 	api     *rest.Config
 	core    kubernetes.Interface
 	dynamic dynamic.Interface
+	retrier admin.Retrier // renews the lock before each attempt
 
 	calico  takeover.Calico // set by load
 	holder  string          // this command's name in the Lease; empty without the lock
@@ -60,15 +61,14 @@ func New(api *rest.Config, cfg Config) (*Rollout, error) {
 	}
 	limited := rest.CopyConfig(api)
 	limited.Timeout = cmp.Or(api.Timeout, 30*time.Second)
-	clients, err := kubeapi.New(limited)
+	limited.WarningHandler = rest.WarningLogger{} // admission can warn about the applied objects
+	client, err := admin.NewClient(limited)
 	if err != nil {
 		return nil, err
 	}
-	d, err := dynamic.NewForConfig(limited)
-	if err != nil {
-		return nil, err
-	}
-	return &Rollout{cfg: cfg, api: api, core: clients.Core, dynamic: d}, nil
+	r := &Rollout{cfg: cfg, api: api, core: client.Core, dynamic: client.Dynamic}
+	r.retrier = admin.Retrier{Out: cfg.Out, Poll: cfg.Poll, Before: r.renewIfDue, Advice: "; run the command again to resume"}
+	return r, nil
 }
 
 func (r *Rollout) printf(format string, args ...any) { fmt.Fprintf(r.cfg.Out, format+"\n", args...) }
@@ -113,11 +113,4 @@ func (r *Rollout) hint(args string) string {
 		args += " --namespace " + r.cfg.Namespace
 	}
 	return "`" + command + " " + args + "`"
-}
-
-func ignoreNotFound(err error) error {
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	return err
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/takeover/export"
 )
 
@@ -116,7 +117,7 @@ func (r *Rollout) calicoSettings(ctx context.Context) (c InstallConfig, err erro
 		cm, err := r.core.CoreV1().ConfigMaps(namespace).Get(ctx, "kubernetes-services-endpoint", metav1.GetOptions{})
 		if err == nil {
 			c.APIHost, c.APIPort = cm.Data[hostVariable], cm.Data[portVariable]
-		} else if ignoreNotFound(err) != nil {
+		} else if admin.IgnoreNotFound(err) != nil {
 			return c, err
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/deploy"
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
 
@@ -109,7 +110,7 @@ func (r *Rollout) Start(ctx context.Context, c StartConfig) error {
 func (r *Rollout) install(ctx context.Context, c StartConfig) error {
 	var desired, actual InstallConfig
 	var nodes []Node
-	err := r.retry(ctx, func() (err error) {
+	err := r.retrier.Retry(ctx, func() (err error) {
 		if desired, err = r.calicoSettings(ctx); err != nil {
 			return err
 		}
@@ -117,7 +118,7 @@ func (r *Rollout) install(ctx context.Context, c StartConfig) error {
 			return err
 		}
 		actual, err = r.installed(ctx)
-		return ignoreNotFound(err)
+		return admin.IgnoreNotFound(err)
 	})
 	if err != nil {
 		return err
@@ -136,10 +137,10 @@ func (r *Rollout) install(ctx context.Context, c StartConfig) error {
 	if err != nil {
 		return err
 	}
-	if err := r.retry(ctx, func() error { return r.copyPasswords(ctx, desired.BGPSecrets) }); err != nil {
+	if err := r.retrier.Retry(ctx, func() error { return r.copyPasswords(ctx, desired.BGPSecrets) }); err != nil {
 		return err
 	}
-	if err := r.retry(ctx, func() error { return r.open(ctx) }); err != nil {
+	if err := r.retrier.Retry(ctx, func() error { return r.open(ctx) }); err != nil {
 		return err
 	}
 	if err := withGuard(ctx, crdGuard, r.apply); err != nil {
@@ -211,12 +212,12 @@ func (r *Rollout) awaitAgents(ctx context.Context) error {
 // awaitStandby waits until each Ready node can be taken, or is taken.
 func (r *Rollout) awaitStandby(ctx context.Context) error {
 	err := r.awaitNodes(ctx, "are healthy", func(n Node) bool { return n.Status.Healthy && !n.moving() })
-	if errors.Is(err, errTimeout) {
+	if errors.Is(err, admin.ErrTimeout) {
 		return fmt.Errorf("%w\nThe takeover is open. %s lists the problems of all nodes", err, r.hint("status"))
 	} else if err != nil {
 		return err
 	}
-	return r.retry(ctx, func() error {
+	return r.retrier.Retry(ctx, func() error {
 		status, err := r.Status(ctx)
 		if err != nil {
 			return err
@@ -230,7 +231,7 @@ func (r *Rollout) awaitStandby(ctx context.Context) error {
 }
 
 func (r *Rollout) awaitNodes(ctx context.Context, condition string, met func(Node) bool) error {
-	return r.waitForProgress(ctx, r.cfg.Timeout, func() (string, int, error) {
+	return r.retrier.WaitForProgress(ctx, r.cfg.Timeout, func() (string, int, error) {
 		nodes, err := r.observeNodes(ctx)
 		if err != nil {
 			return "", 0, err
@@ -248,7 +249,7 @@ func (r *Rollout) awaitNodes(ctx context.Context, condition string, met func(Nod
 
 // updateCalico adds or removes calico-node's node affinity, and waits for its rolling update.
 func (r *Rollout) updateCalico(ctx context.Context, exclude bool) error {
-	err := r.retry(ctx, func() error {
+	err := r.retrier.Retry(ctx, func() error {
 		changed, err := r.setAffinity(ctx, exclude)
 		if changed && exclude {
 			r.printf("%s", strings.Join([]string{

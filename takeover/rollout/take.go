@@ -8,6 +8,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
@@ -43,7 +44,7 @@ func (r *Rollout) each(ctx context.Context, verb string, s Selection, move func(
 				return fmt.Errorf("node %s: %w", n.Name, err)
 			}
 		}
-		return r.retry(ctx, func() error {
+		return r.retrier.Retry(ctx, func() error {
 			status, err := r.Status(ctx)
 			if err == nil {
 				r.printf("%s", status.summary())
@@ -66,7 +67,7 @@ func isDeletedNode(err error, name string) bool {
 func (r *Rollout) take(ctx context.Context, name string) error {
 	start := time.Now()
 	var n Node
-	err := r.wait(ctx, r.cfg.Timeout, func() (pending string, err error) {
+	err := r.retrier.Wait(ctx, r.cfg.Timeout, func() (pending string, err error) {
 		if n, err = r.observeNode(ctx, name); err != nil {
 			return "", err
 		}
@@ -81,7 +82,7 @@ func (r *Rollout) take(ctx context.Context, name string) error {
 		start = time.Now()
 		return "", r.request(ctx, n, takeover.Take)
 	})
-	if errors.Is(err, errTimeout) {
+	if errors.Is(err, admin.ErrTimeout) {
 		return fmt.Errorf("%w\nThe node was not changed", err)
 	} else if err != nil {
 		return err
@@ -90,7 +91,7 @@ func (r *Rollout) take(ctx context.Context, name string) error {
 		r.printf("  already taken")
 		return nil
 	}
-	err = r.wait(ctx, r.cfg.Timeout, func() (pending string, err error) {
+	err = r.retrier.Wait(ctx, r.cfg.Timeout, func() (pending string, err error) {
 		n, err = r.observeNode(ctx, name)
 		switch {
 		case err != nil || n.Taken() && n.Status.Healthy:
@@ -100,7 +101,7 @@ func (r *Rollout) take(ctx context.Context, name string) error {
 		}
 		return n.describe(), nil
 	})
-	if errors.Is(err, errTimeout) {
+	if errors.Is(err, admin.ErrTimeout) {
 		return fmt.Errorf("%w\nThe rollout has stopped. Return the node to Calico with %s", err, r.hint("revert "+name))
 	} else if err != nil {
 		return err

@@ -44,7 +44,7 @@ func (r *Rollout) controllerProblem(ctx context.Context) (string, error) {
 // awaitDaemonSet waits for a rolling update. It does not wait for nodes that are not Ready, whose pods cannot start. It
 // also waits while the template is not current, for an operator that has yet to update it.
 func (r *Rollout) awaitDaemonSet(ctx context.Context, namespace, name string, current func(*appsv1.DaemonSet) bool) error {
-	return r.waitForProgress(ctx, r.cfg.Timeout, func() (string, int, error) {
+	return r.retrier.WaitForProgress(ctx, r.cfg.Timeout, func() (string, int, error) {
 		ds, err := r.core.AppsV1().DaemonSets(namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return "", 0, err

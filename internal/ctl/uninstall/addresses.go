@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 )
 
 // allocations maps each allocated address of the IPAMBlocks to the key of its Service, or to "" if it is not a Service's.
@@ -88,7 +89,7 @@ func (p *Plan) clearServices(ctx context.Context) error {
 		}
 		for _, svc := range services {
 			svc.Status.LoadBalancer.Ingress = allocated.foreignIngress(&svc)
-			if _, err := p.core.CoreV1().Services(svc.Namespace).UpdateStatus(ctx, &svc, metav1.UpdateOptions{}); ignoreNotFound(err) != nil {
+			if _, err := p.core.CoreV1().Services(svc.Namespace).UpdateStatus(ctx, &svc, metav1.UpdateOptions{}); admin.IgnoreNotFound(err) != nil {
 				return err
 			}
 			p.logf("Cleared the address of Service %s", key(&svc))

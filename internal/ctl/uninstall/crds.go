@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,9 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 
@@ -74,8 +73,8 @@ func (p *Plan) findCalico(ctx context.Context) error {
 // findSharing sets p.shared if Calico serves or uses projectcalico.org. all are the cluster's CRDs.
 func (p *Plan) findSharing(ctx context.Context, all []metav1.PartialObjectMetadata) error {
 	group := v3.SchemeGroupVersion.Group
-	api, err := p.dynamic.Resource(v1("apiregistration.k8s.io", "apiservices")).Get(ctx, v3.SchemeGroupVersion.Version+"."+group, metav1.GetOptions{})
-	if ignoreNotFound(err) != nil {
+	api, err := p.client.Dynamic.Resource(v1("apiregistration.k8s.io", "apiservices")).Get(ctx, v3.SchemeGroupVersion.Version+"."+group, metav1.GetOptions{})
+	if admin.IgnoreNotFound(err) != nil {
 		return err
 	}
 	if err == nil {
@@ -94,7 +93,7 @@ func (p *Plan) findSharing(ctx context.Context, all []metav1.PartialObjectMetada
 
 // findCRDs finds Causeway's CRDs with their objects.
 func (p *Plan) findCRDs(ctx context.Context) error {
-	all, err := p.clients.Metadata.Resource(crdResource).List(ctx, metav1.ListOptions{})
+	all, err := p.client.Metadata.Resource(crdResource).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return err
 	}
@@ -110,7 +109,7 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 		} else if group != version.Group || p.shared {
 			continue
 		}
-		o, err := p.dynamic.Resource(crdResource).Get(ctx, meta.Name, metav1.GetOptions{})
+		o, err := p.client.Dynamic.Resource(crdResource).Get(ctx, meta.Name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):
 			continue
@@ -137,9 +136,9 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 
 // list returns the objects of a resource, or none if its CRD is gone.
 func (p *Plan) list(ctx context.Context, resource schema.GroupVersionResource) ([]unstructured.Unstructured, error) {
-	list, err := p.dynamic.Resource(resource).List(ctx, metav1.ListOptions{})
+	list, err := p.client.Dynamic.Resource(resource).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, ignoreNotFound(err)
+		return nil, admin.IgnoreNotFound(err)
 	}
 	return list.Items, nil
 }
@@ -164,18 +163,18 @@ func (p *Plan) deleteCRDs(ctx context.Context) error {
 		if c.GetDeletionTimestamp() != nil {
 			continue
 		}
-		if err := p.dynamic.Resource(crdResource).Delete(ctx, c.GetName(), metav1.DeleteOptions{}); ignoreNotFound(err) != nil {
+		if err := p.client.Delete(ctx, crdResource, c); err != nil {
 			return err
 		}
 	}
 	return p.wait(ctx, func() (pending []string, err error) {
 		for _, c := range p.crds {
-			if _, err := p.clients.Metadata.Resource(crdResource).Get(ctx, c.GetName(), metav1.GetOptions{}); apierrors.IsNotFound(err) {
+			if _, err := p.client.Metadata.Resource(crdResource).Get(ctx, c.GetName(), metav1.GetOptions{}); apierrors.IsNotFound(err) {
 				continue
 			} else if err != nil {
 				return nil, err
 			}
-			held, err := p.removeFinalizers(ctx, c.resource)
+			held, err := p.releaseObjects(ctx, c.resource)
 			if err != nil {
 				return nil, err
 			}
@@ -185,27 +184,19 @@ func (p *Plan) deleteCRDs(ctx context.Context) error {
 	})
 }
 
-// removeFinalizers removes Causeway's finalizers from all objects of a resource. It returns the objects that have others.
-func (p *Plan) removeFinalizers(ctx context.Context, resource schema.GroupVersionResource) (held []string, err error) {
+// releaseObjects removes Causeway's finalizers from all objects of a resource. It returns the objects that have others.
+func (p *Plan) releaseObjects(ctx context.Context, resource schema.GroupVersionResource) (held []string, err error) {
 	items, err := p.list(ctx, resource)
 	if err != nil {
 		return nil, err
 	}
 	for _, o := range items {
-		others := slices.DeleteFunc(o.GetFinalizers(), func(f string) bool { return slices.Contains(finalizers, f) })
+		others, err := p.client.RemoveFinalizers(ctx, resource, &o, func(f string) bool { return slices.Contains(finalizers, f) })
+		if err != nil && !apierrors.IsConflict(err) { // the caller retries
+			return nil, err
+		}
 		if len(others) > 0 {
 			held = append(held, fmt.Sprintf("the finalizer %s of %s %s", others[0], o.GetKind(), key(&o)))
-		}
-		if len(others) == len(o.GetFinalizers()) {
-			continue
-		}
-		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": o.GetResourceVersion(), "finalizers": others}})
-		if err != nil {
-			return nil, err
-		}
-		_, err = p.dynamic.Resource(resource).Namespace(o.GetNamespace()).Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
-		if ignoreNotFound(err) != nil && !apierrors.IsConflict(err) { // the caller retries
-			return nil, err
 		}
 	}
 	return held, nil

@@ -37,7 +37,7 @@ func (p *Plan) findHelmRelease(ctx context.Context) error {
 	var records []object
 	var latest release
 	for _, k := range []kind{secrets, configMaps} { // Helm's storage drivers
-		list, err := p.dynamic.Resource(k.resource).Namespace(p.namespace).List(ctx, metav1.ListOptions{LabelSelector: "owner=helm,name=" + p.progress.Release})
+		list, err := p.client.Dynamic.Resource(k.resource).Namespace(p.namespace).List(ctx, metav1.ListOptions{LabelSelector: "owner=helm,name=" + p.progress.Release})
 		if err != nil {
 			return err
 		}

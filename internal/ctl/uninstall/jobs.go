@@ -126,7 +126,7 @@ func (p *Plan) createJobs(ctx context.Context, nodes map[string]*corev1.Node) er
 				Template:     corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: componentLabels("cleanup")}, Spec: spec},
 			},
 		}, metav1.CreateOptions{})
-		if err != nil {
+		if err != nil && !apierrors.IsAlreadyExists(err) { // a request that timed out can succeed later
 			return fmt.Errorf("Job for node %s: %w", name, err)
 		}
 	}
@@ -191,9 +191,8 @@ func (p *Plan) deleteJobs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	background := metav1.DeletePropagationBackground
-	for name := range jobs {
-		if err := p.core.BatchV1().Jobs(p.namespace).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &background}); ignoreNotFound(err) != nil {
+	for _, job := range jobs {
+		if err := p.client.Delete(ctx, v1("batch", "jobs"), job); err != nil {
 			return err
 		}
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/node"
 	"github.com/causeway-net/causeway/internal/plural"
 )
@@ -64,7 +64,7 @@ func (p *Plan) setTaint(ctx context.Context, n *corev1.Node, want bool) error {
 		return nil
 	}
 	nodes := p.core.CoreV1().Nodes()
-	return ignoreNotFound(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+	return admin.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		n, err := nodes.Get(ctx, n.Name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -98,17 +98,17 @@ func (p *Plan) cleanNodes(ctx context.Context) error {
 	// Nodes that are down lose their annotations too, because another network would use them.
 	for _, name := range p.progress.Nodes {
 		if !p.calico[name] {
-			if _, err := node.Clear(ctx, p.clients, name); err != nil {
+			if _, err := node.Clear(ctx, p.client.Clients, name); err != nil {
 				return err
 			}
 		}
 	}
-	lastFinished := time.Now()
+	lastFinished := p.retrier.Now()
 	err = p.wait(ctx, func() ([]string, error) {
 		before := len(p.progress.Nodes)
-		running, err := p.checkJobs(ctx, time.Since(lastFinished) > p.cfg.NodeTimeout)
+		running, err := p.checkJobs(ctx, p.retrier.Now().Sub(lastFinished) > p.cfg.NodeTimeout)
 		if len(p.progress.Nodes) < before {
-			lastFinished = time.Now()
+			lastFinished = p.retrier.Now()
 		}
 		return running, err
 	})
@@ -139,7 +139,7 @@ func (p *Plan) releaseNodes(ctx context.Context) error {
 			continue
 		}
 		patch := `{"metadata":{"annotations":{"` + methodAnnotation4 + `":null,"` + methodAnnotation6 + `":null}}}`
-		if _, err := nodes.Patch(ctx, n.Name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}); ignoreNotFound(err) != nil {
+		if _, err := nodes.Patch(ctx, n.Name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}); admin.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}

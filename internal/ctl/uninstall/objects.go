@@ -93,7 +93,7 @@ func (p *Plan) findObjects(ctx context.Context) error {
 		}
 		for _, namespace := range namespaces {
 			// Only the metadata is listed, so that the content of other Secrets is not read.
-			list, err := p.clients.Metadata.Resource(k.resource).Namespace(namespace).List(ctx, metav1.ListOptions{})
+			list, err := p.client.Metadata.Resource(k.resource).Namespace(namespace).List(ctx, metav1.ListOptions{})
 			if err != nil {
 				return err
 			}
@@ -101,7 +101,7 @@ func (p *Plan) findObjects(ctx context.Context) error {
 				if !k.owns(&list.Items[i]) {
 					continue
 				}
-				o, err := p.dynamic.Resource(k.resource).Namespace(namespace).Get(ctx, list.Items[i].Name, metav1.GetOptions{})
+				o, err := p.client.Dynamic.Resource(k.resource).Namespace(namespace).Get(ctx, list.Items[i].Name, metav1.GetOptions{})
 				if err == nil {
 					p.objects = append(p.objects, object{o, k})
 				} else if !apierrors.IsNotFound(err) {
@@ -116,25 +116,16 @@ func (p *Plan) findObjects(ctx context.Context) error {
 // deleter returns a step that deletes the objects of the given kinds.
 func (p *Plan) deleter(kinds []kind) func(context.Context) error {
 	return func(ctx context.Context) error {
-		background := metav1.DeletePropagationBackground
 		for _, k := range kinds {
 			for _, o := range p.objects {
 				if o.kind.resource != k.resource {
 					continue
 				}
-				err := p.dynamic.Resource(k.resource).Namespace(o.GetNamespace()).Delete(ctx, o.GetName(), metav1.DeleteOptions{PropagationPolicy: &background})
-				if ignoreNotFound(err) != nil {
+				if err := p.client.Delete(ctx, k.resource, o); err != nil {
 					return fmt.Errorf("%s %s: %w", o.GetKind(), key(o), err)
 				}
 			}
 		}
 		return nil
 	}
-}
-
-func ignoreNotFound(err error) error {
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	return err
 }

@@ -8,17 +8,17 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 
@@ -26,9 +26,9 @@ import (
 type Plan struct {
 	cfg     Config
 	server  string
-	clients *kubeapi.Clients
+	client  *admin.Client
 	core    kubernetes.Interface
-	dynamic dynamic.Interface
+	retrier admin.Retrier
 
 	namespace string
 	progress  progress
@@ -45,17 +45,15 @@ type Plan struct {
 	denied    []string // missing permissions
 }
 
-// Inspect reads the cluster and changes nothing.
+// Inspect reads the cluster and changes nothing. It does not retry, so that a wrong kubeconfig fails at once.
 func Inspect(ctx context.Context, api *rest.Config, cfg Config) (*Plan, error) {
-	api = rest.CopyConfig(api)
-	api.WarningHandler = rest.NoWarnings{}
-	clients, err := kubeapi.New(api)
+	client, err := admin.NewClient(api)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{cfg: cfg, server: api.Host, clients: clients, core: clients.Core, skipped: map[string]string{}}
-	if p.dynamic, err = dynamic.NewForConfig(api); err != nil {
-		return nil, err
+	p := &Plan{
+		cfg: cfg, server: api.Host, client: client, core: client.Core, skipped: map[string]string{},
+		retrier: admin.Retrier{Out: cfg.Out, Poll: cfg.Poll, Quiet: 15 * time.Second},
 	}
 	for _, find := range []func(context.Context) error{
 		p.findInstallation, p.refuseTakeover, p.findObjects, p.findHelmRelease, p.findCalico, p.findCRDs, p.findUsers, p.findWebhooks, p.findDenied,

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 
@@ -68,9 +69,9 @@ func (p *Plan) deletePods(ctx context.Context) error {
 		if disabled, _, _ := unstructured.NestedBool(pool.Object, "spec", "disabled"); disabled {
 			continue
 		}
-		_, err := p.dynamic.Resource(v3.SchemeGroupVersion.WithResource("ippools")).
+		_, err := p.client.Dynamic.Resource(v3.SchemeGroupVersion.WithResource("ippools")).
 			Patch(ctx, pool.GetName(), types.MergePatchType, []byte(`{"spec":{"disabled":true}}`), metav1.PatchOptions{})
-		if ignoreNotFound(err) != nil {
+		if admin.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
@@ -87,12 +88,15 @@ func (p *Plan) deletePods(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		first = false                           // replacements that tolerate the taint never get an address
 		if len(pods) > 0 && !p.cfg.DeletePods { // they started after Inspect
 			p.pods = pods
 			return nil, p.Refusal()
 		}
-		return p.terminate(ctx, pods, deadlines, nil)
+		keys, err := p.terminate(ctx, pods, deadlines, nil)
+		if err == nil {
+			first = false // replacements that tolerate the taint never get an address
+		}
+		return keys, err
 	})
 }
 
@@ -127,7 +131,7 @@ func (p *Plan) deleteOwnPods(ctx context.Context, components string) error {
 
 // terminate deletes pods with their grace period, and returns their keys. It force-deletes a pod that is on a node in
 // down, or is overdue. kubelet has killed the containers of an overdue pod, but cannot finish while CNI DEL fails.
-// deadlines holds the times between calls; they come from the local clock, which may differ from the API server's.
+// deadlines holds the times between calls; they come from the retrier's clock, not from the API server's.
 func (p *Plan) terminate(ctx context.Context, pods []corev1.Pod, deadlines map[types.UID]time.Time, down map[string]bool) (keys []string, err error) {
 	for _, pod := range pods {
 		keys = append(keys, key(&pod))
@@ -141,15 +145,15 @@ func (p *Plan) terminate(ctx context.Context, pods []corev1.Pod, deadlines map[t
 				opts.GracePeriodSeconds = grace
 			}
 		case !known:
-			deadlines[pod.UID] = time.Now().Add(time.Duration(*pod.DeletionGracePeriodSeconds)*time.Second + p.cfg.NodeTimeout/4)
+			deadlines[pod.UID] = p.retrier.Now().Add(time.Duration(*pod.DeletionGracePeriodSeconds)*time.Second + p.cfg.NodeTimeout/4)
 			continue
-		case time.Now().Before(deadline):
+		case p.retrier.Now().Before(deadline):
 			continue
 		default:
 			p.logf("  pod %s did not terminate after its grace period; deleting it by force", key(&pod))
 			opts.GracePeriodSeconds = new(int64)
 		}
-		if err := p.core.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, opts); ignoreNotFound(err) != nil && !apierrors.IsConflict(err) {
+		if err := p.core.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, opts); admin.IgnoreNotFound(err) != nil && !apierrors.IsConflict(err) {
 			return nil, err
 		}
 	}

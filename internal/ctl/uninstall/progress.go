@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/node"
 )
 
@@ -147,5 +148,5 @@ func (p *Plan) deleteProgress(ctx context.Context) error {
 	if len(p.progress.Nodes) > 0 {
 		return nil
 	}
-	return ignoreNotFound(p.core.CoreV1().ConfigMaps(p.namespace).Delete(ctx, progressName, metav1.DeleteOptions{}))
+	return admin.IgnoreNotFound(p.core.CoreV1().ConfigMaps(p.namespace).Delete(ctx, progressName, metav1.DeleteOptions{}))
 }

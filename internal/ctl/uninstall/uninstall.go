@@ -3,7 +3,7 @@
 //
 // Inspect only reads, and returns a Plan. Every step of Plan.Run is idempotent, and deletes nothing that an earlier
 // step needs. A ConfigMap holds the facts that outlive the agents' DaemonSet, and is deleted last. A new Plan therefore
-// resumes a run that was interrupted at any point.
+// resumes a run that was interrupted at any point. Run itself repeats a step during an outage of the API server.
 package uninstall
 
 import (
@@ -13,6 +13,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 )
 
 // Config has the operator's choices.
@@ -50,7 +52,7 @@ func (p *Plan) Run(ctx context.Context) error {
 		{"delete the remaining objects", p.deleter(otherKinds)},
 		{"delete the progress record", p.deleteProgress},
 	} {
-		if err := step.run(ctx); err != nil {
+		if err := p.retrier.Retry(ctx, func() error { return step.run(ctx) }); err != nil {
 			return fmt.Errorf("%s: %w\nThe uninstall is incomplete. Run the command again to resume", step.name, err)
 		}
 	}
@@ -67,26 +69,21 @@ func (p *Plan) Run(ctx context.Context) error {
 
 func (p *Plan) logf(format string, args ...any) { fmt.Fprintf(p.cfg.Out, format+"\n", args...) }
 
-// wait calls pending until it returns no names. The error after a timeout has the last names.
+// wait calls pending until it returns no names. The error after an interruption has the last names.
 func (p *Plan) wait(ctx context.Context, pending func() ([]string, error)) error {
-	var last []string
-	for logged := time.Now(); ; {
+	var last string
+	err := p.retrier.Wait(ctx, admin.NoTimeout, func() (string, error) {
 		names, err := pending()
-		if ctx.Err() != nil && len(last) > 0 {
-			return fmt.Errorf("%w while waiting for %s", context.Cause(ctx), abbreviate(last))
-		}
 		if err != nil || len(names) == 0 {
-			return err
+			return "", err
 		}
-		if last = names; time.Since(logged) > 15*time.Second {
-			logged = time.Now()
-			p.logf("  waiting for %s", abbreviate(names))
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(p.cfg.Poll):
-		}
+		last = "waiting for " + abbreviate(names)
+		return last, nil
+	})
+	if err != nil && ctx.Err() != nil && last != "" {
+		return fmt.Errorf("%w while %s", err, last)
 	}
+	return err
 }
 
 // abbreviate joins the first ten names, and counts the others.

@@ -37,10 +37,12 @@ func left(t *testing.T) string {
 
 var errInterrupted = errors.New("interrupted")
 
-// interrupter loses the response to the first write of each method and resource. Deletions count by API group.
+// interrupter loses the response to the first write of each method and resource, and then calls lost. Deletions count by
+// API group.
 type interrupter struct {
 	next http.RoundTripper
 	seen map[string]bool
+	lost func()
 }
 
 func (i interrupter) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -57,6 +59,7 @@ func (i interrupter) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	i.seen[write] = true
 	resp.Body.Close()
+	i.lost()
 	return nil, errInterrupted
 }
 
@@ -112,11 +115,17 @@ scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, se
 	}
 
 	flaky, seen := rest.CopyConfig(config), map[string]bool{}
-	flaky.Wrap(func(next http.RoundTripper) http.RoundTripper { return interrupter{next, seen} })
+	var interrupt context.CancelCauseFunc // a lost response alone is retried
+	flaky.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return interrupter{next, seen, func() { interrupt(errInterrupted) }}
+	})
 	err := errInterrupted
 	for errors.Is(err, errInterrupted) {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		interrupt = cancel
 		plan, out = inspect(t, flaky, cfg)
-		err = plan.Run(t.Context())
+		err = plan.Run(ctx)
+		cancel(nil)
 	}
 	contains(t, out.String(), "Not cleaned: down: it is down")
 	if !errors.Is(err, uninstall.ErrNodesLeft) || len(seen) < 15 {
@@ -181,6 +190,31 @@ scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, se
 	plan, _ = inspect(t, config, cfg)
 	must(t, plan.Run(t.Context()))
 	kubectl(t, "delete", "crd/ippools.crd.projectcalico.org", "clusterrole/causeway-team", "node/up", "node/unready", "node/down")
+}
+
+// TestOutage checks that one run completes although the first write of each kind loses its response.
+func TestOutage(t *testing.T) {
+	c := newCluster(t)
+	must(t, apiserver.Apply(t.Context(), config, root+"/deploy/causeway.yaml"))
+	c.setNode(t, "n1", corev1.ConditionTrue)
+	kubectl(t, "patch", "node", "n1", "--subresource=status", "-p", `{"status":{"conditions":[{"type":"NetworkUnavailable","status":"False","reason":"CausewayIsUp"}]}}`)
+	apply(t, `{apiVersion: projectcalico.org/v3, kind: IPPool, metadata: {name: pods, finalizers: [projectcalico.org/ippool-finalizer]}, spec: {cidr: 10.244.0.0/16}}`)
+	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "client"}, "n1", "10.244.0.1")
+
+	flaky, seen, lost := rest.CopyConfig(config), map[string]bool{}, 0
+	flaky.Wrap(func(next http.RoundTripper) http.RoundTripper { return interrupter{next, seen, func() { lost++ }} })
+	plan, out := inspect(t, flaky, uninstall.Config{BackupDir: t.TempDir(), NodeTimeout: time.Minute, DeletePods: true})
+	if err := plan.Run(t.Context()); err != nil || lost < 10 {
+		t.Fatalf("after %d lost responses: %v\n%s", lost, err, out)
+	}
+	contains(t, out.String(), "retrying for up to", "Deleting 1 pod", "Causeway is uninstalled")
+	if _, cleaned := c.cleaned.Load("n1"); !cleaned {
+		t.Error("the node was not cleaned")
+	}
+	if plan, out = inspect(t, config, uninstall.Config{}); !plan.Empty() {
+		t.Errorf("something is left:\n%s", out)
+	}
+	kubectl(t, "delete", "node/n1")
 }
 
 // TestOthers uninstalls the manifest from a cluster with Calico, and with another controller's finalizer.
