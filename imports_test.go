@@ -45,7 +45,7 @@ var rules = []rule{
 
 // exact rules hold for one package and not for those below it.
 var exact = []rule{
-	{"bgp", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
+	{"bgp", []string{"*"}, []string{"std", "internal/model", "internal/plural", "internal/selector"}, "pure"},
 	{"bgp/bfd", []string{"*"}, []string{"std"}, "pure"},
 	{"felix/dataplane", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
 	{"felix/policy", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
@@ -53,6 +53,7 @@ var exact = []rule{
 	{"felix/trace", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
 	{"internal/watch/egressresolver", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
 	{"internal/nodeaddr", []string{"*"}, []string{"std"}, "pure"},
+	{"internal/plural", []string{"*"}, []string{"std"}, "pure"},
 }
 
 // soleImporters names, for an outside module, the only packages that may import it.

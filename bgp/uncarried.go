@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/plural"
 )
 
 // Uncarried returns a warning for the address families in which the node has or can claim pod blocks, and for which
@@ -114,8 +115,5 @@ func describeScope(r *model.BGPPeer) string {
 func firstFew(names []string) string {
 	const maxNames = 3
 	slices.Sort(names)
-	if more := len(names) - maxNames; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), more)
-	}
-	return strings.Join(names, ", ")
+	return plural.List(names, maxNames)
 }

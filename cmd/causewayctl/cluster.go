@@ -215,11 +215,7 @@ func nodeNames(nodes []string, all int) string {
 	if len(nodes) == all && all > 1 {
 		return fmt.Sprintf("all %d", all)
 	}
-	text := strings.Join(nodes[:min(len(nodes), maxNodeNames)], ", ")
-	if more := len(nodes) - maxNodeNames; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return plural.List(nodes, maxNodeNames)
 }
 
 func nodesCommand() *cobra.Command {

@@ -117,14 +117,9 @@ func routeLines(r model.RouteReasons) (out []string) {
 
 // peerNames lists the first three peers and counts the rest.
 func peerNames(peers []netip.Addr) string {
-	const maxNames = 3
 	var out []string
-	for _, p := range peers[:min(len(peers), maxNames)] {
+	for _, p := range peers {
 		out = append(out, p.String())
 	}
-	text := strings.Join(out, ", ")
-	if more := len(peers) - maxNames; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return plural.List(out, 3)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -46,12 +47,9 @@ const maxNodeNames = 10
 func printService(w io.Writer, routes []model.ServiceRoute) {
 	fmt.Fprintln(w, "ADDRESS\tADVERTISED\tNODES\tWHY")
 	for _, r := range routes {
-		announced, nodes := "no", strings.Join(r.Nodes[:min(len(r.Nodes), maxNodeNames)], ", ")
+		announced, nodes := "no", plural.List(r.Nodes, maxNodeNames)
 		if r.Announced {
 			announced = "yes"
-		}
-		if more := len(r.Nodes) - maxNodeNames; more > 0 {
-			nodes += fmt.Sprintf(" and %d more", more)
 		}
 		if r.Expected {
 			r.Why += " (expected, not observed)"

@@ -3,16 +3,15 @@ package overlay
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/plural"
 )
 
 // A node whose agent is down or stalled keeps its devices and routes. The handshake therefore
@@ -382,8 +381,5 @@ func nodeNames(peers []model.TunnelPeer) string {
 		names = append(names, p.Node)
 	}
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > 5 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:5], ", "), len(names)-5)
-	}
-	return strings.Join(names, ", ")
+	return plural.List(slices.Compact(names), 5)
 }

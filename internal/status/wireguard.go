@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/plural"
@@ -79,13 +78,7 @@ func formatEncryption(st *Status) (rows []string) {
 	return rows
 }
 
-func someNodes(names []string) string {
-	const most = 5
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
-}
+func someNodes(names []string) string { return plural.List(names, 5) }
 
 // Summary returns the mode, and the number of tunnels if some are missing.
 func (w *WireGuard) Summary() string {

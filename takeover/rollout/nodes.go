@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
+	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
 
@@ -283,8 +284,5 @@ func names(nodes []Node, match func(Node) bool) string {
 			list = append(list, n.Name)
 		}
 	}
-	if len(list) > limit {
-		return fmt.Sprintf("%s and %d more", strings.Join(list[:limit], ", "), len(list)-limit)
-	}
-	return strings.Join(list, ", ")
+	return plural.List(list, limit)
 }

@@ -184,10 +184,4 @@ func (r *Report) printChecks(w io.Writer) {
 	}
 }
 
-func firstFew(names []string) string {
-	const maxNames = 4
-	if more := len(names) - maxNames; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), more)
-	}
-	return strings.Join(names, ", ")
-}
+func firstFew(names []string) string { return plural.List(names, 4) }

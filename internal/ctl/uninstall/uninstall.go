@@ -11,10 +11,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/plural"
 )
 
 // Config has the operator's choices.
@@ -87,10 +87,4 @@ func (p *Plan) wait(ctx context.Context, pending func() ([]string, error)) error
 }
 
 // abbreviate joins the first ten names, and counts the others.
-func abbreviate(names []string) string {
-	const limit = 10
-	if len(names) <= limit {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-}
+func abbreviate(names []string) string { return plural.List(names, 10) }
