@@ -196,11 +196,7 @@ func (s *Server) status() error {
 	if err == nil || s.starting() {
 		return nil
 	}
-	code := wire.CodeNotAvailable
-	if errors.Is(err, ErrLimited) {
-		code = wire.CodeLimited
-	}
-	return &wire.Error{Code: code, Msg: "Causeway is not ready on this node", Details: err.Error()}
+	return &wire.Error{Code: wire.CodeNotAvailable, Msg: "Causeway is not ready on this node", Details: err.Error()}
 }
 
 // waitReady returns when the agent has been ready once since it started. Later troubles do
@@ -208,7 +204,7 @@ func (s *Server) status() error {
 func (s *Server) waitReady(ctx context.Context) error {
 	for began := time.Now(); !s.everReady.Load(); {
 		err := s.ready()
-		if err == nil || errors.Is(err, ErrLimited) {
+		if err == nil {
 			return nil
 		}
 		if !s.starting() && time.Since(began) >= s.Patience {

@@ -49,10 +49,6 @@ type Dataplane interface {
 // Workload is the metadata of a pod and its namespace.
 type Workload = model.PodMetadata
 
-// ErrLimited is wrapped by an error of Config.Ready when new pods can be attached and only
-// their connectivity is limited (STATUS error 51).
-var ErrLimited = errors.New("limited connectivity")
-
 // Config says what a Server works with.
 type Config struct {
 	Socket    string       // path to listen on; default wire.DefaultSocket

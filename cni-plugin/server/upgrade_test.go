@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"strings"
@@ -138,10 +137,6 @@ func TestReadiness(t *testing.T) {
 	r.start()
 	l, rt := r.list("1.1.0", ""), runtime("c1", sandbox.Pod(t))
 	poll.Until(t, "the ready file is made", func() bool { return wire.WasReady(wire.ReadyFile(r.socket), time.Now()) })
-	r.notReady(fmt.Errorf("no session is up: %w", ErrLimited))
-	if err := r.status(); code(err) != wire.CodeLimited {
-		t.Errorf("STATUS: %v", err)
-	}
 	r.notReady(errors.New("datastore is away"))
 	if err := r.status(); code(err) != wire.CodeNotAvailable || err.Error() != "Causeway is not ready on this node; datastore is away" {
 		t.Errorf("STATUS: %v", err)

@@ -98,7 +98,6 @@ func Quote(value string) string {
 // The CNI specification's error codes in use.
 const (
 	CodeIncompatibleVersion uint = 1
-	CodeUnknownContainer    uint = 3
 	CodeInvalidEnvironment  uint = 4
 	CodeIO                  uint = 5
 	CodeDecoding            uint = 6
@@ -106,7 +105,6 @@ const (
 	CodeInvalidNetNS        uint = 8
 	CodeTryAgain            uint = 11
 	CodeNotAvailable        uint = 50
-	CodeLimited             uint = 51
 	CodeInternal            uint = 999
 )
 
