@@ -121,7 +121,7 @@ func TestCluster(t *testing.T) {
 		{"addresses", []string{"NODE | ADDRESSES", "b | 10.1.0.2 | shop/web-b", "c | 10.1.0.2 | shop/web-c", "a | 10.1.0.1 | shop/web-a", "No answer"}},
 		{"problems", []string{"EFFECT", "Warning | b | the disk is full", "Not applied | all 3 | IPPool", "Not applied | c | BGPPeer spare", "No answer"}},
 		{"routes 10.1.0.0/26", []string{
-			"PREFIX", "10.1.0.0/26 | b | kernel | not installed | no next hop is reachable", "10.1.0.0/26 | all 3 | to 192.0.2.1 | not told | BGPFilter tor: .spec.exportV4[1], Reject",
+			"PREFIX", "10.1.0.0/26 | b | kernel | not installed | no next hop is reachable", "10.1.0.0/26 | all 3 | to 192.0.2.1 | not advertised | BGPFilter tor: .spec.exportV4[1], Reject",
 			"10.1.0.0/26 | a, c | kernel | installed, owner bgp | 10.1.0.0/26 via 192.0.2.1 dev eth0", "No answer",
 		}},
 		{"service shop/web", []string{"ADDRESS", "198.51.100.1 | no | c | it has none", "198.51.100.1 | no | b | the service proxy is down", "198.51.100.1 | yes | a | it has an endpoint", "No answer"}},

@@ -92,7 +92,7 @@ func routeLines(r model.RouteReasons) (out []string) {
 		out = append(out, fmt.Sprintf("from %s\t%s\t%s", x.Peer, verdict, x.Why))
 	}
 	for _, x := range r.Advertised {
-		verdict := "not told"
+		verdict := "not advertised"
 		if x.Advertised {
 			verdict = "advertised"
 		}

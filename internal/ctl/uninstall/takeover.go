@@ -23,6 +23,6 @@ func (p *Plan) refuseTakeover(ctx context.Context) error {
 		return err
 	}
 	return fmt.Errorf("a takeover from Calico is in progress (ConfigMap %s/%s), and uninstall would delete Calico's pods and routes. "+
-		"Run `kubectl causeway takeover finish` first. To keep Calico, run `kubectl causeway takeover revert` for each node, "+
-		"and then delete Causeway's manifest and that ConfigMap", p.namespace, takeover.ConfigMap)
+		"Run `kubectl causeway takeover finish` first. To keep Calico, run `kubectl causeway takeover revert --all`, "+
+		"and then `kubectl causeway takeover abort`", p.namespace, takeover.ConfigMap)
 }
