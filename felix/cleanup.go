@@ -8,11 +8,10 @@ import (
 	"log/slog"
 
 	"github.com/causeway-net/causeway/felix/egress"
-	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
-	"github.com/causeway-net/causeway/felix/serviceguard"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/tunnel"
 	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/felix/workload/limits"
@@ -29,9 +28,7 @@ func Cleanup(ctx context.Context, log *slog.Logger, procSys string) (done []stri
 			done = append(done, fmt.Sprintf(format, args...))
 		}
 	}
-	removed, err := flowtable.Remove(ctx)
-	report(removed, err, "table inet %s removed from nftables", flowtable.Table)
-	removed, err = limits.Remove(ctx, log)
+	removed, err := limits.Remove(ctx, log)
 	report(removed, err, "limits of pods removed")
 	n, err := RemoveRoutes(RouteProtocol)
 	report(n > 0, err, "%d routes of protocol %d removed", n, RouteProtocol)
@@ -48,6 +45,11 @@ func Cleanup(ctx context.Context, log *slog.Logger, procSys string) (done []stri
 	done, errs = append(done, lines...), append(errs, err)
 	lines, err = wireguard.Remove(ctx)
 	done, errs = append(done, lines...), append(errs, err)
+	tables, err := owned.RemoveAll(ctx) // after the features that remove their tables in a certain order
+	errs = append(errs, err)
+	for _, t := range tables {
+		done = append(done, fmt.Sprintf("%s removed from nftables", t))
+	}
 	if iptables.Installed(ctx) {
 		for _, family := range []iptables.Family{iptables.IPv4, iptables.IPv6} {
 			for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {
@@ -60,10 +62,6 @@ func Cleanup(ctx context.Context, log *slog.Logger, procSys string) (done []stri
 	}
 	removed, err = nftables.Remove(ctx, nil)
 	report(removed, err, "table inet %s removed from nftables", nftables.TableName)
-	removed, err = nftables.RemoveSource(ctx)
-	report(removed, err, "table ip %s removed from nftables", nftables.SourceTable)
-	removed, err = serviceguard.Remove(ctx)
-	report(removed, err, "table inet %s removed from nftables", serviceguard.Table)
 	n, err = ipset.Remove(ctx, ipset.NewHost()) // after the rules, which refer to the sets
 	report(n > 0, err, "%d ipsets removed", n)
 	return done, errors.Join(errs...)

@@ -156,7 +156,7 @@ func New(cfg Config) (*Dataplane, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.tables, d.guard = capacity.New(cfg.Log, cfg.ProcSys), serviceguard.New(cfg.Log)
+	d.tables, d.guard = capacity.New(cfg.Log, cfg.ProcSys), serviceguard.New(cfg.Log, cfg.Resync)
 	restored, lost := cfg.IPAM.Endpoints(), cfg.IPAM.Lost()
 	if err := d.buildPolicy(slices.Concat(restored, lost)); err != nil {
 		return nil, err

@@ -7,18 +7,14 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
-	"github.com/causeway-net/causeway/felix/egress"
-	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/nftables"
-	"github.com/causeway-net/causeway/felix/serviceguard"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/trace"
-	"github.com/causeway-net/causeway/felix/wireguard"
-	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // ignoredTables are the nftables tables that the firewall check skips: Causeway's and kube-proxy's.
-var ignoredTables = []string{nftables.TableName, serviceguard.Table, limits.Table, flowtable.Table, wireguard.FilterTable, egress.Table, "kube-proxy"}
+var ignoredTables = append(owned.Names(), nftables.TableName, "kube-proxy")
 
 // Warnings reports kube-proxy's IPVS mode, and required traffic that the host's firewall drops.
 func (d *Diagnostics) Warnings() []string {

@@ -58,7 +58,7 @@ func (p *planner) guardObjects(x *pod, addr netip.Addr) []object {
 	if x.HostInterface == "" {
 		return nil
 	}
-	return []object{element{set: setGuarded, member: addr.String()}, guard{x.HostInterface, addr, p.config.RulePriority}}
+	return []object{element(setGuarded, addr.String(), ""), guard{x.HostInterface, addr, p.config.RulePriority}}
 }
 
 // sameGuards reports whether the guards and throw routes of all pods are the same in both views.

@@ -84,7 +84,7 @@ func (l *ledger) changes() (out []change) {
 	pending := map[key]bool{} // a new map, because iterating over an emptied one costs its former size
 	for k := range l.dirty {
 		c := change{l.have[k], l.want[k].object}
-		if c.next != nil && !same(c.old, c.next) || c.next == nil && c.old != nil && !l.inherited[k] {
+		if c.next != nil && !satisfies(c.old, c.next) || c.next == nil && c.old != nil && !l.inherited[k] {
 			out, pending[k] = append(out, c), true
 		}
 	}

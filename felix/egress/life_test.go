@@ -132,7 +132,7 @@ func TestRepair(t *testing.T) {
 		{"nft delete table ip causeway-egress", false}, {"nft flush table ip6 causeway-egress", false},
 		{"ip rule flush protocol 82", false}, {"ip -6 rule delete table 7200", false},
 		{"ip link delete egress.cali", false}, {"ip link set egress.cali-rx down", false},
-		{"nft flush map ip causeway-egress clients; nft insert rule ip causeway-egress internal accept; nft add element ip causeway-egress nodes { 10.9.9.9 }", true},
+		{"nft flush map ip causeway-egress clients; nft insert rule ip causeway-egress internal accept; nft add element ip causeway-egress nodes { 10.9.9.9 }", false},
 		{"ip route flush table 7711; ip route flush table 7200; ip -6 route flush table 7201; ip route replace default via 10.0.1.1 table 7201 proto 82; ip neighbour flush nud permanent dev egress.cali", true},
 	} {
 		t.Log(c.command)
@@ -188,7 +188,7 @@ func TestCostOfAPod(t *testing.T) {
 	snap := &model.Snapshot{EgressKnown: true, Egress: []model.EgressAddress{{Addr: first[ipv4], Holders: []string{"a"}}}}
 	snap.Nodes = []model.Node{{Name: "a", IPv4: netip.MustParsePrefix("10.0.1.2/24")}, {Name: "c", IPv4: netip.MustParsePrefix("10.0.3.2/24")}}
 	snap.Pools = []model.Pool{{CIDR: netip.MustParsePrefix("10.1.0.0/16")}}
-	in, s := newInput("a", true), newStack(ipv4, "a", nil)
+	in, s := newInput("a", true), newStack(ipv4, "a", nil, nil)
 	in.setSnapshot(snap)
 	s.ledger.observe(nil)
 	v := newView(snap, snap.Egress, "a", ipv4)
@@ -223,9 +223,9 @@ func TestCostOfAPod(t *testing.T) {
 		want   map[kind]int
 	}{
 		// This node is the holder, so its pods are also its clients.
-		{func() { addPod(200) }, map[kind]int{kindElement: 3, kindRoute: 1, kindGuard: 1}},
-		{func() { in.detach(model.AttachmentKey{ContainerID: "7"}) }, map[kind]int{kindElement: 3, kindRoute: 1, kindGuard: 1}},
-		{func() { addClient(5000) }, map[kind]int{kindElement: 1, kindRoute: 1}},
+		{func() { addPod(200) }, map[kind]int{kindNFTables: 3, kindRoute: 1, kindGuard: 1}},
+		{func() { in.detach(model.AttachmentKey{ContainerID: "7"}) }, map[kind]int{kindNFTables: 3, kindRoute: 1, kindGuard: 1}},
+		{func() { addClient(5000) }, map[kind]int{kindNFTables: 1, kindRoute: 1}},
 	} {
 		c.change()
 		if touched, written := pass(); touched > 14 || !maps.Equal(written, c.want) {

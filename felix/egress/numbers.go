@@ -12,11 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
-
-// Table is the name of the nftables tables, of the families ip and ip6.
-const Table = "causeway-egress"
 
 // The links. A packet for this node enters linkLoopOut and arrives on linkLoopIn.
 const (
@@ -52,7 +50,7 @@ func pick[T any](f family, v4, v6 T) T {
 
 func (f family) String() string   { return pick(f, "IPv4", "IPv6") }
 func (f family) number() int      { return pick(f, unix.AF_INET, unix.AF_INET6) }
-func (f family) table() nft.Table { return nft.Table{Family: pick(f, nft.IP, nft.IP6), Name: Table} }
+func (f family) table() nft.Table { return owned.Egress[f].Table }
 
 func (f family) everything() netip.Prefix {
 	return netip.PrefixFrom(pick(f, netip.IPv4Unspecified(), netip.IPv6Unspecified()), 0)

@@ -1,10 +1,9 @@
 package egress
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"net/netip"
-	"strings"
+
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 )
 
 // object is something in the kernel that belongs to one family. All objects are comparable.
@@ -16,6 +15,7 @@ type key struct {
 	name   string
 	prefix netip.Prefix
 	number int
+	nft    owned.Key
 }
 
 // kind is the type of an object. Objects are written in the order of their kinds.
@@ -26,10 +26,7 @@ const (
 	kindRoute
 	kindRule
 	kindGuard
-	kindTable // this and the following kinds belong to nftables
-	kindSet
-	kindChain
-	kindElement
+	kindNFTables
 )
 
 // neighbour is a permanent entry of the neighbour table.
@@ -65,51 +62,31 @@ type rule struct {
 
 func (r rule) key() key { return key{kind: kindRule, number: r.priority<<16 | int(r.slot)} }
 
-// table is the nftables table.
-type table struct{ flags uint32 }
+// nftObject is the nftables table, or one of its sets, chains and elements.
+type nftObject struct{ owned.Object }
 
-func (table) key() key { return key{kind: kindTable} }
+func (o nftObject) key() key { return key{kind: kindNFTables, nft: o.Key} }
 
-// set is a set or verdict map, named by one of the keys of setTypes.
-type set string
+// activeTable is the nftables table itself.
+var activeTable = nftObject{owned.Active()}
 
-func (s set) key() key { return key{kind: kindSet, name: string(s)} }
-
-// chain is an nftables chain. One that was read from the kernel has only a name and a digest.
-type chain struct {
-	name   string
-	hook   string // empty for a regular chain
-	rules  string // one on each line
-	digest string // the comment of each rule; it ends with their number. It is empty if the chain was altered.
+// element returns an element of a set, with its verdict if the set is a map.
+func element(set, member, verdict string) nftObject {
+	return nftObject{owned.Element(set, member, verdict)}
 }
 
-func newChain(name, hook string, rules []string) chain {
-	c := chain{name: name, hook: hook, rules: strings.Join(rules, "\n")}
-	c.digest = fmt.Sprintf("%s/%d", digest(hook+c.rules), len(rules))
-	return c
+func chainKey(name string) key { return nftObject{owned.Chain(name, "")}.key() }
+
+// nftPart returns the zero Object unless o belongs to nftables.
+func nftPart(o object) owned.Object {
+	n, _ := o.(nftObject)
+	return n.Object
 }
 
-func digest(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return fmt.Sprintf("%x", sum[:8])
-}
-
-func (c chain) key() key { return chainKey(c.name) }
-
-func chainKey(name string) key { return key{kind: kindChain, name: name} }
-
-// element is an element of a set, with its verdict if the set is a map. member is in the syntax of nft(8).
-type element struct {
-	set             set
-	member, verdict string
-}
-
-func (e element) key() key { return key{kind: kindElement, name: string(e.set) + " " + e.member} }
-
-// same reports whether two objects with one key are equal. a may be nil.
-func same(a, b object) bool {
-	if c, ok := a.(chain); ok {
-		return c.digest == b.(chain).digest
+// satisfies reports whether an object in the kernel is the desired one with its key. have may be nil.
+func satisfies(have, want object) bool {
+	if n, ok := want.(nftObject); ok {
+		return nftPart(have).Satisfies(n.Object)
 	}
-	return a == b
+	return have == want
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -30,17 +31,17 @@ func (p *planner) held() (out []netip.Addr) {
 // base returns the objects that depend on the snapshot alone.
 func (p *planner) base(mtu int) []object {
 	held := p.held()
-	out := append(p.fixedChains(p.view, mtu), table{}, p.natChain(held, p.slots.of))
+	out := append(p.fixedChains(p.view, mtu), activeTable, p.natChain(held, p.slots.of))
 	out = append(out, p.guardRoutes()...)
-	for s := range setTypes {
-		out = append(out, s)
+	for name, typ := range setTypes {
+		out = append(out, nftObject{owned.Set(name, p.Replace(typ))})
 	}
 	for a := range p.nodes {
-		out = append(out, element{set: setNodes, member: a.String()})
+		out = append(out, element(setNodes, a.String(), ""))
 	}
 	for _, a := range held {
 		c := p.holdChain(p.slots.of[a], a, p.addr)
-		out = append(out, c, element{mapInbound, a.String(), "goto " + c.name}, element{set: setHeld, member: a.String()})
+		out = append(out, c, element(mapInbound, a.String(), "goto "+c.Name), element(setHeld, a.String(), ""))
 	}
 	if len(held) > 0 {
 		out = slices.Concat(out, p.slotObjects(slotReturn, returnMAC), p.slotObjects(slotDiscard, returnMAC))
@@ -71,7 +72,7 @@ func (p *planner) routeTo(node string, s slot, to netip.Prefix) []object {
 // pod returns the objects of a local pod: two elements and a guard for a steered pod, beside the chains that it shares.
 func (p *planner) pod(x *pod) (out []object) {
 	if x.known && len(x.rules) == 0 && x.HostInterface != "" {
-		out = []object{element{set: setOpen, member: strconv.Quote(x.HostInterface)}}
+		out = []object{element(setOpen, strconv.Quote(x.HostInterface), "")}
 	}
 	i := slices.IndexFunc(x.Addresses, func(a netip.Addr) bool { return familyOf(a) == p.family })
 	if i < 0 {
@@ -85,12 +86,12 @@ func (p *planner) pod(x *pod) (out []object) {
 		verdict = "goto unknown-pod"
 	case len(rules) > 0:
 		out = p.selectionChains(rules)
-		verdict = "jump " + out[0].(chain).name // a flushed chain returns, and the pod is then unknown
+		verdict = "jump " + nftPart(out[0]).Name // a flushed chain returns, and the pod is then unknown
 	}
 	if verdict != "accept" {
 		out = append(out, p.guardObjects(x, addr)...)
 	}
-	return append(append(out, p.throws(addr, rules)...), element{mapPods, addr.String(), verdict})
+	return append(append(out, p.throws(addr, rules)...), element(mapPods, addr.String(), verdict))
 }
 
 // throws returns the throw routes for a local pod's address outside the pools, which reverse path checks look up in the
@@ -118,7 +119,7 @@ func (p *planner) selectionChains(rules []model.EgressRule) []object {
 			verdict = "accept"
 		case familyOf(r.Via) == p.family && p.slots.get(r.Via) != 0:
 			c := p.viaChain(p.slots.of[r.Via], r.Via)
-			targets, verdict = append(targets, c), "goto "+c.name
+			targets, verdict = append(targets, c), "goto "+c.Name
 		}
 		lines = append(lines, within("daddr", r.To)+verdict)
 	}
@@ -132,7 +133,7 @@ func (p *planner) clientChains(c *model.EgressClient) []object {
 	for _, a := range c.Addresses {
 		if familyOf(a) == p.family && p.slots.get(a) != 0 {
 			request := p.requestChain(p.slots.of[a], a)
-			targets, lines = append(targets, request), append(lines, fmt.Sprintf("ether daddr %s goto %s", requestMAC(a), request.name))
+			targets, lines = append(targets, request), append(lines, fmt.Sprintf("ether daddr %s goto %s", requestMAC(a), request.Name))
 		}
 	}
 	return append([]object{p.sharedChain("client", append(lines, "goto drop-not-client"))}, targets...)
@@ -141,7 +142,7 @@ func (p *planner) clientChains(c *model.EgressClient) []object {
 // client returns the objects of a client with one address: an element and a route, beside the chains that it shares.
 func (p *planner) client(source netip.Prefix, c *model.EgressClient) []object {
 	out := p.clientChains(c)
-	out = append(out, element{mapClients, source.Addr().String(), "goto " + out[0].(chain).name})
+	out = append(out, element(mapClients, source.Addr().String(), "goto "+nftPart(out[0]).Name))
 	return append(out, p.routeTo(c.Node, slotReturn, source)...)
 }
 
@@ -150,7 +151,7 @@ func (p *planner) clientRanges(sources []netip.Prefix, clients map[netip.Prefix]
 	var lines []string
 	for _, source := range sources {
 		chains := p.clientChains(clients[source])
-		lines = append(lines, within("saddr", source)+"goto "+chains[0].(chain).name)
+		lines = append(lines, within("saddr", source)+"goto "+nftPart(chains[0]).Name)
 		out = slices.Concat(out, chains, p.routeTo(clients[source].Node, slotReturn, source))
 	}
 	return append(out, p.chain(chainRanges, "", append(lines, "goto drop-not-client")...))
@@ -175,7 +176,7 @@ func (p *planner) relay(a netip.Addr, to string) []object {
 	if len(out) == 0 {
 		return nil
 	}
-	return append(out, element{set: setRelayed, member: a.String()})
+	return append(out, element(setRelayed, a.String(), ""))
 }
 
 // sameTunnels reports whether the routes to all nodes are the same in both views.

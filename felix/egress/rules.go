@@ -5,23 +5,24 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // The sets and maps.
 const (
-	mapPods    set = "pods"    // a local pod's address: its chain, or accept
-	setOpen    set = "open"    // the links of the local pods that select no gateway, which may use further sources
-	setGuarded set = "guarded" // the addresses of the local pods that have a guard
-	mapClients set = "clients" // a client's address: the chain with its egress addresses
-	mapInbound set = "inbound" // a held address: its chain
-	setHeld    set = "held"
-	setRelayed set = "relayed" // the held addresses that have another holder
-	setNodes   set = "nodes"
+	mapPods    = "pods"    // a local pod's address: its chain, or accept
+	setOpen    = "open"    // the links of the local pods that select no gateway, which may use further sources
+	setGuarded = "guarded" // the addresses of the local pods that have a guard
+	mapClients = "clients" // a client's address: the chain with its egress addresses
+	mapInbound = "inbound" // a held address: its chain
+	setHeld    = "held"
+	setRelayed = "relayed" // the held addresses that have another holder
+	setNodes   = "nodes"
 )
 
 // setTypes has the type of each set. $addr is the family's address type.
-var setTypes = map[set]string{
+var setTypes = map[string]string{
 	mapPods: "$addr : verdict", mapClients: "$addr : verdict", mapInbound: "$addr : verdict",
 	setOpen: "ifname", setGuarded: "$addr", setHeld: "$addr", setRelayed: "$addr", setNodes: "$addr",
 }
@@ -55,14 +56,14 @@ func newDialect(f family) dialect {
 }
 
 // chain returns a chain of the rules that are not empty.
-func (d dialect) chain(name, hook string, rules ...string) chain {
+func (d dialect) chain(name, hook string, rules ...string) nftObject {
 	var out []string
 	for _, r := range rules {
 		if r != "" {
 			out = append(out, d.Replace(r))
 		}
 	}
-	return newChain(name, hook, out)
+	return nftObject{owned.Chain(name, hook, out...)}
 }
 
 func when(on bool, format string, args ...any) string {
@@ -188,7 +189,7 @@ func (d dialect) fixedChains(v *view, mtu int) []object {
 
 // natChain returns the chain that translates to the held addresses. The kernel keeps the source port unless it is taken.
 // Priority 90 precedes natOutgoing and kube-proxy, and the first NAT of a connection is its only one.
-func (d dialect) natChain(held []netip.Addr, of map[netip.Addr]slot) chain {
+func (d dialect) natChain(held []netip.Addr, of map[netip.Addr]slot) nftObject {
 	rules := []string{"oifname $tunnel ct mark & $slots != 0 snat $ip to $ip saddr", "iifname != $tunnel accept"}
 	for _, a := range held {
 		rules = append(rules, fmt.Sprintf("ct zone %d snat $ip to %s", of[a].table(), a))
@@ -196,14 +197,14 @@ func (d dialect) natChain(held []netip.Addr, of map[netip.Addr]slot) chain {
 	return d.chain("nat", "nat hook postrouting priority 90", rules...)
 }
 
-func (d dialect) viaChain(s slot, a netip.Addr) chain {
+func (d dialect) viaChain(s slot, a netip.Addr) nftObject {
 	return d.chain(addressChain(roleVia, s, a), "",
 		"ct state invalid,untracked goto drop-invalid",
 		fmt.Sprintf("ct mark set ct mark and %#x or %#x %s accept", ^uint32(markSlots), s.mark(), setSlot(s)),
 	)
 }
 
-func (d dialect) requestChain(s slot, a netip.Addr) chain {
+func (d dialect) requestChain(s slot, a netip.Addr) nftObject {
 	return d.chain(addressChain(roleRequest, s, a), "",
 		fmt.Sprintf("$ttl %d %s", refreshTTL, setSlot(slotDiscard)),
 		fmt.Sprintf("ct zone set %d accept", s.table()),
@@ -212,7 +213,7 @@ func (d dialect) requestChain(s slot, a netip.Addr) chain {
 
 // holdChain delivers a probe to the node's own address, so that the kernel replies from that. The node's own probe gets
 // another source, because the kernel drops a packet from a local address.
-func (d dialect) holdChain(s slot, a, node netip.Addr) chain {
+func (d dialect) holdChain(s slot, a, node netip.Addr) nftObject {
 	deliver := fmt.Sprintf("$ip daddr set %s meta mark set meta mark or $clear goto own", node)
 	return d.chain(addressChain(roleHold, s, a), "",
 		fmt.Sprintf("$probe $ip saddr %s $ip saddr set %s %s", node, a, deliver),
@@ -222,6 +223,6 @@ func (d dialect) holdChain(s slot, a, node netip.Addr) chain {
 }
 
 // sharedChain returns a chain that is named after its rules, so that pods or clients with equal rules share it.
-func (d dialect) sharedChain(prefix string, rules []string) chain {
-	return d.chain(prefix+"-"+digest(strings.Join(rules, "\n")), "", rules...)
+func (d dialect) sharedChain(prefix string, rules []string) nftObject {
+	return d.chain(prefix+"-"+owned.Digest(strings.Join(rules, "\n")), "", rules...)
 }

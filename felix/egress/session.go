@@ -36,45 +36,32 @@ func startSession(ctx context.Context, e *Egress) (*session, error) {
 	s := &session{Egress: e, flows: newFlows(&e.cfg, e.staleFlows)}
 	for _, f := range families {
 		if f == ipv4 || hasIPv6(e.cfg.ProcSys) {
-			s.stacks = append(s.stacks, newStack(f, e.cfg.Node, e.loop.Poke))
+			s.stacks = append(s.stacks, newStack(f, e.cfg.Node, e.cfg.Log, e.loop.Poke))
 		}
+	}
+	// A change of a table, and a removed routing rule or link, is repaired at once. Other damage waits for the resync (I5).
+	w, err := nlmsg.Watch(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE)
+	if err != nil {
+		return nil, fmt.Errorf("subscribe to changes of the kernel: %w", err)
+	}
+	concerns := func(m nlmsg.Message) bool {
+		return m.Type == unix.RTM_DELRULE && e.needsRule(m.Body) || bytes.Contains(m.Body, []byte(model.EgressDevice))
 	}
 	ctx, s.cancel = context.WithCancel(ctx)
 	s.running.Go(func() { _ = s.flows.loop.Run(ctx) }) // it returns nil
-	// A removed table, chain, routing rule or link returns at once. Other damage waits for the resync (I5).
-	err := errors.Join(
-		s.watch(ctx, unix.NETLINK_NETFILTER, []uint{unix.NFNLGRP_NFTABLES}, func(m nlmsg.Message) bool {
-			typ := m.Type & 0xff
-			return (typ == unix.NFT_MSG_DELTABLE || typ == unix.NFT_MSG_DELRULE) && bytes.Contains(m.Body, []byte(Table))
-		}),
-		s.watch(ctx, unix.NETLINK_ROUTE, []uint{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE}, func(m nlmsg.Message) bool {
-			return m.Type == unix.RTM_DELRULE && e.needsRule(m.Body) || bytes.Contains(m.Body, []byte(model.EgressDevice))
-		}),
-	)
-	if err != nil {
-		s.stop()
-		return nil, err
-	}
-	return s, nil
-}
-
-func (s *session) watch(ctx context.Context, protocol int, groups []uint, concerns func(nlmsg.Message) bool) error {
-	w, err := nlmsg.Watch(protocol, groups...)
-	if err != nil {
-		return fmt.Errorf("subscribe to changes of the kernel: %w", err)
-	}
 	s.running.Go(func() {
 		if err := w.Run(ctx, concerns, s.loop.PokeResync); err != nil {
 			s.cfg.Log.Warn("netlink subscription failed; repairs wait for the resync", "error", err)
 		}
 	})
-	return nil
+	return s, nil
 }
 
 func (s *session) stop() {
 	s.cancel()
 	for _, st := range s.stacks {
 		st.prober.stop()
+		st.table.Close()
 	}
 	s.running.Wait()
 }
@@ -88,7 +75,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 		s.snap = in.snap
 	}
 	reread, linksErr := s.updateLinks(in, resync)
-	reread = reread || slices.ContainsFunc(s.stacks, func(st *stack) bool { return !st.current })
+	reread = reread || slices.ContainsFunc(s.stacks, func(st *stack) bool { return !st.current || st.table.Stale() })
 	for _, st := range s.stacks {
 		if !reread {
 			break
@@ -163,7 +150,7 @@ func (s *session) advertise(in settings, ready func(*stack, model.EgressHold) bo
 			}
 		}
 		st.prober.setHolding(holds)
-		inherited = inherited || st.ledger.keeps(table{}.key())
+		inherited = inherited || st.ledger.keeps(activeTable.key())
 	}
 	if s.holds == nil && inherited && !in.addressesKnown || s.holds != nil && maps.Equal(holds, s.holds) {
 		return

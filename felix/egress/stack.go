@@ -3,10 +3,12 @@ package egress
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
 
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -15,6 +17,7 @@ type stack struct {
 	planner
 	family family
 	ledger *ledger
+	table  *owned.Reconciler
 	prober *prober
 
 	current   bool // the ledger has the kernel's objects
@@ -43,27 +46,27 @@ const (
 	partAddresses
 )
 
-func newStack(f family, self string, changed func()) *stack {
+func newStack(f family, self string, log *slog.Logger, changed func()) *stack {
 	return &stack{
 		planner: planner{dialect: newDialect(f)}, family: f, ledger: newLedger(), prober: newProber(f, self, changed),
-		moves: map[netip.Addr]uint64{}, handovers: map[netip.Addr]uint64{},
+		table: owned.New(owned.Egress[f], log, changed), moves: map[netip.Addr]uint64{}, handovers: map[netip.Addr]uint64{},
 	}
 }
 
 // read updates the ledger from the kernel. The first call restores the previous agent's slots.
 func (s *stack) read(l links) error {
 	s.current = false
-	objects, tableErr := readTable(s.family)
+	contents, tableErr := s.table.Read()
 	routing, routingErr := readRouting(s.family, l)
 	if err := errors.Join(tableErr, routingErr); err != nil {
 		return err
 	}
-	if s.ledger.have == nil {
-		for _, o := range objects {
-			if c, ok := o.(chain); ok {
-				if n, addr, ok := parseAddressChain(c.name); ok && familyOf(addr) == s.family {
-					s.slots.assign(addr, n)
-				}
+	objects := make([]object, 0, len(contents)+len(routing))
+	for _, o := range contents {
+		objects = append(objects, nftObject{o})
+		if s.ledger.have == nil && o.Kind == owned.KindChain {
+			if n, addr, ok := parseAddressChain(o.Name); ok && familyOf(addr) == s.family {
+				s.slots.assign(addr, n)
 			}
 		}
 	}
@@ -97,8 +100,7 @@ func (s *stack) plan(in *input, v *view, now basis, reread bool) {
 // preferInherited omits, if the input is incomplete, the chains of which the previous agent has left an intact version.
 func (s *stack) preferInherited(objects []object, incomplete bool) []object {
 	return slices.DeleteFunc(objects, func(o object) bool {
-		old, ok := s.ledger.have[o.key()].(chain)
-		return incomplete && ok && old.digest != "" && s.ledger.keeps(o.key())
+		return incomplete && nftPart(s.ledger.have[o.key()]).Intact() && s.ledger.keeps(o.key())
 	})
 }
 
@@ -114,7 +116,7 @@ func (s *stack) planPods(in *input, all bool) {
 
 // inheritsElement reports whether the kernel has the previous agent's element for a pod.
 func (s *stack) inheritsElement(p *pod) bool {
-	return slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return s.ledger.keeps(element{set: mapPods, member: a.String()}.key()) })
+	return slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return s.ledger.keeps(element(mapPods, a.String(), "").key()) })
 }
 
 // planClients plans the clients with one address, and reports whether a range has changed.
@@ -192,10 +194,11 @@ type written struct {
 // Guards have the opposite order, because they drop the packets that the rules have not marked.
 func (s *stack) write(ctx context.Context, l links, cfg *Config) (w written) {
 	var before, rules, guards, removed []change
+	var transaction []owned.Change
 	for _, c := range s.ledger.changes() {
 		switch k := c.key().kind; {
-		case k >= kindTable:
-			rules = append(rules, c)
+		case k == kindNFTables:
+			rules, transaction = append(rules, c), append(transaction, owned.Change{Old: nftPart(c.old), New: nftPart(c.next)})
 		case k == kindGuard && c.next != nil:
 			guards = append(guards, c)
 		case k == kindGuard || c.next != nil:
@@ -205,7 +208,7 @@ func (s *stack) write(ctx context.Context, l links, cfg *Config) (w written) {
 		}
 	}
 	w.routingErr = writeRouting(s.family, l, before, s.ledger.record)
-	if w.tableErr = writeTable(ctx, s.family, rules); w.tableErr == nil {
+	if w.tableErr = s.table.Write(ctx, transaction); w.tableErr == nil {
 		w.reselected, s.unswept = s.unswept, false
 		for _, c := range rules {
 			s.ledger.record(c)
@@ -231,8 +234,8 @@ func (s *stack) addGuards(guards []change, l links, cfg *Config) error {
 
 // reselects reports whether a change can move the connections of a running pod.
 func reselects(c change) bool {
-	if e, ok := c.next.(element); ok {
-		return e.set == mapPods && c.old != nil
+	if e := nftPart(c.next); e.Kind == owned.KindElement {
+		return e.Name == mapPods && c.old != nil
 	}
 	return c.key() == chainKey("internal") || c.key() == chainKey("prerouting")
 }

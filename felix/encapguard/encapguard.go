@@ -11,8 +11,11 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/causeway-net/causeway/felix/nftables"
+	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
@@ -32,8 +35,10 @@ type Config struct {
 	// Forget is called when IPIP of pods has become forbidden and the rules are in force; see
 	// ForgetTranslated, which it is unless it is given. Optional.
 	Forget func() error
-	// Source gives IPIP packets to sources their outer source; see nftables.SetSource, which it is unless it is given. Optional.
+	// Source gives IPIP packets to sources their outer source; by default the table of nftables.SourceRules does. Optional.
 	Source func(ctx context.Context, own netip.Addr, nodes []netip.Prefix, host []model.HostTunnel) error
+	// Resync is the interval of full reads of the kernel. Optional.
+	Resync time.Duration
 }
 
 // Guard puts the desired guards in force. Its methods may be called from anywhere; Run does
@@ -53,6 +58,7 @@ type Guard struct {
 	source error          // why IPIP may leave under another source
 
 	// These belong to the goroutine of Run.
+	table  *owned.Reconciler
 	forgot bool // IPIP of pods is forbidden, and what they sent before is forgotten
 	warned bool // that it could not be
 }
@@ -65,12 +71,10 @@ func New(cfg Config) (*Guard, error) {
 	if cfg.Forget == nil {
 		cfg.Forget = ForgetTranslated
 	}
-	if cfg.Source == nil {
-		cfg.Source = nftables.SetSource
-	}
 	g := &Guard{cfg: cfg}
 	g.ended.L = &g.mu
-	g.loop = (&reconcile.Loop{Name: g.String(), Log: cfg.Log, Apply: g.apply}).Init()
+	g.loop = (&reconcile.Loop{Name: g.String(), Log: cfg.Log, Apply: g.apply, Resync: cfg.Resync}).Init()
+	g.table = owned.New(owned.IPIPSource, cfg.Log, g.loop.Poke)
 	return g, nil
 }
 
@@ -144,9 +148,27 @@ func (g *Guard) Err() error {
 }
 
 // Run keeps the guards in force until ctx is done. It may be called once.
-func (g *Guard) Run(ctx context.Context) error { return g.loop.Run(ctx) }
+func (g *Guard) Run(ctx context.Context) error {
+	defer g.table.Close()
+	return g.loop.Run(ctx)
+}
 
-func (g *Guard) apply(ctx context.Context, _ bool) error {
+// SourceErr returns why the outer source address of IPIP packets is not set, or nil. A kernel without nf_tables is no
+// fault, because most nodes need no rewrite.
+func (g *Guard) SourceErr() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return sourceFault(g.source)
+}
+
+func sourceFault(err error) error {
+	if err == nil || nft.Unsupported(err) && !errors.As(err, new(*nft.Error)) {
+		return nil
+	}
+	return fmt.Errorf("outer source address of IPIP packets: %w", err)
+}
+
+func (g *Guard) apply(ctx context.Context, resync bool) error {
 	g.mu.Lock()
 	to, wanted, guards, host, was := g.to, g.wanted, g.guards, g.host, g.source
 	g.mu.Unlock()
@@ -167,18 +189,23 @@ func (g *Guard) apply(ctx context.Context, _ bool) error {
 	// What comes from the other end of such a device may be our own IPIP, of which the kernel took that address.
 	host = slices.DeleteFunc(host, func(t model.HostTunnel) bool { return !t.Remote.IsValid() })
 	// Where the kernel takes the right source by itself all works without.
-	source := g.cfg.Source(ctx, own, guards[0].Sources, host)
+	var source error
+	if g.cfg.Source != nil {
+		source = g.cfg.Source(ctx, own, guards[0].Sources, host)
+	} else {
+		source = g.table.Sync(ctx, nftables.SourceRules(own, guards[0].Sources, host), resync)
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if source != nil && own.IsValid() && was == nil {
+	if source != nil && sourceFault(source) == nil && own.IsValid() && was == nil { // the loop logs faults
 		g.cfg.Log.Warn("cannot set the outer source address of IPIP packets; other nodes may drop them", "reconciler", g.String(), "error", source)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.done, g.err, g.source = wanted, err, source
 	g.ended.Broadcast()
-	return err
+	return errors.Join(err, sourceFault(source))
 }
 
 // forget ends connections of pods' IPIP once it is forbidden and the rules are in force. They are in force whatever

@@ -19,8 +19,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
-	"github.com/causeway-net/causeway/felix/flowtable"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
@@ -146,7 +145,7 @@ func isolate(p *host) *watch.Object {
 }
 
 func tableExists(t *testing.T) bool {
-	exists, err := nft.Table{Family: nft.INet, Name: flowtable.Table}.Exists()
+	exists, err := owned.Flowtable.Exists()
 	must(t, err)
 	return exists
 }
@@ -192,7 +191,7 @@ func testDataplane(t *testing.T, nftables bool) {
 	await(t, fastPath, forbidden...)
 
 	t.Log("an agent crashes and leaves its table; the policy changes before the next agent starts")
-	saved := sandbox.Run(t, "nft", "list", "table", "inet", flowtable.Table)
+	saved := sandbox.Run(t, "nft", "list", "table", "inet", owned.Flowtable.Name)
 	if a.stop(); tableExists(t) {
 		t.Fatal("a stopped agent left the table")
 	}

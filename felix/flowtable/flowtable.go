@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
@@ -72,9 +73,9 @@ type Offload struct {
 	loop  *reconcile.Loop
 	flows *conntrack.Table
 
-	flush        atomic.Bool // the table must be deleted
-	linksChanged atomic.Bool
-	batching     atomic.Bool // a timer will poke the loop
+	flush    atomic.Bool // the table must be deleted
+	outdated atomic.Bool // links or the table may have changed
+	batching atomic.Bool // a timer will poke the loop
 
 	mu       sync.Mutex // guards the fields below
 	settings settings
@@ -82,6 +83,7 @@ type Offload struct {
 	err      error
 
 	// The remaining fields belong to the goroutine of Run.
+	table        *owned.Reconciler // writes the scripts, and reports the changes of other programs
 	applied      settings
 	pods         *pods  // the last known input; nil before the datastore was read
 	created      string // contents.layout of the table that this process created; empty if there is none
@@ -100,6 +102,7 @@ func New(cfg Config) *Offload {
 	o := &Offload{cfg: cfg, log: cfg.Log.With("reconciler", "flowtable"), flows: conntrack.NewTableIn(cfg.Within)}
 	o.state.Inactive = awaitingPolicy
 	o.loop = (&reconcile.Loop{Name: "flowtable", Log: cfg.Log, Apply: o.apply, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
+	o.table = owned.New(owned.Flowtable, o.log, o.kernelChanged)
 	return o
 }
 
@@ -133,6 +136,12 @@ func (o *Offload) Changed() {
 			o.loop.Poke()
 		})
 	}
+}
+
+// kernelChanged schedules a read of the links and the table.
+func (o *Offload) kernelChanged() {
+	o.outdated.Store(true)
+	o.Changed()
 }
 
 // Flush returns all connections to the normal path without delay. It must be called after connections were marked as
@@ -181,7 +190,7 @@ func (o *Offload) reconcile(ctx context.Context, resync bool) error {
 	if now, known := readPods(o.cfg.Policy, s.encrypted); known && !reflect.DeepEqual(now, o.pods) {
 		o.pods, o.synced = now, false
 	}
-	if o.linksChanged.Swap(false) || resync {
+	if o.outdated.Swap(false) || resync {
 		o.synced = false
 	}
 	if o.pods == nil {
@@ -246,7 +255,7 @@ func (o *Offload) failed() bool {
 
 // remove deletes the table. If it existed, the hold-down begins.
 func (o *Offload) remove(ctx context.Context, reason string) error {
-	existed, err := Remove(ctx)
+	existed, err := table.Remove(ctx)
 	if err != nil {
 		return err
 	}
@@ -285,7 +294,7 @@ func (o *Offload) sync(ctx context.Context) error {
 	}
 	if have.layout == "" {
 		o.created = ""
-		if err := createTable(ctx, o.cfg.Forbidden, o.applied.vxlanPort); err != nil {
+		if err := createTable(ctx, o.table, o.cfg.Forbidden, o.applied.vxlanPort); err != nil {
 			return err
 		}
 		if have, err = read(); err != nil {
@@ -294,7 +303,7 @@ func (o *Offload) sync(ctx context.Context) error {
 		o.created = have.layout
 		o.log.Info("flowtable created", "interfaces", len(want.devices))
 	}
-	if err := errors.Join(o.acceptResets(), update(ctx, have.members, want)); err != nil {
+	if err := errors.Join(o.acceptResets(), update(ctx, o.table, have.members, want)); err != nil {
 		return err
 	}
 	o.synced, o.unsupported = true, false

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/flowtable"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -181,7 +182,7 @@ func TestMembers(t *testing.T) {
 		"delete table inet %s", "flush chain inet %s add-flow", "flush set inet %s pods6", "add table inet %s { flags dormant; }",
 		`add element inet %s pods4 { "cali1" . 10.0.0.77 }`, "add flowtable inet %s established { hook ingress priority 0; devices = { eth1 }; counter; }",
 	} {
-		sandbox.Run(t, "nft", fmt.Sprintf(change, flowtable.Table))
+		sandbox.Run(t, "nft", fmt.Sprintf(change, owned.Flowtable.Name))
 		wait.Until(t, "the repair of "+change, func() bool { return slices.Equal(list(), want) })
 		await(t, fastPath, conns...)
 	}

@@ -64,6 +64,7 @@ func (o *Offload) watch(ctx context.Context) error {
 }
 
 func (o *Offload) unwatch() {
+	o.table.Close()
 	if o.stopWatchers != nil {
 		o.stopWatchers()
 		o.watchers.Wait()
@@ -81,7 +82,6 @@ func (o *Offload) followLinks(socket *os.File) {
 			}
 			return
 		}
-		o.linksChanged.Store(true)
-		o.Changed()
+		o.kernelChanged()
 	}
 }

@@ -14,13 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// Table is the name of the nftables table, of family inet.
-const Table = "causeway-flowtable"
-
-var table = nft.Table{Family: nft.INet, Name: Table}
+var table = owned.Flowtable.Table
 
 const (
 	flowtableName = "established"
@@ -35,7 +33,7 @@ var errUnsupported = errors.New("the kernel has no flowtable (modules nf_flow_ta
 type script struct{ strings.Builder }
 
 func (s *script) line(command, format string, args ...any) {
-	fmt.Fprintf(s, "%s inet %s %s\n", command, Table, fmt.Sprintf(format, args...))
+	fmt.Fprintf(s, "%s inet %s %s\n", command, table.Name, fmt.Sprintf(format, args...))
 }
 
 // createTable creates the table without members. It returns errUnsupported if the kernel lacks a part of it.
@@ -52,7 +50,7 @@ func (s *script) line(command, format string, args ...any) {
 //
 // Conntrack sets "assured" on UDP after 2 s, so DNS queries cost no flow. VXLAN packets stay out because the
 // encapsulation guard must see each of them.
-func createTable(ctx context.Context, forbidden uint32, vxlanPort int) error {
+func createTable(ctx context.Context, to *owned.Reconciler, forbidden uint32, vxlanPort int) error {
 	var s script
 	s.line("add table", `{ comment "established connections of pods (nftablesFlowTableOffload)" ; }`)
 	s.line("add flowtable", "%s { hook ingress priority 0 ; counter ; }", flowtableName)
@@ -70,20 +68,18 @@ func createTable(ctx context.Context, forbidden uint32, vxlanPort int) error {
 	s.line("add rule", "from-pod oifname . ip6 daddr @%s goto add-flow", setPods6)
 	s.line("add rule", "add-flow meta l4proto %d th dport %d return", unix.IPPROTO_UDP, cmp.Or(vxlanPort, model.DefaultVXLANPort))
 	s.line("add rule", "add-flow meta l4proto { %d, %d } ct mark & %#x == 0 flow add @%s", unix.IPPROTO_TCP, unix.IPPROTO_UDP, forbidden, flowtableName)
-	err := nft.Run(ctx, s.String())
+	err := to.Run(ctx, s.String())
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EPROTONOSUPPORT) {
 		return fmt.Errorf("%w: %w", errUnsupported, err)
-	} else if err != nil {
-		return fmt.Errorf("create %s: %w", table, err)
 	}
-	return nil
+	return err
 }
 
 // devicesPerMessage stays below the kernel's limit, NFT_NETDEVICE_MAX.
 const devicesPerMessage = 128
 
 // update adds the missing members and deletes the other set elements. The kernel removes deleted devices itself.
-func update(ctx context.Context, have, want members) error {
+func update(ctx context.Context, to *owned.Reconciler, have, want members) error {
 	var s script
 	var devices []string
 	for _, name := range slices.Sorted(maps.Keys(want.devices)) {
@@ -99,10 +95,7 @@ func update(ctx context.Context, have, want members) error {
 	if s.Len() == 0 {
 		return nil
 	}
-	if err := nft.Run(ctx, s.String()); err != nil {
-		return fmt.Errorf("update %s: %w", table, err)
-	}
-	return nil
+	return to.Run(ctx, s.String())
 }
 
 // elements appends a command for each set element that is in m and not in except.
@@ -128,9 +121,6 @@ func linkVanished(err error) bool {
 	return !errors.Is(err, errUnsupported) && (errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENODEV))
 }
 
-// Remove deletes the table, and reports whether it existed.
-func Remove(ctx context.Context) (bool, error) { return table.Remove(ctx) }
-
 // contents is the table in the kernel.
 type contents struct {
 	members
@@ -141,7 +131,7 @@ type contents struct {
 func read() (contents, error) {
 	c := contents{members: newMembers()}
 	err := nft.With(func(conn *nft.Conn) error {
-		found, err := conn.Query(table.Family, unix.NFT_MSG_GETTABLE, 0, map[uint16]string{unix.NFTA_TABLE_NAME: Table})
+		found, err := conn.Query(table.Family, unix.NFT_MSG_GETTABLE, 0, map[uint16]string{unix.NFTA_TABLE_NAME: table.Name})
 		if errors.Is(err, unix.ENOENT) || nft.Unsupported(err) {
 			return nil
 		} else if err != nil || len(found) == 0 {

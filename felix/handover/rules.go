@@ -10,12 +10,11 @@ import (
 	"sigs.k8s.io/knftables"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
-	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/serviceguard"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 )
 
@@ -157,17 +156,14 @@ func RemoveRules(ctx context.Context, cfg Config) error {
 	if _, err := conntrack.NewTable().Delete(ctx, 0, func(f *conntrack.Flow) bool { return f.Mark&Marks.Forbidden != 0 }); err != nil {
 		return fmt.Errorf("delete the connections that policy forbids: %w", err)
 	}
-	var errs []error
+	_, err := owned.RemoveAll(ctx)
+	errs := []error{err}
 	collect := func(_ bool, err error) { errs = append(errs, err) }
-	collect(flowtable.Remove(ctx))
-	if cfg.Calico.AtLeast(30) { // Felix uses or replaces the qdiscs that it finds, and would not restore a deleted one
-		errs = append(errs, limits.RemoveCounts(ctx))
-	} else {
+	// From version 3.30 on, Felix uses or replaces the qdiscs that it finds, and would not restore a deleted one.
+	if !cfg.Calico.AtLeast(30) {
 		collect(limits.Remove(ctx, cfg.Log))
 	}
 	collect(nftables.Remove(ctx, nil))
-	collect(nftables.RemoveSource(ctx))
-	collect(serviceguard.Remove(ctx))
 	for _, family := range families {
 		for _, b := range backends {
 			errs = append(errs, iptables.RemovePassthrough(ctx, family, b))

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/policy"
 	vocabulary "github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -128,7 +129,11 @@ func runs(t *testing.T, tasks ...func(context.Context) error) {
 // guarded starts all that guards a namespace, as cmd/causeway wires it.
 func guarded(t *testing.T, ns string, b iptables.Backend) site {
 	t.Helper()
-	g, err := encapguard.New(encapguard.Config{Log: discard(), Forget: func() error { return sandbox.Do(ns, encapguard.ForgetTranslated) }})
+	g, err := encapguard.New(encapguard.Config{
+		Log: discard(), Forget: func() error { return sandbox.Do(ns, encapguard.ForgetTranslated) },
+		// The guards of parallel tests would otherwise share one table, in the namespace of the process.
+		Source: func(context.Context, netip.Addr, []netip.Prefix, []vocabulary.HostTunnel) error { return nil },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -449,11 +454,13 @@ func TestIPIPSource(t *testing.T) {
 		in(node, "ip address add 10.9.0.1/32 dev tunl0")
 		in(node, "ip route add 10.9.0.2/32 via 192.0.2.2 dev tunl0 onlink")
 	}
+	table := owned.New(owned.IPIPSource, discard(), func() {})
+	defer table.Close()
 	set := func(own string, host ...vocabulary.HostTunnel) {
 		t.Helper()
 		a, _ := netip.ParseAddr(own)
 		if err := sandbox.Do(node, func() error {
-			return nftables.SetSource(t.Context(), a, networks("192.0.2.2/32", "198.51.100.0/24"), host)
+			return table.Sync(t.Context(), nftables.SourceRules(a, networks("192.0.2.2/32", "198.51.100.0/24"), host), true)
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -493,7 +500,7 @@ func TestIPIPSource(t *testing.T) {
 	set("")
 	set("")
 	check("taken back", "192.0.2.2", "192.0.2.1")
-	if out := in(node, "nft list tables"); strings.Contains(out, nftables.SourceTable) {
+	if out := in(node, "nft list tables"); strings.Contains(out, owned.IPIPSource.Name) {
 		t.Errorf("tables left: %s", out)
 	}
 }

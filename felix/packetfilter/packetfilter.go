@@ -97,7 +97,7 @@ func New(cfg Config) (f *Filter, err error) {
 	if err != nil {
 		return nil, err
 	}
-	f.Guard, err = encapguard.New(encapguard.Config{Log: cfg.Log})
+	f.Guard, err = encapguard.New(encapguard.Config{Log: cfg.Log, Resync: cfg.Resync})
 	return f, err
 }
 

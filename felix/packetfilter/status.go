@@ -68,6 +68,7 @@ func (f *Filter) Warnings() []string {
 	}
 	warn(f.Sets, f.Sets.Status().Err)
 	warn(f.Guard, f.Guard.Err())
+	warn(f.Guard, f.Guard.SourceErr())
 	return out
 }
 

@@ -9,40 +9,32 @@ package serviceguard
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
-	"sigs.k8s.io/knftables"
-
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
 
-// Table is the name of the nftables table, of family inet.
-const Table = "causeway-services"
-
-var table = nft.Table{Family: nft.INet, Name: Table}
-
-// priority runs the chain after the filter table (0), where kube-proxy rejects connections to Services without
-// endpoints.
-const priority = "10"
-
 // Guard reconciles the nftables table.
 type Guard struct {
-	loop *reconcile.Loop
+	loop  *reconcile.Loop
+	table *owned.Reconciler // belongs to the loop
 
 	mu     sync.Mutex
 	ranges []netip.Prefix // nil until the first Set; the previous agent's table is kept until then
 	err    error
 }
 
-// New returns a Guard. It changes nothing in the kernel until Set is called.
-func New(log *slog.Logger) *Guard {
+// New returns a Guard. It changes nothing in the kernel until Set is called. resync is the interval of full reads of
+// the kernel. 0 selects the default of package reconcile.
+func New(log *slog.Logger, resync time.Duration) *Guard {
 	g := &Guard{}
-	g.loop = (&reconcile.Loop{Name: "unserved", Log: log, Apply: g.apply}).Init()
+	g.loop = (&reconcile.Loop{Name: "unserved", Log: log, Apply: g.apply, Resync: resync}).Init()
+	g.table = owned.New(owned.Services, log, g.loop.Poke)
 	return g
 }
 
@@ -67,50 +59,39 @@ func (g *Guard) Err() error {
 }
 
 // Run reconciles the table until ctx is cancelled. The table remains in the kernel afterwards (I3).
-func (g *Guard) Run(ctx context.Context) error { return g.loop.Run(ctx) }
+func (g *Guard) Run(ctx context.Context) error {
+	defer g.table.Close()
+	return g.loop.Run(ctx)
+}
 
-func (g *Guard) apply(ctx context.Context, _ bool) error {
+func (g *Guard) apply(ctx context.Context, resync bool) error {
 	g.mu.Lock()
 	ranges := g.ranges
 	g.mu.Unlock()
 	if ranges == nil {
 		return nil
 	}
-	err := write(ctx, ranges)
+	err := g.table.Sync(ctx, objects(ranges), resync)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.err = err
 	return err
 }
 
-// Remove deletes the table, and reports whether it existed.
-func Remove(ctx context.Context) (bool, error) { return table.Remove(ctx) }
-
-// write replaces the table in one transaction. Without ranges it removes the table.
-func write(ctx context.Context, ranges []netip.Prefix) error {
+// objects returns the content of the table. Without ranges there is no table.
+func objects(ranges []netip.Prefix) (out []owned.Object) {
 	if len(ranges) == 0 {
-		_, err := Remove(ctx)
-		return err
+		return nil
 	}
-	tx := table.NewTransaction()
-	tx.Add(&knftables.Table{})
-	tx.Delete(&knftables.Table{})
-	tx.Add(&knftables.Table{Comment: knftables.PtrTo("announced ranges of Services, where no Service has the address")})
-	tx.Add(&knftables.Chain{
-		Name: "forward", Type: knftables.PtrTo(knftables.FilterType), Hook: knftables.PtrTo(knftables.ForwardHook), Priority: knftables.PtrTo(knftables.BaseChainPriority(priority)),
-	})
 	// Exempt packets from pods, which may need to reach external hosts inside such a range.
-	tx.Add(&knftables.Rule{Chain: "forward", Rule: `iifname "cali*" return`})
+	rules := []string{`iifname "cali*" return`}
 	for _, f := range []struct{ set, kind, match string }{{"ranges4", "ipv4_addr", "ip"}, {"ranges6", "ipv6_addr", "ip6"}} {
-		tx.Add(&knftables.Set{Name: f.set, Type: f.kind, Flags: []knftables.SetFlag{knftables.IntervalFlag}, AutoMerge: knftables.PtrTo(true)})
-		tx.Add(&knftables.Rule{Chain: "forward", Rule: knftables.Concat(f.match, "daddr", "@"+f.set, "ct status & dnat == 0 counter drop")})
 		otherFamily := func(p netip.Prefix) bool { return p.Addr().Is6() != (f.match == "ip6") }
-		if some := slices.DeleteFunc(slices.Clone(ranges), otherFamily); len(some) > 0 {
-			tx.Add(nft.Prefixes(f.set, some))
-		}
+		out = append(out, owned.Set(f.set, f.kind, owned.Interval))
+		out = append(out, owned.Ranges(f.set, slices.DeleteFunc(slices.Clone(ranges), otherFamily))...)
+		rules = append(rules, f.match+" daddr @"+f.set+" ct status & dnat == 0 counter drop")
 	}
-	if err := nft.Run(ctx, tx.String()); err != nil {
-		return fmt.Errorf("%s: %w", table, err)
-	}
-	return nil
+	// Priority 10 follows the filter table (0), where kube-proxy rejects connections to Services without endpoints.
+	// Releases 0035af7 and d06be91 wrote the same rules without comments.
+	return append(out, owned.Chain("forward", "filter hook forward priority 10", rules...).Adopting(""))
 }

@@ -2,11 +2,13 @@ package serviceguard
 
 import (
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"os/exec"
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -40,12 +42,14 @@ func TestUnserved(t *testing.T) {
 			t.Errorf("%s: %s from %s to %s: got through %v, want %v: %s", what, "ping", from, to, got, want, out)
 		}
 	}
+	table := owned.New(owned.Services, slog.New(slog.DiscardHandler), func() {})
+	defer table.Close()
 	write := func(ranges ...netip.Prefix) (existed bool) {
 		err := sandbox.Do(node, func() (err error) {
-			if existed, err = table.Exists(); err != nil {
+			if existed, err = owned.Services.Exists(); err != nil {
 				return err
 			}
-			return write(t.Context(), ranges)
+			return table.Sync(t.Context(), objects(ranges), true)
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -68,7 +72,7 @@ func TestUnserved(t *testing.T) {
 		t.Error("there was no table")
 	}
 	expectPing("after", true, client, "192.0.2.7")
-	if out, _ := exec.Command("ip", "netns", "exec", node, "nft", "list", "tables").CombinedOutput(); strings.Contains(string(out), Table) {
+	if out, _ := exec.Command("ip", "netns", "exec", node, "nft", "list", "tables").CombinedOutput(); strings.Contains(string(out), owned.Services.Name) {
 		t.Errorf("left: %s", out)
 	}
 }

@@ -3,6 +3,7 @@ package tunnel
 import (
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/nftables"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -69,7 +71,9 @@ func (p pair) tunnelBetween(t *testing.T, k model.Tunnel) {
 		if k == model.TunnelIPIP {
 			via = peerOf(k, other).Underlay
 			n.run(func() {
-				if err := nftables.SetSource(t.Context(), peerOf(k, me).Underlay, []netip.Prefix{netip.PrefixFrom(via, 32)}, nil); err != nil {
+				table := owned.New(owned.IPIPSource, slog.New(slog.DiscardHandler), func() {})
+				defer table.Close()
+				if err := table.Sync(t.Context(), nftables.SourceRules(peerOf(k, me).Underlay, []netip.Prefix{netip.PrefixFrom(via, 32)}, nil), true); err != nil {
 					t.Error(err)
 				}
 			})

@@ -2,8 +2,6 @@ package wireguard
 
 import (
 	"context"
-	"crypto/sha256"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,19 +9,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// FilterTable is the name of the nftables tables, of the families ip and ip6. They work beside either policy backend.
-const FilterTable = "causeway-wireguard"
-
 // masqueradeMark is the default bit with which kube-proxy requests masquerading.
 const masqueradeMark = 0x4000
-
-func filterTable(family int) nft.Table {
-	return nft.Table{Family: [2]nft.Family{nft.IP, nft.IP6}[family], Name: FilterTable}
-}
 
 // chain is an nftables chain. hook is empty for a regular chain.
 type chain struct {
@@ -107,54 +98,24 @@ func set[T fmt.Stringer](values []T) string {
 	return "{ " + strings.Join(texts, ", ") + " }"
 }
 
-// writeFilter replaces the rules in one transaction, unless the kernel has them already.
-func (t *tunnel) writeFilter(ctx context.Context, addr netip.Addr) error {
-	chains, table := filterChains(t.plan, t.family, t.config, addr), filterTable(t.family)
-	sum := sha256.Sum256(fmt.Append(nil, chains))
-	digest := fmt.Sprintf("%x", sum[:8])
-	if t.filter == digest {
-		return nil
+// writeFilter brings the nftables table to the plan.
+func (t *tunnel) writeFilter(ctx context.Context, addr netip.Addr, resync bool) error {
+	chains := filterChains(t.plan, t.family, t.config, addr)
+	earlier := owned.Digest(fmt.Sprint(chains)) // the comment of all rules in release d06be91
+	objects := make([]owned.Object, len(chains))
+	for i, c := range chains {
+		objects[i] = owned.Chain(c.name, c.hook, c.rules...).Adopting(earlier)
 	}
-	var definitions, rules strings.Builder
-	name, count := table.Family.String()+" "+table.Name, 0
-	fmt.Fprintf(&definitions, "add table %s\n", name)
-	for _, c := range chains {
-		if c.hook != "" {
-			c.hook = " { type " + c.hook + " ; }"
-		}
-		// Existing chains are flushed and not replaced, so that each packet meets the old rules or the new ones.
-		fmt.Fprintf(&definitions, "add chain %[1]s %[2]s%[3]s\nflush chain %[1]s %[2]s\n", name, c.name, c.hook)
-		for _, r := range c.rules {
-			fmt.Fprintf(&rules, "add rule %s %s %s comment %q\n", name, c.name, r, digest)
-			count++
+	if t.snap.Saved { // the kernel may protect pools that the cache lacks
+		if have, err := t.filter.Read(); err != nil || hasRules(have, objects) {
+			return err
 		}
 	}
-	if t.snap.Saved && hasChains(table, chains) { // the kernel may protect pools that the cache lacks
-		return nil
-	}
-	if !hasRules(table, digest, count) {
-		if err := nft.Run(ctx, definitions.String()+rules.String()); err != nil {
-			return fmt.Errorf("%s: %w", table, err)
-		}
-	}
-	t.filter = digest
-	return nil
+	return t.filter.Sync(ctx, objects, resync)
 }
 
-// hasChains reports whether the table has some rules in each of the chains that need any.
-func hasChains(table nft.Table, chains []chain) bool {
-	filled := map[string]bool{}
-	err := nft.With(func(c *nft.Conn) error { return c.Rules(table, "", func(r nft.Rule) { filled[r.Chain] = true }) })
-	return err == nil && len(filled) > 0 && !slices.ContainsFunc(chains, func(c chain) bool { return len(c.rules) > 0 && !filled[c.name] })
-}
-
-// hasRules reports whether the table is active and has exactly count rules, all with the comment digest.
-func hasRules(table nft.Table, digest string, count int) bool {
-	intact := true
-	err := nft.With(func(c *nft.Conn) error {
-		found, err := c.Query(table.Family, unix.NFT_MSG_GETTABLE, 0, map[uint16]string{unix.NFTA_TABLE_NAME: table.Name})
-		intact = len(found) == 1 && found[0].U32(unix.NFTA_TABLE_FLAGS) == 0
-		return errors.Join(err, c.Rules(table, "", func(r nft.Rule) { intact, count = intact && r.Comment == digest, count-1 }))
-	})
-	return err == nil && intact && count == 0
+// hasRules reports whether the kernel has rules, and has some in each of the chains that need any.
+func hasRules(have owned.Contents, chains []owned.Object) bool {
+	filled := func(c owned.Object) bool { return have[c.Key].HasRules() }
+	return slices.ContainsFunc(chains, filled) && !slices.ContainsFunc(chains, func(c owned.Object) bool { return c.HasRules() && !filled(c) })
 }

@@ -20,6 +20,7 @@ func (e *Encryption) run(ctx context.Context) {
 	defer e.pass.Unlock()
 	for _, t := range e.tunnels {
 		t.closeProbes()
+		t.filter.Close()
 	}
 	e.stopWatching()
 }

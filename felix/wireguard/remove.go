@@ -7,6 +7,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
@@ -38,8 +39,8 @@ func remove(ctx context.Context, family int) (done []string, err error) {
 			report(true, netlink.LinkDel(l), "link %s removed", l.Attrs().Name)
 		}
 	}
-	removed, err := filterTable(family).Remove(ctx)
-	report(removed, err, "%s removed from nftables", filterTable(family))
+	removed, err := owned.WireGuard[family].Remove(ctx)
+	report(removed, err, "%s removed from nftables", owned.WireGuard[family])
 	return done, errors.Join(errs...)
 }
 

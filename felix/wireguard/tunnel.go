@@ -10,6 +10,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
@@ -29,6 +30,7 @@ type tunnel struct {
 	cfg    *Config
 	log    *slog.Logger
 	loop   *reconcile.Loop
+	filter *owned.Reconciler
 
 	snap   *model.Snapshot // the source of plan
 	plan   *plan
@@ -37,7 +39,6 @@ type tunnel struct {
 	clean  bool                  // the kernel has nothing of this family
 
 	// The state of the kernel. A nil or empty value is read again.
-	filter   string
 	priority int
 	routes   map[routeKey]routeType
 	device   *device
@@ -61,6 +62,7 @@ type tunnel struct {
 func newTunnel(family int, cfg *Config, loop *reconcile.Loop) *tunnel {
 	t := &tunnel{family: family, cfg: cfg, loop: loop, sending: map[string]bool{}, contacts: map[wgtypes.Key]*contact{}}
 	t.log = cfg.Log.With("reconciler", "wireguard", "family", t.String())
+	t.filter = owned.New(owned.WireGuard[family], t.log, loop.Poke)
 	return t
 }
 
@@ -107,6 +109,7 @@ func (t *tunnel) apply(ctx context.Context, in input, resync bool) error {
 		}
 	}
 	t.closeProbes()
+	t.filter.Close()
 	done, err := remove(ctx, t.family)
 	if err != nil {
 		return err
@@ -115,7 +118,7 @@ func (t *tunnel) apply(ctx context.Context, in input, resync bool) error {
 		t.log.Info("WireGuard removed")
 	}
 	*t = tunnel{
-		family: t.family, cfg: t.cfg, log: t.log, loop: t.loop, snap: t.snap, plan: t.plan, clean: true, endKnown: true,
+		family: t.family, cfg: t.cfg, log: t.log, loop: t.loop, filter: t.filter, snap: t.snap, plan: t.plan, clean: true, endKnown: true,
 		sending: map[string]bool{}, contacts: map[wgtypes.Key]*contact{},
 	}
 	return nil
@@ -125,13 +128,13 @@ func (t *tunnel) apply(ctx context.Context, in input, resync bool) error {
 func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 	p, w := t.plan, &in.snap.Felix.WireGuard
 	if resync {
-		t.filter, t.priority, t.routes = "", 0, nil
+		t.priority, t.routes = 0, nil
 	}
 	addr := in.addrs[t.family]
 	if !in.addressed {
 		addr = t.end.Addr
 	}
-	rulesErr := errors.Join(t.writeFilter(ctx, addr), t.writeRule(w.RulePriority))
+	rulesErr := errors.Join(t.writeFilter(ctx, addr, resync), t.writeRule(w.RulePriority))
 	t.routed = false
 	deviceErr := t.ensureDevice(in, resync)
 	if t.blind && t.device != nil { // the peers show the owner of a key that several nodes publish

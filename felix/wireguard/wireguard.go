@@ -80,7 +80,7 @@ type Encryption struct {
 	tunnels   [2]*tunnel
 	wake      *time.Timer
 	unsaved   bool   // the last write of the state file failed
-	unwatch   func() // ends the subscriptions; nil while no family is in use
+	unwatch   func() // ends the subscription; nil while no family is in use
 	ports     []uint16
 	addressed []model.Tunnel // nil before the first call of Config.Addresses
 	published *[2]model.WireGuardEnd

@@ -2,6 +2,7 @@ package wireguard
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -311,10 +313,26 @@ func TestFlushedTableWithCache(t *testing.T) {
 	a.apply(t, cluster(3, true))
 	want := kernelState(t)
 	a.stop()
-	sandbox.Run(t, "nft", "flush", "table", "ip", FilterTable)
+	sandbox.Run(t, "nft", "flush", "table", "ip", "causeway-wireguard")
 	s.Saved, s.FelixUnknown = true, true
 	if startAgent(t, Config{StateDir: dir}).apply(t, s); kernelState(t) != want {
 		t.Errorf("%s\nwant:\n%s", kernelState(t), want)
+	}
+}
+
+// TestUpgrade checks that the rules of release d06be91 keep their counters. All of them had one digest as their comment.
+func TestUpgrade(t *testing.T) {
+	provideDevice(t)
+	dir := t.TempDir()
+	a := startAgent(t, Config{StateDir: dir})
+	a.apply(t, cluster(3, true))
+	a.stop()
+	sum := sha256.Sum256(fmt.Append(nil, filterChains(a.tunnels[0].plan, 0, a.tunnels[0].config, addr("10.0.0.1"))))
+	old := regexp.MustCompile(`comment ".*"`).ReplaceAllString(sandbox.Run(t, "nft", "list", "ruleset"), fmt.Sprintf(`comment "%x"`, sum[:8]))
+	sandbox.Run(t, "nft", "flush ruleset;"+strings.ReplaceAll(old, "packets 0", "packets 7"))
+	startAgent(t, Config{StateDir: dir}).apply(t, cluster(3, true))
+	if got := sandbox.Run(t, "nft", "list", "ruleset"); strings.Count(got, "packets 7") != 2 {
+		t.Errorf("the counters were reset:\n%s", got)
 	}
 }
 

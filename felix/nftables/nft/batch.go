@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,15 +30,6 @@ func (t Table) NewTransaction() *knftables.Transaction {
 	return knftables.NewFake(knftables.Family(t.Family.String()), t.Name).NewTransaction()
 }
 
-// Prefixes returns prefixes as one element, so that Run merges those that overlap. prefixes must not be empty.
-func Prefixes(set string, prefixes []netip.Prefix) *knftables.Element {
-	texts := make([]string, len(prefixes))
-	for i, p := range prefixes {
-		texts[i] = p.String()
-	}
-	return &knftables.Element{Set: set, Key: []string{strings.Join(texts, ", ")}}
-}
-
 // Remove deletes the table, and reports whether it existed.
 func (t Table) Remove(ctx context.Context) (bool, error) {
 	if exists, err := t.Exists(); !exists {
@@ -58,29 +48,32 @@ func (t Table) Remove(ctx context.Context) (bool, error) {
 // If a line is the cause of a failure, the error is an *Error. Ranges of a set with a plain key are merged within one
 // line only.
 func Run(ctx context.Context, script string) error {
+	return With(func(c *Conn) error { return (&Writer{c}).Run(ctx, script) })
+}
+
+// Run is the function Run on an open socket.
+func (w *Writer) Run(ctx context.Context, script string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	lines := strings.Split(strings.TrimSuffix(script, "\n"), "\n")
-	return With(func(c *Conn) error {
-		b := &batch{conn: c, sets: map[setName]*set{}}
-		b.delimiter(unix.NFNL_MSG_BATCH_BEGIN)
-		for i, text := range lines {
-			if text == "" {
-				continue
-			}
-			b.scanner, b.line = scanner{rest: text}, uint32(i+1)
-			if b.command(); b.err != nil {
-				return &Error{i + 1, text, b.err}
-			}
+	b := &batch{conn: w.Conn, sets: map[setName]*set{}}
+	b.delimiter(unix.NFNL_MSG_BATCH_BEGIN)
+	for i, text := range lines {
+		if text == "" {
+			continue
 		}
-		if b.last == 0 {
-			return nil
+		b.scanner, b.line = scanner{rest: text}, uint32(i+1)
+		if b.command(); b.err != nil {
+			return &Error{i + 1, text, b.err}
 		}
-		b.out.RequestAck(b.last)
-		b.delimiter(unix.NFNL_MSG_BATCH_END)
-		return c.commit(b.out.Buf, lines)
-	})
+	}
+	if b.last == 0 {
+		return nil
+	}
+	b.out.RequestAck(b.last)
+	b.delimiter(unix.NFNL_MSG_BATCH_END)
+	return w.commit(b.out.Buf, lines)
 }
 
 // commit sends a batch and returns its first error.

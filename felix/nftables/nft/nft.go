@@ -85,15 +85,33 @@ func (a Attrs) U64(typ uint16) uint64 {
 // first frees the objects that transactions deleted.
 type Conn struct{ sock *nlmsg.Socket }
 
-// With opens a Conn for the duration of f.
-func With(f func(*Conn) error) error {
+// Writer is a Conn that stays open, and that also runs transactions.
+type Writer struct{ *Conn }
+
+// Open opens a Writer.
+func Open() (*Writer, error) {
 	// The kernel queues its replies during the system calls, so an empty queue means that all replies were read.
 	sock, err := nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_NETFILTER, Nonblock: true, Send: 1 << 16, Receive: 1 << 20, Read: 1 << 16})
 	if err != nil {
+		return nil, err
+	}
+	return &Writer{&Conn{sock}}, nil
+}
+
+// Close closes the socket.
+func (w *Writer) Close() { w.sock.Close() }
+
+// Port returns the netlink port that the notifications of the Writer's transactions carry.
+func (w *Writer) Port() uint32 { return w.sock.Port }
+
+// With opens a Conn for the duration of f.
+func With(f func(*Conn) error) error {
+	w, err := Open()
+	if err != nil {
 		return err
 	}
-	defer sock.Close()
-	return f(&Conn{sock})
+	defer w.Close()
+	return f(w.Conn)
 }
 
 // Unsupported reports whether a query failed because the kernel has no nf_tables.

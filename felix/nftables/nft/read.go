@@ -116,8 +116,9 @@ func (c *Conn) Rules(t Table, chain string, each func(Rule)) error {
 
 // Set is a set or map without its elements.
 type Set struct {
-	Flags  uint32 // unix.NFT_SET_*
-	KeyLen int
+	Flags   uint32 // unix.NFT_SET_*
+	KeyLen  int
+	KeyType string // the name in nft(8); empty for a concatenation and for a type that Run lacks
 }
 
 // Sets lists the sets and maps of a table by name, anonymous ones included.
@@ -125,7 +126,13 @@ func (c *Conn) Sets(t Table) (map[string]Set, error) {
 	all, err := c.Query(t.Family, unix.NFT_MSG_GETSET, unix.NLM_F_DUMP, map[uint16]string{unix.NFTA_SET_TABLE: t.Name})
 	out := map[string]Set{}
 	for _, o := range all {
-		out[o.Text(unix.NFTA_SET_NAME)] = Set{o.U32(unix.NFTA_SET_FLAGS), int(o.U32(unix.NFTA_SET_KEY_LEN))}
+		s := Set{Flags: o.U32(unix.NFTA_SET_FLAGS), KeyLen: int(o.U32(unix.NFTA_SET_KEY_LEN))}
+		for name, typ := range setTypes {
+			if typ.id == o.U32(unix.NFTA_SET_KEY_TYPE) {
+				s.KeyType = name
+			}
+		}
+		out[o.Text(unix.NFTA_SET_NAME)] = s
 	}
 	return out, err
 }

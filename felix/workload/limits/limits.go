@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
@@ -23,7 +24,10 @@ type Limits struct {
 	log     *slog.Logger
 	loop    *reconcile.Loop
 	wanted  Desired
-	applied map[string]model.Limits // the last applied limits; nil before the first success and after an error
+	table   *owned.Reconciler
+	want    map[string]model.Limits // the last known limits
+	known   bool                    // want was set
+	applied bool                    // want is programmed
 	err     atomic.Pointer[error]   // error of the last reconciliation, or nil
 }
 
@@ -32,6 +36,7 @@ type Limits struct {
 func New(log *slog.Logger, resync time.Duration, wanted Desired) *Limits {
 	l := &Limits{log: log.With("reconciler", "limits"), wanted: wanted}
 	l.loop = (&reconcile.Loop{Name: "limits", Log: log, Apply: l.apply, Resync: resync}).Init()
+	l.table = owned.New(owned.Limits, log, l.loop.Poke)
 	return l
 }
 
@@ -41,21 +46,27 @@ func (l *Limits) String() string { return "felix/workload/limits" }
 func (l *Limits) Changed() { l.loop.Poke() }
 
 // Run reconciles the limits until ctx is cancelled. They remain in the kernel afterwards (I3).
-func (l *Limits) Run(ctx context.Context) error { return l.loop.Run(ctx) }
+func (l *Limits) Run(ctx context.Context) error {
+	defer l.table.Close()
+	return l.loop.Run(ctx)
+}
 
 func (l *Limits) apply(ctx context.Context, resync bool) error {
-	want, known := l.wanted()
-	if !known || !resync && l.applied != nil && maps.Equal(want, l.applied) {
-		return nil
+	if want, known := l.wanted(); known {
+		l.applied = l.applied && maps.Equal(want, l.want)
+		l.want, l.known = want, true
 	}
-	l.applied = nil
-	if err := errors.Join(shape(l.log, want), applyCounts(ctx, want)); err != nil {
-		l.err.Store(&err)
-		return err
+	var err error
+	switch {
+	case !l.known:
+	case resync || !l.applied:
+		err = errors.Join(shape(l.log, l.want), l.table.Sync(ctx, countObjects(l.want), resync))
+	case l.table.Stale():
+		err = l.table.Sync(ctx, countObjects(l.want), false)
 	}
-	l.err.Store(nil)
-	l.applied = want
-	return nil
+	l.applied = l.known && err == nil
+	l.err.Store(&err)
+	return err
 }
 
 // Err returns the error of the last reconciliation, or nil.
@@ -72,12 +83,6 @@ func Remove(ctx context.Context, log *slog.Logger) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	existed, terr := table.Remove(ctx)
+	existed, terr := owned.Limits.Remove(ctx)
 	return existed || len(devices) > 0, errors.Join(shape(log, nil), terr)
-}
-
-// RemoveCounts deletes the limits of packets and connections, and keeps those of bandwidth.
-func RemoveCounts(ctx context.Context) error {
-	_, err := table.Remove(ctx)
-	return err
 }

@@ -1,0 +1,259 @@
+package owned_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/felix/encapguard"
+	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
+	"github.com/causeway-net/causeway/felix/flowtable"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/serviceguard"
+	"github.com/causeway-net/causeway/felix/wireguard"
+	"github.com/causeway-net/causeway/felix/workload/limits"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/test/sandbox"
+)
+
+func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
+
+var (
+	must    = kerneltest.Must
+	prefix  = netip.MustParsePrefix
+	discard = slog.New(slog.DiscardHandler)
+	// wait is shorter than the longest resync interval of WireGuard, which is 30 s less a tenth.
+	wait = sandbox.Wait{Timeout: 25 * time.Second, Interval: 20 * time.Millisecond}
+)
+
+// noResync is a resync interval that no test reaches.
+const noResync = time.Hour
+
+// feature is the user of a table.
+type feature struct {
+	// build returns the feature with an input that needs the table.
+	build func(t *testing.T) task.Task
+	// element is an element of the table with its set. It is empty if the table has no named set.
+	element string
+}
+
+var features = map[owned.Table]feature{
+	owned.Flowtable:    {buildFlowtable, `interfaces { "eth0" }`},
+	owned.Limits:       {buildLimits, `to { "cali1" }`},
+	owned.Egress[0]:    {buildEgress, "nodes { 192.0.2.1 }"},
+	owned.Egress[1]:    {buildEgress, "nodes { 2001:db8::1 }"},
+	owned.WireGuard[0]: {buildWireGuard, ""},
+	owned.WireGuard[1]: {buildWireGuard, ""},
+	owned.IPIPSource:   {buildEncapGuard, "nodes { 198.51.100.0/24 }"},
+	owned.Services:     {buildServiceGuard, "ranges6 { fd96::/112 }"},
+}
+
+type noPods struct{}
+
+func (noPods) Endpoints() []policy.Endpoint            { return nil }
+func (noPods) Limits() (map[string]model.Limits, bool) { return nil, true }
+
+func buildFlowtable(t *testing.T) task.Task {
+	if !kerneltest.HasFlowtable() {
+		t.Skip("this kernel has no flowtable; run make test-vm")
+	}
+	sandbox.Run(t, "ip", "link", "add", "eth0", "up", "type", "veth", "peer", "name", "tor")
+	t.Cleanup(func() { sandbox.Run(t, "ip", "link", "delete", "eth0") })
+	o := flowtable.New(flowtable.Config{Log: discard, Policy: noPods{}, Forbidden: 1 << 20, Resync: noResync})
+	o.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"})
+	return o
+}
+
+func buildLimits(_ *testing.T) task.Task {
+	return limits.New(discard, noResync, func() (map[string]model.Limits, bool) {
+		return map[string]model.Limits{"cali1": {Ingress: model.Limit{Packets: 100, PacketBurst: 5}, Egress: model.Limit{Connections: 3}}}, true
+	})
+}
+
+func snapshot() *model.Snapshot {
+	return &model.Snapshot{
+		BlocksKnown: true, EgressKnown: true, FelixDefault: true,
+		Nodes: []model.Node{{Name: "a", IPv4: prefix(sandbox.HostIPv4 + "/24"), IPv6: prefix(sandbox.HostIPv6 + "/64")}},
+		Pools: []model.Pool{{CIDR: prefix("10.0.0.0/16")}, {CIDR: prefix("fd00::/48")}},
+	}
+}
+
+var idle = task.Func("idle", func(ctx context.Context) error { <-ctx.Done(); return nil })
+
+// removeAtEnd calls a feature's Remove after its task has ended.
+func removeAtEnd(t *testing.T, remove func(context.Context) ([]string, error)) {
+	t.Cleanup(func() {
+		_, err := remove(context.Background())
+		must(t, err)
+	})
+}
+
+func buildEgress(t *testing.T) task.Task {
+	removeAtEnd(t, egress.Remove)
+	e := egress.New(egress.Config{
+		Log: discard, Node: "a", HasPods: true, Resync: noResync, Holds: func([]model.EgressHold) {}, Exempt: func(uint32) {}, Reselected: func() {},
+	})
+	snap := snapshot()
+	snap.Felix.Egress.Support = model.EgressPerNamespaceOrPod
+	e.Update(&model.EgressUpdate{PodsKnown: true, ClientsKnown: true})
+	e.Set(snap)
+	return e.Beside(idle)
+}
+
+// buildWireGuard needs no WireGuard in the kernel, because required mode programs its rules without a device.
+func buildWireGuard(t *testing.T) task.Task {
+	removeAtEnd(t, wireguard.Remove)
+	e := wireguard.New(wireguard.Config{
+		Log: discard, Node: "a", StateDir: t.TempDir(), Resync: noResync,
+		Addresses: func([]model.Tunnel) {}, Ports: func([]uint16) {}, Publish: func([2]model.WireGuardEnd) error { return nil },
+	})
+	snap := snapshot()
+	snap.Felix.WireGuard = model.WireGuard{Required: true, Devices: [2]model.WireGuardDevice{{Enabled: true}, {Enabled: true}}}
+	e.Set(e.Complete(snap))
+	return e.Beside(idle)
+}
+
+// noBackend is a policy backend that accepts every guard.
+type noBackend struct{ encapguard.Backend }
+
+func (noBackend) Guard(context.Context, [2]model.EncapGuard, []model.HostTunnel) error { return nil }
+
+func buildEncapGuard(t *testing.T) task.Task {
+	g, err := encapguard.New(encapguard.Config{Log: discard, Resync: noResync})
+	must(t, err)
+	g.Use(noBackend{})
+	g.Set(model.EncapGuard{IPIP: true, Own: netip.MustParseAddr(sandbox.HostIPv4), Sources: []netip.Prefix{prefix("192.0.2.2/32"), prefix("198.51.100.0/24")}}, model.EncapGuard{})
+	return g
+}
+
+func buildServiceGuard(_ *testing.T) task.Task {
+	g := serviceguard.New(discard, noResync)
+	g.Set([]netip.Prefix{prefix("10.96.0.0/16"), prefix("fd96::/112")})
+	return g
+}
+
+// start runs the feature of a table until the test ends, and waits for the table's element.
+func start(t *testing.T, table owned.Table) {
+	f, ok := features[table]
+	if !ok {
+		t.Fatalf("add the feature of %s to this test", table)
+	}
+	t.Cleanup(func() { sandbox.Run(t, "nft", "flush ruleset") })
+	feature := f.build(t)
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := feature.Run(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(running.Wait)
+	member := "hook"
+	if f.element != "" {
+		member = strings.Fields(f.element)[2]
+	}
+	wait.Until(t, "the table has "+member, func() bool { return slices.Contains(words(table), member) })
+}
+
+// words returns the sorted words of a table's listing, or nil if the table is missing.
+func words(table owned.Table) []string {
+	out, err := sandbox.Output("nft", "-s", "list "+table.String())
+	if err != nil {
+		return nil
+	}
+	return slices.Sorted(slices.Values(strings.FieldsFunc(out, func(r rune) bool { return strings.ContainsRune(" ,\t\n", r) })))
+}
+
+func awaitWords(t *testing.T, table owned.Table, want []string, after string) {
+	t.Helper()
+	wait.Eventually(t, func() string {
+		if got := words(table); !slices.Equal(got, want) {
+			return fmt.Sprintf("after %s the table has\n%v\nwant\n%v", after, got, want)
+		}
+		return ""
+	})
+}
+
+// firstRule finds the first chain with a rule, and that rule's handle, in the output of nft -a.
+var firstRule = regexp.MustCompile(`chain (\S+) { # handle \d+\n(?:\t\ttype .*\n)?\t\t.* # handle (\d+)`)
+
+// TestRepair damages each registered table, and checks that its feature restores it without a resync (I5).
+func TestRepair(t *testing.T) {
+	for _, table := range owned.Tables() {
+		name := table.Family.String() + " " + table.Name
+		t.Run(name, func(t *testing.T) {
+			start(t, table)
+			want := words(table)
+			damage := func(command string) {
+				sandbox.Run(t, "nft", command)
+				awaitWords(t, table, want, command)
+			}
+			damage("flush ruleset")
+			damage("flush table " + name)
+			damage("delete table " + name)
+			rule := firstRule.FindStringSubmatch(sandbox.Run(t, "nft", "-a", "list table "+name))
+			damage(fmt.Sprintf("delete rule %s %s handle %s", name, rule[1], rule[2]))
+			if element := features[table].element; element != "" {
+				damage("delete element " + name + " " + element)
+			} else if slices.Contains(want, "elements") {
+				t.Error("the table has a named set; add one of its elements to this test")
+			}
+			damage("add table " + name + " { flags dormant; }")
+		})
+	}
+}
+
+// TestResync checks that a feature removes its unwanted table at the interval of --resync. No subscription reports that table.
+func TestResync(t *testing.T) {
+	g := serviceguard.New(discard, 50*time.Millisecond)
+	g.Set(nil)
+	var running sync.WaitGroup
+	running.Go(func() { _ = g.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	for range 2 { // the first pass can remove the first table
+		sandbox.Run(t, "nft", "add "+owned.Services.String())
+		awaitWords(t, owned.Services, nil, "a resync")
+	}
+}
+
+// TestUpgrade starts features on tables of the releases 0035af7 and d06be91. The counters must continue.
+func TestUpgrade(t *testing.T) {
+	const counter = "counter packets 7 bytes 700"
+	for table, old := range map[owned.Table]string{
+		owned.Services: `
+			set ranges4 { type ipv4_addr; flags interval; auto-merge; elements = { 10.96.0.0/16, 10.99.0.0/24 }; }
+			set ranges6 { type ipv6_addr; flags interval; auto-merge; }
+			chain forward {
+				type filter hook forward priority 10; iifname "cali*" return
+				ip daddr @ranges4 ct status & dnat == 0 COUNTER drop; ip6 daddr @ranges6 ct status & dnat == 0 COUNTER drop
+			}`,
+		owned.Limits: `
+			chain refuse { meta l4proto tcp reject with tcp reset; drop; }
+			chain cali1-to-100-5-0 { limit rate over 100/second burst 5 packets COUNTER drop; }
+			chain cali1-from-0-0-3-tcp { ct state new tcp flags and 0x17 == 0x2 ct count over 3 COUNTER goto refuse; }
+			map from { type ifname : verdict; }
+			map to { type ifname : verdict; }
+			chain forward { type filter hook forward priority 11; iifname vmap @from; oifname vmap @to; }`,
+	} {
+		t.Run(table.Name, func(t *testing.T) {
+			sandbox.Run(t, "nft", table.String()+" {"+strings.ReplaceAll(old, "COUNTER", counter)+"\n}")
+			start(t, table)
+			want := words(table)
+			command := fmt.Sprintf("delete element inet %s %s", table.Name, features[table].element)
+			sandbox.Run(t, "nft", command)
+			awaitWords(t, table, want, command)
+			if got := sandbox.Run(t, "nft", "list "+table.String()); strings.Count(got, counter) != 2 || strings.Contains(got, "10.99.") {
+				t.Errorf("want both counters, and no stale element:\n%s", got)
+			}
+		})
+	}
+}
