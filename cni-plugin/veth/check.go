@@ -138,11 +138,11 @@ func (w *Wirer) checkHost(d *differences, host *socket, s *Spec, l netlink.Link)
 		return err
 	}
 	path, want := neighSysctl(s.HostName)
-	have, err := os.ReadFile(filepath.Join(w.sys, "net", path))
+	have, err := os.ReadFile(filepath.Join(w.sys.Root, path))
 	if err != nil {
 		return err
 	}
-	d.want(Sysctl, "sysctl net."+strings.ReplaceAll(path, "/", "."), want, string(bytes.TrimSpace(have)))
+	d.want(Sysctl, "sysctl "+strings.ReplaceAll(path, "/", "."), want, string(bytes.TrimSpace(have)))
 	if !s.hasIPv6() {
 		return nil
 	}

@@ -25,7 +25,7 @@ var (
 // neighSysctl is how long the host waits before it answers ARP for others, in 1/100 s:
 // the kernel's default is up to 0.8 s, which a pod that asks would wait.
 func neighSysctl(hostName string) (path, value string) {
-	return "ipv4/neigh/" + hostName + "/proxy_delay", "0"
+	return "net/ipv4/neigh/" + hostName + "/proxy_delay", "0"
 }
 
 // knowsIPv6 reports whether the kernel keeps IPv6 settings for the ends: it does not for a
@@ -45,7 +45,7 @@ func (w *Wirer) setHost(host *socket, s *Spec, l netlink.Link, created bool) err
 	if err := host.setLink(index, true, afSpec{ipv4: hostIPv4, quietIPv6: w.knowsIPv6(s)}, attrs...); err != nil {
 		return fmt.Errorf("setting it up: %w", err)
 	}
-	if err := w.writeSysctl(neighSysctl(s.HostName)); err != nil {
+	if err := w.sys.Write(neighSysctl(s.HostName)); err != nil {
 		return err
 	}
 	if !s.hasIPv6() {
@@ -73,7 +73,7 @@ func (w *Wirer) setIPv6(s *socket, name string, index int, want []setting) error
 		if have, ok := conf.get(unix.AF_INET6, v.index); ok && have == v.value {
 			continue
 		}
-		if err := w.writeSysctl("ipv6/conf/"+name+"/"+v.name, strconv.Itoa(int(v.value))); err != nil {
+		if err := w.sys.Write("net/ipv6/conf/"+name+"/"+v.name, strconv.Itoa(int(v.value))); err != nil {
 			return err
 		}
 	}
@@ -177,7 +177,7 @@ func (w *Wirer) enableIPv6(pod *socket, index int) error {
 	if off, ok := conf.get(unix.AF_INET6, ipv6DisableIPv6); !ok || off == 0 {
 		return nil
 	}
-	return w.writeSysctl("ipv6/conf/all/disable_ipv6", "0")
+	return w.sys.Write("net/ipv6/conf/all/disable_ipv6", "0")
 }
 
 // addAddress adds the address without duplicate address detection: ipam sees to it.

@@ -1,11 +1,6 @@
 package veth
 
-import (
-	"net/netip"
-	"os"
-	"path/filepath"
-	"strings"
-)
+import "net/netip"
 
 // A new network namespace inherits net.ipv4.conf.all and .default from the host
 // (net.core.devconf_inherit_init_net). The functions in this file correct the values that are
@@ -27,17 +22,14 @@ func (w *Wirer) setForwarding(f Forwarding, a netip.Addr, secondary bool) error 
 	if f == ForwardingDefault && secondary {
 		return nil
 	}
-	path, want := "ipv4/ip_forward", "0"
+	path, want := "net/ipv4/ip_forward", "0"
 	if a.Is6() {
-		path = "ipv6/conf/all/forwarding"
+		path = "net/ipv6/conf/all/forwarding"
 	}
 	if f == ForwardingOn {
 		want = "1"
 	}
-	if w.readSysctl(path) == want {
-		return nil
-	}
-	return w.writeSysctl(path, want)
+	return w.sys.Set(path, want)
 }
 
 // answerARP makes the pod reply to the host's ARP requests. With arp_ignore 2 it would reply only
@@ -45,19 +37,13 @@ func (w *Wirer) setForwarding(f Forwarding, a netip.Addr, secondary bool) error 
 // The kernel uses the higher of the values for all and for the interface.
 func (w *Wirer) answerARP(ifName string) error {
 	for _, name := range []string{"all", ifName} {
-		path := "ipv4/conf/" + name + "/arp_ignore"
-		if v := w.readSysctl(path); v != "2" && v != "8" {
+		path := "net/ipv4/conf/" + name + "/arp_ignore"
+		if v := w.sys.Read(path); v != "2" && v != "8" {
 			continue
 		}
-		if err := w.writeSysctl(path, "1"); err != nil {
+		if err := w.sys.Write(path, "1"); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// readSysctl returns the empty string for a sysctl that cannot be read.
-func (w *Wirer) readSysctl(path string) string {
-	b, _ := os.ReadFile(filepath.Join(w.sys, "net", path))
-	return strings.TrimSpace(string(b))
 }

@@ -2,13 +2,9 @@ package veth
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -166,19 +162,6 @@ func (s *socket) linkConf(index int) (devconf, error) {
 		}
 	}
 	return d, nil
-}
-
-// writeSysctl writes a file under net of the sysctls of the thread's network namespace.
-func (w *Wirer) writeSysctl(path, value string) error {
-	f, err := os.OpenFile(filepath.Join(w.sys, "net", path), os.O_WRONLY, 0)
-	if err == nil {
-		_, err = f.WriteString(value)
-		err = errors.Join(err, f.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("sysctl net.%s=%s (is %s writable for the agent?): %w", strings.ReplaceAll(path, "/", "."), value, w.sys, err)
-	}
-	return nil
 }
 
 // single is the prefix that holds the address alone: /32 or /128.

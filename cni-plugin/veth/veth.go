@@ -23,6 +23,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/keylock"
 	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // What every pod sees as its next hop. HostMAC is the hardware address of every host end,
@@ -76,7 +77,7 @@ type Route struct {
 // process. Its methods may be called from many goroutines.
 type Wirer struct {
 	host  *os.File      // this process's network namespace
-	sys   string        // where sysctls are: "/proc/sys", or where a container has the host's
+	sys   sysctl.Dir    // where sysctls are: "/proc/sys", or where a container has the host's
 	ipv6  bool          // the kernel has IPv6
 	names keylock.Locks // one change at a time for each host end's name
 
@@ -95,7 +96,7 @@ func New(procSys string) (*Wirer, error) {
 		return nil, fmt.Errorf("own network namespace: %w", err)
 	}
 	_, err = os.Stat(filepath.Join(procSys, "net/ipv6"))
-	return &Wirer{host: host, sys: procSys, ipv6: err == nil, deletions: make(chan struct{}, maxDeletions)}, nil
+	return &Wirer{host: host, sys: sysctl.Dir{Root: procSys}, ipv6: err == nil, deletions: make(chan struct{}, maxDeletions)}, nil
 }
 
 // Close frees the descriptor of the host's network namespace.

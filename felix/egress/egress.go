@@ -24,6 +24,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/sysctl"
 	"github.com/causeway-net/causeway/internal/task"
 )
 
@@ -52,6 +53,8 @@ type Config struct {
 	Reselected func()
 }
 
+func (c *Config) sysctls() sysctl.Dir { return sysctl.Dir{Root: c.ProcSys} }
+
 // Egress reconciles the node's state of egress addresses. Its loop starts when they are first enabled.
 type Egress struct {
 	cfg   Config
@@ -71,7 +74,6 @@ type Egress struct {
 
 // New looks for the state of a previous agent. It changes nothing in the kernel.
 func New(cfg Config) *Egress {
-	cfg.ProcSys = cmp.Or(cfg.ProcSys, "/proc/sys")
 	if cfg.Within == nil {
 		cfg.Within = func(f func() error) error { return f() }
 	}

@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 
@@ -85,24 +82,13 @@ func (e *Egress) needsRule(notification []byte) bool {
 // checkReversePathByMark sets src_valid_mark if a link has rp_filter. The reverse path check of a packet to a pod looks
 // up a packet from that pod, and would match the pod's guard without the mark.
 func checkReversePathByMark(cfg *Config) error {
-	const sysctl = "ipv4/conf/all/src_valid_mark"
-	procSys := cfg.ProcSys
-	if readSysctl(procSys, sysctl) == "1" {
+	sys := cfg.sysctls()
+	if sys.Read("net/ipv4/conf/all/src_valid_mark") == "1" {
 		return nil
 	}
-	links, err := os.ReadDir(filepath.Join(procSys, "net/ipv4/conf"))
-	if err != nil {
-		return describe(err, nil, "list the sysctls of links")
-	}
-	if !slices.ContainsFunc(links, func(l os.DirEntry) bool {
-		if strings.HasPrefix(l.Name(), model.WorkloadPrefix) {
-			return false
-		}
-		mode := readSysctl(procSys, "ipv4/conf/"+l.Name()+"/rp_filter")
-		return mode == "1" || mode == "2"
-	}) {
-		return nil
+	if links, err := sys.ReversePathLinks(); len(links) == 0 {
+		return err
 	}
 	cfg.Log.Info("setting net.ipv4.conf.all.src_valid_mark=1, because a link has rp_filter; reverse path checks now use the packet mark")
-	return writeSysctl(procSys, sysctl, "1")
+	return sys.SetValidMark("all")
 }

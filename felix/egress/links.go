@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // links are the links in the kernel.
@@ -41,7 +40,7 @@ var linkAddress = netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4(127, 72, 0, 1), Ma
 // an error.
 //
 // The VXLAN device is in external mode: each route has its outer header, so the device needs no entry for each node.
-func ensureLinks(procSys string, port, mtu int) (links, error) {
+func ensureLinks(sys sysctl.Dir, port, mtu int) (links, error) {
 	out := links{index: map[string]int{}, mtu: cmp.Or(mtu, defaultMTU)}
 	var errs []error
 	for _, want := range []netlink.Link{
@@ -53,7 +52,7 @@ func ensureLinks(procSys string, port, mtu int) (links, error) {
 		l, err := ensureLink(want)
 		if err == nil {
 			out.mtu = cmp.Or(mtu, l.Attrs().MTU)
-			err = configureLink(procSys, l, out.mtu)
+			err = configureLink(sys, l, out.mtu)
 		}
 		if errors.Is(err, unix.EADDRINUSE) || errors.Is(err, unix.EEXIST) {
 			err = fmt.Errorf("%w; if another program uses UDP port %d, change egressIPVXLANPort", err, port)
@@ -99,7 +98,7 @@ func fits(have, want netlink.Link) bool {
 	return have.Type() == want.Type()
 }
 
-func configureLink(procSys string, l netlink.Link, mtu int) error {
+func configureLink(sys sysctl.Dir, l netlink.Link, mtu int) error {
 	if l.Attrs().MTU != mtu {
 		if err := netlink.LinkSetMTU(l, mtu); err != nil {
 			return fmt.Errorf("set the MTU %d: %w", mtu, err)
@@ -108,19 +107,19 @@ func configureLink(procSys string, l netlink.Link, mtu int) error {
 	// The sources of the packets are routed elsewhere. The kernel applies the higher value of "all" and the link, and 2
 	// is the loose check.
 	reversePath := "2"
-	if readSysctl(procSys, "ipv4/conf/all/rp_filter") == "0" {
+	if sys.Read("net/ipv4/conf/all/rp_filter") == "0" {
 		reversePath = "0"
 	}
-	v4, v6 := "ipv4/conf/"+l.Attrs().Name, "ipv6/conf/"+l.Attrs().Name
+	v4, v6 := "net/ipv4/conf/"+l.Attrs().Name, "net/ipv6/conf/"+l.Attrs().Name
 	settings := [][2]string{{v4 + "/forwarding", "1"}, {v4 + "/rp_filter", reversePath}}
-	if hasIPv6(procSys) { // the link has no IPv6 address, and so sends nothing of its own
+	if hasIPv6(sys) { // the link has no IPv6 address, and so sends nothing of its own
 		settings = append(settings, [][2]string{
 			{v6 + "/addr_gen_mode", "1"}, {v6 + "/accept_ra", "0"}, {v6 + "/disable_ipv6", "0"},
 			{v6 + "/drop_unicast_in_l2_multicast", "0"}, // see returnMAC
 		}...)
 	}
 	for _, s := range settings {
-		if err := writeSysctl(procSys, s[0], s[1]); err != nil {
+		if err := sys.Set(s[0], s[1]); err != nil {
 			return err
 		}
 	}
@@ -136,25 +135,12 @@ func configureLink(procSys string, l netlink.Link, mtu int) error {
 
 // relaxConntrack lets a holder continue the TCP connections of another holder. It picks them up in the middle, and its
 // entries from an earlier time as the active holder have outdated sequence numbers.
-func relaxConntrack(procSys string) error {
-	err := writeSysctl(procSys, "netfilter/nf_conntrack_tcp_ignore_invalid_rst", "1")
+func relaxConntrack(sys sysctl.Dir) error {
+	err := sys.Set("net/netfilter/nf_conntrack_tcp_ignore_invalid_rst", "1")
 	if errors.Is(err, fs.ErrNotExist) { // before Linux 5.14
 		err = nil
 	}
-	return errors.Join(err, writeSysctl(procSys, "netfilter/nf_conntrack_tcp_loose", "1"), writeSysctl(procSys, "netfilter/nf_conntrack_tcp_be_liberal", "1"))
+	return errors.Join(err, sys.Set("net/netfilter/nf_conntrack_tcp_loose", "1"), sys.Set("net/netfilter/nf_conntrack_tcp_be_liberal", "1"))
 }
 
-func hasIPv6(procSys string) bool { return readSysctl(procSys, "ipv6/conf/all/forwarding") != "" }
-
-// readSysctl returns a value below net, or "".
-func readSysctl(procSys, name string) string {
-	value, _ := os.ReadFile(filepath.Join(procSys, "net", name))
-	return strings.TrimSpace(string(value))
-}
-
-func writeSysctl(procSys, name, value string) error {
-	if readSysctl(procSys, name) == value {
-		return nil
-	}
-	return describe(os.WriteFile(filepath.Join(procSys, "net", name), []byte(value), 0o644), nil, "set a sysctl to %s", value)
-}
+func hasIPv6(sys sysctl.Dir) bool { return sys.Read("net/ipv6/conf/all/forwarding") != "" }

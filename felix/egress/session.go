@@ -35,7 +35,7 @@ type session struct {
 func startSession(ctx context.Context, e *Egress) (*session, error) {
 	s := &session{Egress: e, flows: newFlows(&e.cfg, e.staleFlows)}
 	for _, f := range families {
-		if f == ipv4 || hasIPv6(e.cfg.ProcSys) {
+		if f == ipv4 || hasIPv6(e.cfg.sysctls()) {
 			s.stacks = append(s.stacks, newStack(f, e.cfg.Node, e.cfg.Log, e.loop.Poke))
 		}
 	}
@@ -91,7 +91,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 	for _, st := range s.stacks {
 		w := st.write(ctx, s.links, &s.cfg)
 		if len(st.holds) > 0 && w.tableErr == nil && (reread || len(s.holds) == 0) {
-			errs = append(errs, relaxConntrack(s.cfg.ProcSys))
+			errs = append(errs, relaxConntrack(s.cfg.sysctls()))
 		}
 		if w.reselected {
 			s.cfg.Reselected()
@@ -116,7 +116,7 @@ func (s *session) updateLinks(in settings, resync bool) (changed bool, err error
 		return false, nil
 	}
 	s.linkConfig = config
-	if s.links, err = ensureLinks(s.cfg.ProcSys, config[0], config[1]); err != nil {
+	if s.links, err = ensureLinks(s.cfg.sysctls(), config[0], config[1]); err != nil {
 		s.linkConfig = [2]int{}
 	}
 	return true, err

@@ -1,14 +1,12 @@
 package flowtable
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
+
+	"github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // Conntrack does not see offloaded packets, so its TCP state becomes outdated. The kernel disables window tracking for
@@ -19,15 +17,9 @@ const ignoreInvalidRST = "net/netfilter/nf_conntrack_tcp_ignore_invalid_rst"
 // acceptResets keeps conntrack from comparing a RST with the last acknowledgement that it saw. After 2 GiB on the fast
 // path the RST would seem old, and policy would drop it as invalid. The sysctl exists since Linux 5.14.
 func (o *Offload) acceptResets() error {
-	path := filepath.Join(cmp.Or(o.cfg.ProcSys, "/proc/sys"), ignoreInvalidRST)
-	old, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || string(old) == "1\n" {
-		return nil
+	if err := (sysctl.Dir{Root: o.cfg.ProcSys, Log: o.log}).Set(ignoreInvalidRST, "1"); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	if err := os.WriteFile(path, []byte("1"), 0o644); err != nil {
-		return fmt.Errorf("set the sysctl to 1, or make it writable: %w", err)
-	}
-	o.log.Info("sysctl set", "name", ignoreInvalidRST, "value", 1)
 	return nil
 }
 

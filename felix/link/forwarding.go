@@ -37,10 +37,10 @@ func (u *Uplinks) forwardOnLinks(seen []seenLink, uplinks []string, pods bool) e
 		}
 		for _, family := range families {
 			name := "net/" + family + "/conf/" + l.Name + "/forwarding"
-			if u.readSysctl(name) != "0" {
+			if u.sys.Read(name) != "0" {
 				continue
 			}
-			if err := u.setSysctl(name, "1"); !errors.Is(err, fs.ErrNotExist) { // ErrNotExist: the link was deleted
+			if err := u.sys.Set(name, "1"); !errors.Is(err, fs.ErrNotExist) { // ErrNotExist: the link was deleted
 				errs = append(errs, err)
 			}
 		}

@@ -29,7 +29,7 @@ func TestForwardingRepaired(t *testing.T) {
 	repaired := func(name string) {
 		t.Helper()
 		switchOff(name)
-		sandbox.Wait{Timeout: patience}.Until(t, name+" is 1 again", func() bool { return r.u.readSysctl(name) == "1" })
+		sandbox.Wait{Timeout: patience}.Until(t, name+" is 1 again", func() bool { return r.u.sys.Read(name) == "1" })
 	}
 	for range 2 { // the links' own notifications may cause the first repair
 		for _, name := range []string{
@@ -42,7 +42,7 @@ func TestForwardingRepaired(t *testing.T) {
 	const foreign = "net/ipv4/conf/other0/forwarding"
 	switchOff(foreign)
 	repaired("net/ipv4/conf/cali0/forwarding")
-	if got := r.u.readSysctl(foreign); got != "0" {
+	if got := r.u.sys.Read(foreign); got != "0" {
 		t.Errorf("%s is %s: the link is neither an uplink nor a pod's", foreign, got)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // defaultMTU is Ethernet's, in force until an uplink was seen.
@@ -30,7 +31,7 @@ type Uplinks struct {
 	log  *slog.Logger
 	cfg  Config
 	loop *reconcile.Loop
-	sys  string // folder of the sysctls
+	sys  sysctl.Dir
 	// stop ends what waits for an address to settle; it belongs to the goroutine in Run.
 	stop func()
 
@@ -87,10 +88,8 @@ type Config struct {
 
 // New makes Uplinks for the network namespace that Run is called in.
 func New(cfg Config) *Uplinks {
-	if cfg.ProcSys == "" {
-		cfg.ProcSys = "/proc/sys"
-	}
-	u := &Uplinks{log: cfg.Log.With("reconciler", "link"), cfg: cfg, sys: cfg.ProcSys, mtu: defaultMTU, stop: func() {}}
+	u := &Uplinks{log: cfg.Log.With("reconciler", "link"), cfg: cfg, mtu: defaultMTU, stop: func() {}}
+	u.sys = sysctl.Dir{Root: cfg.ProcSys, Log: u.log}
 	u.detected.init(cfg)
 	u.loop = (&reconcile.Loop{Name: "link", Log: cfg.Log, Apply: u.apply, Resync: cfg.Resync}).Init()
 	return u
@@ -246,20 +245,20 @@ func (u *Uplinks) apply(_ context.Context, resync bool) error {
 	}
 	names, mtu := uplinks(seen, nodeAddrs, routed, pattern)
 
-	errs := []error{u.setSysctl("net/ipv4/ip_forward", "1")}
+	errs := []error{u.sys.Set("net/ipv4/ip_forward", "1")}
 	all := bare(seen)
 	for _, l := range seen {
 		// Forwarding switches router advertisements off (accept_ra 1); 2 keeps them, where the
 		// default route or the address comes from one, also one that is still to come. What leads
 		// to the node's own containers must not tell it routes, unless it did so before.
 		if l.Loopback || nodeaddr.Ours(l.Name) || !l.has(netip.Addr.Is6) && nodeaddr.Internal(l.Link, all) ||
-			u.readSysctl("net/ipv6/conf/"+l.Name+"/accept_ra") != "1" {
+			u.sys.Read("net/ipv6/conf/"+l.Name+"/accept_ra") != "1" {
 			continue
 		}
-		errs = append(errs, u.setSysctl("net/ipv6/conf/"+l.Name+"/accept_ra", "2"))
+		errs = append(errs, u.sys.Set("net/ipv6/conf/"+l.Name+"/accept_ra", "2"))
 	}
-	if u.readSysctl("net/ipv6/conf/all/forwarding") != "" { // IPv6 may be compiled out or disabled at boot
-		errs = append(errs, u.setSysctl("net/ipv6/conf/all/forwarding", "1"))
+	if u.sys.Read("net/ipv6/conf/all/forwarding") != "" { // IPv6 may be compiled out or disabled at boot
+		errs = append(errs, u.sys.Set("net/ipv6/conf/all/forwarding", "1"))
 	}
 	carriers, _ := uplinks(seen, nodeAddrs, routed, nil) // the pattern selects links for the MTU only
 	errs = append(errs, u.forwardOnLinks(seen, carriers, resync))

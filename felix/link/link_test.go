@@ -159,7 +159,7 @@ func TestApply(t *testing.T) {
 		t.Errorf("MTU %d after the uplink was lost, want that of before", u.MTU())
 	}
 	for _, name := range []string{"net/ipv4/ip_forward", "net/ipv6/conf/all/forwarding"} {
-		if v := u.readSysctl(name); v != "1" {
+		if v := u.sys.Read(name); v != "1" {
 			t.Errorf("%s is %q", name, v)
 		}
 	}
@@ -179,18 +179,18 @@ func TestRouterAdvertisements(t *testing.T) {
 	}
 	u := New(Config{Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Resync: time.Minute})
 	for _, l := range []string{"up0", "docker0", "docker1"} {
-		if err := u.setSysctl("net/ipv6/conf/"+l+"/accept_ra", "1"); err != nil {
+		if err := u.sys.Set("net/ipv6/conf/"+l+"/accept_ra", "1"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := u.setSysctl("net/ipv6/conf/far0/accept_ra", "0"); err != nil {
+	if err := u.sys.Set("net/ipv6/conf/far0/accept_ra", "0"); err != nil {
 		t.Fatal(err)
 	}
 	if err := u.apply(context.Background(), true); err != nil {
 		t.Fatal(err)
 	}
 	for l, want := range map[string]string{"up0": "2", "far0": "0", "docker0": "1", "docker1": "2"} {
-		if got := u.readSysctl("net/ipv6/conf/" + l + "/accept_ra"); got != want {
+		if got := u.sys.Read("net/ipv6/conf/" + l + "/accept_ra"); got != want {
 			t.Errorf("%s: accept_ra is %s, want %s", l, got, want)
 		}
 	}

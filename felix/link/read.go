@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/vishvananda/netlink"
@@ -88,26 +86,4 @@ func source(dests []netip.Addr) (src netip.Addr, own bool, err error) {
 		errs = append(errs, fmt.Errorf("the route to %s has no source address", d))
 	}
 	return netip.Addr{}, false, errors.Join(errs...)
-}
-
-func (u *Uplinks) readSysctl(name string) string {
-	b, err := os.ReadFile(filepath.Join(u.sys, name))
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(b))
-}
-
-// setSysctl writes name unless it has the value already.
-func (u *Uplinks) setSysctl(name, value string) error {
-	old := u.readSysctl(name)
-	if old == value {
-		return nil
-	}
-	if err := os.WriteFile(filepath.Join(u.sys, name), []byte(value), 0o644); err != nil {
-		return fmt.Errorf("sysctl %s: cannot set %s (is %q; is %s writable in this container?): %w",
-			strings.ReplaceAll(name, "/", "."), value, old, u.sys, err)
-	}
-	u.log.Info("sysctl set", "name", strings.ReplaceAll(name, "/", "."), "value", value, "was", old)
-	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nlmsg"
+	procsys "github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // kernel is the seam: rtnetlink, ethtool and sysctls, or the tests' fake. Its methods are
@@ -38,7 +38,7 @@ const answerTime = 10 * time.Second
 type rtnetlink struct {
 	h   *netlink.Handle
 	tx  ethtool.Socket
-	sys string
+	sys procsys.Dir
 }
 
 func openRtnetlink(procSys string) (kernel, error) {
@@ -55,7 +55,7 @@ func openRtnetlink(procSys string) (kernel, error) {
 		h.Close()
 		return nil, err
 	}
-	return &rtnetlink{h: h, tx: tx, sys: procSys}, nil
+	return &rtnetlink{h: h, tx: tx, sys: procsys.Dir{Root: procSys}}, nil
 }
 
 func (r *rtnetlink) close() {
@@ -139,21 +139,7 @@ func (r *rtnetlink) addrs(index int) (map[netip.Prefix]string, error) {
 	return out, r.labelAdopted(index, out)
 }
 
-func (r *rtnetlink) sysctl(name string) string {
-	b, err := os.ReadFile(filepath.Join(r.sys, name))
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(b))
-}
-
-func (r *rtnetlink) setSysctl(name, value string) error {
-	old := r.sysctl(name)
-	if err := os.WriteFile(filepath.Join(r.sys, name), []byte(value), 0o644); err != nil {
-		return fmt.Errorf("was %q; is %s writable in this container, and is IPv6 enabled (for an IPv6 sysctl)?: %w", old, r.sys, err)
-	}
-	return nil
-}
+func (r *rtnetlink) sysctl(name string) string { return r.sys.Read(name) }
 
 func (r *rtnetlink) do(o *op) error {
 	at := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Name: o.kind.Device(), Index: o.index}}
@@ -175,7 +161,7 @@ func (r *rtnetlink) do(o *op) error {
 	case offload:
 		return r.tx.SetChecksum(o.kind.Device(), o.on)
 	case sysctl:
-		return r.setSysctl(o.name, o.value)
+		return r.sys.Write(o.name, o.value)
 	case addrAdd:
 		return r.h.AddrAdd(at, toAddr(o))
 	case addrDel:

@@ -88,7 +88,6 @@ type Encryption struct {
 
 // New reads the saved configuration. It changes nothing in the kernel.
 func New(cfg Config) *Encryption {
-	cfg.ProcSys = cmp.Or(cfg.ProcSys, "/proc/sys")
 	e := &Encryption{cfg: cfg}
 	resync := min(cmp.Or(cfg.Resync, maxResync), maxResync)
 	e.loop = (&reconcile.Loop{Name: "wireguard", Log: cfg.Log, Apply: e.apply, Resync: resync, MaxBackoff: 5 * time.Second}).Init()
