@@ -79,17 +79,6 @@ func (d *detection) trouble() error {
 	return errors.Join(errs...)
 }
 
-// Detected returns the node's addresses as they were found, each with the length of its
-// subnet. The zero Prefix means that the family has no method that looks for it, or that
-// nothing was found yet: then what the datastore says holds. Nothing is looked for before
-// Locate was called once.
-func (u *Uplinks) Detected() (v4, v6 netip.Prefix) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	now := u.detected.current()
-	return now[ipv4], now[ipv6]
-}
-
 // AddressChanges counts how often an address in force gave way to another one since New.
 func (u *Uplinks) AddressChanges() int {
 	u.mu.Lock()

@@ -66,7 +66,8 @@ type Config struct {
 	// Settle is how long another address must be found before it takes the place of the one
 	// in force; default nodeaddr.DefaultSettle.
 	Settle time.Duration
-	// OnChange hears what Detected returns when it is known first, and when it changes.
+	// OnChange is called with the node's detected addresses when they are first known, and when they change. Each has
+	// the length of its subnet. The zero Prefix means that none was detected in that family.
 	OnChange func(v4, v6 netip.Prefix)
 	// Changed hears what MTU returns when it is known first, and when it changes.
 	//

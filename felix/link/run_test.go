@@ -87,8 +87,10 @@ func (r *rig) until(want string, is func() string) {
 }
 
 func (r *rig) detected() string {
-	v4, v6 := r.u.Detected()
-	return fmt.Sprintf("%s %s", v4, v6)
+	r.u.mu.Lock()
+	defer r.u.mu.Unlock()
+	now := r.u.detected.current()
+	return fmt.Sprintf("%s %s", now[ipv4], now[ipv6])
 }
 
 func (r *rig) mtuNow() string { return fmt.Sprint(r.u.MTU(), " ", r.u.Names()) }
