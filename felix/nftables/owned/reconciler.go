@@ -1,9 +1,11 @@
 package owned
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
@@ -64,6 +66,8 @@ func (r *Reconciler) converge(ctx context.Context, have, want Contents) error {
 			changes = append(changes, Change{Old: o})
 		}
 	}
+	// nft(8) lists chains and sets in the order of their creation, which should be the same on every node.
+	slices.SortFunc(changes, func(a, b Change) int { return cmp.Compare(a.New.Name, b.New.Name) })
 	if err := r.Write(ctx, changes); err != nil {
 		return err
 	}
