@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/test/cluster"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
 // monitorLag is the time by which `ip monitor` may stamp an event late.
@@ -59,13 +60,13 @@ func parseDestination(route string) netip.Prefix {
 
 // lostByBIRD reports whether each lost packet was sent during a gap in the route to one of its ends.
 func (v violation) lostByBIRD(gaps []birdGap) bool {
-	ends := []netip.Addr{v.probe.target.Addr()}
-	if p, ok := v.probe.from.(*cluster.Pod); ok {
+	ends := []netip.Addr{v.probe.Target.Addr()}
+	if p, ok := v.probe.From.(*cluster.Pod); ok {
 		ends = append(ends, p.Addrs...)
 	}
-	return v.probe.mode != forbidden && !slices.ContainsFunc(v.packets, func(k packet) bool {
+	return !isForbidden(v.probe) && !slices.ContainsFunc(v.packets, func(k traffic.Packet) bool {
 		return !slices.ContainsFunc(gaps, func(g birdGap) bool {
-			return k.sent.After(g.begin) && k.sent.Before(g.end) && slices.ContainsFunc(ends, g.prefix.Contains)
+			return k.Sent.After(g.begin) && k.Sent.Before(g.end) && slices.ContainsFunc(ends, g.prefix.Contains)
 		})
 	})
 }

@@ -22,6 +22,15 @@ const (
 	egressPort  = 7003 // a Calico NetworkPolicy denies it to the outside host
 )
 
+// The modes of planProbes.
+const (
+	fresh, udpFlow, tcpFlow              = traffic.NewConnections, traffic.UDPFlow, traffic.TCPFlow
+	forbidden               traffic.Mode = "forbidden" // as fresh, but no packet may arrive
+)
+
+// isForbidden reports whether planProbes added the probe as forbidden. All other probes get replies.
+func isForbidden(p *traffic.Probe) bool { return p.OneWay }
+
 // destination is a pod, a Service or a host, with one address of each family.
 type destination struct {
 	name  string
@@ -43,10 +52,14 @@ func (s *scenario) toService(ctx context.Context, namespace string) destination 
 // planProbes adds the probes. Each node is the source and the destination of every kind of path.
 func (s *scenario) planProbes(ctx context.Context) {
 	fast, slow := time.Second/time.Duration(*rate), 2*time.Second
-	add := func(from traffic.Space, to destination, port uint16, interval time.Duration, modes ...mode) {
+	add := func(from traffic.Space, to destination, port uint16, interval time.Duration, modes ...traffic.Mode) {
 		for _, m := range modes {
 			for _, a := range to.addrs {
-				s.probes.add(&probe{mode: m, from: from, to: to.name, target: netip.AddrPortFrom(a, port), interval: interval})
+				p := &traffic.Probe{Mode: m, From: from, To: to.name, Target: netip.AddrPortFrom(a, port), Interval: interval}
+				if m == forbidden {
+					p.Mode, p.OneWay = fresh, true
+				}
+				s.probes = append(s.probes, p)
 			}
 		}
 	}
@@ -93,39 +106,31 @@ func (s *scenario) planProbes(ctx context.Context) {
 
 // startProbes starts the probes, and then applies the policies. So each forbidden probe is seen to pass without them.
 func (s *scenario) startProbes(ctx context.Context) {
-	r := &prober{}
-	s.probes = r
-	s.t.Cleanup(r.close)
 	s.planProbes(ctx)
-	for _, p := range s.pods {
-		s.must(r.serveUDP(p, peerPort))
-		if strings.Contains(p.Name, "-peer-") {
-			s.must(r.serveTCP(p, peerPort))
-			s.must(r.serveUDP(p, publicPort))
-			s.must(r.serveUDP(p, guardedPort))
+	serve := func(at traffic.Space, ports ...uint16) {
+		for _, port := range ports {
+			s.must(s.prober.ServeUDP(ctx, traffic.Server{At: at, Port: port}))
 		}
 	}
-	s.must(r.serveUDP(s.c.Outside(), publicPort))
-	s.must(r.serveUDP(s.c.Outside(), egressPort))
-	s.must(r.connect(ctx, tcpFlow))
-	s.must(r.connect(ctx, udpFlow))
-	for source, probes := range r.bySource() {
-		s.background(ctx, func(ctx context.Context) {
-			if err := source.Do(func() error { r.run(ctx, probes); return nil }); err != nil {
-				s.fail("probes from %s: %v", source, err)
-			}
-		})
+	for _, p := range s.pods {
+		serve(p, peerPort)
+		if strings.Contains(p.Name, "-peer-") {
+			s.must(s.prober.ServeTCP(ctx, p, peerPort))
+			serve(p, publicPort, guardedPort)
+		}
 	}
-	if err := r.awaitLatest(ctx, func(p *probe, k packet) bool { return k.answered || p.mode == forbidden && k.arrived }); err != nil {
+	serve(s.c.Outside(), publicPort, egressPort)
+	s.must(s.prober.Start(ctx, s.probes...))
+	if err := s.awaitLatest(ctx, func(p *traffic.Probe, k traffic.Packet) bool { return k.Answered || isForbidden(p) && k.Arrived }); err != nil {
 		s.must(fmt.Errorf("packets do not pass without policies: %w", err))
 	}
 	s.must(s.c.Apply(ctx, s.testdata("policies.yaml")))
-	if err := r.awaitLatest(ctx, func(p *probe, k packet) bool { return !p.wrong(k) }); err != nil {
+	if err := s.awaitLatest(ctx, func(p *traffic.Probe, k traffic.Packet) bool { return !isWrong(p, k) }); err != nil {
 		s.must(fmt.Errorf("the verdicts of Calico are not as expected: %w", err))
 	}
 	s.t.Cleanup(func() {
 		n := s.totals
 		s.log.printf("%d pods, %d probes: %d of %d allowed packets lost, and %d by BIRD; %d of %d forbidden packets passed; %d more pods were created",
-			len(s.pods), len(r.probes), n.lost, n.allowed, n.lostByBIRD, n.passed, n.forbidden, s.created.Load()-int64(len(s.pods)))
+			len(s.pods), len(s.probes), n.lost, n.allowed, n.lostByBIRD, n.passed, n.forbidden, s.created.Load()-int64(len(s.pods)))
 	})
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/causeway-net/causeway/test/cluster"
 	"github.com/causeway-net/causeway/test/cluster/calico"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -27,7 +28,8 @@ type scenario struct {
 	c      *cluster.Cluster
 	client kubernetes.Interface
 	log    *timeline
-	probes *prober
+	prober traffic.Prober
+	probes []*traffic.Probe
 	agents *agents
 	owners owners
 	totals totals
