@@ -2,10 +2,8 @@ package handover_test
 
 import (
 	"cmp"
-	"context"
-	"fmt"
-	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,95 +12,105 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // here is the namespace of the node.
 const here = "/proc/thread-self/ns/net"
 
-// probe sends UDP packets, each from a new socket, so that each one is a new connection.
-type probe struct {
-	ns, from, to string
-	seen         string // the source that the receiver must see; empty: from
-
-	sent atomic.Int64
+// probes send UDP packets, each from a new socket, so that each one is a new connection.
+type probes struct {
+	t       *testing.T
+	prober  traffic.Prober
+	all     []*traffic.Probe              // the forbidden ones are OneWay
+	sources map[*traffic.Probe]netip.Addr // the source that the receiver must see
+	allowed int                           // the number of checked connections
 }
 
-// echo replies to each packet with its source address. If forbidden is set, a packet fails the test.
-func echo(t *testing.T, ns, address string, forbidden func(netip.Addr) bool, step *atomic.Value) {
-	var conn *net.UDPConn
-	if err := sandbox.Do(ns, func() (err error) {
-		conn, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(address)))
-		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	var done sync.WaitGroup
-	t.Cleanup(func() { conn.Close(); done.Wait() })
-	done.Go(func() {
-		for {
-			_, from, err := conn.ReadFromUDPAddrPort(make([]byte, 1))
-			if err != nil {
-				return
-			}
-			if forbidden != nil && forbidden(from.Addr()) {
-				t.Errorf("%s: a forbidden packet from %s reached %s", step.Load(), from, address)
-				return
-			}
-			_, _ = conn.WriteToUDPAddrPort([]byte(from.Addr().String()), from)
+// startProbes starts all probes. The first one needs the masquerade of the host's packets into tunnels.
+func (n *node) startProbes() *probes {
+	ps := &probes{t: n.t, sources: map[*traffic.Probe]netip.Addr{}}
+	served := map[string]bool{}
+	for _, c := range []struct {
+		ns, from, at, to string
+		seen             string // empty: from
+		forbidden        bool
+	}{
+		{ns: here, from: "192.0.2.1", at: n.remote, to: "10.2.1.1:9000", seen: "10.2.0.0"},
+		{ns: n.client, from: "10.1.0.2", at: n.server, to: "10.2.0.2:9000"},
+		{ns: n.client, from: "fd00:2::1:2", at: n.server, to: "[fd00:2::1:3]:9000"},
+		{ns: n.client, from: "10.1.0.2", at: n.remote, to: "10.1.1.1:9000"},
+		{ns: n.server, from: "10.2.0.2", at: n.remote, to: "10.2.1.1:9000"},
+		{ns: n.client, from: "fd00:2::1:2", at: n.remote, to: "[fd00:2::2:1]:9000"},
+		{ns: n.client, from: "fd00:2::1:2", at: n.remote, to: "[fd00:1::2:1]:9000"},
+		{ns: n.client, from: "10.1.0.2", at: n.remote, to: "203.0.113.1:9000", seen: "192.0.2.1"},
+		{ns: n.client, from: "10.1.0.2", at: here, to: "192.0.2.1:9000"},
+		{ns: n.remote, from: "10.1.1.1", at: n.client, to: "10.1.0.2:9000"},
+		{ns: n.remote, from: "10.2.1.1", at: n.server, to: "10.2.0.2:9000", forbidden: true},
+		{ns: n.remote, from: "10.2.1.1", at: n.server, to: "10.2.0.2:9001", forbidden: true},
+		{ns: n.remote, from: "fd00:2::2:1", at: n.server, to: "[fd00:2::1:3]:9000", forbidden: true},
+	} {
+		p := &traffic.Probe{
+			Mode: traffic.NewConnections, From: traffic.Netns(c.ns), Source: netip.MustParseAddr(c.from), To: c.at, Target: netip.MustParseAddrPort(c.to),
+			Interval: sandbox.Slow(2 * time.Millisecond), OneWay: c.forbidden,
 		}
-	})
+		if !served[c.to] {
+			served[c.to] = true
+			ps.must(ps.prober.ServeUDP(n.t.Context(), traffic.Server{At: traffic.Netns(c.at), Address: p.Target.Addr(), Port: p.Target.Port()}))
+		}
+		if !c.forbidden {
+			p.ReplyWait = 100 * time.Millisecond // more packets would overflow the queue of an unresolved neighbour
+		}
+		ps.must(ps.prober.Start(n.t.Context(), p))
+		if !c.forbidden {
+			ps.must(traffic.AwaitReplies(n.t.Context(), p))
+			p.Take(p.LastReply().Sent)
+		}
+		ps.all, ps.sources[p] = append(ps.all, p), netip.MustParseAddr(cmp.Or(c.seen, c.from))
+	}
+	return ps
 }
 
-// send sends one packet from the calling thread's namespace. With a timeout it checks the reply.
-func (p *probe) send(timeout time.Duration) error {
-	conn, err := net.DialUDP("udp", &net.UDPAddr{IP: net.ParseIP(p.from)}, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(p.to)))
+func (ps *probes) must(err error) {
+	ps.t.Helper()
 	if err != nil {
-		return err
+		ps.t.Fatal(err)
 	}
-	defer conn.Close()
-	if _, err := conn.Write([]byte{0}); err != nil || timeout == 0 {
-		return err
-	}
-	reply := make([]byte, 64)
-	_ = conn.SetReadDeadline(time.Now().Add(timeout))
-	n, err := conn.Read(reply)
-	if want := cmp.Or(p.seen, p.from); err == nil && string(reply[:n]) != want {
-		return fmt.Errorf("the receiver saw the source %s, want %s", reply[:n], want)
-	}
-	return err
 }
 
-// start sends packets until stop is called or the test ends. If allowed is set, a lost packet fails the test.
-func (p *probe) start(t *testing.T, allowed bool, step *atomic.Value) (stop func()) {
-	var timeout time.Duration
-	if allowed {
-		timeout = sandbox.Slow(5 * time.Second)
-		sandbox.Wait{Timeout: 10 * time.Second}.Succeeds(t, func() error {
-			return sandbox.Do(p.ns, func() error { return p.send(100 * time.Millisecond) })
-		})
+// check lets each probe send several more packets. It fails the test if a packet was lost, had a wrong source, or passed
+// although it is forbidden.
+func (ps *probes) check(step any) {
+	since := time.Now()
+	for _, p := range ps.all {
+		sent := len(p.Packets(since))
+		wait.Until(ps.t, p.String(), func() bool { return len(p.Packets(time.Now())) > sent+5 })
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var done sync.WaitGroup
-	done.Go(func() {
-		err := sandbox.Do(p.ns, func() error {
-			for ctx.Err() == nil {
-				during := step.Load()
-				if err := p.send(timeout); err != nil {
-					return fmt.Errorf("%s: probe from %s to %s: %w", during, p.from, p.to, err)
-				}
-				p.sent.Add(1)
-				time.Sleep(sandbox.Slow(2 * time.Millisecond))
-			}
-			return nil
-		})
-		if err != nil {
-			t.Error(err)
+	ps.judge(step)
+}
+
+// stopFirst ends the first probe.
+func (ps *probes) stopFirst(step any) {
+	ps.all[0].Stop()
+	ps.judge(step)
+	ps.all = ps.all[1:]
+}
+
+func (ps *probes) judge(step any) {
+	end := time.Now()
+	ps.prober.Settle(ps.t.Context(), end, 5*time.Second, ps.all...)
+	for _, p := range ps.all {
+		// A forbidden packet keeps its record, so that the next step reports a late arrival.
+		packets, wrong := p.Packets(end), func(k traffic.Packet) bool { return k.Arrived || k.Err != nil }
+		if !p.OneWay {
+			packets, wrong = p.Take(end), func(k traffic.Packet) bool { return !k.Answered || k.Source != ps.sources[p] }
+			ps.allowed += len(packets)
 		}
-	})
-	stop = func() { cancel(); done.Wait() }
-	t.Cleanup(stop)
-	return stop
+		if i := slices.IndexFunc(packets, wrong); i >= 0 {
+			ps.t.Errorf("%s: %s (forbidden: %t, expected source: %s) has the wrong result %+v", step, p, p.OneWay, ps.sources[p], packets[i])
+		}
+	}
 }
 
 // monitorRoutes fails the test when a prefix loses its last route, however briefly.

@@ -66,14 +66,11 @@ func takeAndReturn(n *node) {
 	n.startFelix()
 	var current atomic.Value
 	current.Store("before the takeover")
-	probes, stopMasquerade := n.startProbes(&current)
+	probes := n.startProbes()
 	monitorRoutes(t, &current)
 	// step waits until each probe has tested the result of the previous step.
 	step := func(name string) {
-		for _, p := range probes {
-			sent := p.sent.Load()
-			wait.Until(t, "probes", func() bool { return p.sent.Load() > sent+5 || t.Failed() })
-		}
+		probes.check(current.Load())
 		if current.Store(name); t.Failed() {
 			t.FailNow()
 		}
@@ -144,8 +141,7 @@ func takeAndReturn(n *node) {
 	cfg.Snapshot = n.snapshot()
 	take()
 	step("finishing, which changes the backend to iptables")
-	stopMasquerade()
-	probes = probes[1:]
+	probes.stopFirst(current.Load())
 	a.stop()
 	a.start(false)
 	step("finishing, with policy")
@@ -155,53 +151,13 @@ func takeAndReturn(n *node) {
 	if got := n.tunnels(); got != devices {
 		t.Errorf("tunnel devices or their addresses were replaced:\n%s\nwere:\n%s", got, devices)
 	}
-	var sent int64
-	for _, p := range probes {
-		sent += p.sent.Load()
-	}
-	t.Logf("%d connections were allowed", sent)
+	probes.judge(current.Load())
+	t.Logf("%d connections were allowed", probes.allowed)
 }
 
 // tunnels returns the indexes, addresses and address labels of the tunnel devices.
 func (n *node) tunnels() string {
 	return n.sh("ip -o address show scope global | grep -E 'vxlan|tunl0'")
-}
-
-// startProbes returns the allowed probes. The first one needs the masquerade of the host's packets into tunnels.
-func (n *node) startProbes(step *atomic.Value) (allowed []*probe, stopFirst func()) {
-	for _, address := range []string{"10.1.1.1:9000", "10.2.1.1:9000", "203.0.113.1:9000", "[fd00:1::2:1]:9000", "[fd00:2::2:1]:9000"} {
-		echo(n.t, n.remote, address, nil, step)
-	}
-	stranger := func(a netip.Addr) bool { return a.String() != "10.1.0.2" && a.String() != "fd00:2::1:2" }
-	for _, address := range []string{"10.2.0.2:9000", "10.2.0.2:9001", "[fd00:2::1:3]:9000"} {
-		echo(n.t, n.server, address, stranger, step)
-	}
-	echo(n.t, n.client, "10.1.0.2:9000", nil, step)
-	echo(n.t, here, "192.0.2.1:9000", nil, step)
-	allowed = []*probe{
-		{ns: here, from: "192.0.2.1", to: "10.2.1.1:9000", seen: "10.2.0.0"},
-		{ns: n.client, from: "10.1.0.2", to: "10.2.0.2:9000"},
-		{ns: n.client, from: "fd00:2::1:2", to: "[fd00:2::1:3]:9000"},
-		{ns: n.client, from: "10.1.0.2", to: "10.1.1.1:9000"},
-		{ns: n.server, from: "10.2.0.2", to: "10.2.1.1:9000"},
-		{ns: n.client, from: "fd00:2::1:2", to: "[fd00:2::2:1]:9000"},
-		{ns: n.client, from: "fd00:2::1:2", to: "[fd00:1::2:1]:9000"},
-		{ns: n.client, from: "10.1.0.2", to: "203.0.113.1:9000", seen: "192.0.2.1"},
-		{ns: n.client, from: "10.1.0.2", to: "192.0.2.1:9000"},
-		{ns: n.remote, from: "10.1.1.1", to: "10.1.0.2:9000"},
-	}
-	stopFirst = allowed[0].start(n.t, true, step)
-	for _, p := range allowed[1:] {
-		p.start(n.t, true, step)
-	}
-	for _, p := range []*probe{
-		{ns: n.remote, from: "10.2.1.1", to: "10.2.0.2:9000"},
-		{ns: n.remote, from: "10.2.1.1", to: "10.2.0.2:9001"},
-		{ns: n.remote, from: "fd00:2::2:1", to: "[fd00:2::1:3]:9000"},
-	} {
-		p.start(n.t, false, step)
-	}
-	return allowed, stopFirst
 }
 
 // agent runs a Dataplane, and stands in for IPAM, the datastore and BGP.

@@ -2,7 +2,6 @@ package egress
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -13,11 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"
-	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
 const (
@@ -31,7 +28,8 @@ var kinds = map[uint16]string{portEcho: "echo", portDownload: "download", portPu
 type load struct {
 	server      *server
 	connections []*connection
-	probes      []*probe
+	// probes has the UDP flows of each node. They measure the outage without TCP's retransmission timer.
+	probes map[string][]*traffic.Probe
 }
 
 // connection is the client's end of a TCP connection. Only with portEcho does the client send data.
@@ -49,24 +47,16 @@ type connection struct {
 	err      error
 }
 
-// probe is a UDP flow whose packets the server returns. It measures the outage without TCP's retransmission timer.
-type probe struct {
-	node string
-
-	mu       sync.Mutex
-	sent     []time.Time
-	returned []bool
-	checked  int // packets that were evaluated
-}
-
 // startLoad opens count connections of each kind and family from each client. It returns when each has carried
 // data. They end with the test.
 func (f *fabric) startLoad(t *testing.T, count int) *load {
-	l := &load{server: f.server}
+	l := &load{server: f.server, probes: map[string][]*traffic.Probe{}}
 	byPorts := map[string]*connection{}
 	for node, pod := range f.clients {
 		for _, to := range partner {
-			l.probes = append(l.probes, startProbe(t, pod, to))
+			p := &traffic.Probe{Mode: traffic.UDPFlow, From: pod, To: "partner", Target: netip.AddrPortFrom(to, portEcho), Interval: lab.Slow(probeInterval)}
+			must(t, f.server.prober.Start(t.Context(), p))
+			l.probes[node] = append(l.probes[node], p)
 			for port := range kinds {
 				for range count {
 					conn, err := dial(pod, "tcp", to, port, time.Minute)
@@ -146,62 +136,6 @@ func (c *connection) takeGap() (gap time.Duration) {
 	return gap
 }
 
-func startProbe(t *testing.T, pod *lab.Pod, to netip.Addr) *probe {
-	conn, err := dial(pod, "udp", to, portEcho, time.Minute)
-	must(t, err)
-	t.Cleanup(func() { conn.Close() })
-	must(t, control(conn, func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 4<<20) }))
-	p := &probe{node: pod.Node().Name()}
-	go func() {
-		for number := uint64(0); t.Context().Err() == nil; number++ {
-			p.mu.Lock()
-			p.sent, p.returned = append(p.sent, time.Now()), append(p.returned, false)
-			p.mu.Unlock()
-			_, _ = conn.Write(binary.BigEndian.AppendUint64(nil, number)) // after an error the packet counts as lost
-			time.Sleep(lab.Slow(probeInterval))
-		}
-	}()
-	go func() {
-		for buffer := make([]byte, 8); ; {
-			n, err := conn.Read(buffer)
-			if errors.Is(err, net.ErrClosed) {
-				return
-			}
-			if n == len(buffer) {
-				p.mu.Lock()
-				p.returned[binary.BigEndian.Uint64(buffer)] = true
-				p.mu.Unlock()
-			}
-		}
-	}()
-	return p
-}
-
-// take evaluates the packets since the last call. It waits until later packets have returned, so that none is in flight.
-func (p *probe) take(t *testing.T) (lost int, outage time.Duration) {
-	const later = 10
-	p.mu.Lock()
-	end := len(p.sent)
-	p.mu.Unlock()
-	scenario.Eventually(t, time.Minute, "the UDP flow from "+p.node, func() error {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if len(p.returned) <= end+later || !slices.Contains(p.returned[end+later:], true) {
-			return errors.New("no packet returns")
-		}
-		return nil
-	})
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for ; p.checked < end; p.checked++ {
-		if n := slices.Index(p.returned[p.checked:], true); n > 0 {
-			lost, outage = lost+n, max(outage, p.sent[p.checked+n].Sub(p.sent[p.checked]))
-			p.checked += n
-		}
-	}
-	return lost, outage
-}
-
 // result describes the load of some nodes since the last check.
 type result struct {
 	connections, survived int
@@ -222,11 +156,16 @@ func (r result) survival() string {
 // has received new data. A broken connection fails the test unless its port collides, and is not counted again.
 func (l *load) check(t *testing.T, nodes ...string) (r result) {
 	t.Helper()
-	for _, p := range l.probes {
-		if slices.Contains(nodes, p.node) {
-			lost, outage := p.take(t)
-			r.lost, r.outage = r.lost+lost, max(r.outage, outage)
-		}
+	var probes []*traffic.Probe
+	for _, node := range nodes {
+		probes = append(probes, l.probes[node]...)
+	}
+	must(t, traffic.AwaitReplies(t.Context(), probes...))
+	end := time.Now()
+	l.server.prober.Settle(t.Context(), end, 2*time.Second, probes...)
+	for _, p := range probes {
+		lost, outage := traffic.Loss(p.Take(end))
+		r.lost, r.outage = r.lost+lost, max(r.outage, outage)
 	}
 	var wg sync.WaitGroup
 	var mu sync.Mutex

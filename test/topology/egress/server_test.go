@@ -46,9 +46,10 @@ const recordSources = `table inet sources {
 
 // server is the host beyond the spine.
 type server struct {
-	node *lab.Node
-	idle sync.Map // the server's end of each connection to portPush, by the client's first line
-	open sync.Map // has the result of ports for each connection to portEcho, portDownload and portPush
+	node   *lab.Node
+	prober traffic.Prober
+	idle   sync.Map // the server's end of each connection to portPush, by the client's first line
+	open   sync.Map // has the result of ports for each connection to portEcho, portDownload and portPush
 }
 
 func startServer(t *testing.T, n *lab.Node) *server {
@@ -79,7 +80,9 @@ func startServer(t *testing.T, n *lab.Node) *server {
 		}
 	})
 	for _, a := range slices.Concat(partner[:], public[:]) {
-		echoUDP(t, n, netip.AddrPortFrom(a, portEcho))
+		scenario.Eventually(t, time.Minute, "a socket at "+a.String(), func() error { // a new IPv6 address is tentative
+			return s.prober.ServeUDP(t.Context(), traffic.Server{At: n, Address: a, Port: portEcho})
+		})
 	}
 	return s
 }
@@ -113,29 +116,6 @@ func serve(t *testing.T, at traffic.Space, port int, handle func(net.Conn)) {
 			}
 		}()
 	}
-}
-
-func echoUDP(t *testing.T, at traffic.Space, address netip.AddrPort) {
-	t.Helper()
-	var c *net.UDPConn
-	scenario.Eventually(t, time.Minute, "a socket at "+address.String(), func() error { // a new IPv6 address is tentative
-		return at.Do(func() (err error) {
-			c, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(address))
-			return err
-		})
-	})
-	t.Cleanup(func() { c.Close() })
-	// Packets must not be lost while this process waits for a CPU.
-	must(t, control(c, func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20) }))
-	go func() {
-		for buffer := make([]byte, 65536); ; {
-			n, from, err := c.ReadFromUDPAddrPort(buffer)
-			if err != nil {
-				return
-			}
-			_, _ = c.WriteToUDPAddrPort(buffer[:n], from)
-		}
-	}()
 }
 
 var sourceElement = regexp.MustCompile(`(\S+) \. (\S+) counter packets (\d+)`)

@@ -403,11 +403,9 @@ func TestLeaving(t *testing.T) {
 		node := a.By()
 		operator.Silence(f.ctx(), t, f.lab.Node(node), "prerouting", "postrouting")
 		f.until("the other node serves", a.AnsweredBy(other[node]))
-		lost := a.Stop()
-		t.Logf("%d packets lost in %s", len(lost), a.Outage().Round(time.Millisecond))
 		// Without BFD, detection takes the BGP hold time of 90 s.
-		if a.Outage() > lab.Slow(30*time.Second) {
-			t.Errorf("the ToR left the node after %s", a.Outage())
+		if _, outage := a.Stop(t); outage > lab.Slow(30*time.Second) {
+			t.Errorf("the ToR left the node after %s", outage)
 		}
 		f.until("the ToR has no route through the node", func() error {
 			by, err := f.paths(f.own[node].String())

@@ -153,11 +153,9 @@ func moved(t *testing.T, clients []*anycast.Client, name string) {
 		scenario.Eventually(t, 30*time.Second, name+" answers", a.AnsweredBy(name))
 	}
 	for _, a := range clients {
-		lost := a.Stop()
-		t.Logf("%d packets lost, longest outage of a flow %s", len(lost), a.Outage().Round(time.Millisecond))
 		// Without BFD, detection takes the BGP hold time of 90 s.
-		if a.Outage() > lab.Slow(30*time.Second) {
-			t.Errorf("the longest outage of a flow was %s", a.Outage())
+		if _, outage := a.Stop(t); outage > lab.Slow(30*time.Second) {
+			t.Errorf("the longest outage of a flow was %s", outage)
 		}
 	}
 }

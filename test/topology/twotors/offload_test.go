@@ -84,7 +84,7 @@ func TestOffload(t *testing.T) {
 
 type offloadFabric struct {
 	*uplinks.Fabric
-	conns connections
+	conns *connections
 }
 
 func (f *offloadFabric) drainToR(t *testing.T) {
