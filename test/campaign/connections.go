@@ -27,10 +27,10 @@ func exchange(conn net.Conn, timeout time.Duration) error {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
-	if _, err := conn.Write(payload(unrecorded, true)); err != nil {
+	if _, err := conn.Write([]byte{0}); err != nil {
 		return err
 	}
-	_, err := io.ReadFull(conn, make([]byte, payloadSize))
+	_, err := io.ReadFull(conn, []byte{0})
 	return err
 }
 
@@ -55,37 +55,13 @@ func reachAddress(ctx context.Context, client *lab.Pod, address netip.Addr) erro
 	})
 }
 
-// serveTCP returns all data that connections to portAllowed send.
-func (ps *probes) serveTCP(pod *lab.Pod) error {
-	return pod.Do(func() error {
-		for _, network := range []string{"tcp4", "tcp6"} {
-			listener, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), network, fmt.Sprint(":", portAllowed))
-			if err != nil {
-				return err
-			}
-			ps.track(pod, listener)
-			go func() {
-				for {
-					conn, err := listener.Accept()
-					if err != nil {
-						return
-					}
-					ps.track(pod, conn)
-					go func() { _, _ = io.Copy(conn, conn) }()
-				}
-			}()
-		}
-		return nil
-	})
-}
-
-func (ps *probes) connectTCP(client, server *lab.Pod) error {
+func (ps *probes) connectTCP(ctx context.Context, client, server *lab.Pod) error {
 	for _, address := range server.Addresses {
 		conn, err := dial(client, "tcp", netip.AddrPortFrom(address.Addr(), portAllowed))
 		if err != nil {
 			return err
 		}
-		ps.track(client, conn)
+		context.AfterFunc(ctx, func() { conn.Close() })
 		ps.tcp = append(ps.tcp, conn)
 	}
 	return nil

@@ -2,7 +2,6 @@ package campaign
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	egressapi "github.com/causeway-net/causeway/api/egress"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
 // With Setup.Egress the clients and the servers use egress addresses, and each client also sends to a host behind both ToRs.
@@ -92,14 +92,15 @@ func (ps *probes) connectOutside(ctx context.Context, b *testbed) error {
 	}
 	outside := b.lab.Node("outside")
 	for address := range egressSources {
-		target := netip.AddrPortFrom(address, portAllowed)
-		if err := ps.serveAt(outside, target); err != nil {
+		server := traffic.Server{At: outside, Address: address, Port: portAllowed, OnPacket: func(source netip.Addr) { ps.checkSource(source, address) }}
+		if err := ps.prober.ServeUDP(ctx, server); err != nil {
 			return err
 		}
 		for _, from := range b.hosts {
-			if err := errors.Join(reachAddress(ctx, from.client, address), ps.addProbes(from, nil, outside.Name(), target)); err != nil {
+			if err := reachAddress(ctx, from.client, address); err != nil {
 				return err
 			}
+			ps.addProbes(from, nil, outside.Name(), netip.AddrPortFrom(address, portAllowed))
 		}
 	}
 	return nil
@@ -107,7 +108,7 @@ func (ps *probes) connectOutside(ctx context.Context, b *testbed) error {
 
 // checkSource records a packet that the outside host has received from another source than the egress address.
 func (ps *probes) checkSource(from, to netip.Addr) {
-	if want, ok := egressSources[to]; ok && from != want {
+	if from != egressSources[to] {
 		ps.mu.Lock()
 		defer ps.mu.Unlock()
 		if ps.wrongSources++; ps.wrongSources == 1 {

@@ -70,11 +70,13 @@ func (b *testbed) removeSandbox(ctx context.Context, pod *lab.Pod) error {
 
 // addTransientPod starts a server that receives forbidden probes from before its ADD until after its DEL.
 func (b *testbed) addTransientPod(ctx context.Context, h *host) error {
-	pod, err := b.addPod(ctx, h, "server", fmt.Sprint("transient-", podCount.Add(1)), func(p *lab.Pod) error { return b.probes.serve(p, portAllowed, portDenied) })
+	pod, err := b.addPod(ctx, h, "server", fmt.Sprint("transient-", podCount.Add(1)), func(p *lab.Pod) error { return b.probes.serve(ctx, p, portAllowed, portDenied) })
 	if err != nil {
 		return err
 	}
-	b.probes.addTarget(h, pod)
+	if err := b.probes.addTarget(ctx, h, pod); err != nil {
+		return err
+	}
 	h.podsMu.Lock()
 	defer h.podsMu.Unlock()
 	h.transient = append(h.transient, pod)

@@ -18,13 +18,13 @@ type window struct {
 }
 
 func (w window) covers(p packet) bool {
-	if p.last.Before(w.begin) || p.first.After(w.end) {
+	if p.Last.Before(w.begin) || p.Sent.After(w.end) {
 		return false
 	}
 	onPath := w.host == nil || w.host == p.probe.from || w.host == p.probe.to || p.probe.passesHolder(w.host)
 	switch w.scope {
 	case switchedScope:
-		return p.probe.target.Port() == portSwitched
+		return p.probe.Target.Port() == portSwitched
 	case egressScope:
 		return onPath && p.probe.to == nil
 	case fabricScope:
@@ -84,12 +84,12 @@ func (t Totals) String() string {
 
 // allowed returns the policy's verdict for a packet. switches are all faults of the kind policySwitch.
 func allowed(p packet, switches []event) bool {
-	if p.probe.target.Port() != portSwitched {
-		return p.probe.target.Port() == portAllowed
+	if p.probe.Target.Port() != portSwitched {
+		return p.probe.Target.Port() == portAllowed
 	}
 	open := false
 	for _, e := range switches {
-		if e.begin.Before(p.first) {
+		if e.begin.Before(p.Sent) {
 			open = strings.HasSuffix(e.detail, switchedOpen)
 		}
 	}
@@ -120,8 +120,9 @@ func (b *testbed) checkPackets(ctx context.Context, since time.Time) (Totals, er
 			switches = append(switches, e)
 		}
 	}
-	totals, wrong := evaluate(b.probes.take(end), windows, switches)
-	return totals, report(wrong)
+	packets, err := b.probes.take(ctx, end)
+	totals, wrong := evaluate(packets, windows, switches)
+	return totals, errors.Join(err, report(wrong))
 }
 
 // streak is the wrong packets of one probe in one round.
@@ -143,7 +144,7 @@ func evaluate(packets []packet, windows []window, switches []event) (Totals, []*
 		for _, w := range windows {
 			excused = excused || choose(allow, w.loss, w.forbidden) && w.covers(p)
 		}
-		wrong := choose(allow, !p.delivered(), p.arrived)
+		wrong := choose(allow, !p.delivered(), p.Arrived)
 		switch {
 		case excused:
 			totals.Excused++
@@ -151,10 +152,10 @@ func evaluate(packets []packet, windows []window, switches []event) (Totals, []*
 		case wrong:
 			s := byProbe[p.probe]
 			if s == nil {
-				s = &streak{probe: p.probe, forbidden: !allow, first: p.first}
+				s = &streak{probe: p.probe, forbidden: !allow, first: p.Sent}
 				byProbe[p.probe], streaks = s, append(streaks, s)
 			}
-			s.count, s.last = s.count+1, p.first
+			s.count, s.last = s.count+1, p.Sent
 		}
 	}
 	return totals, streaks

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
 func at(seconds float64) time.Time {
@@ -40,8 +42,8 @@ func TestEvaluate(t *testing.T) {
 		"another port during the switch":       {n1, n2, portDenied, 51, true, true},
 		"after the switch":                     {n1, n2, portSwitched, 53, false, true},
 	} {
-		p := &probe{from: c.from, to: c.to, target: netip.AddrPortFrom(netip.IPv6Loopback(), c.port)}
-		_, streaks := evaluate([]packet{{probe: p, first: at(c.sent), last: at(c.sent), arrived: c.arrived}}, windows, switches)
+		p := newProbe(traffic.NewConnections, c.from, c.to, "server", netip.AddrPortFrom(netip.IPv6Loopback(), c.port))
+		_, streaks := evaluate([]packet{{traffic.Packet{Sent: at(c.sent), Last: at(c.sent), Arrived: c.arrived}, p}}, windows, switches)
 		if wrong := len(streaks) > 0; wrong != c.wrong {
 			t.Errorf("%s: reported %t, want %t", name, wrong, c.wrong)
 		}
