@@ -29,7 +29,7 @@ var allLabs = []string{"folder-iptables", "folder-nftables", "kubernetes-iptable
 var (
 	seed      = flag.Uint64("seed", 0, "seed of the faults; 0: a random one")
 	faults    = flag.Int("faults", 300, "number of faults for each lab")
-	labs      = flag.String("labs", strings.Join(allLabs, ","), "labs to run at the same time: datastore and first backend")
+	labs      = flag.String("labs", "", "labs to run at the same time: datastore and first backend; without -labs and -lab: "+strings.Join(allLabs, ","))
 	kinds     = flag.String("kinds", "", "apply only these kinds of fault, of: "+strings.Join(campaign.Kinds(), ","))
 	except    = flag.String("except", "", "omit these kinds of fault")
 	keepGoing = flag.Bool("keep-going", false, "go on after a round with unexcused packets")
@@ -43,13 +43,19 @@ var (
 
 func main() {
 	lab.Reexec()
+	var specs []string
+	flag.Func("lab", "add a lab with its own flags, as in folder-nftables+egress+except=drain; repeatable", func(spec string) error {
+		specs = append(specs, spec)
+		return nil
+	})
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	run := runAll
+	var err error
 	if *child != "" {
-		run = runOne
+		err = runOne(ctx)
+	} else {
+		err = runAll(ctx, append(splitList(*labs), specs...))
 	}
-	err := run(ctx)
 	stop()
 	if err != nil {
 		fmt.Println("FAIL:", err)
@@ -57,12 +63,36 @@ func main() {
 	}
 }
 
+// labFlags are the flags that one lab can set for itself.
+var labFlags = []string{"wireguard", "egress", "flow-offload", "kinds", "except"}
+
+// parseLab splits NAME+FLAG+FLAG=VALUE into the name and the flags, which replace those of the command line.
+func parseLab(spec string) (name string, flags []string, err error) {
+	parts := strings.Split(spec, "+")
+	if !slices.Contains(allLabs, parts[0]) {
+		return "", nil, fmt.Errorf("unknown lab %q; choose from %s", parts[0], strings.Join(allLabs, ","))
+	}
+	for _, part := range parts[1:] {
+		key, _, hasValue := strings.Cut(part, "=")
+		if !slices.Contains(labFlags, key) {
+			return "", nil, fmt.Errorf("lab %s: unknown flag %q; choose from %s", spec, key, strings.Join(labFlags, ","))
+		}
+		if !hasValue && (key == "kinds" || key == "except") {
+			return "", nil, fmt.Errorf("lab %s: write %s=KIND,KIND", spec, key)
+		}
+		flags = append(flags, "-"+part)
+	}
+	return parts[0], flags, nil
+}
+
 // runAll starts one process for each lab. Each has its own network namespace, for its API server.
-func runAll(ctx context.Context) error {
-	names := strings.Split(*labs, ",")
+func runAll(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		names = allLabs
+	}
 	for _, name := range names {
-		if !slices.Contains(allLabs, name) {
-			return fmt.Errorf("-labs: unknown lab %q; choose from %s", name, strings.Join(allLabs, ","))
+		if _, _, err := parseLab(name); err != nil {
+			return err
 		}
 	}
 	if *faults < 1 {
@@ -77,7 +107,7 @@ func runAll(ctx context.Context) error {
 	for i, name := range names {
 		running.Go(func() {
 			if totals[i], errs[i] = startChild(ctx, name); errs[i] != nil {
-				errs[i] = fmt.Errorf("%s: %w; repeat it with -labs %s -seed %d", name, errs[i], name, *seed)
+				errs[i] = fmt.Errorf("%s: %w; repeat it with -lab %s -seed %d", name, errs[i], name, *seed)
 			}
 		})
 	}
@@ -122,13 +152,20 @@ func splitList(list string) []string {
 }
 
 func runOne(ctx context.Context) error {
-	datastore, backend, _ := strings.Cut(*child, "-")
+	name, flags, err := parseLab(*child)
+	if err != nil {
+		return err
+	}
+	if err := flag.CommandLine.Parse(flags); err != nil {
+		return err
+	}
+	datastore, backend, _ := strings.Cut(name, "-")
 	cfg := campaign.Config{
 		Setup: campaign.Setup{
 			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
 			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress,
 		},
-		Seed: *seed, Stream: uint64(slices.Index(allLabs, *child)), Faults: *faults, KeepGoing: *keepGoing,
+		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, KeepGoing: *keepGoing,
 		Kinds: splitList(*kinds), Except: splitList(*except),
 	}
 	if datastore == "kubernetes" {
