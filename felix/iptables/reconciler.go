@@ -491,6 +491,16 @@ func (r *Reconciler) bring(ctx context.Context, t *table, drift bool) error {
 			t.now = nil
 			return err
 		}
+		// A flush during the isolation makes the kernel refuse valid chains. Such refusals must not last (I2).
+		assumed := t.now
+		t.now = nil
+		if err := r.read(ctx, t); err != nil {
+			return err
+		}
+		t.all()
+		if t.now.lacks(assumed) {
+			t.again()
+		}
 	}
 }
 
@@ -506,7 +516,7 @@ const maxRounds = 20
 // reading and writing: a command that found something else than it named. The legacy
 // programs give no reason beyond the line.
 func conflict(no *RestoreError) bool {
-	for _, s := range []string{"does a matching rule exist", "Index of", "No chain/target/match"} {
+	for _, s := range []string{"does a matching rule exist", "Index of", "No chain/target/match", "' does not exist"} {
 		if strings.Contains(no.Message, s) {
 			return true
 		}

@@ -16,6 +16,16 @@ type actual struct {
 	absent  bool // there is no such table
 }
 
+// lacks reports whether a chain of ours in other is missing from a, or has fewer rules there.
+func (a *actual) lacks(other *actual) bool {
+	for name, c := range other.chains {
+		if have := a.chains[name]; have == nil || len(have.rules) < len(c.rules) {
+			return true
+		}
+	}
+	return false
+}
+
 // bare reports whether nothing of ours is in the table.
 func (a *actual) bare() bool {
 	for _, f := range a.foreign {
