@@ -60,7 +60,7 @@ var exact = []rule{
 var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
 	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/ctl/uninstall", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "takeover", "cmd/causeway", "cmd/causewayctl", "test"},
-	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/workload/limits", "felix/serviceguard", "felix/handover", "test"},
+	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/handover", "test"},
 	"github.com/google/nftables":    {"felix/nftables", "test"},
 	"github.com/coreos/go-iptables": {"felix/iptables", "test"},
 	"golang.zx2c4.com/wireguard":    {"felix/wireguard", "test"},
