@@ -1,7 +1,7 @@
 // Command kubernetes builds what the test cluster runs, out of the modules in
 // test/cluster/kubernetes, into the user's cache: programs in kubernetes/bin, images as
 // docker archives in kubernetes/images. What is there and of the wanted versions is kept.
-// Its argument selects a level, which includes the levels before it. The default is suite.
+// Its argument selects a level. The default is suite.
 package main
 
 import (
@@ -32,25 +32,25 @@ type program struct {
 	test   bool // pkg's tests, instead of its command
 }
 
-// level is the programs and images that one kind of tests needs in addition to those of the levels before it.
+// level is the programs and images that one kind of tests needs in addition to those of its base.
 type level struct {
-	name     string
+	base     string
 	programs []program
 	images   []recipe
 }
 
-var levels = []level{
-	{name: "api", programs: append(commands("kubernetes", "k8s.io/kubernetes/cmd/", "", apiserver.Kubernetes...),
+var levels = map[string]level{
+	"api": {programs: append(commands("kubernetes", "k8s.io/kubernetes/cmd/", "", apiserver.Kubernetes...),
 		program{module: "etcd", name: "etcd", pkg: "go.etcd.io/etcd/server/v3"})},
-	{name: "nodes",
+	"nodes": {base: "api",
 		programs: append(commands("containerd", "github.com/containerd/containerd/v2/cmd/", "no_btrfs,no_zfs,no_devmapper", "containerd", "containerd-shim-runc-v2", "ctr"),
 			program{module: "e2e", name: "agnhost", pkg: "./agnhost"},
 			program{module: "sctp", name: "agnhost-sctp", pkg: "."}),
 		images: []recipe{{"pause", (*builder).pause, nil}, {"busybox", (*builder).busyboxImage, nil}, {"agnhost", (*builder).agnhost, []string{"e2e", "sctp"}}}},
-	{name: "suite",
+	"suite": {base: "nodes",
 		programs: []program{{module: "ingress", name: "skipper", pkg: "github.com/zalando/skipper/cmd/skipper"}},
 		images:   []recipe{{"skipper", (*builder).skipper, []string{"ingress"}}}},
-	{name: "conformance",
+	"conformance": {base: "nodes",
 		programs: []program{
 			{module: "coredns", name: "coredns", pkg: "."},
 			{module: "e2e", name: "e2e.test", pkg: ".", test: true},
@@ -76,14 +76,13 @@ func main() {
 
 func run(args []string) error {
 	name := cmp.Or(strings.Join(args, " "), "suite")
-	last := slices.IndexFunc(levels, func(l level) bool { return l.name == name })
-	if last < 0 {
+	if _, ok := levels[name]; !ok {
 		return errors.New("usage: kubernetes [api|nodes|suite|conformance]")
 	}
 	var want []program
 	var images []recipe
-	for _, l := range levels[:last+1] {
-		want, images = append(want, l.programs...), append(images, l.images...)
+	for l, ok := levels[name]; ok; l, ok = levels[l.base] {
+		want, images = slices.Concat(l.programs, want), slices.Concat(l.images, images)
 	}
 	b := &builder{modules: "test/cluster/kubernetes", bin: apiserver.Bin(), checked: map[string]*module{}}
 	if _, err := os.Stat(b.modules); err != nil {
