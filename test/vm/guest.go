@@ -39,6 +39,9 @@ type job struct {
 	Dir     string
 	Env     []string
 	Args    []string
+
+	Tmpfs        []string
+	LoginSession bool
 }
 
 // message is what the machine says over the control port: an empty one as its hello, and
@@ -184,6 +187,16 @@ func (j *job) do() (int, error) {
 	}
 	if err := prepare(); err != nil {
 		return 0, err
+	}
+	for _, dir := range j.Tmpfs {
+		if err := mountAll(mount{"tmpfs", dir, "tmpfs", 0, "mode=755"}); err != nil {
+			return 0, err
+		}
+	}
+	if j.LoginSession {
+		if err := enterLoginSession(); err != nil {
+			return 0, err
+		}
 	}
 	return j.run(stdout, stderr)
 }

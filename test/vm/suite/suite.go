@@ -33,6 +33,9 @@ type Entry struct {
 	Slow float64
 	// Memory of the machine in MiB; default 2048. Written files count.
 	Memory int
+	// Tmpfs and LoginSession are those of vm.Config.
+	Tmpfs        []string
+	LoginSession bool
 	// Modules must be loaded when the tests end: proof that they used what only a
 	// stock kernel has.
 	Modules []string
@@ -111,7 +114,7 @@ func (c Config) run(ctx context.Context, e Entry, binary string) result {
 	m := c.VM
 	m.Args = []string{"/bin/sh", "-c", afterwards, "sh", binary, "-test.v", "-test.timeout=" + e.Timeout.String(), "-test.run=" + e.Run, fmt.Sprint("-test.count=", count)}
 	m.Dir = filepath.Join(c.Root, e.Package)
-	m.Memory = e.Memory
+	m.Memory, m.Tmpfs, m.LoginSession = e.Memory, e.Tmpfs, e.LoginSession
 	m.Timeout = e.Timeout + 2*time.Minute // the tests' own timeout says more
 	m.Stdout, m.Stderr = out, c.Output
 	if e.Slow != 0 {
