@@ -42,14 +42,18 @@ func hierarchies() ([]hierarchy, error) {
 		}
 	}
 	if !slices.ContainsFunc(out, func(h hierarchy) bool { return strings.Contains(h.controllers, "memory") }) {
-		return nil, errors.New("/proc/self/cgroup: no v1 memory hierarchy: the test cluster needs a computer with cgroup v1 or hybrid (kernel command line systemd.unified_cgroup_hierarchy=0)")
+		return nil, errors.New("/proc/self/cgroup: no v1 memory hierarchy, and /sys/fs/cgroup is not cgroup v2: run `mount -t cgroup2 cgroup2 /sys/fs/cgroup`, or remove cgroup_disable from the kernel command line")
 	}
 	return out, nil
 }
 
 // cgroupDirs are the folders of a machine's groups, one in each hierarchy, below this
-// process's own group: what limits the caller limits the machine.
+// process's own group: what limits the caller limits the machine. With cgroup v2 there is
+// one, below the root (see leafCgroup).
 func cgroupDirs(name string) ([]string, error) {
+	if cgroupV2() {
+		return []string{filepath.Join(cgroupRoot, name)}, nil
+	}
 	hs, err := hierarchies()
 	if err != nil {
 		return nil, err
@@ -61,12 +65,15 @@ func cgroupDirs(name string) ([]string, error) {
 	return out, nil
 }
 
-// makeCgroups makes the folders. A cpuset group takes no process until it has processors
+// makeCgroups makes the folders. A v1 cpuset group takes no process until it has processors
 // and memory nodes.
 func makeCgroups(dirs []string) error {
 	for _, dir := range dirs {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("cgroup: %w", err)
+			return fmt.Errorf("cgroup: %w: the test cluster needs root and a writable %s; a container must be privileged", err, cgroupRoot)
+		}
+		if cgroupV2() {
+			continue
 		}
 		for _, file := range []string{"cpuset.cpus", "cpuset.mems"} {
 			v, err := os.ReadFile(filepath.Join(filepath.Dir(dir), file))
@@ -130,10 +137,17 @@ func removeCgroup(ctx context.Context, dir string) error {
 	}
 }
 
-// mountCgroups mounts every v1 hierarchy below a fresh /sys/fs/cgroup, each showing the
-// machine's own group as its root. What runs containers reads /proc/self/mountinfo and
-// must find no other.
-func mountCgroups() error {
+// mountCgroups mounts cgroup v2 on, or every v1 hierarchy below, a fresh /sys/fs/cgroup,
+// each showing the machine's own group as its root. What runs containers reads
+// /proc/self/mountinfo and must find no other.
+func mountCgroups(v2 bool) error {
+	if v2 {
+		// Outside the initial cgroup namespace, a mount does not change the host's options, such as nsdelegate.
+		if err := unix.Mount("cgroup2", cgroupRoot, "cgroup2", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
+			return fmt.Errorf("mount %s: %w", cgroupRoot, err)
+		}
+		return nil
+	}
 	hs, err := hierarchies()
 	if err != nil {
 		return err

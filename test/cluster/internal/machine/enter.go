@@ -102,11 +102,15 @@ func (m *Machine) start(cmd *exec.Cmd, kinds int) error {
 	}
 	// A process that the command left in the background must not keep us waiting.
 	cmd.WaitDelay = 2 * time.Second
+	start := (*exec.Cmd).Start
+	if kinds&unix.CLONE_NEWCGROUP != 0 && cgroupV2() {
+		kinds, start = kinds&^unix.CLONE_NEWCGROUP, startInLeaf
+	}
 	return InThread(func() error {
 		if err := m.enter(kinds); err != nil {
 			return err
 		}
-		return cmd.Start()
+		return start(cmd)
 	})
 }
 

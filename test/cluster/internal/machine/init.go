@@ -70,6 +70,11 @@ func prepare() error {
 	if err := unix.Unshare(unix.CLONE_NEWCGROUP); err != nil {
 		return fmt.Errorf("cgroup namespace: %w", err)
 	}
+	if cgroupV2() {
+		if err := delegateCgroup(cfg.Cgroups[0]); err != nil {
+			return err
+		}
+	}
 	b, err := json.Marshal(cfg)
 	if err != nil {
 		return err
@@ -163,6 +168,7 @@ func mountKernel() error {
 	if err := pid1.Unmount("/run"); err != nil {
 		return err
 	}
+	v2 := cgroupV2() // reads the old /sys
 	// Covering the old /sys is not enough: its cgroup mounts would still be found.
 	if err := unix.Unmount("/sys", unix.MNT_DETACH); err != nil {
 		return fmt.Errorf("unmount /sys: %w", err)
@@ -170,7 +176,7 @@ func mountKernel() error {
 	if err := unix.Mount("sysfs", "/sys", "sysfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return fmt.Errorf("mount /sys: %w", err)
 	}
-	if err := mountCgroups(); err != nil {
+	if err := mountCgroups(v2); err != nil {
 		return err
 	}
 	if err := unix.Mount("bpf", "/sys/fs/bpf", "bpf", 0, ""); err != nil && err != unix.ENOENT && err != unix.ENODEV {

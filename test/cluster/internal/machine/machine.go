@@ -33,7 +33,7 @@ type Config struct {
 	// point to. It stays when the machine is off.
 	Dir string
 	// Cgroup is the name of the machine's group in every cgroup v1 hierarchy, below the
-	// group of the caller. Required, and unlike any other machine's.
+	// group of the caller, or below the root of cgroup v2. Required, and unlike any other machine's.
 	Cgroup string
 	// Dirs are folders of the machine that live in Dir/fs and survive PowerOff:
 	// "/var/lib/kubelet". All else below /etc, /opt, /var and /run does not.
@@ -75,8 +75,14 @@ func Boot(ctx context.Context, cfg Config) (*Machine, error) {
 }
 
 func boot(ctx context.Context, cfg Config) (*Machine, error) {
-	if on, err := Open(cfg.Dir); err == nil && on.init.Alive() {
-		return nil, fmt.Errorf("is on already, as process %d", on.init.PID)
+	if on, err := Open(cfg.Dir); err == nil {
+		if on.init.Alive() {
+			return nil, fmt.Errorf("is on already, as process %d", on.init.PID)
+		}
+		// A first process that was killed leaves its cgroups. No process can join such a v2 group.
+		if err := on.PowerOff(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if len(controlPath(cfg.Dir)) > 107 {
 		return nil, fmt.Errorf("%s: the path of a socket has 107 bytes at most; choose a shorter directory", controlPath(cfg.Dir))

@@ -3,7 +3,6 @@ package machine_test
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -51,7 +50,6 @@ func TestPowerCycle(t *testing.T) {
 		"cat /proc/sys/net/ipv4/ip_forward":       "1",
 		"ls /sys/class/net":                       "lo",
 		"ls /run/netns":                           "",
-		"grep -c :/$ /proc/1/cgroup":              exec(t, m, "wc -l < /proc/1/cgroup"),
 		"grep ' / / ' /proc/self/mountinfo|wc -l": "1",
 		"echo x > /var/lib/kubelet/keep; echo x > /var/lib/lost; echo $$ > /dev/null; ls /var/lib/kubelet": "keep",
 	} {
@@ -91,7 +89,7 @@ func TestPowerCycle(t *testing.T) {
 	if err := m.PowerOff(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if found, _ := filepath.Glob(fmt.Sprintf("/sys/fs/cgroup/*/causeway-test-%d", os.Getpid())); len(found) != 0 {
+	if found := hostCgroups(); len(found) != 0 {
 		t.Errorf("cgroups left: %v", found)
 	}
 	for _, left := range []string{"/var/lib/lost", "/etc/box"} {
