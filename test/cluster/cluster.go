@@ -142,7 +142,7 @@ func Up(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err := c.build(ctx); err != nil {
 		err = fmt.Errorf("cluster %s: %w", cfg.Name, err)
 		// The context may be what ended the build; taking down must still happen.
-		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), sandbox.Slow(time.Minute))
 		defer cancel()
 		if kept, kerr := c.keepLogs(); kerr == nil {
 			err = fmt.Errorf("%w (logs: %s)", err, kept)
@@ -302,8 +302,8 @@ func remove(ctx context.Context, cfg Config) error {
 	if err := os.RemoveAll(c.dir); err != nil {
 		return err
 	}
-	// The last one turns off the light; others may be up.
-	if err := os.Remove(cfg.Dir); err != nil && !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, os.ErrNotExist) {
+	// The last one turns off the light; others may be up. A mount point stays.
+	if err := os.Remove(cfg.Dir); err != nil && !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, unix.EBUSY) && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -398,6 +398,7 @@ func all(fs ...func() error) error {
 }
 
 // poll asks until the answer is nil, or returns the last answer when the context ends.
+// A slow machine polls less often, so that the checks do not starve the programs that are starting.
 func poll(ctx context.Context, every time.Duration, ask func() error) error {
-	return sandbox.Wait{Timeout: sandbox.NoTimeout, Interval: every}.Poll(ctx, ask)
+	return sandbox.Wait{Timeout: sandbox.NoTimeout, Interval: sandbox.Slow(every)}.Poll(ctx, ask)
 }

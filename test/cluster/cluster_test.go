@@ -87,9 +87,26 @@ spec:
         readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 1}
 `
 
+// limitedPod prints its memory limit, and the error from opening a device that it may not use. Major 60 has no
+// driver, so the error would be ENXIO without runc's device filter.
+const limitedPod = `apiVersion: v1
+kind: Pod
+metadata: {name: limited}
+spec:
+  restartPolicy: Never
+  containers:
+  - name: limited
+    image: docker.io/library/busybox:latest
+    imagePullPolicy: Never
+    resources: {limits: {memory: 64Mi, cpu: "1"}}
+    command: [sh, -c, "cd /sys/fs/cgroup; cat memory.max memory/memory.limit_in_bytes; mknod /dev/unused c 60 0 && cat /dev/unused; true"]
+`
+
+func timeoutFlag(d time.Duration) string { return "--timeout=" + sandbox.Slow(d).String() }
+
 func awaitWorkload(t *testing.T, c *cluster.Cluster) []*cluster.Pod {
 	t.Helper()
-	if _, err := c.Kubectl(t.Context(), "rollout", "status", "daemonset/web", "--timeout=120s"); err != nil {
+	if _, err := c.Kubectl(t.Context(), "rollout", "status", "daemonset/web", timeoutFlag(2*time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	var pods []*cluster.Pod
@@ -109,7 +126,7 @@ func pingAll(t *testing.T, pods []*cluster.Pod) {
 	for _, p := range pods {
 		ends = append(ends, traffic.Endpoint{Space: p, Addrs: p.Addrs})
 	}
-	if failed := traffic.PingAll(t.Context(), ends, ends, traffic.PingConfig{Timeout: 10 * time.Second}).Failed(); len(failed) > 0 {
+	if failed := traffic.PingAll(t.Context(), ends, ends, traffic.PingConfig{Timeout: sandbox.Slow(10 * time.Second)}).Failed(); len(failed) > 0 {
 		t.Fatalf("no answer:\n%s", failed)
 	}
 }
@@ -118,7 +135,7 @@ func pingAll(t *testing.T, pods []*cluster.Pod) {
 func left(name string) []string {
 	var out []string
 	for _, pattern := range []string{"/sys/fs/cgroup/*/causeway-" + name + "-*", "/sys/fs/cgroup/*/*/causeway-" + name + "-*", "/sys/fs/cgroup/*/*/*/causeway-" + name + "-*",
-		"/run/netns/" + name + "-*", "/run/causeway-cluster-" + name + "*", filepath.Join(cluster.DefaultDir, name)} {
+		"/sys/fs/cgroup/causeway-" + name + "-*", "/run/netns/" + name + "-*", "/run/causeway-cluster-" + name + "*", filepath.Join(cluster.DefaultDir, name)} {
 		found, _ := filepath.Glob(pattern)
 		out = append(out, found...)
 	}
@@ -176,7 +193,7 @@ func TestCluster(t *testing.T) {
 		t.Fatalf("nodes without a network: %v\n%s", err, out)
 	}
 	standIn(t, c)
-	if _, err := c.Kubectl(t.Context(), "wait", "--for=condition=Ready", "--timeout=60s", "nodes", "--all"); err != nil {
+	if _, err := c.Kubectl(t.Context(), "wait", "--for=condition=Ready", timeoutFlag(time.Minute), "nodes", "--all"); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Apply(t.Context(), workload); err != nil {
@@ -184,6 +201,19 @@ func TestCluster(t *testing.T) {
 	}
 	pods := awaitWorkload(t, c)
 	pingAll(t, pods)
+
+	t.Run("limits", func(t *testing.T) {
+		if err := c.Apply(t.Context(), limitedPod); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Kubectl(t.Context(), "wait", "--for=jsonpath={.status.phase}=Succeeded", timeoutFlag(time.Minute), "pod/limited"); err != nil {
+			t.Fatal(err)
+		}
+		out, err := c.Kubectl(t.Context(), "logs", "limited")
+		if err != nil || !strings.Contains(out, "67108864\n") || !strings.Contains(out, "'/dev/unused': Operation not permitted") {
+			t.Errorf("want a memory limit of 64 MiB and a denied device: %v\n%s", err, out)
+		}
+	})
 
 	t.Run("daemons", func(t *testing.T) {
 		s, err := traffic.Start(t.Context(), traffic.Config{From: pods[0], To: pods[3], Target: pods[3].Addr(false)})

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/cluster/internal/machine"
 	"github.com/causeway-net/causeway/test/cluster/internal/pki"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var (
@@ -240,7 +241,7 @@ func (c *Cluster) StartAPIServer(ctx context.Context) error {
 
 // AwaitAPIServer waits until the API server says that it is ready, two minutes at most.
 func (c *Cluster) AwaitAPIServer(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, sandbox.Slow(2*time.Minute))
 	defer cancel()
 	h, err := rest.HTTPClientFor(c.Config())
 	if err != nil {

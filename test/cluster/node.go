@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/causeway-net/causeway/test/cluster/internal/machine"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // Node is a machine with a kubelet. It is a traffic.Space.
@@ -238,7 +239,7 @@ func (n *Node) startRuntime(ctx context.Context) error {
 
 // AwaitRuntime waits until containerd answers, a minute at most.
 func (n *Node) AwaitRuntime(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, sandbox.Slow(time.Minute))
 	defer cancel()
 	return poll(ctx, 50*time.Millisecond, func() error {
 		if !exists(n.Path("/run/containerd/containerd.sock")) {
@@ -298,7 +299,7 @@ func (c *Cluster) loadImages(ctx context.Context) error {
 
 // awaitRegistered waits until the API knows all nodes and the pod ranges they get.
 func (c *Cluster) awaitRegistered(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, sandbox.Slow(2*time.Minute))
 	defer cancel()
 	client, err := kubernetes.NewForConfig(c.Config())
 	if err != nil {

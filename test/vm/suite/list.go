@@ -1,6 +1,10 @@
 package suite
 
-import "time"
+import (
+	"time"
+
+	"github.com/causeway-net/causeway/test/vm"
+)
 
 // List is what runs in the machine, one after the other. A new one is an entry here; its
 // fields are explained at Entry. Timeouts leave room for a computer that others use too. What a topology needs is in bin/: make build plugins.
@@ -30,6 +34,10 @@ var List = []Entry{
 	// With IPIP there are three times as many changes of modes; all run here.
 	{Package: "test/topology/threeracks", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute, Modules: []string{"ipip", "vxlan"},
 		Shows: []string{"this kernel has IPIP, and its scenarios run"}},
+	// The test cluster on cgroup v2. The second entry needs `make kubernetes`.
+	{Package: "test/cluster/internal/machine", Slow: 5, LoginSession: true, Shows: []string{"cgroup v2, called from 0::" + vm.SessionCgroup}},
+	{Package: "test/cluster", Run: "TestCluster/limits|TestCluster/power", OnDemand: true, Slow: 10, Memory: 8192, Timeout: time.Hour,
+		LoginSession: true, Tmpfs: []string{"/var/lib/causeway-cluster"}, Shows: []string{"--- PASS: TestCluster/limits", "--- PASS: TestCluster/power"}},
 	// Needs more than `make test-vm` makes: deploy/scripts/test-containerlab comes here.
 	// Each of its steps has a time limit of its own.
 	{Package: "test/containerlab", OnDemand: true, Slow: 5, Memory: 6144, Timeout: 4 * time.Hour},
