@@ -127,6 +127,9 @@ func Up(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err := checkInotify(); err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", cfg.Name, err)
 	}
+	if !exists("/proc/sys/net/bridge") {
+		return nil, fmt.Errorf("cluster %s: the fabric's switches need the sysctls net.bridge.*: run `modprobe br_netfilter`", cfg.Name)
+	}
 	unlock, err := lock(cfg)
 	if err != nil {
 		return nil, err
@@ -302,8 +305,8 @@ func remove(ctx context.Context, cfg Config) error {
 	if err := os.RemoveAll(c.dir); err != nil {
 		return err
 	}
-	// The last one turns off the light; others may be up. A mount point stays.
-	if err := os.Remove(cfg.Dir); err != nil && !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, unix.EBUSY) && !errors.Is(err, os.ErrNotExist) {
+	// The last one turns off the light; others may be up.
+	if err := os.Remove(cfg.Dir); err != nil && !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -40,7 +40,6 @@ type job struct {
 	Env     []string
 	Args    []string
 
-	Tmpfs        []string
 	LoginSession bool
 }
 
@@ -187,11 +186,6 @@ func (j *job) do() (int, error) {
 	}
 	if err := prepare(); err != nil {
 		return 0, err
-	}
-	for _, dir := range j.Tmpfs {
-		if err := mountAll(mount{"tmpfs", dir, "tmpfs", 0, "mode=755"}); err != nil {
-			return 0, err
-		}
 	}
 	if j.LoginSession {
 		if err := enterLoginSession(); err != nil {

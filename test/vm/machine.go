@@ -142,8 +142,7 @@ func (m *machine) talk(control *os.File, watchdog *time.Timer) (last message, he
 		return last, false, fmt.Errorf("hello: %w", err)
 	}
 	watchdog.Stop()
-	j := job{Modules: m.kernel.modules(), Shares: m.Share, Dir: m.Dir, Env: append(append(os.Environ(), m.Env...), Env), Args: m.Args,
-		Tmpfs: m.Tmpfs, LoginSession: m.LoginSession}
+	j := job{Modules: m.kernel.modules(), Shares: m.Share, Dir: m.Dir, Env: append(append(os.Environ(), m.Env...), Env), Args: m.Args, LoginSession: m.LoginSession}
 	if err := json.NewEncoder(control).Encode(j); err != nil {
 		return last, true, fmt.Errorf("job: %w", err)
 	}

@@ -30,9 +30,6 @@ type Config struct {
 	// Share are folders that the command writes to for good: it sees the computer's
 	// own. Everything else it writes is forgotten.
 	Share []string
-	// Tmpfs are directories that get an empty tmpfs. The root is an overlayfs, which cannot hold
-	// the writable layer of a container.
-	Tmpfs []string
 	// LoginSession runs the command in SessionCgroup instead of the root cgroup, with systemd's mount options.
 	LoginSession bool
 

@@ -4,6 +4,7 @@ package suite
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,9 @@ type Entry struct {
 	Slow float64
 	// Memory of the machine in MiB; default 2048. Written files count.
 	Memory int
-	// Tmpfs and LoginSession are those of vm.Config.
-	Tmpfs        []string
+	// Setup is a shell command that runs in the machine before the tests.
+	Setup string
+	// LoginSession is that of vm.Config.
 	LoginSession bool
 	// Modules must be loaded when the tests end: proof that they used what only a
 	// stock kernel has.
@@ -112,9 +114,9 @@ func (c Config) run(ctx context.Context, e Entry, binary string) result {
 	r := result{Entry: e}
 	out := &judge{result: &r, to: c.Output}
 	m := c.VM
-	m.Args = []string{"/bin/sh", "-c", afterwards, "sh", binary, "-test.v", "-test.timeout=" + e.Timeout.String(), "-test.run=" + e.Run, fmt.Sprint("-test.count=", count)}
+	m.Args = []string{"/bin/sh", "-c", cmp.Or(e.Setup, "true") + " || exit; " + afterwards, "sh", binary, "-test.v", "-test.timeout=" + e.Timeout.String(), "-test.run=" + e.Run, fmt.Sprint("-test.count=", count)}
 	m.Dir = filepath.Join(c.Root, e.Package)
-	m.Memory, m.Tmpfs, m.LoginSession = e.Memory, e.Tmpfs, e.LoginSession
+	m.Memory, m.LoginSession = e.Memory, e.LoginSession
 	m.Timeout = e.Timeout + 2*time.Minute // the tests' own timeout says more
 	m.Stdout, m.Stderr = out, c.Output
 	if e.Slow != 0 {
