@@ -19,7 +19,7 @@ var (
 	// commitName is a commit's hash, or the output of git-describe(1).
 	commitName = regexp.MustCompile(`^(?:v\S+-\d+-g)?([0-9a-f]{7,12}|[0-9a-f]{40})(?:-dirty)?$`)
 	// announced is the word after "commit" or "release".
-	announced = regexp.MustCompile("(?i)\\b(?:commit|release)s?\\s+(\\S+)")
+	announced = regexp.MustCompile(`(?i)\b(?:commit|release)s?\s+(\S+)`)
 )
 
 // citedCommits returns the hashes of the commits that a Markdown page cites, sorted. A hash counts after the word "commit"
