@@ -6,6 +6,7 @@ package apiserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
@@ -79,6 +80,8 @@ type Server struct {
 	dir    string
 	extra  []string
 	procs  []process // etcd first
+
+	programs map[string]string // paths by name; a restart runs the same program, also if the environment has changed
 }
 
 // process is a program that runs.
@@ -194,7 +197,11 @@ func (s *Server) start(name string, args ...string) error {
 	if err := CheckPrebuilt(); err != nil {
 		return err
 	}
-	path := Program(name)
+	path := cmp.Or(s.programs[name], Program(name))
+	if s.programs == nil {
+		s.programs = map[string]string{}
+	}
+	s.programs[name] = path
 	if _, err := os.Stat(path); err != nil {
 		return fmt.Errorf("%w: run `make kubernetes` first", err)
 	}
