@@ -26,5 +26,6 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: sudo modprobe br_netfilter # for the test cluster
       # The steps install packages and create network namespaces. git accepts the runner's checkout through SUDO_UID.
       - run: sudo env "PATH=$PATH" bash .ci/run

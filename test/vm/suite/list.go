@@ -18,6 +18,7 @@ var List = []Entry{
 	// What needs IPVS or a flowtable; all else of this package any kernel shows.
 	{Package: "felix/nftables", Run: "TestPolicyScenarios/IPVS|TestOffloadAgainstGoldenModel", Timeout: 10 * time.Minute,
 		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
+	{Package: "felix/nftables/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
 	{Package: "felix/flowtable", Slow: 3, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
 	{Package: "felix/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},
 	{Package: "felix/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},
@@ -36,7 +37,7 @@ var List = []Entry{
 		Shows: []string{"this kernel has IPIP, and its scenarios run"}},
 	// The test cluster on cgroup v2. The second entry needs `make kubernetes`.
 	{Package: "test/cluster/internal/machine", Slow: 5, LoginSession: true, Shows: []string{"cgroup v2, called from 0::" + vm.SessionCgroup}},
-	{Package: "test/cluster", Run: "TestCluster/limits|TestCluster/power", OnDemand: true, Slow: 10, Memory: 8192, Timeout: time.Hour,
+	{Package: "test/cluster", OnDemand: true, Run: "TestCluster/limits|TestCluster/power", Slow: 10, Memory: 8192, Timeout: time.Hour,
 		// The root is an overlayfs, which cannot hold the writable layer of a container.
 		Setup:        "modprobe br_netfilter && mount -t tmpfs -o mode=755 tmpfs /var && ln -s /run /var/run && mkdir -m 1777 /var/tmp",
 		LoginSession: true, Shows: []string{"--- PASS: TestCluster/limits", "--- PASS: TestCluster/power"}},

@@ -50,7 +50,7 @@ type Entry struct {
 // Config of a run.
 type Config struct {
 	Root   string    // the module's folder
-	Only   string    // run entries whose package contains this; empty is all but those on demand
+	Only   string    // run entries whose package contains one of these comma-separated texts; empty is all but those on demand
 	Count  int       // how often each test runs, in one machine; default 1
 	Output io.Writer // required: the tests' output and the summary
 	VM     vm.Config // what all machines share: CPUs, Log
@@ -66,7 +66,7 @@ func Run(ctx context.Context, list []Entry, c Config) error {
 	defer os.RemoveAll(binaries)
 	var results []result
 	for _, e := range list {
-		if !strings.Contains(e.Package, c.Only) || e.OnDemand && c.Only == "" {
+		if !slices.ContainsFunc(strings.Split(c.Only, ","), func(text string) bool { return strings.Contains(e.Package, text) }) || e.OnDemand && c.Only == "" {
 			continue
 		}
 		binary, err := compile(ctx, c.Root, binaries, e.Package)

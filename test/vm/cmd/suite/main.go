@@ -18,7 +18,7 @@ import (
 func main() {
 	vm.Reexec()
 	c := suite.Config{Output: os.Stdout, VM: vm.Config{Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}}
-	flag.StringVar(&c.Only, "only", "", "run what has this `text` in its package")
+	flag.StringVar(&c.Only, "only", "", "run the packages whose path contains one of these comma-separated `texts`")
 	flag.IntVar(&c.Count, "count", 1, "run each test so many `times`, in one machine")
 	flag.IntVar(&c.VM.CPUs, "cpus", 0, "of the machines; 0 is as many as this computer has")
 	flag.Parse()
