@@ -5,7 +5,7 @@ BIN := bin
 export PATH := $(CURDIR)/$(BIN):/usr/sbin:/sbin:$(PATH)
 # One way to build for programs, linters and tests, so that each package is compiled once. The race detector needs cgo.
 # Without gRPC's tracing the linker drops unused methods, which is 22 MB of the agent.
-# Compiling takes a third less time without DWARF, which the linker drops anyway, and with fewer garbage collections.
+# Compiling is faster without DWARF, which the linker drops anyway, and with fewer garbage collections.
 export CGO_ENABLED := 0
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 
