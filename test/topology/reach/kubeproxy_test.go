@@ -69,7 +69,7 @@ func (s *service) objects() (svc, slice object) {
 func kubeProxyPath(t *testing.T) string {
 	path := apiserver.Program("kube-proxy")
 	if _, err := os.Stat(path); err != nil {
-		t.Skipf("%v: make test-cluster builds kube-proxy and runs this test", err)
+		t.Skipf("%v: make test-api provides kube-proxy and runs this test", err)
 	}
 	return path
 }
