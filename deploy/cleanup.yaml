@@ -18,6 +18,7 @@ spec:
       serviceAccountName: causeway-agent
       restartPolicy: Never
       hostNetwork: true
+      enableServiceLinks: false
       dnsPolicy: Default
       tolerations:
         - operator: Exists

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/cni-plugin/install"
 	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/flagenv"
 	"github.com/causeway-net/causeway/internal/heap"
 	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/internal/rundir"
@@ -89,7 +90,7 @@ func newAgentCommand() (*options, *cobra.Command) {
 			"Every flag may be given as an environment variable: --node-name is CAUSEWAY_NODE_NAME.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := fromEnvironment(cmd.Flags(), os.Environ()); err != nil {
+			if err := flagenv.Set(cmd.Flags(), os.Environ()); err != nil {
 				return err
 			}
 			// As kubelet names a Node after its host (k8s.io/component-helpers/node/util, GetHostname).

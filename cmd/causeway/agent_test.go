@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/causeway-net/causeway/internal/flagenv"
 )
 
 func TestFolder(t *testing.T) {
@@ -36,7 +38,7 @@ func TestFromEnvironment(t *testing.T) {
 	if err := flags.Parse([]string{"--run-dir", "/given"}); err != nil {
 		t.Fatal(err)
 	}
-	err := fromEnvironment(flags, []string{"HOME=/root", "CAUSEWAY_NODE_NAME=n1", "CAUSEWAY_RUN_DIR=/ignored", "CAUSEWAY_GOBGP_ALLOW_WRITES=true",
+	err := flagenv.Set(flags, []string{"HOME=/root", "CAUSEWAY_NODE_NAME=n1", "CAUSEWAY_RUN_DIR=/ignored", "CAUSEWAY_GOBGP_ALLOW_WRITES=true",
 		"IP_AUTODETECTION_METHOD=first-found", "CAUSEWAY_IP6_AUTODETECTION_METHOD=none", "IP6_AUTODETECTION_METHOD=first-found"})
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +53,7 @@ func TestFromEnvironment(t *testing.T) {
 		"CAUSEWAY_RESYNC=often":       "CAUSEWAY_RESYNC",
 		"CAUSEWAY_SPEAKER_UID=nobody": "CAUSEWAY_SPEAKER_UID",
 	} {
-		if err := fromEnvironment(agentCommand().Flags(), []string{env}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := flagenv.Set(agentCommand().Flags(), []string{env}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", env, err)
 		}
 	}

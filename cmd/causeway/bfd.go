@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 	"github.com/causeway-net/causeway/bgp/bfd/launch"
 	"github.com/causeway-net/causeway/bgp/child"
+	"github.com/causeway-net/causeway/internal/flagenv"
 )
 
 // bfdCommand executes causeway-bfd. That process is not a child of the agent, so that BFD sessions survive an agent
@@ -31,7 +32,7 @@ func bfdCommand() *cobra.Command {
 			"Every flag may be given as an environment variable: --run-dir is CAUSEWAY_RUN_DIR.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := fromEnvironment(cmd.Flags(), withoutAgentSettings(cmd.Flags(), os.Environ())); err != nil {
+			if err := flagenv.Set(cmd.Flags(), withoutAgentSettings(cmd.Flags(), os.Environ())); err != nil {
 				return err
 			}
 			if !filepath.IsAbs(runDir) {

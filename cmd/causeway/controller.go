@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/hostendpoints"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
+	"github.com/causeway-net/causeway/internal/flagenv"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/task"
 	ipamcontroller "github.com/causeway-net/causeway/ipam/controller"
@@ -55,7 +56,7 @@ func newControllerCommand() (*controllerOptions, *cobra.Command) {
 			"Replicas elect one leader. Every flag can be set as an environment variable: --node-grace is CAUSEWAY_NODE_GRACE.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := fromEnvironment(cmd.Flags(), os.Environ()); err != nil {
+			if err := flagenv.Set(cmd.Flags(), os.Environ()); err != nil {
 				return err
 			}
 			return runController(cmd.Context(), *o)

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/causeway-net/causeway/internal/flagenv"
 )
 
 func TestControllerOptions(t *testing.T) {
@@ -22,7 +24,7 @@ func TestControllerOptions(t *testing.T) {
 		o, cmd := newControllerCommand()
 		err := cmd.ParseFlags(tc.args)
 		if err == nil {
-			err = fromEnvironment(cmd.Flags(), tc.environ)
+			err = flagenv.Set(cmd.Flags(), tc.environ)
 		}
 		if err == nil {
 			err = o.check()
@@ -32,7 +34,7 @@ func TestControllerOptions(t *testing.T) {
 		}
 	}
 	o, cmd := newControllerCommand()
-	if err := fromEnvironment(cmd.Flags(), []string{"CAUSEWAY_IPV6_POOL_NAT_OUTGOING=true", "CAUSEWAY_IPV4_POOL_IPIP=CrossSubnet"}); err != nil {
+	if err := flagenv.Set(cmd.Flags(), []string{"CAUSEWAY_IPV6_POOL_NAT_OUTGOING=true", "CAUSEWAY_IPV4_POOL_IPIP=CrossSubnet"}); err != nil {
 		t.Fatal(err)
 	}
 	if d := o.defaults; !d.V4.NATOutgoing || !d.V6.NATOutgoing || d.V4.IPIP != "CrossSubnet" || d.V6.BlockSize != 122 || o.healthAddress != "127.0.0.1:9098" {

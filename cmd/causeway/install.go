@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/cni-plugin/install"
+	"github.com/causeway-net/causeway/internal/flagenv"
 )
 
 // defaultSource is where the image has the plugins' programs.
@@ -24,7 +25,7 @@ func installCommand() *cobra.Command {
 			"an unknown version that supports the CNI version in use. Otherwise it is renamed as a backup.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := fromEnvironment(cmd.Flags(), os.Environ()); err != nil {
+			if err := flagenv.Set(cmd.Flags(), os.Environ()); err != nil {
 				return err
 			}
 			place := install.Place

@@ -24,6 +24,7 @@ spec:
       serviceAccountName: causeway-agent
       priorityClassName: system-node-critical
       hostNetwork: true
+      enableServiceLinks: false
       dnsPolicy: Default # the cluster's DNS needs this network first
       terminationGracePeriodSeconds: 15
       {{- with include "causeway.pullSecrets" . }}

@@ -23,6 +23,7 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
       hostNetwork: true
+      enableServiceLinks: false
       terminationGracePeriodSeconds: 5
       {{- with include "causeway.pullSecrets" . }}
       {{- . | nindent 6 }}

@@ -26,6 +26,7 @@ spec:
       priorityClassName: system-cluster-critical
       # It makes the first pools, so it must run before any pod can have an address.
       hostNetwork: true
+      enableServiceLinks: false
       dnsPolicy: Default
       terminationGracePeriodSeconds: 15
       {{- with include "causeway.pullSecrets" . }}
