@@ -28,7 +28,7 @@ spec:
         seLinuxOptions: {level: s0, type: spc_t}
       containers:
         - name: cleanup
-          image: docker.io/causeway-net/causeway:dev
+          image: ghcr.io/causeway-net/causeway:dev
           imagePullPolicy: IfNotPresent
           args:
             - agent

@@ -1,4 +1,4 @@
-# Publishes a version tag. deploy/release/README.md lists the secrets.
+# Publishes a version tag. deploy/release/README.md has the steps.
 name: Release
 on:
   push:
@@ -39,7 +39,7 @@ jobs:
     environment: release
     permissions:
       contents: read
-      packages: write # the chart
+      packages: write # the image and the chart
     steps:
       - uses: actions/checkout@v5
         with:
@@ -57,11 +57,10 @@ jobs:
         run: deploy/scripts/tool crane version && deploy/scripts/helm version
       - name: Push the image
         env:
-          USERNAME: ${{ secrets.REGISTRY_USERNAME }}
-          PASSWORD: ${{ secrets.REGISTRY_TOKEN }}
+          PASSWORD: ${{ github.token }}
         run: |
           image=$(deploy/image/name)
-          deploy/scripts/tool crane auth login "${image%%/*}" --username "$USERNAME" --password-stdin <<< "$PASSWORD"
+          deploy/scripts/tool crane auth login "${image%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<< "$PASSWORD"
           deploy/release/publish image "$TAG"
       - name: Push the chart
         env:

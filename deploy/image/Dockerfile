@@ -1,5 +1,5 @@
 # The image of Causeway: agent, controller, and the CNI plugins to install on the host.
-#   docker build -f deploy/image/Dockerfile --build-arg VERSION=v0.1.0 -t docker.io/causeway-net/causeway:v0.1.0 .
+#   docker build -f deploy/image/Dockerfile --build-arg VERSION=v0.1.0 -t ghcr.io/causeway-net/causeway:v0.1.0 .
 # `make image` makes the same without Docker and without a registry: both run the scripts
 # next to this file, programs and rootfs.
 ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm

@@ -108,7 +108,7 @@ func TestManifests(t *testing.T) {
 	out, err := shell(t, dir, `$S/manifests v1.2.3 .; tar -xf causeway-deploy_1.2.3.tar.gz
 ls causeway.yaml bfd.yaml cleanup.yaml operator.yaml deploy/kustomize/overlays/tor-peering > /dev/null
 grep -rhoE --include='*.yaml' 'image: .*' . | sort -u`)
-	if want := "image: docker.io/causeway-net/causeway:v1.2.3\n"; err != nil || out != want {
+	if want := "image: ghcr.io/causeway-net/causeway:v1.2.3\n"; err != nil || out != want {
 		t.Fatalf("error %v, images:\n%swant %s", err, out, want)
 	}
 	out, err = shell(t, dir, `test "$(grep -c '^kind: CustomResourceDefinition' crds.yaml)" = "$(ls $S/../crds/*.yaml | wc -l)"

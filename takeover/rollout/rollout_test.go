@@ -45,7 +45,7 @@ func TestReleaseImage(t *testing.T) {
 	} {
 		want := ""
 		if tagged {
-			want = "docker.io/causeway-net/causeway:" + version
+			want = "ghcr.io/causeway-net/causeway:" + version
 		}
 		if got := releaseImage(version); got != want {
 			t.Errorf("%s: %q, want %q", version, got, want)

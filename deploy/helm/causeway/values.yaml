@@ -3,7 +3,7 @@
 # A template must render without any value that is newer than the first release (--reuse-values).
 
 image:
-  repository: docker.io/causeway-net/causeway
+  repository: ghcr.io/causeway-net/causeway
   tag: "" # empty: the chart's appVersion
   pullPolicy: IfNotPresent
 imagePullSecrets: [] # names of Secrets

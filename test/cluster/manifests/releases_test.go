@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,8 +13,8 @@ import (
 )
 
 // TestReuseValues renders the chart as `helm upgrade --reuse-values` does: the values.yaml of the installed
-// release replaces the chart's own. The result must equal that of today's defaults. Each release adds its
-// values.yaml to testdata.
+// release replaces the chart's own. The result must equal that of today's defaults, with the release's image.
+// Each release adds its values.yaml to testdata.
 func TestReuseValues(t *testing.T) {
 	releases, err := filepath.Glob("testdata/values-*.yaml")
 	must(t, err)
@@ -24,8 +25,11 @@ func TestReuseValues(t *testing.T) {
 		chart := filepath.Join(t.TempDir(), "causeway")
 		must(t, exec.Command("cp", "-rL", filepath.Join(root, "deploy/helm/causeway"), chart).Run())
 		must(t, exec.Command("cp", release, filepath.Join(chart, "values.yaml")).Run())
+		data, err := os.ReadFile(release)
+		must(t, err)
+		repository := regexp.MustCompile(`repository: (\S+)`).FindStringSubmatch(string(data))[1]
 		for _, set := range []string{"image.tag=v2", "bfd.enabled=true,agent.allowIPForwarding=true"} {
-			want, err := template(t, "--set", set)
+			want, err := template(t, "--set", set, "--set", "image.repository="+repository)
 			must(t, err)
 			got, err := run(t, filepath.Join(root, "deploy/scripts/helm"), "template", "causeway", chart, "--kube-version", "1.34.0", "--set", set)
 			must(t, err)

@@ -25,7 +25,7 @@ var (
 	keep       = flag.Bool("keep", false, "leave the cluster up")
 )
 
-const image = "docker.io/causeway-net/causeway:dev"
+const image = "ghcr.io/causeway-net/causeway:dev"
 
 func TestMain(m *testing.M) {
 	cluster.Reexec()
