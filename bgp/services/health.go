@@ -5,16 +5,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 )
 
-// kubeProxyHealth is the body of kube-proxy's /healthz and /livez (pkg/proxy/healthcheck/proxy_health.go, Kubernetes
-// 1.34 to 1.37). The HTTP status alone is misleading in three ways:
+// kubeProxyHealth is the body of kube-proxy's /healthz and /livez (pkg/proxy/healthcheck/proxy_health.go). Before
+// Kubernetes 1.33 it has neither Healthy nor Status. The HTTP status alone is misleading in three ways:
 //   - It is 200 from the start, before kube-proxy has written any rule.
 //   - It is 503 on a node that is marked for deletion, where Local Services are still served.
 //   - It is 503 if the rules of either address family are outdated.
 type kubeProxyHealth struct {
-	Healthy      *bool `json:"healthy"` // nil: the response is not kube-proxy's
+	Healthy      *bool `json:"healthy"` // nil: an older kube-proxy, or another proxy
 	NodeEligible *bool `json:"nodeEligible"`
 	Status       map[string]struct {
 		// LastUpdated is set when kube-proxy starts and after each sync.
@@ -45,6 +46,11 @@ func (p *proxy) probe(ctx context.Context, needed [2]bool) {
 	if err == nil && json.Unmarshal(res.body, &health) != nil {
 		health = kubeProxyHealth{}
 	}
+	older := err == nil && health.Healthy == nil && health.NodeEligible != nil
+	if older && !*health.NodeEligible && strings.HasSuffix(p.url, "/healthz") {
+		// Only /livez shows whether the rules of a node that is marked for deletion are current.
+		res, err = p.get(ctx, strings.TrimSuffix(p.url, "healthz")+"livez", false)
+	}
 	for i := range families {
 		f := &families[i]
 		if !needed[i] {
@@ -61,6 +67,8 @@ func (p *proxy) probe(ctx context.Context, needed [2]bool) {
 			f.failure = p.kubeProxyFailure(ctx, f, i, &health, res.reused)
 		case res.status != http.StatusOK:
 			f.failure = fmt.Sprintf("%s returned %d %s", p.url, res.status, http.StatusText(res.status))
+		case older && !f.synced:
+			f.failure = p.rulesFailure(ctx, f, i)
 		default:
 			f.failure, f.synced = "", true
 		}
@@ -100,6 +108,11 @@ func (p *proxy) kubeProxyFailure(ctx context.Context, f *familyHealth, i int, he
 		return ""
 	}
 	// A kube-proxy that synced before the first probe shows its next sync only after its syncPeriod, by default 30 s.
+	return p.rulesFailure(ctx, f, i)
+}
+
+// rulesFailure searches the kernel for kube-proxy's rules of family i. It returns "" if they exist.
+func (p *proxy) rulesFailure(ctx context.Context, f *familyHealth, i int) string {
 	failure := "kube-proxy has not written its " + familyNames[i] + " rules yet"
 	if p.hasRules == nil || time.Since(f.rulesRead) < probeInterval {
 		return failure

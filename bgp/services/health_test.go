@@ -21,14 +21,22 @@ func healthBody(eligible bool, families ...string) string {
 		eligible, !strings.Contains(status, "false"), status)
 }
 
+// olderHealthBody returns the health response of kube-proxy 1.31 and 1.32.
+func olderHealthBody(eligible bool) string {
+	return fmt.Sprintf(`{"lastUpdated": "2026-01-01 00:01:00 +0000 UTC","currentTime": "2026-01-01 00:01:00 +0000 UTC", "nodeEligible": %t}`, eligible)
+}
+
 func familyBody(family string, second int, healthy bool) string {
 	return fmt.Sprintf(`%q:{"lastUpdated":"2026-01-01T00:00:%02dZ","healthy":%t}`, family, second, healthy)
 }
 
 // healthServer serves the stored body, with status 503 if it contains a false value.
 func healthServer(t *testing.T, body *atomic.Value) *httptest.Server {
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text := body.Load().(string)
+		if r.URL.Path == "/livez" {
+			text = strings.Replace(text, `, "nodeEligible": false`, "", 1)
+		}
 		if strings.Contains(text, "false") {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
@@ -54,12 +62,15 @@ func TestProxyHealth(t *testing.T) {
 		{"rules in the kernel", true, []string{healthBody(true, v4(1), familyBody("IPv6", 1, true))}, [2]serving{servesAll, servesAll}},
 		{"one family fails", true, []string{healthBody(true, v4(1), familyBody("IPv6", 1, false))}, [2]serving{servesAll}},
 		{"marked for deletion", true, []string{healthBody(false, v4(1))}, [2]serving{servesLocal}},
+		{"1.31 without rules", false, []string{olderHealthBody(true), olderHealthBody(true)}, [2]serving{}},
+		{"1.31 with rules", true, []string{olderHealthBody(true)}, [2]serving{servesAll, servesAll}},
+		{"1.31 marked for deletion", true, []string{olderHealthBody(false)}, [2]serving{servesLocal, servesLocal}},
 		{"another proxy", false, []string{`{"lastUpdated":"2026-01-01 00:00:00"}`}, [2]serving{servesAll, servesAll}},
 		{"another proxy fails", true, []string{"ok: false"}, [2]serving{}},
 	} {
 		var body atomic.Value
 		server := healthServer(t, &body)
-		p := newProxy(server.URL)
+		p := newProxy(server.URL + "/healthz")
 		p.grace = 1 << 60
 		p.hasRules = func(context.Context, bool) (bool, error) { return c.rules, nil }
 		for _, text := range c.bodies {
