@@ -87,7 +87,7 @@ func poolFlags(f *pflag.FlagSet, family string, o *ipamcontroller.PoolOptions) {
 	if family == "ipv6" {
 		size = 122
 	}
-	f.StringVar(&o.CIDR, family+"-pool", "", "CIDR of the default "+name+" pool of a new cluster; empty: detect it from kubeadm or kube-proxy; none: create no pool")
+	f.StringVar(&o.CIDR, family+"-pool", "", "CIDR of the default "+name+" pool of a new cluster; empty: detect it in the cluster's settings; none: create no pool")
 	f.StringVar(&o.VXLAN, family+"-pool-vxlan", "Never", "vxlanMode of the default "+name+" pool: Never, CrossSubnet or Always")
 	f.IntVar(&o.BlockSize, family+"-pool-block-size", size, "blockSize of the default "+name+" pool")
 	f.StringVar(&o.NodeSelector, family+"-pool-node-selector", "all()", "nodeSelector of the default "+name+" pool")

@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
-	"sigs.k8s.io/yaml"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/controller"
@@ -181,44 +180,12 @@ func (f *poolCreator) recordDecision(ctx context.Context, info *v3.ClusterInform
 
 // readNetworks reads the cluster's pod CIDRs, Service CIDRs and Node addresses.
 func (f *poolCreator) readNetworks(ctx context.Context) (clusterNetworks, error) {
-	var e clusterNetworks
-	var kubeadm struct {
-		Networking struct {
-			PodSubnet     string `json:"podSubnet"`
-			ServiceSubnet string `json:"serviceSubnet"`
-		} `json:"networking"`
+	settings, err := readRangeSettings(ctx, f.core)
+	if err != nil {
+		return clusterNetworks{}, err
 	}
-	var proxy struct {
-		ClusterCIDR string `json:"clusterCIDR"`
-	}
-	for _, s := range []struct {
-		name, key string
-		into      any
-	}{{"kubeadm-config", "ClusterConfiguration", &kubeadm}, {"kube-proxy", "config.conf", &proxy}} {
-		cm, err := f.core.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, s.name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			continue
-		} else if err != nil {
-			return e, fmt.Errorf("read ConfigMap %s/%s: %w", metav1.NamespaceSystem, s.name, err)
-		}
-		if err := yaml.Unmarshal([]byte(cm.Data[s.key]), s.into); err != nil {
-			return e, fmt.Errorf("ConfigMap %s/%s: .data[%q]: %w", metav1.NamespaceSystem, s.name, s.key, err)
-		}
-	}
-	if s := kubeadm.Networking.PodSubnet; s != "" {
-		e.pods = append(e.pods, podCIDRSetting{"podSubnet of ConfigMap kube-system/kubeadm-config", s})
-	}
-	if s := proxy.ClusterCIDR; s != "" {
-		e.pods = append(e.pods, podCIDRSetting{"clusterCIDR of ConfigMap kube-system/kube-proxy", s})
-	}
-	var err error
-	e.services, err = serviceCIDRs(ctx, f.core)
-	switch {
-	case apierrors.IsNotFound(err): // Kubernetes before 1.33
-		if e.services, err = prefixes(kubeadm.Networking.ServiceSubnet); err != nil {
-			return e, fmt.Errorf("serviceSubnet of ConfigMap kube-system/kubeadm-config: %w", err)
-		}
-	case err != nil:
+	e := clusterNetworks{pods: settings.pods}
+	if e.services, err = serviceCIDRs(ctx, f.core); err != nil {
 		return e, err
 	}
 	for _, n := range controller.Objects[*corev1.Node](f.nodes) {
@@ -227,23 +194,6 @@ func (f *poolCreator) readNetworks(ctx context.Context) (clusterNetworks, error)
 	slices.SortFunc(e.nodes, func(x, y nodeAddress) int { return x.addr.Compare(y.addr) })
 	slices.SortFunc(e.podCIDRs, func(x, y netip.Prefix) int { return x.Addr().Compare(y.Addr()) })
 	return e, nil
-}
-
-// serviceCIDRs lists the ranges of cluster IPs. Before Kubernetes 1.33 the error is NotFound.
-func serviceCIDRs(ctx context.Context, core kubernetes.Interface) ([]netip.Prefix, error) {
-	list, err := core.NetworkingV1().ServiceCIDRs().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list ServiceCIDRs: %w", err)
-	}
-	var out []netip.Prefix
-	for _, s := range list.Items {
-		p, err := prefixes(strings.Join(s.Spec.CIDRs, ","))
-		if err != nil {
-			return nil, fmt.Errorf("ServiceCIDR %s: .spec.cidrs: %w", s.Name, err)
-		}
-		out = append(out, p...)
-	}
-	return out, nil
 }
 
 func (e *clusterNetworks) node(n *corev1.Node) {

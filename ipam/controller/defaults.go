@@ -19,7 +19,7 @@ const NoPool = "none"
 
 // PoolOptions configures one default pool, like Calico's CALICO_IPV4POOL_* and CALICO_IPV6POOL_* variables.
 type PoolOptions struct {
-	CIDR             string // empty: detect it from kubeadm or kube-proxy; NoPool: no pool
+	CIDR             string // empty: detect it in the cluster's settings; NoPool: no pool
 	IPIP, VXLAN      string // Never, CrossSubnet or Always; empty means Never
 	NATOutgoing      bool
 	BlockSize        int // 0: 26 for IPv4, 122 for IPv6
@@ -39,8 +39,8 @@ const (
 	defaultPool6 = "default-ipv6-ippool"
 )
 
-// podCIDRSetting is the pod CIDR list found in one piece of cluster configuration.
-type podCIDRSetting struct {
+// cidrSetting is a list of CIDRs in one piece of cluster configuration.
+type cidrSetting struct {
 	source string // "podSubnet of ConfigMap kube-system/kubeadm-config"
 	text   string // "10.244.0.0/16,fd00::/56"
 }
@@ -53,8 +53,8 @@ type nodeAddress struct {
 
 // clusterNetworks holds the address ranges and addresses that the cluster is already configured with.
 type clusterNetworks struct {
-	pods     []podCIDRSetting // the default pools' CIDRs come from these
-	podCIDRs []netip.Prefix   // of Nodes; subsets of the pod CIDR, used only as a cross-check
+	pods     []cidrSetting  // the default pools' CIDRs come from these
+	podCIDRs []netip.Prefix // of Nodes; subsets of the pod CIDR, used only as a cross-check
 	nodes    []nodeAddress
 	services []netip.Prefix
 }
@@ -148,7 +148,7 @@ func (d Defaults) pools(e clusterNetworks) ([]*v3.IPPool, error) {
 		if len(e.podCIDRs) > 0 {
 			hint = fmt.Sprintf(" (the podCIDRs of Nodes, such as %s, are only subsets of it)", e.podCIDRs[0])
 		}
-		return nil, fmt.Errorf("the pod CIDR is unknown: neither podSubnet of ConfigMap kube-system/kubeadm-config nor clusterCIDR of ConfigMap kube-system/kube-proxy is set%s; set --ipv4-pool or --ipv6-pool of the controller, or create an IPPool", hint)
+		return nil, fmt.Errorf("the pod CIDR is unknown: the settings of kubeadm, kube-proxy, kube-controller-manager and k3s have none%s; set --ipv4-pool or --ipv6-pool of the controller, or create an IPPool", hint)
 	}
 	return out, nil
 }

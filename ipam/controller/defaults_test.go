@@ -19,8 +19,8 @@ func nets(in ...string) []netip.Prefix {
 }
 
 func TestDefaultPools(t *testing.T) {
-	kubeadm := func(s string) podCIDRSetting { return podCIDRSetting{"podSubnet of kubeadm", s} }
-	proxy := func(s string) podCIDRSetting { return podCIDRSetting{"clusterCIDR of kube-proxy", s} }
+	kubeadm := func(s string) cidrSetting { return cidrSetting{"podSubnet of kubeadm", s} }
+	proxy := func(s string) cidrSetting { return cidrSetting{"clusterCIDR of kube-proxy", s} }
 	for name, tc := range map[string]struct {
 		d    Defaults
 		e    clusterNetworks
@@ -28,26 +28,26 @@ func TestDefaultPools(t *testing.T) {
 	}{
 		"nothing is known":               {Defaults{}, clusterNetworks{}, "! the pod CIDR is unknown"},
 		"only podCIDRs":                  {Defaults{}, clusterNetworks{podCIDRs: nets("10.244.0.0/24")}, "! such as 10.244.0.0/24"},
-		"kubeadm":                        {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16")}}, "10.244.0.0/16/26"},
-		"kubeadm, two families":          {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16, fd00::/48")}}, "10.244.0.0/16/26 fd00::/48/122"},
-		"host bits, as Kubernetes":       {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.7.1/16")}}, "10.244.0.0/16/26"},
-		"kube-proxy":                     {Defaults{}, clusterNetworks{pods: []podCIDRSetting{proxy("fd00::/48")}}, "fd00::/48/122"},
-		"both agree":                     {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16"), proxy("10.244.0.0/16")}}, "10.244.0.0/16/26"},
-		"one family from each":           {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16"), proxy("fd00::/48")}}, "10.244.0.0/16/26 fd00::/48/122"},
-		"they differ":                    {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16"), proxy("10.245.0.0/16")}}, "! podSubnet of kubeadm is 10.244.0.0/16, but clusterCIDR of kube-proxy is 10.245.0.0/16"},
-		"malformed":                      {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("ten")}}, `! podSubnet of kubeadm is "ten"`},
-		"podCIDRs confirm":               {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16")}, podCIDRs: nets("10.244.3.0/24", "fd00::/64")}, "10.244.0.0/16/26"},
-		"podCIDRs contradict":            {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16")}, podCIDRs: nets("10.1.3.0/24")}, "! a Node's podCIDR is 10.1.3.0/24"},
-		"flag takes precedence":          {Defaults{V4: PoolOptions{CIDR: "10.9.0.0/16"}}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16")}, podCIDRs: nets("10.1.3.0/24")}, "10.9.0.0/16/26"},
-		"one family by setting":          {Defaults{V4: PoolOptions{CIDR: "10.9.0.0/16"}}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16,fd00::/48")}}, "10.9.0.0/16/26 fd00::/48/122"},
-		"one family not at all":          {Defaults{V4: PoolOptions{CIDR: NoPool}}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16,fd00::/48")}}, "fd00::/48/122"},
+		"kubeadm":                        {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16")}}, "10.244.0.0/16/26"},
+		"kubeadm, two families":          {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16, fd00::/48")}}, "10.244.0.0/16/26 fd00::/48/122"},
+		"host bits, as Kubernetes":       {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.7.1/16")}}, "10.244.0.0/16/26"},
+		"kube-proxy":                     {Defaults{}, clusterNetworks{pods: []cidrSetting{proxy("fd00::/48")}}, "fd00::/48/122"},
+		"both agree":                     {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16"), proxy("10.244.0.0/16")}}, "10.244.0.0/16/26"},
+		"one family from each":           {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16"), proxy("fd00::/48")}}, "10.244.0.0/16/26 fd00::/48/122"},
+		"they differ":                    {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16"), proxy("10.245.0.0/16")}}, "! podSubnet of kubeadm is 10.244.0.0/16, but clusterCIDR of kube-proxy is 10.245.0.0/16"},
+		"malformed":                      {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("ten")}}, `! podSubnet of kubeadm is "ten"`},
+		"podCIDRs confirm":               {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16")}, podCIDRs: nets("10.244.3.0/24", "fd00::/64")}, "10.244.0.0/16/26"},
+		"podCIDRs contradict":            {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16")}, podCIDRs: nets("10.1.3.0/24")}, "! a Node's podCIDR is 10.1.3.0/24"},
+		"flag takes precedence":          {Defaults{V4: PoolOptions{CIDR: "10.9.0.0/16"}}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16")}, podCIDRs: nets("10.1.3.0/24")}, "10.9.0.0/16/26"},
+		"one family by setting":          {Defaults{V4: PoolOptions{CIDR: "10.9.0.0/16"}}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16,fd00::/48")}}, "10.9.0.0/16/26 fd00::/48/122"},
+		"one family not at all":          {Defaults{V4: PoolOptions{CIDR: NoPool}}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16,fd00::/48")}}, "fd00::/48/122"},
 		"neither family":                 {Defaults{V4: PoolOptions{CIDR: NoPool}, V6: PoolOptions{CIDR: NoPool}}, clusterNetworks{}, ""},
-		"none":                           {Defaults{None: true}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/16")}}, ""},
-		"overlaps the Service CIDR":      {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.0.0.0/8")}, services: nets("10.96.0.0/12")}, "! the Service CIDR 10.96.0.0/12"},
+		"none":                           {Defaults{None: true}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/16")}}, ""},
+		"overlaps the Service CIDR":      {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.0.0.0/8")}, services: nets("10.96.0.0/12")}, "! the Service CIDR 10.96.0.0/12"},
 		"overlaps the Service CIDR, set": {Defaults{V4: PoolOptions{CIDR: "10.96.5.0/24"}}, clusterNetworks{services: nets("10.96.0.0/12")}, "! --ipv4-pool is 10.96.5.0/24"},
-		"a node's address":               {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.0.0.0/16")}, nodes: []nodeAddress{{netip.MustParseAddr("10.0.0.7"), "n"}}}, "! contains the address 10.0.0.7 of Node n"},
-		"smaller than a block":           {Defaults{}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/28")}}, "! .spec.blockSize"},
-		"a block size that fits":         {Defaults{V4: PoolOptions{BlockSize: 28}}, clusterNetworks{pods: []podCIDRSetting{kubeadm("10.244.0.0/28")}}, "10.244.0.0/28/28"},
+		"a node's address":               {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.0.0.0/16")}, nodes: []nodeAddress{{netip.MustParseAddr("10.0.0.7"), "n"}}}, "! contains the address 10.0.0.7 of Node n"},
+		"smaller than a block":           {Defaults{}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/28")}}, "! .spec.blockSize"},
+		"a block size that fits":         {Defaults{V4: PoolOptions{BlockSize: 28}}, clusterNetworks{pods: []cidrSetting{kubeadm("10.244.0.0/28")}}, "10.244.0.0/28/28"},
 		"addresses that pods never use":  {Defaults{V4: PoolOptions{CIDR: "169.254.0.0/17"}}, clusterNetworks{}, "! 169.254.0.0/16"},
 	} {
 		got, err := tc.d.pools(tc.e)

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	api "github.com/causeway-net/causeway/api/egress"
 	"github.com/causeway-net/causeway/internal/egress"
 	"github.com/causeway-net/causeway/internal/kubeapi"
@@ -195,7 +193,7 @@ func (p *egressPass) serviceRanges(ctx context.Context) ([]netip.Prefix, error) 
 		ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
 		defer cancel()
 		cidrs, err := serviceCIDRs(ctx, p.assigner.clients.Core)
-		if err != nil && !apierrors.IsNotFound(err) {
+		if err != nil {
 			return nil, err
 		}
 		p.services, p.listed = append(cidrs, p.cluster.services...), true

@@ -23,7 +23,7 @@ func (c *cluster) kubeadm(podSubnet string) {
 	c.Helper()
 	_, err := c.Core.CoreV1().ConfigMaps("kube-system").Create(c.ctx, &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: "kubeadm-config"},
-		Data:       map[string]string{"ClusterConfiguration": "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n  podSubnet: " + podSubnet + "\n"},
+		Data:       map[string]string{"ClusterConfiguration": "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n  podSubnet: " + podSubnet + "\n  serviceSubnet: 10.96.0.0/16,fd96::/112\n"},
 	}, metav1.CreateOptions{})
 	c.must(err)
 }
