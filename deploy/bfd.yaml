@@ -23,6 +23,7 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
       hostNetwork: true
+      enableServiceLinks: false
       terminationGracePeriodSeconds: 5
       nodeSelector:
         kubernetes.io/os: linux
@@ -34,7 +35,7 @@ spec:
         seLinuxOptions: {level: s0, type: spc_t}
       containers:
         - name: bfd
-          image: docker.io/causeway-net/causeway:dev
+          image: ghcr.io/causeway-net/causeway:dev
           imagePullPolicy: IfNotPresent
           args: [bfd, --log-level=info]
           resources:

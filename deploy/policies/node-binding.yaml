@@ -1,7 +1,7 @@
 # What ties an agent's token to its node. RBAC lets every agent write Nodes, IPAMBlocks, Events and
 # the status of CalicoNodeStatuses; these policies narrow each write to the node that the token was issued for. The
 # API server puts that node's name into the user's extra attributes, out of the token itself
-# (Kubernetes 1.32 and later), so that a token stolen from one node changes nothing of another.
+# (Kubernetes 1.30 and later), so that a token stolen from one node changes nothing of another.
 #
 # Other users are not concerned: the matchConditions name the agents' ServiceAccount.
 apiVersion: admissionregistration.k8s.io/v1
@@ -115,7 +115,7 @@ spec:
     # Helm puts the methods of its values into the first list, so that a new node does not wait for the controller.
     - name: methods
       expression: |-
-        ["",""].transformList(i, m, [m, oldObject.metadata.?annotations[?variables.families[i].method].orValue('')])
+        [0, 1].map(i, [["",""][i], oldObject.metadata.?annotations[?variables.families[i].method].orValue('')])
   validations:
     - expression: |-
         request.operation != 'UPDATE' || [0, 1].all(i, variables.addresses[i].all(a, isCIDR(a) && (
@@ -162,6 +162,10 @@ spec:
       expression: object.spec.?affinity.orValue('')
     - name: oldAffinity
       expression: oldObject.spec.?affinity.orValue('')
+    - name: allocations
+      expression: object.spec.allocations
+    - name: oldAllocations
+      expression: oldObject.spec.allocations
     - name: others
       expression: variables.oldAffinity != '' && variables.oldAffinity != variables.mine
     # For each attribute, whether it is foreign.
@@ -186,11 +190,22 @@ spec:
     - name: holders
       expression: |-
         object.spec.attributes.map(a, a.?handle_id.orValue('') == '' && has(a.releasedAt) ? '' : a.?secondary[?'node'].orValue(''))
+    - name: lent
+      expression: variables.holders.map(h, h != variables.owner && h.matches('^[a-zA-Z0-9._-]+$'))
+    # Kubernetes before 1.33 has no comprehension with an index. The index of an address is first + n, for each
+    # first in rows and n in columns.
+    - name: columns
+      expression: |-
+        [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31,
+         32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59, 60, 61, 62, 63]
+    - name: rows
+      expression: variables.columns.map(n, n * 64).filter(first, first < size(variables.allocations))
     - name: routes
       expression: |-
         ['1', string(object.metadata.generation), string(object.spec.cidr), variables.owner == '' ? '-' : variables.owner].join(' ')
-        + object.spec.allocations.transformList(i, n, n != null && variables.holders[n] != variables.owner
-          && variables.holders[n].matches('^[a-zA-Z0-9._-]+$'), ' ' + string(i) + '=' + variables.holders[n]).join('')
+        + variables.rows.map(first, variables.columns.map(n, first + n).map(i,
+          i < size(variables.allocations) && variables.allocations[i] != null && variables.lent[variables.allocations[i]],
+          ' ' + string(i) + '=' + variables.holders[variables.allocations[i]]).join('')).join('')
     - name: annotations
       expression: object.metadata.?annotations.orValue({})
     - name: oldAnnotations
@@ -272,11 +287,12 @@ spec:
         && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
       message: an agent may not change other annotations, finalizers or owners of a block
     - expression: |-
-        request.operation != 'UPDATE' || size(object.spec.allocations) == size(oldObject.spec.allocations)
-        && object.spec.allocations.all(i, n, n == null || !variables.foreign[n]
-          ? oldObject.spec.allocations[i] == null || !variables.oldForeign[oldObject.spec.allocations[i]]
-          : oldObject.spec.allocations[i] != null
-            && object.spec.attributes[n] == oldObject.spec.attributes[oldObject.spec.allocations[i]])
+        request.operation != 'UPDATE' || size(variables.allocations) == size(variables.oldAllocations) && size(variables.allocations) <= 4096
+        && variables.rows.all(first, variables.columns.map(n, first + n).all(i, i >= size(variables.allocations) || (
+          variables.allocations[i] == null || !variables.foreign[variables.allocations[i]]
+          ? variables.oldAllocations[i] == null || !variables.oldForeign[variables.oldAllocations[i]]
+          : variables.oldAllocations[i] != null
+            && object.spec.attributes[variables.allocations[i]] == oldObject.spec.attributes[variables.oldAllocations[i]])))
       message: an agent may change addresses that are free or attributed to its own node, and make them only free or its own (.spec.attributes[].secondary.node)
 
     # Delete.

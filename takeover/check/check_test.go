@@ -207,7 +207,7 @@ func TestFindings(t *testing.T) {
 
 func TestKubernetesAndRights(t *testing.T) {
 	for want, change := range map[string]func(*detecttest.Server){
-		"Kubernetes is v1.33.9+rke2r1": func(s *detecttest.Server) { s.Version = "v1.33.9+rke2r1" },
+		"Kubernetes is v1.30.9+rke2r1": func(s *detecttest.Server) { s.Version = "v1.30.9+rke2r1" },
 		"      patch nodes\n":          func(s *detecttest.Server) { s.Denied = []string{"patch nodes"} },
 		"list pods: Forbidden":         func(s *detecttest.Server) { s.Denied = []string{"list pods"} },
 		"list daemonsets: Forbidden":   func(s *detecttest.Server) { s.Denied = []string{"list daemonsets"} },

@@ -91,8 +91,8 @@ func (c *checker) checkKubernetes(ctx context.Context) error {
 	if err != nil || v.Major() == 0 { // a build without a version has v0.0.0
 		v, err = version.ParseGeneric(info.Major + "." + info.Minor)
 	}
-	if err != nil || !v.AtLeast(version.MajorMinor(1, 34)) {
-		c.block(fmt.Sprintf("Kubernetes is %s. Causeway's admission policies need 1.34 or newer.", info.GitVersion), "Upgrade Kubernetes first.")
+	if err != nil || !v.AtLeast(version.MajorMinor(1, 31)) {
+		c.block(fmt.Sprintf("Kubernetes is %s. Causeway needs 1.31 or newer.", info.GitVersion), "Upgrade Kubernetes first.")
 	}
 	name := "ippools." + v3.GroupName
 	crd, err := c.client.Get(ctx, crds, name)

@@ -5,7 +5,7 @@ type: application
 version: 0.1.0
 # The image's tag, unless image.tag names another.
 appVersion: dev
-kubeVersion: ">=1.34.0-0"
+kubeVersion: ">=1.31.0-0"
 home: https://github.com/causeway-net/causeway
 sources:
   - https://github.com/causeway-net/causeway

@@ -29,8 +29,8 @@ agent:
   healthAddress: 127.0.0.1:9099 # on the host's loopback
   metricsAddress: "" # host:port for Prometheus; empty: no listener
   serviceProxyHealth: "" # URL of the service proxy's health endpoint, or none; empty: kube-proxy's default
-  cniBinDir: /opt/cni/bin # on the host; k3s: /var/lib/rancher/k3s/data/cni
-  cniConfDir: /etc/cni/net.d # on the host; k3s: /var/lib/rancher/k3s/agent/etc/cni/net.d
+  cniBinDir: /opt/cni/bin # on the host
+  cniConfDir: /etc/cni/net.d # on the host
   bgpSecrets: [bgp-secrets] # Secrets in the release's namespace that agents may read, in addition to causeway-announce
   maxUnavailable: 1 # a number or a percentage of nodes
   nodeSelector: {}
@@ -56,13 +56,14 @@ controller:
   metricsAddress: ""
   nodeGrace: "" # delay between the deletion of a Node and the release of its addresses, such as 5m; empty: the controller's default
   # The IPPools that the controller creates if the cluster has none. Omitted keys have the controller's
-  # defaults. cidr defaults to the pod range in the configuration of kubeadm or kube-proxy; "none" creates no
+  # defaults. cidr defaults to the pod range of kubeadm, k3s, RKE2 or Talos; "none" creates no
   # pool of that family. Keys: cidr, blockSize, natOutgoing, ipipMode (IPv4), vxlanMode,
   # nodeSelector, disableBGPExport.
   defaultPools:
     ipv4: {}
     ipv6: {}
   nodeSelector: {}
+  tolerations: [] # in addition to those for new nodes and for the control planes of kubeadm, k3s and RKE2
   resources:
     requests:
       cpu: 20m

@@ -212,6 +212,7 @@ spec:
       serviceAccountName: causeway-agent
       priorityClassName: system-node-critical
       hostNetwork: true
+      enableServiceLinks: false
       dnsPolicy: Default # the cluster's DNS needs this network first
       terminationGracePeriodSeconds: 15
       nodeSelector:
@@ -225,7 +226,7 @@ spec:
         seLinuxOptions: {level: s0, type: spc_t}
       initContainers:
         - name: install # the CNI plugins, onto the host
-          image: docker.io/causeway-net/causeway:dev
+          image: ghcr.io/causeway-net/causeway:dev
           imagePullPolicy: IfNotPresent
           args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin]
           securityContext:
@@ -239,7 +240,7 @@ spec:
             - {name: cni-bin, mountPath: /host/opt/cni/bin}
       containers:
         - name: agent
-          image: docker.io/causeway-net/causeway:dev
+          image: ghcr.io/causeway-net/causeway:dev
           imagePullPolicy: IfNotPresent
           args:
             - agent
@@ -310,6 +311,7 @@ spec:
       priorityClassName: system-cluster-critical
       # It makes the first pools, so it must run before any pod can have an address.
       hostNetwork: true
+      enableServiceLinks: false
       dnsPolicy: Default
       terminationGracePeriodSeconds: 15
       nodeSelector:
@@ -319,6 +321,7 @@ spec:
         - {key: node.kubernetes.io/network-unavailable, operator: Exists, effect: NoSchedule}
         - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists, effect: NoSchedule}
         - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+        - {key: node-role.kubernetes.io/etcd, operator: Exists} # Rancher's first node has it, with NoExecute
         - {key: CriticalAddonsOnly, operator: Exists}
       affinity:
         podAntiAffinity: # two on one node would want the same port
@@ -333,7 +336,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: controller
-          image: docker.io/causeway-net/causeway:dev
+          image: ghcr.io/causeway-net/causeway:dev
           imagePullPolicy: IfNotPresent
           args:
             - controller

@@ -388,11 +388,11 @@ func TestPoliciesCoverCreates(t *testing.T) {
 func TestChart(t *testing.T) {
 	out, err := template(t, "--namespace", "net", "--set",
 		"image.tag=v1,agent.metricsAddress=:9091,agent.healthAddress=[::1]:9099,agent.resync=1m,agent.allowIPForwarding=true,agent.ipAutodetectionMethod=interface=eth.*,agent.ip6AutodetectionMethod=none,agent.maxUnavailable=10%,agent.bgpSecrets={a,b},imagePullSecrets={p},kubernetesService.host=192.0.2.1,kubernetesService.port=6443,"+
-			"controller.replicas=1,controller.nodeGrace=1m30s,controller.defaultPools.ipv4.cidr=10.1.0.0/16,controller.defaultPools.ipv4.natOutgoing=false,controller.defaultPools.ipv6.cidr=none,policies.warnings=false")
+			"controller.tolerations[0].key=dedicated,controller.replicas=1,controller.nodeGrace=1m30s,controller.defaultPools.ipv4.cidr=10.1.0.0/16,controller.defaultPools.ipv4.natOutgoing=false,controller.defaultPools.ipv6.cidr=none,policies.warnings=false")
 	must(t, err)
 	for _, want := range []string{
-		"image: ghcr.io/causeway-net/causeway:v1", "--metrics-address=:9091", `host: "::1", port: 9099`, "--resync=1m", "- --allow-ip-forwarding", `["interface=eth.*","none"].transformList`, `"--ip-autodetection-method=interface=eth.*"`, `"--ip6-autodetection-method=none"`, "maxUnavailable: 10%", "- name: p",
-		"value: \"192.0.2.1\"", "value: \"6443\"", "replicas: 1", "--node-grace=1m30s", "--ipv4-pool=10.1.0.0/16", "--ipv4-pool-nat-outgoing=false", "--ipv6-pool=none",
+		"image: ghcr.io/causeway-net/causeway:v1", "--metrics-address=:9091", `host: "::1", port: 9099`, "--resync=1m", "- --allow-ip-forwarding", `["interface=eth.*","none"][i]`, `"--ip-autodetection-method=interface=eth.*"`, `"--ip6-autodetection-method=none"`, "maxUnavailable: 10%", "- name: p",
+		"value: \"192.0.2.1\"", "value: \"6443\"", "replicas: 1", "- key: dedicated", "--node-grace=1m30s", "--ipv4-pool=10.1.0.0/16", "--ipv4-pool-nat-outgoing=false", "--ipv6-pool=none",
 		"'system:serviceaccount:net:causeway-agent'", "'system:serviceaccount:net:causeway-controller'", "--secret-namespace=net", "--namespace=net",
 	} {
 		if !strings.Contains(string(out), want) {
