@@ -20,9 +20,9 @@ func installCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "install",
 		Short: "Install the CNI plugin binaries on the host",
-		Long: "Install the CNI plugin binaries on the host: causeway-cni, portmap and bandwidth.\n\n" +
+		Long: "Install the CNI plugin binaries on the host: causeway-cni, portmap, bandwidth and loopback.\n\n" +
 			"causeway-cni is always replaced. An existing portmap or bandwidth stays if it has the same or a newer version, or\n" +
-			"an unknown version that supports the CNI version in use. Otherwise it is renamed as a backup.",
+			"an unknown version that supports the CNI version in use. Otherwise it is renamed as a backup. An existing loopback stays.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := flagenv.Set(cmd.Flags(), os.Environ()); err != nil {

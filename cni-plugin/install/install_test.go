@@ -122,7 +122,7 @@ func TestPlace(t *testing.T) {
 	}
 
 	os.Remove(filepath.Join(source, "bandwidth"))
-	if done, err := Place(context.Background(), source, bin); err == nil || !strings.Contains(err.Error(), "bandwidth") || len(done) != 2 {
+	if done, err := Place(context.Background(), source, bin); err == nil || !strings.Contains(err.Error(), "bandwidth") || len(done) != 3 {
 		t.Error("a missing source:", done, err)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/containernetworking/cni/pkg/version"
+	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/cni-plugin/wire"
 )
@@ -33,7 +34,7 @@ var Programs = []string{Plugin, "portmap", "bandwidth"}
 // aside is added to the name of another's program that had to make way.
 const aside = ".before-causeway"
 
-// Place copies Programs from the folder source to the folder bin, and returns what it did,
+// Place copies Programs and loopback from the folder source to the folder bin, and returns what it did,
 // a sentence for each program. It is idempotent.
 //
 // Causeway's own plugin becomes source's whatever was there: it and the agent belong
@@ -64,16 +65,29 @@ func placeAll(ctx context.Context, source, bin string, keep bool) (done []string
 			continue
 		}
 		what, err := place(ctx, name, source, bin)
-		if errors.Is(err, fs.ErrPermission) {
-			err = fmt.Errorf("%w; if %s belongs to another user, the container needs the capabilities DAC_OVERRIDE and FOWNER", err, bin)
-		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("program %s: %w", name, err))
+			errs = append(errs, installError(name, bin, err))
 			continue
 		}
 		done = append(done, name+": "+what)
 	}
+	if what, err := placeLoopback(source, bin); err != nil {
+		errs = append(errs, installError(loopback, bin, err))
+	} else {
+		done = append(done, loopback+": "+what)
+	}
 	return done, errors.Join(errs...)
+}
+
+// installError adds the remedy to an error of writing to the directory bin.
+func installError(name, bin string, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		err = fmt.Errorf("%w; if %s belongs to another user, the container needs the capabilities DAC_OVERRIDE and FOWNER", err, bin)
+	case errors.Is(err, unix.EROFS):
+		err = fmt.Errorf("%w; add a writable plugin directory to the container runtime's configuration, and set the Helm value agent.cniBinDir to it", err)
+	}
+	return fmt.Errorf("program %s: %w", name, err)
 }
 
 func place(ctx context.Context, name, source, bin string) (string, error) {
@@ -93,7 +107,7 @@ func place(ctx context.Context, name, source, bin string) (string, error) {
 		// A link, as of distributions that keep their plugins elsewhere, is followed to
 		// compare and replaced itself.
 		if same(to, fresh) {
-			if st.Mode().IsRegular() && st.Mode().Perm() != 0o755 {
+			if st.Mode().IsRegular() && st.Mode().Perm()&0o555 != 0o555 {
 				return "already installed; mode set to 0755", os.Chmod(to, 0o755)
 			}
 			return "already installed", nil
@@ -177,6 +191,7 @@ func speaks(ctx context.Context, path string) bool {
 // Remove takes back what Place did: Causeway's plugin, and those of the others that are
 // byte for byte source's; what had been put aside returns to its place. It returns what it
 // did. Where source is bin Place has copied nothing, and the others are the host's own.
+// The loopback plugin stays: see placeLoopback.
 func Remove(source, bin string) (done []string, err error) {
 	var errs []error
 	from, _ := os.Stat(source)
