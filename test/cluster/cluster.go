@@ -51,7 +51,7 @@ type Config struct {
 	// Dir holds a folder for each cluster that is up; default DefaultDir. It must be on a
 	// disk, for images, and its path short, for sockets.
 	Dir string `json:"dir"`
-	// ProxyMode of kube-proxy: "nftables" (default) or "iptables".
+	// ProxyMode of kube-proxy: "iptables" (default) or "nftables".
 	ProxyMode string `json:"proxyMode"`
 	// Kubeadm bootstraps the cluster with kubeadm, which must be among the ready-made programs (apiserver.PrebuiltVar).
 	// Such a cluster has no audit log, and its API server and kube-proxy are pods.
@@ -72,7 +72,7 @@ func (c *Config) fill() error {
 		c.Dir = DefaultDir
 	}
 	if c.ProxyMode == "" {
-		c.ProxyMode = "nftables"
+		c.ProxyMode = "iptables"
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.NewTextHandler(io.Discard, nil))

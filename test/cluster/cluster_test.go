@@ -46,7 +46,7 @@ func standIn(t *testing.T, c *cluster.Cluster) {
 				t.Fatal(err)
 			}
 		}
-		for _, plugin := range []string{"ptp", "host-local", "portmap"} {
+		for _, plugin := range []string{"loopback", "ptp", "host-local", "portmap"} {
 			b, err := os.ReadFile(filepath.Join(root, "bin", plugin))
 			if err != nil {
 				t.Fatalf("%v: run `make plugins`", err)

@@ -136,7 +136,7 @@ func (c *Cluster) bootControlPlane(ctx context.Context) error {
 	var err error
 	c.cp, err = machine.Boot(ctx, machine.Config{Hostname: controlPlane.name, Dir: c.machineDir(controlPlane.name),
 		Cgroup: c.cgroup(controlPlane), Dirs: []string{"/var/lib/etcd", "/var/log/kubernetes"},
-		Files: map[string]string{"/etc/kubernetes/audit.yaml": auditPolicy}, Sysctls: sysctls})
+		Files: map[string]string{"/etc/kubernetes/audit.yaml": auditPolicy}})
 	return err
 }
 

@@ -105,18 +105,6 @@ func (n *Node) PowerOn(ctx context.Context) error {
 	return nil
 }
 
-var sysctls = map[string]string{
-	// Addresses are usable at once: no duplicate address detection.
-	"net.ipv6.conf.all.accept_dad":     "0",
-	"net.ipv6.conf.default.accept_dad": "0",
-	"net.ipv6.conf.all.accept_ra":      "0",
-	"net.ipv6.conf.default.accept_ra":  "0",
-	"net.ipv4.ip_forward":              "1",
-	"net.ipv6.conf.all.forwarding":     "1",
-	"net.ipv4.conf.all.rp_filter":      "0",
-	"net.ipv4.conf.default.rp_filter":  "0",
-}
-
 func (n *Node) boot(ctx context.Context) error {
 	p := n.place
 	var err error
@@ -134,7 +122,7 @@ func (n *Node) boot(ctx context.Context) error {
 		// What kubelet and kube-proxy set and what is the whole computer's.
 		Masks: map[string]string{"vm.overcommit_memory": "1", "vm.panic_on_oom": "0", "kernel.panic": "10", "kernel.panic_on_oops": "1",
 			"kernel.keys.root_maxkeys": "1000000", "kernel.keys.root_maxbytes": "25000000"},
-		Sysctls: sysctls})
+		Sysctls: hostSysctls[p.name]})
 	return err
 }
 
@@ -146,12 +134,9 @@ func containerdConfig() string {
 		runc = "runc" // checkPrograms has found it
 	}
 	return fmt.Sprintf(`version = 3
-root = '/var/lib/containerd'
-state = '/run/containerd'
-disabled_plugins = ['io.containerd.nri.v1.nri', 'io.containerd.snapshotter.v1.erofs', 'io.containerd.snapshotter.v1.devmapper',
+disabled_plugins = ['io.containerd.snapshotter.v1.erofs', 'io.containerd.snapshotter.v1.devmapper',
   'io.containerd.snapshotter.v1.blockfile', 'io.containerd.snapshotter.v1.native', 'io.containerd.tracing.processor.v1.otlp', 'io.containerd.internal.v1.tracing']
 [plugins.'io.containerd.cri.v1.images']
-  snapshotter = 'overlayfs'
   [plugins.'io.containerd.cri.v1.images'.pinned_images]
     sandbox = 'registry.k8s.io/pause:3.10.2'
 [plugins.'io.containerd.cri.v1.runtime']
@@ -162,10 +147,6 @@ disabled_plugins = ['io.containerd.nri.v1.nri', 'io.containerd.snapshotter.v1.er
     [plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc.options]
       BinaryName = '%s'
       SystemdCgroup = false
-  [plugins.'io.containerd.cri.v1.runtime'.cni]
-    bin_dirs = ['/opt/cni/bin']
-    conf_dir = '/etc/cni/net.d'
-    use_internal_loopback = true
 [plugins.'io.containerd.internal.v1.opt']
   path = '/var/lib/containerd/opt'
 `, runc)
@@ -178,7 +159,6 @@ func kubeletConfig(clientCAFile string) string {
 kind: KubeletConfiguration
 failCgroupV1: false
 cgroupDriver: cgroupfs
-enforceNodeAllocatable: [pods]
 containerRuntimeEndpoint: unix:///run/containerd/containerd.sock
 authentication: {anonymous: {enabled: false}, webhook: {enabled: true}, x509: {clientCAFile: %q}}
 authorization: {mode: Webhook}
@@ -186,15 +166,11 @@ clusterDNS: [%s]
 clusterDomain: cluster.local
 resolvConf: /etc/resolv.conf
 failSwapOn: false
-maxPods: 250
 imageGCHighThresholdPercent: 100
 imageGCLowThresholdPercent: 99
 evictionHard: {memory.available: 0%%, nodefs.available: 0%%, nodefs.inodesFree: 0%%, imagefs.available: 0%%, imagefs.inodesFree: 0%%}
 localStorageCapacityIsolation: false
 volumePluginDir: /var/lib/kubelet/volume-plugins
-serializeImagePulls: false
-registryPullQPS: 0
-eventRecordQPS: 0
 `, clientCAFile, DNSAddress)
 }
 
@@ -206,14 +182,14 @@ func (c *Cluster) backOffConfig() string {
 	return "featureGates: {KubeletCrashLoopBackOffMax: true}\ncrashLoopBackOff: {maxContainerRestartPeriod: 1s}\n"
 }
 
-// sharedProxyConfig is the configuration of kube-proxy on every node. It leaves the limits of connection tracking
-// alone, because they are the whole computer's.
+// sharedProxyConfig is the configuration of kube-proxy on every node. It leaves the size of the conntrack table
+// alone, because that is the whole computer's.
 func (c *Cluster) sharedProxyConfig() string {
 	return fmt.Sprintf(`apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 mode: %s
 clusterCIDR: "%s,%s"
-conntrack: {maxPerCore: 0, min: 0, tcpEstablishedTimeout: 0s, tcpCloseWaitTimeout: 0s}
+conntrack: {maxPerCore: 0}
 `, c.cfg.ProxyMode, PodCIDR4, PodCIDR6)
 }
 

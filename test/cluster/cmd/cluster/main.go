@@ -41,7 +41,7 @@ func main() {
 	cfg := cluster.Config{Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 	flag.StringVar(&cfg.Name, "name", cluster.DefaultName, "of the cluster; several can be up at once")
 	flag.StringVar(&cfg.Dir, "dir", cluster.DefaultDir, "`directory` for the clusters' files")
-	flag.StringVar(&cfg.ProxyMode, "proxy-mode", "nftables", "of kube-proxy: nftables or iptables")
+	flag.StringVar(&cfg.ProxyMode, "proxy-mode", "iptables", "of kube-proxy: nftables or iptables")
 	flag.BoolVar(&cfg.Kubeadm, "kubeadm", false, "for up: bootstrap with kubeadm, from the directory in $"+apiserver.PrebuiltVar)
 	flag.Parse()
 	if flag.NArg() == 0 {
