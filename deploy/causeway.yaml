@@ -1046,7 +1046,7 @@ spec:
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                       - message: cidr is missing or has bits set outside its mask
-                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())
+                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])
                   maxItems: 500
                   type: array
                   x-kubernetes-list-type: atomic
@@ -1071,7 +1071,7 @@ spec:
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                       - message: cidr is missing or has bits set outside its mask
-                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())
+                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])
                   maxItems: 10000
                   type: array
                   x-kubernetes-list-type: atomic
@@ -1088,7 +1088,7 @@ spec:
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                       - message: cidr is missing or has bits set outside its mask
-                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())
+                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])
                   maxItems: 10000
                   type: array
                   x-kubernetes-list-type: atomic
@@ -1112,7 +1112,7 @@ spec:
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                       - message: cidr is missing or has bits set outside its mask
-                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())
+                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])
                   maxItems: 10000
                   type: array
                   x-kubernetes-list-type: atomic
@@ -4376,9 +4376,9 @@ spec:
                 - message: types contains Egress, but a preDNAT policy applies only to ingress
                   rule: '!(has(self.preDNAT) && self.preDNAT) || !has(self.types) || !(''Egress'' in self.types)'
                 - message: 'ingress: source.services.namespace is missing; a policy without a namespace must name that of the Service'
-                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.namespace) && size(r.source.services.namespace) > 0)'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.__namespace__) && size(r.source.services.__namespace__) > 0)'
                 - message: 'egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service'
-                  rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.namespace) && size(r.destination.services.namespace) > 0)'
+                  rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
@@ -5053,7 +5053,7 @@ spec:
                 - message: blockSize cannot be changed; create another pool and disable this one
                   rule: '!isCIDR(self.cidr) || !isCIDR(oldSelf.cidr) || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) == (has(oldSelf.blockSize) && oldSelf.blockSize != 0 ? oldSelf.blockSize : cidr(oldSelf.cidr).ip().family() == 4 ? 26 : 122)'
                 - message: cidr has bits set outside its mask
-                  rule: '!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked()'
+                  rule: '!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()]'
                 - message: cidr overlaps a link-local, loopback or multicast range, whose addresses no pod can use
                   rule: '!isCIDR(self.cidr) || !([''169.254.0.0/16'', ''fe80::/10'', ''127.0.0.0/8'', ''::1/128'', ''224.0.0.0/4'', ''ff00::/8''].exists(c, cidr(c).containsCIDR(self.cidr) || cidr(self.cidr).containsCIDR(c)))'
                 - message: blockSize of an IPv4 pool must be 20 to 32
@@ -5204,7 +5204,7 @@ spec:
                     type: string
                     x-kubernetes-validations:
                       - message: must be a network such as 192.0.2.0/24, without bits outside its mask, or an address
-                        rule: isIP(self) || isCIDR(self) && cidr(self) == cidr(self).masked()
+                        rule: isIP(self) || isCIDR(self) && cidr(self) in [cidr(self).masked()]
                   maxItems: 100000
                   type: array
                   x-kubernetes-list-type: set
@@ -7148,9 +7148,9 @@ spec:
                 - message: types contains Egress, but a preDNAT policy applies only to ingress
                   rule: '!(has(self.preDNAT) && self.preDNAT) || !has(self.types) || !(''Egress'' in self.types)'
                 - message: 'ingress: source.services.namespace is missing; a policy without a namespace must name that of the Service'
-                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.namespace) && size(r.source.services.namespace) > 0)'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.__namespace__) && size(r.source.services.__namespace__) > 0)'
                 - message: 'egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service'
-                  rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.namespace) && size(r.destination.services.namespace) > 0)'
+                  rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'

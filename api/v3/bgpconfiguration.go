@@ -158,7 +158,7 @@ type BGPConfigurationSpec struct {
 // ServiceLoadBalancerIPBlock is a range of LoadBalancer addresses.
 //
 // +structType=atomic
-// +kubebuilder:validation:XValidation:rule="has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())",message="cidr is missing or has bits set outside its mask"
+// +kubebuilder:validation:XValidation:rule="has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])",message="cidr is missing or has bits set outside its mask"
 type ServiceLoadBalancerIPBlock struct {
 	// +kubebuilder:validation:Format=cidr
 	// +kubebuilder:validation:MaxLength=49
@@ -168,7 +168,7 @@ type ServiceLoadBalancerIPBlock struct {
 // ServiceExternalIPBlock is a range of external addresses.
 //
 // +structType=atomic
-// +kubebuilder:validation:XValidation:rule="has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())",message="cidr is missing or has bits set outside its mask"
+// +kubebuilder:validation:XValidation:rule="has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])",message="cidr is missing or has bits set outside its mask"
 type ServiceExternalIPBlock struct {
 	// +kubebuilder:validation:Format=cidr
 	// +kubebuilder:validation:MaxLength=49
@@ -178,7 +178,7 @@ type ServiceExternalIPBlock struct {
 // ServiceClusterIPBlock is a range of cluster addresses.
 //
 // +structType=atomic
-// +kubebuilder:validation:XValidation:rule="has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())",message="cidr is missing or has bits set outside its mask"
+// +kubebuilder:validation:XValidation:rule="has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])",message="cidr is missing or has bits set outside its mask"
 type ServiceClusterIPBlock struct {
 	// +kubebuilder:validation:Format=cidr
 	// +kubebuilder:validation:MaxLength=49
@@ -202,7 +202,7 @@ type Community struct {
 // PrefixAdvertisement attaches communities, by name or value, to a range.
 //
 // +structType=atomic
-// +kubebuilder:validation:XValidation:rule="has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())",message="cidr is missing or has bits set outside its mask"
+// +kubebuilder:validation:XValidation:rule="has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])",message="cidr is missing or has bits set outside its mask"
 type PrefixAdvertisement struct {
 	// +kubebuilder:validation:Format=cidr
 	// +kubebuilder:validation:MaxLength=49

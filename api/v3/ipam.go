@@ -92,7 +92,7 @@ type IPReservationSpec struct {
 	//
 	// +kubebuilder:validation:MaxItems=100000
 	// +kubebuilder:validation:items:MaxLength=49
-	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || isCIDR(self) && cidr(self) == cidr(self).masked()",message="must be a network such as 192.0.2.0/24, without bits outside its mask, or an address"
+	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || isCIDR(self) && cidr(self) in [cidr(self).masked()]",message="must be a network such as 192.0.2.0/24, without bits outside its mask, or an address"
 	// +listType=set
 	ReservedCIDRs []string `json:"reservedCIDRs,omitempty"`
 }

@@ -190,7 +190,7 @@ spec:
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                       - message: cidr is missing or has bits set outside its mask
-                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())
+                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])
                   maxItems: 500
                   type: array
                   x-kubernetes-list-type: atomic
@@ -215,7 +215,7 @@ spec:
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                       - message: cidr is missing or has bits set outside its mask
-                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())
+                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])
                   maxItems: 10000
                   type: array
                   x-kubernetes-list-type: atomic
@@ -232,7 +232,7 @@ spec:
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                       - message: cidr is missing or has bits set outside its mask
-                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())
+                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])
                   maxItems: 10000
                   type: array
                   x-kubernetes-list-type: atomic
@@ -256,7 +256,7 @@ spec:
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                       - message: cidr is missing or has bits set outside its mask
-                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) == cidr(self.cidr).masked())
+                        rule: has(self.cidr) && (!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()])
                   maxItems: 10000
                   type: array
                   x-kubernetes-list-type: atomic

@@ -741,9 +741,9 @@ spec:
                 - message: types contains Egress, but a preDNAT policy applies only to ingress
                   rule: '!(has(self.preDNAT) && self.preDNAT) || !has(self.types) || !(''Egress'' in self.types)'
                 - message: 'ingress: source.services.namespace is missing; a policy without a namespace must name that of the Service'
-                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.namespace) && size(r.source.services.namespace) > 0)'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.__namespace__) && size(r.source.services.__namespace__) > 0)'
                 - message: 'egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service'
-                  rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.namespace) && size(r.destination.services.namespace) > 0)'
+                  rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'

@@ -59,7 +59,7 @@ spec:
                     type: string
                     x-kubernetes-validations:
                       - message: must be a network such as 192.0.2.0/24, without bits outside its mask, or an address
-                        rule: isIP(self) || isCIDR(self) && cidr(self) == cidr(self).masked()
+                        rule: isIP(self) || isCIDR(self) && cidr(self) in [cidr(self).masked()]
                   maxItems: 100000
                   type: array
                   x-kubernetes-list-type: set
