@@ -5055,7 +5055,7 @@ spec:
                 - message: cidr has bits set outside its mask
                   rule: '!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()]'
                 - message: cidr overlaps a link-local, loopback or multicast range, whose addresses no pod can use
-                  rule: '!isCIDR(self.cidr) || !([''169.254.0.0/16'', ''fe80::/10'', ''127.0.0.0/8'', ''::1/128'', ''224.0.0.0/4'', ''ff00::/8''].exists(c, cidr(c).containsCIDR(self.cidr) || cidr(self.cidr).containsCIDR(c)))'
+                  rule: '!isCIDR(self.cidr) || !([''169.254.0.0/16'', ''fe80::/10'', ''127.0.0.0/8'', ''::1/128'', ''224.0.0.0/4'', ''ff00::/8''].exists(c, cidr(c).containsIP(cidr(self.cidr).ip()) || cidr(self.cidr).containsIP(cidr(c).ip())))'
                 - message: blockSize of an IPv4 pool must be 20 to 32
                   rule: '!isCIDR(self.cidr) || !(cidr(self.cidr).ip().family() == 4) || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= 20 && (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) <= 32'
                 - message: blockSize of an IPv6 pool must be 116 to 128
