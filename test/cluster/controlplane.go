@@ -134,7 +134,8 @@ func (c *Cluster) writeKeys() error {
 
 func (c *Cluster) bootControlPlane(ctx context.Context) error {
 	var err error
-	c.cp, err = machine.Boot(ctx, machine.Config{Hostname: controlPlane.name, Dir: c.machineDir(controlPlane.name),
+	// With a node's share of a busy computer, the API server misses the kubelets' timeouts, and their retries slow it further.
+	c.cp, err = machine.Boot(ctx, machine.Config{Hostname: controlPlane.name, CPUWeight: len(plan), Dir: c.machineDir(controlPlane.name),
 		Cgroup: c.cgroup(controlPlane), Dirs: []string{"/var/lib/etcd", "/var/log/kubernetes"},
 		Files: map[string]string{"/etc/kubernetes/audit.yaml": auditPolicy}})
 	return err

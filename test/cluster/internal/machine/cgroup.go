@@ -91,6 +91,19 @@ func makeCgroups(dirs []string) error {
 	return nil
 }
 
+// setCPUWeight sets a multiple of the default weight in the group that has the cpu controller.
+func setCPUWeight(dirs []string, factor int) error {
+	for _, dir := range dirs {
+		for file, weight := range map[string]int{"cpu.weight": 100, "cpu.shares": 1024} { // v2, v1
+			path := filepath.Join(dir, file)
+			if _, err := os.Stat(path); err == nil {
+				return os.WriteFile(path, fmt.Append(nil, weight*factor), 0)
+			}
+		}
+	}
+	return errors.New("cgroup: the cpu controller is missing: remove cgroup_disable from the kernel command line")
+}
+
 // joinCgroups moves the calling process.
 func joinCgroups(dirs []string) error {
 	for _, dir := range dirs {

@@ -35,6 +35,8 @@ type Config struct {
 	// Cgroup is the name of the machine's group in every cgroup v1 hierarchy, below the
 	// group of the caller, or below the root of cgroup v2. Required, and unlike any other machine's.
 	Cgroup string
+	// CPUWeight multiplies the machine's share of busy processors. Optional: 1.
+	CPUWeight int
 	// Dirs are folders of the machine that live in Dir/fs and survive PowerOff:
 	// "/var/lib/kubelet". All else below /etc, /opt, /var and /run does not.
 	Dirs []string
@@ -135,6 +137,9 @@ func boot(ctx context.Context, cfg Config) (*Machine, error) {
 	}
 	if err == nil {
 		err = m.awaitAnswer(ctx, answerR)
+	}
+	if err == nil && cfg.CPUWeight > 1 {
+		err = setCPUWeight(groups, cfg.CPUWeight)
 	}
 	if err != nil {
 		return nil, errors.Join(err, m.PowerOff(context.WithoutCancel(ctx)))
