@@ -186,6 +186,9 @@ func (a *agent) newCNI() (err error) {
 	}
 	if a.o.cniConfDir != "" {
 		a.conflist = install.NewConflist(a.o.cniConfDir, cfg.Socket, cfg.Ready, a.log)
+		if a.node != nil {
+			a.conflist.Runtime = a.node.ContainerRuntime
+		}
 	}
 	a.cni, err = server.New(cfg)
 	return err

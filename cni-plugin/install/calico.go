@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,84 +30,11 @@ type Calico struct {
 	Socket          string // the agent's CNI socket
 }
 
-// conflist is a network configuration list. Unknown keys are preserved.
-type conflist struct {
-	path    string
-	keys    map[string]json.RawMessage
-	plugins []map[string]json.RawMessage
-}
+func (c Calico) calicoLists() []*conflist { return listsWith(c.ConfDir, calicoPlugin) }
 
-func text(raw json.RawMessage) (s string) {
-	_ = json.Unmarshal(raw, &s) // another type is the empty string
-	return s
-}
-
-func encode(v any) json.RawMessage {
-	data, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		panic(err) // only strings, booleans and decoded JSON are encoded
-	}
-	return data
-}
-
-// readConflist also reads a file with a single plugin.
-func readConflist(path string) (*conflist, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	l := &conflist{path: path}
-	if err = json.Unmarshal(data, &l.keys); err == nil && l.keys["plugins"] != nil {
-		err = json.Unmarshal(l.keys["plugins"], &l.plugins)
-	} else if err == nil {
-		l.plugins = append(l.plugins, l.keys)
-		l.keys = pick(l.keys, "name", "cniVersion")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("network configuration %s: %w", path, err)
-	}
-	return l, nil
-}
-
-// index returns the position of a plugin in the chain, or -1.
-func (l *conflist) index(plugin string) int {
-	return slices.IndexFunc(l.plugins, func(p map[string]json.RawMessage) bool { return text(p["type"]) == plugin })
-}
-
-func pick(from map[string]json.RawMessage, keys ...string) map[string]json.RawMessage {
-	out := maps.Clone(from)
-	maps.DeleteFunc(out, func(key string, _ json.RawMessage) bool { return !slices.Contains(keys, key) })
-	return out
-}
-
-func object(raw json.RawMessage) (out map[string]json.RawMessage) {
-	_ = json.Unmarshal(raw, &out) // another type has no keys
-	return out
-}
-
-// calicoLists returns the configurations that call Calico's plugin, in the runtime's order of preference. Like the
-// runtimes it skips invalid files.
-func (c Calico) calicoLists() (out []*conflist) {
-	entries, _ := os.ReadDir(c.ConfDir)
-	for _, e := range entries {
-		if !slices.Contains([]string{".conf", ".conflist", ".json"}, filepath.Ext(e.Name())) {
-			continue
-		}
-		if l, err := readConflist(filepath.Join(c.ConfDir, e.Name())); err == nil && l.index(calicoPlugin) >= 0 {
-			out = append(out, l)
-		}
-	}
-	return out
-}
-
-// content derives TakeoverFile from Calico's configuration. The name, the CNI version and the chained plugins stay, so
+// convert replaces Calico's plugin in l with Causeway's. The name, the CNI version and the chained plugins stay, so
 // that DEL finds the IPAM handles and host port rules of older pods.
-func (c Calico) content() []byte {
-	lists := c.calicoLists()
-	if len(lists) == 0 { // a new node
-		return Content(c.Socket)
-	}
-	l := lists[0]
+func (c Calico) convert(l *conflist) []byte {
 	i := l.index(calicoPlugin)
 	ours := pick(l.plugins[i], "mtu", "num_queues", "dns", "capabilities", "args")
 	for section, keys := range map[string][]string{
@@ -125,8 +51,8 @@ func (c Calico) content() []byte {
 		ours["socket"] = encode(c.Socket)
 	}
 	l.plugins[i] = ours
-	l.keys["plugins"], l.keys["disableGC"] = encode(l.plugins), encode(true)
-	return append(encode(l.keys), '\n')
+	l.keys["disableGC"] = encode(true)
+	return l.bytes()
 }
 
 func (c Calico) plugin() string { return filepath.Join(c.BinDir, calicoPlugin) }
@@ -150,7 +76,7 @@ func (c Calico) Check() error {
 			return fmt.Errorf("%s is read-only; mount it writable", dir)
 		}
 	}
-	if len(c.calicoLists()) == 0 {
+	if c.original() == nil {
 		return fmt.Errorf("no network configuration in %s uses Calico's plugin; mount Calico's CNI configuration directory there", c.ConfDir)
 	}
 	return nil
@@ -180,11 +106,20 @@ func (c Calico) Divert() error {
 			return err
 		}
 	}
-	path := filepath.Join(c.ConfDir, TakeoverFile)
-	if exists(path) {
+	if _, err := c.EndRevert(); err != nil { // of a revert that was abandoned
+		return err
+	}
+	path, lists := filepath.Join(c.ConfDir, TakeoverFile), c.calicoLists()
+	if l, err := readConflist(path); err == nil && l.index(Plugin) >= 0 && !exists(path+aside) {
 		return nil // another installer, such as that of a service mesh, may have added its plugin
 	}
-	return writeFile(path, c.content(), 0o644)
+	switch {
+	case len(inherited(c.ConfDir)) > 0 || len(lists) > 0 && (lists[0].path == path || len(lists[0].chained()) > 0):
+		return c.inherit(lists)
+	case len(lists) == 0: // a new node
+		return writeFile(path, Content(c.Socket), 0o644)
+	}
+	return writeFile(path, c.convert(lists[0]), 0o644)
 }
 
 // Running reports whether a process executes one of Calico's plugins. The kernel refuses to open a running executable
@@ -210,7 +145,7 @@ func (c Calico) Restore() error {
 		}
 	}
 	// The backup is left only if Calico's installer was faster.
-	if err := errors.Join(remove(c.plugin()+aside), remove(filepath.Join(c.ConfDir, TakeoverFile))); err != nil {
+	if err := errors.Join(remove(c.plugin()+aside), c.restoreLists()); err != nil {
 		return err
 	}
 	lists := c.calicoLists()
@@ -246,7 +181,7 @@ func (c Calico) Normalize() (keptFor string, err error) {
 	if keptFor = l.special(); keptFor != "" {
 		return keptFor, nil
 	}
-	if err := writeFile(filepath.Join(c.ConfDir, File), Content(c.Socket), 0o644); err != nil {
+	if _, err := (&Conflist{dir: c.ConfDir, content: Content(c.Socket)}).write(); err != nil {
 		return "", err
 	}
 	return "", os.Remove(l.path)

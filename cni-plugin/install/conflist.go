@@ -1,16 +1,15 @@
 package install
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,16 +60,22 @@ func Content(socket string) []byte {
 	return append(text, '\n')
 }
 
-// Conflist keeps the network configuration list in the runtime's folder.
+// Conflist keeps the network configuration list in the runtime's folder. It preserves the plugins that other installers
+// add: see merge.
 type Conflist struct {
+	// Runtime returns the container runtime as a Node's status has it, once that is known. Optional; set it before Run.
+	Runtime func() (version string, known bool)
+
 	dir     string
 	content []byte
 	ready   func() error
 	log     *slog.Logger
 
-	mu      sync.Mutex // guards what follows
-	err     error
-	earlier []string // configurations that the runtime prefers
+	last *conflist // the file as it was last seen intact; nil before that
+
+	mu       sync.Mutex // guards what follows
+	err      error
+	problems []string // see review
 }
 
 // NewConflist makes a Conflist for the folder dir. The file is written once ready returns
@@ -89,10 +94,7 @@ func (c *Conflist) Warnings() (out []string) {
 	if c.err != nil {
 		out = append(out, "network configuration of the container runtime: "+c.err.Error())
 	}
-	for _, name := range c.earlier {
-		out = append(out, fmt.Sprintf("%s sorts before %s: the container runtime uses that one; remove it on the host", name, File))
-	}
-	return out
+	return append(out, c.problems...)
 }
 
 // Run writes the file once the agent is ready, and again whenever it was changed or
@@ -135,6 +137,12 @@ const (
 	lookBlind = 2 * time.Second
 )
 
+// Time for another installer to complete a write that is not atomic. Linkerd's truncates the file, or unlinks it first.
+const (
+	settleMissing = 200 * time.Millisecond
+	settleInvalid = 2 * time.Second
+)
+
 // keep looks at the folder until something changes, and puts the file right. It returns
 // how long to wait before it is called again.
 func (c *Conflist) keep(ctx context.Context, first bool) (time.Duration, error) {
@@ -154,16 +162,26 @@ func (c *Conflist) keep(ctx context.Context, first bool) (time.Duration, error) 
 		}()
 	}
 	for {
+		if c.settle(ctx); ctx.Err() != nil {
+			return 0, nil
+		}
+		before := c.chained()
 		wrote, err := c.write()
+		if errors.Is(err, errChanged) {
+			continue
+		}
 		if err != nil {
 			return rest, err
 		}
-		if wrote && !first {
-			c.log.Warn("the network configuration was changed or removed externally; rewrote it", "file", filepath.Join(c.dir, File))
-		} else if wrote {
-			c.log.Info("network configuration written", "file", filepath.Join(c.dir, File))
+		switch path, chained := filepath.Join(c.dir, File), c.chained(); {
+		case !slices.Equal(before, chained):
+			c.log.Info("chained plugins of other installers changed", "file", path, "plugins", chained)
+		case wrote && !first:
+			c.log.Warn("the network configuration was changed or removed externally; rewrote it", "file", path)
+		case wrote:
+			c.log.Info("network configuration written", "file", path)
 		}
-		c.setEarlier()
+		c.setProblems(review(c.dir))
 		if wrote && !first {
 			return rest, nil
 		}
@@ -181,48 +199,94 @@ func (c *Conflist) keep(ctx context.Context, first bool) (time.Duration, error) 
 	}
 }
 
-// write puts the file right and reports whether it was not.
+func (c *Conflist) chained() []string {
+	if c.last == nil {
+		return nil
+	}
+	return c.last.chained()
+}
+
+// settle waits a limited time for a missing or invalid file to become valid.
+func (c *Conflist) settle(ctx context.Context) {
+	for began := time.Now(); ; {
+		_, err := readConflist(filepath.Join(c.dir, File))
+		timeout := settleInvalid
+		if errors.Is(err, fs.ErrNotExist) {
+			timeout = settleMissing
+		}
+		if err == nil || time.Since(began) >= timeout || errors.Is(err, fs.ErrNotExist) && c.last == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// write corrects the file and reports whether it had to. A file that is missing, invalid or without Causeway's plugin
+// gets the chained plugins that it last had, so that no pod starts outside its mesh.
 func (c *Conflist) write() (bool, error) {
 	path := filepath.Join(c.dir, File)
 	have, err := os.ReadFile(path)
-	switch {
-	case err == nil && bytes.Equal(have, c.content):
-		return false, nil
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
-	return true, writeFile(path, c.content, 0o644)
+	if lists := inherited(c.dir); err != nil && len(lists) > 0 && lists[len(lists)-1].path > path {
+		return false, nil // File would take precedence over the list that has the mesh's plugin
+	}
+	if l, err := parseConflist(path, have); err == nil && l.index(Plugin) >= 0 {
+		c.last = l
+	}
+	want := merge(c.content, c.last, c.oldRuntime())
+	if sameJSON(have, want) {
+		return false, nil
+	}
+	return true, replaceFile(path, have, want)
 }
 
-// setEarlier notes the configurations that sort before ours; libcni takes these endings
-// (libcni.ConfFiles).
-func (c *Conflist) setEarlier() {
-	entries, _ := os.ReadDir(c.dir) // sorted
-	var earlier []string
-	for _, e := range entries {
-		if !e.IsDir() && e.Name() < File && e.Name() != TakeoverFile && slices.Contains([]string{".conf", ".conflist", ".json"}, filepath.Ext(e.Name())) {
-			earlier = append(earlier, e.Name())
+// oldRuntime reports whether the runtime may reject a result of CNI 1.1.0. Such a runtime ignores cniVersions, but
+// Multus's thin plugin does not, and it returns its delegate's result unconverted.
+func (c *Conflist) oldRuntime() bool {
+	if c.Runtime == nil {
+		return false
+	}
+	version, known := c.Runtime()
+	if !known {
+		return c.last == nil || c.last.keys["cniVersions"] == nil
+	}
+	return strings.HasPrefix(version, "containerd://1.") || strings.HasPrefix(version, "docker://")
+}
+
+func (c *Conflist) setProblems(problems []string) {
+	c.mu.Lock()
+	old := c.problems
+	c.problems, c.err = problems, nil
+	c.mu.Unlock()
+	for _, p := range problems {
+		if !slices.Contains(old, p) {
+			c.log.Warn("another network configuration takes precedence", "directory", c.dir, "problem", p)
 		}
 	}
-	c.mu.Lock()
-	fresh := !slices.Equal(earlier, c.earlier)
-	c.earlier, c.err = earlier, nil
-	c.mu.Unlock()
-	if fresh && len(earlier) > 0 {
-		c.log.Warn("other network configurations sort before Causeway's, so the container runtime uses them instead", "folder", c.dir, "files", earlier)
-	}
 }
 
-// RemoveConflist removes the file from the folder dir. It returns what it did.
+// RemoveConflist removes Causeway's network configurations from the folder dir. It returns what it did.
 func RemoveConflist(dir string) (done []string, err error) {
-	for _, name := range []string{TakeoverFile, File} {
-		path := filepath.Join(dir, name)
+	paths := []string{filepath.Join(dir, TakeoverFile), filepath.Join(dir, File)}
+	for _, l := range inherited(dir) {
+		paths = append(paths, l.path)
+	}
+	for _, path := range paths {
 		switch err := os.Remove(path); {
 		case err == nil:
 			done = append(done, "network configuration "+path+" removed")
 		case !errors.Is(err, fs.ErrNotExist):
 			return done, err
 		}
+	}
+	if len(done) > 0 {
+		done = append(done, remainingCopies(dir)...)
 	}
 	return done, nil
 }

@@ -188,7 +188,7 @@ func TestConflist(t *testing.T) {
 	}
 	right := func() bool {
 		b, err := os.ReadFile(filepath.Join(dir, File))
-		return err == nil && string(b) == string(c.content)
+		return err == nil && sameJSON(b, c.content)
 	}
 	<-asked
 	<-asked

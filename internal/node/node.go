@@ -221,7 +221,10 @@ func slim(o any) (any, error) {
 	}
 	return &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: n.Name, UID: n.UID, ResourceVersion: n.ResourceVersion, Annotations: n.Annotations},
-		Status:     corev1.NodeStatus{Addresses: n.Status.Addresses, Conditions: n.Status.Conditions},
+		Status: corev1.NodeStatus{
+			Addresses: n.Status.Addresses, Conditions: n.Status.Conditions,
+			NodeInfo: corev1.NodeSystemInfo{ContainerRuntimeVersion: n.Status.NodeInfo.ContainerRuntimeVersion},
+		},
 	}, nil
 }
 

@@ -109,7 +109,7 @@ func TestFindings(t *testing.T) {
 		"a service proxy": {add: daemonSet("kube-router", "name: r, args: [--run-router=false]")},
 		"Canal":           {old: "      volumes:", new: "        - {name: kube-flannel}\n      volumes:", blocks: "This is Canal"},
 		"Multus":          {add: daemonSet("kube-multus-ds", "name: m"), blocks: "DaemonSet other/kube-multus-ds"},
-		"Istio CNI":       {add: daemonSet("istio-cni-node", "name: install-cni"), blocks: "bypass the mesh"},
+		"Istio CNI":       {add: daemonSet("istio-cni-node", "name: install-cni"), differs: "keep that file and the plugin"},
 		"two Calicos":     {add: daemonSet("second", "name: calico-node"), blocks: "Several DaemonSets"},
 		"Enterprise":      {installer: "operator", old: "variant: Calico", new: "variant: TigeraSecureEnterprise", blocks: "Calico Enterprise"},
 		"etcd":            {old: "DATASTORE_TYPE, value: kubernetes", new: "ETCD_ENDPOINTS, value: x", blocks: "etcd datastore"},

@@ -44,8 +44,8 @@ func (c *checker) checkNetwork() bool {
 		c.block("Multus calls Calico's plugin by its own configuration, which the takeover does not change.", migrate, daemonSets(found)...)
 	}
 	if found := sets[detect.MeshCNI]; len(found) > 0 {
-		c.block("A service mesh adds its plugin to Calico's network configuration. New pods of a taken node would bypass the mesh.",
-			"Switch the mesh from its CNI plugin to init containers.", daemonSets(found)...)
+		c.differ("A service mesh adds its plugin to Calico's network configuration. Taken nodes keep that file and the plugin, but nodes that join later have 10-causeway.conflist.",
+			"If the mesh's settings name Calico's file, clear that setting. See docs/meshes.md.", daemonSets(found)...)
 	}
 	ipam := ""
 	if c.cluster.CNI != nil {

@@ -194,7 +194,11 @@ func (h *host) perform(ctx context.Context, s step, r record, v view) error {
 	case removeRules:
 		return felix.RemoveRules(ctx, h.kernel(r))
 	case removeJournal:
-		return errors.Join(
+		keptFor, err := h.cni.EndRevert()
+		if len(keptFor) > 0 {
+			h.Log.Warn("a copy of Calico's network configuration stays in use, because only it has the chained plugins; see docs/meshes.md", "file", install.TakeoverFile, "plugins", keptFor)
+		}
+		return errors.Join(err,
 			h.withLinks(func(w *veth.Wirer) error { _, err := w.UnrouteGateway(); return err }),
 			h.RunDir.Reset(control.DirName, rundir.AgentSocket, rundir.CNISocket, snapshotFile),
 			ipam.RemoveJournal(h.StateDir))

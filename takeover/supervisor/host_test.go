@@ -301,7 +301,7 @@ func TestAfterFinish(t *testing.T) {
 	const standard = `, {"type": "portmap", "snat": true, "capabilities": {"portMappings": true}}`
 	for name, c := range map[string]struct{ network, chain, want string }{
 		"defaults":     {install.Network, standard, install.File},
-		"service mesh": {install.Network, standard + `, {"type": "istio-cni"}`, install.TakeoverFile},
+		"service mesh": {install.Network, standard + `, {"type": "istio-cni"}`, "10-calico.conflist"},
 		"network name": {"calico.net", standard, install.TakeoverFile},
 	} {
 		t.Run(name, func(t *testing.T) {
