@@ -119,6 +119,7 @@ func run(t *testing.T, b backend) {
 		{"07 nobody speaks for another", spoofed},
 		{"08 pods and their host", podsAndHost},
 		{"09 bad policies disturb nothing", badPolicies},
+		{"10 probes of an ambient mesh pass", ambientProbes},
 	} {
 		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
 			t.FailNow() // the fabric is not as the next scenario needs it
