@@ -96,7 +96,7 @@ func (a *Announcer) explain(id model.ServiceID) (routes []model.ServiceRoute, ra
 		n := &a.snap.Nodes[i]
 		here := n.Name == a.cfg.Node
 		for _, d := range Decide(&a.ranges, &s.Service, n.Name) {
-			d = a.withSharers(s, d, n.Name)
+			d = a.withOtherRange(s, a.withSharers(s, d, n.Name))
 			switch {
 			case excluded(n):
 				d.Announced, d.ByRange, d.Why = false, false, "the node has the label "+excludeLabel+"=true"
@@ -107,6 +107,9 @@ func (a *Announcer) explain(id model.ServiceID) (routes []model.ServiceRoute, ra
 				ranges[d.Addr] = d.Range
 			}
 			r := model.ServiceRoute{Address: d.Addr, Announced: d.Announced, Why: d.Why, Expected: !here}
+			if d.ByRange {
+				r.Range = d.Range
+			}
 			j := slices.IndexFunc(routes, func(x model.ServiceRoute) bool {
 				return x.Address == r.Address && x.Announced == r.Announced && x.Why == r.Why && x.Expected == r.Expected
 			})
@@ -157,6 +160,21 @@ func (a *Announcer) withSharers(s *service, d Decision, node string) Decision {
 			}
 			return x
 		}
+	}
+	return d
+}
+
+// withOtherRange adjusts a decision for an address that only a range of another field of the BGPConfiguration covers,
+// such as an external IP among the LoadBalancer addresses. mu is held.
+func (a *Announcer) withOtherRange(s *service, d Decision) Decision {
+	i := slices.IndexFunc(a.aggregates, func(p netip.Prefix) bool { return p.Contains(d.Addr) })
+	if d.Range.IsValid() || i < 0 || s.ProxyName != nil && !slices.Contains(a.ranges.ProxyNames, *s.ProxyName) {
+		return d
+	}
+	d.Range, d.ByRange = a.aggregates[i], true
+	d.Why = fmt.Sprintf("it is advertised as part of the range %s, although %s", d.Range, d.Why)
+	if d.Local {
+		d.Why += "; with traffic policy Local, connections fail on nodes without an endpoint"
 	}
 	return d
 }

@@ -30,6 +30,7 @@ func (a *Announcer) Report(id model.ServiceID, lookup func([]netip.Prefix) (map[
 			continue
 		}
 		aggregate, byRange := ranges[r.Address]
+		r.Range = netip.Prefix{} // until the speaker confirms it
 		peers, outcome := sentTo(speaker[single(r.Address)])
 		switch {
 		case err != nil && (r.Announced || byRange):
@@ -42,7 +43,7 @@ func (a *Announcer) Report(id model.ServiceID, lookup func([]netip.Prefix) (map[
 			r.Announced, r.Peers, r.Why = true, peers, fmt.Sprintf("%s, but not for this Service; see causewayctl routes %s (%s)", outcome, r.Address, r.Why)
 		case byRange:
 			if peers, outcome = sentTo(speaker[aggregate]); len(peers) > 0 {
-				r.Why += "; " + outcome
+				r.Range, r.Why = aggregate, r.Why+"; "+outcome
 			} else {
 				r.Why = fmt.Sprintf("its range %s is %s", aggregate, outcome)
 			}

@@ -127,9 +127,22 @@ func TestReport(t *testing.T) {
 			t.Fatalf("%s: %+v", c.name, routes)
 		}
 		for _, r := range routes {
+			if covered := c.name == "range sent" || r.Expected && c.service == cluster; r.Range.IsValid() != covered {
+				t.Errorf("%s: %+v, want a range: %t", c.name, r, covered)
+			}
 			if own := r.Nodes[0] == "n"; own == r.Expected || own && (r.Announced != c.announced || !strings.Contains(r.Why, c.why)) {
 				t.Errorf("%s: %+v, want announced %t and %q", c.name, r, c.announced, c.why)
 			}
 		}
+	}
+}
+
+// TestRangeOfAnotherField checks an external IP that only the range of LoadBalancer addresses covers.
+func TestRangeOfAnotherField(t *testing.T) {
+	s, snap := local("web", 0, "n"), snapshot(nil)
+	s.Local, s.ExternalIPs, s.LoadBalancerIPs = false, s.LoadBalancerIPs, nil
+	snap.Nodes = []model.Node{{Name: "n"}}
+	if routes := settled(t, snap, s).Explain(s.ID); len(routes) != 1 || routes[0].Range != netip.MustParsePrefix("192.0.2.0/24") {
+		t.Errorf("%+v, want the range 192.0.2.0/24", routes)
 	}
 }

@@ -290,7 +290,9 @@ func clusterService(cmd *cobra.Command, f *fleet.Fleet, words, args []string) (*
 		}
 	}
 	out, err := queryAll(cmd, f, "ADDRESS\tADVERTISED\tNODES\tWHY", withJSONFlag(words), func(node string, routes []model.ServiceRoute, _ func(int, string)) {
-		each(node, routes, func(r model.ServiceRoute) { advertised[r.Address] = advertised[r.Address] || r.Announced })
+		each(node, routes, func(r model.ServiceRoute) {
+			advertised[r.Address] = advertised[r.Address] || r.Announced || r.Range.IsValid()
+		})
 	})
 	if err != nil {
 		return nil, err
@@ -298,14 +300,11 @@ func clusterService(cmd *cobra.Command, f *fleet.Fleet, words, args []string) (*
 	index := map[string]int{}
 	for _, node := range sortedNodes(out.Nodes) {
 		each(node, out.Nodes[node].([]model.ServiceRoute), func(r model.ServiceRoute) {
-			severity, yes := 0, "yes"
-			if !r.Announced {
-				yes = "no"
-			}
+			severity := 0
 			if !advertised[r.Address] {
 				severity = 1
 			}
-			out.add(index, severity, node, fmt.Sprintf("%s\t%s\t%s\t%s", routeAddress(r), yes, nodesPlaceholder, r.Why))
+			out.add(index, severity, node, fmt.Sprintf("%s\t%s\t%s\t%s", routeAddress(r), advertisedCell(r), nodesPlaceholder, r.Why))
 		})
 	}
 	slices.SortStableFunc(out.rows, func(x, y row) int { return strings.Compare(x.text, y.text) })

@@ -17,10 +17,10 @@ import (
 func serviceCommand(socket *string, asJSON *bool) *cobra.Command {
 	return &cobra.Command{
 		Use: "service NAMESPACE/NAME", Short: "Show which nodes advertise a Service's addresses, and why", Args: cobra.ExactArgs(1),
-		Long: "Show which nodes advertise a host route for each address of a Service, which do not, and why.\n\n" +
-			"For this node, yes means that the route was sent to a BGP peer. Rows of other nodes are marked as expected:\n" +
-			"they follow from the datastore. kubectl causeway service queries each node. It also shows why a LoadBalancer\n" +
-			"Service is pending.",
+		Long: "Show which nodes advertise each address of a Service, which do not, and why.\n\n" +
+			"For this node, yes means that a host route was sent to a BGP peer, and range that a route that covers the address\n" +
+			"was. Rows of other nodes are marked as expected: they follow from the datastore. kubectl causeway service queries\n" +
+			"each node. It also shows why a LoadBalancer Service is pending.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Second)
 			defer cancel()
@@ -47,15 +47,21 @@ const maxNodeNames = 10
 func printService(w io.Writer, routes []model.ServiceRoute) {
 	fmt.Fprintln(w, "ADDRESS\tADVERTISED\tNODES\tWHY")
 	for _, r := range routes {
-		announced, nodes := "no", plural.List(r.Nodes, maxNodeNames)
-		if r.Announced {
-			announced = "yes"
-		}
 		if r.Expected {
 			r.Why += " (expected, not observed)"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", routeAddress(r), announced, nodes, r.Why)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", routeAddress(r), advertisedCell(r), plural.List(r.Nodes, maxNodeNames), r.Why)
 	}
+}
+
+func advertisedCell(r model.ServiceRoute) string {
+	switch {
+	case r.Announced:
+		return "yes"
+	case r.Range.IsValid():
+		return "range"
+	}
+	return "no"
 }
 
 func routeAddress(r model.ServiceRoute) string {

@@ -110,6 +110,8 @@ type ServiceRoute struct {
 	Announced bool       `json:"announced"`
 	Nodes     []string   `json:"nodes"` // sorted
 	Why       string     `json:"why"`
+	// Range is the advertised range that covers an address without a host route. Announced is then false.
+	Range netip.Prefix `json:"range,omitzero"`
 	// Peers are the BGP peers to which the route was sent. They are known only for the reporting node.
 	Peers []netip.Addr `json:"peers,omitempty"`
 	// Expected marks a result for other nodes. It follows from the datastore and was not observed.
