@@ -101,6 +101,7 @@ func TestOrder(t *testing.T) {
 		{"DNAT to a workload", []policy.Endpoint{every, isolated}, packet{out: "cali2", protocol: tcp, port: 80, state: New, translatedLater: true}, true},
 
 		{"forward policy, in", []policy.Endpoint{forward, open}, packet{in: "eth0", out: "cali1", state: New}, false},
+		{"forward policy, with another program's mark", []policy.Endpoint{forward, open}, packet{in: "eth0", out: "cali1", state: New, mark: marks.Untracked}, false},
 		{"forward policy, out", []policy.Endpoint{forward, open}, packet{in: "cali1", out: "eth0", state: New}, false},
 		{"failsafe ports skip forwarded packets", []policy.Endpoint{forward, open}, packet{in: "eth0", out: "cali1", protocol: tcp, port: 22, state: New}, false},
 		{"untracked policy", []policy.Endpoint{untracked}, packet{in: "eth0", protocol: tcp, port: 80, state: Established}, false},

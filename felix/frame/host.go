@@ -79,7 +79,7 @@ func (f *Frame) Hosts(hosts []policy.Endpoint) []Chain {
 	}
 	for i := range stages {
 		if p := &stages[i]; has.needs(p.kind) {
-			out = append(out, f.stageChains(p, hosts)...)
+			out = append(out, f.stageChains(p, hosts, has)...)
 		}
 	}
 	return out
@@ -99,7 +99,7 @@ func (f *Frame) toHostEnd() Chain {
 }
 
 // stageChains returns the chain of each host endpoint for one stage, followed by the dispatch chain.
-func (f *Frame) stageChains(p *stage, hosts []policy.Endpoint) []Chain {
+func (f *Frame) stageChains(p *stage, hosts []policy.Endpoint, has Features) []Chain {
 	by := func(l Link, r Rule) Rule {
 		if p.kind.Out() {
 			r.Out = l
@@ -123,7 +123,7 @@ func (f *Frame) stageChains(p *stage, hosts []policy.Endpoint) []Chain {
 			dispatch.Interfaces = append(dispatch.Interfaces, ep.Interface)
 		}
 	}
-	rules := f.preamble(p)
+	rules := f.preamble(p, has)
 	if len(dispatch.Interfaces) > 0 {
 		rules = append(rules, dispatch)
 	}
@@ -131,9 +131,10 @@ func (f *Frame) stageChains(p *stage, hosts []policy.Endpoint) []Chain {
 }
 
 // preamble returns the rules of a stage that precede the dispatch to host endpoints.
-func (f *Frame) preamble(p *stage) []Rule {
+func (f *Frame) preamble(p *stage, has Features) []Rule {
 	unmark := Rule{Clear: f.verdict()}
-	allowed := Rule{Marked: f.Marks.Untracked, Do: Return} // already allowed by an untracked policy
+	// An untracked policy has allowed the packet. Without such policies the bit is another program's, such as Tailscale's.
+	allowed := when(has.Untracked, Rule{Marked: f.Marks.Untracked, Do: Return})
 	switch p.kind {
 	case HostIngress, HostEgress:
 		return append([]Rule{{State: Established, Do: Accept}, unmark}, f.linkMessages(Accept)...)
@@ -142,9 +143,9 @@ func (f *Frame) preamble(p *stage) []Rule {
 	case HostUntrackedIn, HostUntrackedOut:
 		return append([]Rule{{Clear: f.verdict() | f.Marks.Untracked}}, f.linkMessages(Return)...)
 	case HostPreDNAT:
-		return append([]Rule{allowed, {State: Established, Do: Return}, unmark}, f.linkMessages(Return)...)
+		return slices.Concat(allowed, []Rule{{State: Established, Do: Return}, unmark}, f.linkMessages(Return))
 	}
-	return []Rule{allowed, {State: Established, Do: Return}, unmark}
+	return append(allowed, Rule{State: Established, Do: Return}, unmark)
 }
 
 // linkMessages returns rules that apply the action end to packets that match policy.LinkMessages.
