@@ -184,8 +184,18 @@ func (e *Enforcer) Trace(p trace.Packet) trace.Result {
 		for i, h := range s.Hits {
 			s.Hits[i].Index = e.engine.WrittenIndex(h.Chain, h.Index)
 		}
+		if h := s.Untranslated; h != nil {
+			h.Index = e.engine.WrittenIndex(h.Chain, h.Index)
+		}
 	}
 	return r
+}
+
+// Label returns the value of an endpoint's label, or "".
+func (e *Enforcer) Label(id model.PolicyEndpointID, key string) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.engine.Label(id, key)
 }
 
 // WrittenIndex converts a policy.Rule.Index to the index of the rule in the user's object.

@@ -44,6 +44,14 @@ func (e *Engine) WrittenIndex(chain ChainID, index int) int {
 	return p.shown.rules[chain.Direction][index].written
 }
 
+// Label returns the value of an endpoint's label, or "".
+func (e *Engine) Label(id model.PolicyEndpointID, key string) (value string) {
+	if ep := e.endpoints[id]; ep != nil && ep.item.group != nil {
+		value, _ = ep.item.group.Get(key)
+	}
+	return value
+}
+
 // describePeer formats the selectors and networks of one end of a rule.
 func describePeer(id model.PolicyID, r *model.EntityRule) string {
 	with := func(noun, text string) string {

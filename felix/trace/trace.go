@@ -147,6 +147,10 @@ type Stage struct {
 	Reason   Reason
 	Tier     string // with ByRule and ByTier
 	Hits     []Hit  // the rules that matched, staged and logging ones too, in order
+	// Isolating has the enforced policies of Tier that select the endpoint. It is set with ByTier.
+	Isolating []model.PolicyID
+	// Untranslated is the rule that would allow a denied packet with the address or the port that it had before DNAT.
+	Untranslated *Hit
 }
 
 // Result is what becomes of a packet. Of a packet that is not allowed the last stage has
@@ -194,6 +198,9 @@ func (r Result) String() string {
 func Trace(prog *policy.Program, p Packet) Result {
 	w := way{prog: prog, pkt: p, record: true}
 	allowed := w.walk()
+	if !allowed {
+		addCauses(prog, p, &w.stages[len(w.stages)-1])
+	}
 	return Result{Allowed: allowed, Untracked: w.untracked && (p.In == "" || p.Out == ""), Stages: w.stages}
 }
 
