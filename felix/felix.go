@@ -189,7 +189,7 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	if err != nil {
 		return err
 	}
-	d.diag = diag.New(diag.Config{Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}})
+	d.diag = diag.New(diag.Config{Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}, Marks: marks})
 	filter := packetfilter.Config{
 		Log: cfg.Log, Policy: d.policy, Marks: marks, Resync: cfg.Resync, StateDir: cfg.StateDir,
 		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.diag.HasNFLOG(), Calico: cfg.Takeover,

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/hop"
 	"github.com/causeway-net/causeway/felix/enforce"
+	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
@@ -41,6 +42,7 @@ type Config struct {
 	Routes *route.Table
 	Tables *capacity.Monitor
 	Host   Host
+	Marks  policy.Marks
 }
 
 // Diagnostics serves the queries.
@@ -70,7 +72,7 @@ func (d *Diagnostics) AddHandlers(to *status.Config) {
 	node := hop.New(hop.Config{
 		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables, Offload: host.ExplainOffload,
 		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables, Attached: host.Endpoints,
-		Egress: host,
+		Egress: host, Marks: d.cfg.Marks, Label: d.cfg.Policy.Label,
 	})
 	to.Policy, to.Explain, to.Denied, to.Hop, to.Find = d.Policies, d.Trace, d.Denied, node.Evaluate, node.Find
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
@@ -11,12 +12,13 @@ import (
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/status"
 )
 
 // ignoredTables are the nftables tables that the firewall check skips: Causeway's and kube-proxy's.
 var ignoredTables = append(owned.Names(), nftables.TableName, "kube-proxy")
 
-// Warnings reports kube-proxy's IPVS mode, and required traffic that the host's firewall drops.
+// Warnings reports the settings of kube-proxy, of the host's firewall and of foreign routing rules that affect pods.
 func (d *Diagnostics) Warnings() []string {
 	var out []string
 	if _, err := net.InterfaceByName("kube-ipvs0"); err == nil {
@@ -25,7 +27,10 @@ func (d *Diagnostics) Warnings() []string {
 	for _, s := range d.blockedTraffic() {
 		out = append(out, "the host's firewall: "+s)
 	}
-	return out
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	routing, err := routingWarnings(d.cfg.Host.Snapshot(), d.cfg.Node, d.cfg.Host.Endpoints())
+	return slices.Concat(out, d.clusterCIDRWarnings(ctx), routing, status.Messages(err))
 }
 
 // blockedTraffic describes each kind of required traffic that the host's firewall drops.

@@ -136,6 +136,7 @@ func (a *Answer) checkService(node string, service Place) {
 		switch {
 		case t.Request.To != a.To:
 			t.Request.flagStaleBackend(at, service)
+		case first != nil && first.Untracked: // the node answers at the address, as for NodeLocal DNSCache, or reports the cause
 		case service.Unserved != nil:
 			t.replace(&Hop{Node: at, Steps: []Step{*service.Unserved}})
 		case first != nil && !slices.ContainsFunc(first.Steps, func(s Step) bool { return s.Place == PlaceService }):

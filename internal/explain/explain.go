@@ -60,6 +60,25 @@ type HopRequest struct {
 	// Service is the address that this node translated to the reply's source. Only nodes that set Hop.WireGuard get it,
 	// because older agents reject the parameter.
 	Service netip.Addr
+	// Conntrack is Hop.Conntrack of the request, for its reply on the same node. Older agents return and get none.
+	Conntrack Conntrack
+}
+
+// Conntrack is a node's state of a connection after the request.
+type Conntrack struct {
+	// Untracked is set if the request bypassed conntrack. The reply is then evaluated without HopRequest.Reply.
+	Untracked bool `json:"untracked,omitempty"`
+	// Mark is the connection's mark. UnknownMark has the bits that could not be evaluated.
+	Mark        uint32 `json:"mark,omitempty"`
+	UnknownMark uint32 `json:"unknownMark,omitempty"`
+}
+
+// Ambient describes which ends of a TCP connection are local pods in Istio's ambient mesh.
+type Ambient struct {
+	From bool `json:"from,omitempty"`
+	To   bool `json:"to,omitempty"`
+	// ToPool is set with From if the destination is in an IP pool, and so may be such a pod of another node.
+	ToPool bool `json:"toPool,omitempty"`
 }
 
 // Hop describes how one node handles a packet. Steps are in processing order.
@@ -83,6 +102,11 @@ type Hop struct {
 	WireGuard bool `json:"wireguard,omitempty"`
 	// Untracked is set if the packet bypasses conntrack, so that replies are evaluated like new packets.
 	Untracked bool `json:"untracked,omitempty"`
+	// Conntrack is set for a request.
+	Conntrack Conntrack `json:"conntrack,omitzero"`
+	// Mesh describes the part of a service mesh that cannot be checked. It does not affect the verdict.
+	Mesh    string  `json:"mesh,omitempty"`
+	Ambient Ambient `json:"ambient,omitzero"`
 	// End names the local pod or node that receives the packet. Next is set if it is forwarded. If it is dropped,
 	// neither is set.
 	End  string `json:"end,omitempty"`
@@ -94,8 +118,10 @@ type Hop struct {
 
 // Values of Step.Place that this package evaluates.
 const (
-	PlaceService = "Service"
-	PlaceSocket  = "socket"
+	PlaceService   = "Service"
+	PlaceSocket    = "socket"
+	PlacePolicy    = "policy"
+	PlaceConntrack = "conntrack"
 )
 
 // Next is the next hop of a forwarded packet.
@@ -123,6 +149,8 @@ type Step struct {
 	What    string  `json:"what"`
 	Verdict Verdict `json:"verdict"`
 	Remedy  string  `json:"remedy,omitempty"` // how to fix a drop
+	// Noteworthy is set for a step that passes, but that is listed with the findings.
+	Noteworthy bool `json:"noteworthy,omitempty"`
 }
 
 func (h *Hop) add(place string, v Verdict, remedy, format string, args ...any) {
@@ -131,6 +159,12 @@ func (h *Hop) add(place string, v Verdict, remedy, format string, args ...any) {
 
 // Pass records a step that the packet passes.
 func (h *Hop) Pass(place, format string, args ...any) { h.add(place, Passes, "", format, args...) }
+
+// Note records a step that the packet passes with an effect that the operator may not expect.
+func (h *Hop) Note(place, remedy, format string, args ...any) {
+	h.add(place, Passes, remedy, format, args...)
+	h.Steps[len(h.Steps)-1].Noteworthy = true
+}
 
 // Stop records a step that drops the packet, with its remedy.
 func (h *Hop) Stop(place, remedy, format string, args ...any) {

@@ -72,7 +72,7 @@ const maxBackends = 5
 
 // Follow traces a connection through the nodes on its path. node is the source node, or empty for an external source.
 func Follow(ctx context.Context, f Fabric, node string, p Packet) (*Answer, error) {
-	s := start{node: node, limit: maxBackends}
+	s := start{node: node, to: p.To, limit: maxBackends}
 	if node == "" {
 		to, err := f.Find(ctx, p.To.String())
 		if err != nil {
@@ -96,8 +96,9 @@ func Follow(ctx context.Context, f Fabric, node string, p Packet) (*Answer, erro
 // start is the first node of a connection.
 type start struct {
 	node    string
-	outside bool // the source is outside the cluster
-	first   *Hop // result of the node, if already fetched
+	to      netip.Addr // the destination before any translation
+	outside bool       // the source is outside the cluster
+	first   *Hop       // result of the node, if already fetched
 	// limit is the number of backends to trace, and offset is the index of the first.
 	limit, offset int
 }
@@ -109,7 +110,7 @@ func (a *Answer) follow(ctx context.Context, f Fabric, s start) {
 	for i := 0; ; i++ {
 		w := newWalk(f)
 		w.outside, w.known, w.pick = s.outside, known, s.offset+i
-		a.Trips = append(a.Trips, w.trip(ctx, s.node, q))
+		a.Trips = append(a.Trips, throughAmbientMesh(ctx, f, s, w.trip(ctx, s.node, q)))
 		if left := w.service.backends - (i + 1); left <= 0 || i+1 == s.limit {
 			a.More = max(a.More, left)
 			break
@@ -139,7 +140,8 @@ type walk struct {
 	service translation
 	// sources maps a node and a SNAT address to the original source address.
 	sources   map[source]netip.Addr
-	untracked map[string]bool // nodes on which the connection bypasses conntrack
+	untracked map[string]bool      // nodes on which the connection bypasses conntrack
+	conntrack map[string]Conntrack // by node
 	egress    egressState
 }
 
@@ -164,11 +166,12 @@ type source struct {
 }
 
 func newWalk(f Fabric) *walk {
-	return &walk{f: f, known: map[nodeRequest]*Hop{}, sources: map[source]netip.Addr{}, untracked: map[string]bool{}}
+	return &walk{f: f, known: map[nodeRequest]*Hop{}, sources: map[source]netip.Addr{}, untracked: map[string]bool{}, conntrack: map[string]Conntrack{}}
 }
 
 func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, error) {
-	if q.Reply {
+	reply := q.Reply
+	if reply {
 		if first, changed := w.sources[source{node, q.To}]; changed {
 			if !w.untracked[node] {
 				q.First = netip.AddrPortFrom(q.To, q.Port)
@@ -181,7 +184,7 @@ func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, erro
 		if node == w.service.node && w.service.wireGuard {
 			q.Service = w.service.address.Addr()
 		}
-		q.Reply = !w.untracked[node]
+		q.Reply, q.Conntrack = !w.untracked[node], w.conntrack[node]
 	}
 	h, err := w.known[nodeRequest{node, q}], error(nil)
 	if h == nil {
@@ -192,6 +195,9 @@ func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, erro
 	}
 	if len(h.Backends) > 0 {
 		w.known[nodeRequest{node, q}] = h
+	}
+	if !reply {
+		w.conntrack[node] = cmp.Or(h.Conntrack, w.conntrack[node])
 	}
 	if !q.Reply {
 		w.untracked[node] = w.untracked[node] || h.Untracked
@@ -268,7 +274,8 @@ func (w *walk) tracePath(ctx context.Context, node string, q HopRequest) (*Path,
 	last := end{packet: q.Packet}
 	for range maxHops {
 		h, err := w.query(ctx, node, q)
-		if client, masqueraded := w.sources[source{node, q.To}]; masqueraded && q.Reply {
+		client, masqueraded := w.sources[source{node, q.To}]
+		if masqueraded && q.Reply {
 			q.To = client
 		}
 		if err != nil {
@@ -282,6 +289,7 @@ func (w *walk) tracePath(ctx context.Context, node string, q HopRequest) (*Path,
 			q = w.selectBackend(out, node, q, h.Backends)
 			continue
 		}
+		h = w.annotateDenial(w.checkTracked(h, q, masqueraded), q)
 		routed := len(out.Legs) > 0 && out.Legs[len(out.Legs)-1].Unchecked != ""
 		out.Legs, out.Verdict = append(out.Legs, Leg{Hop: h}), worst(out.Verdict, h.Verdict())
 		size.hop(h, routed)

@@ -45,7 +45,7 @@ func (f *findings) add(p *Path) {
 }
 
 func (f *findings) addHop(h *Hop) {
-	f.unchecked = appendNew(f.unchecked, h.Unchecked)
+	f.unchecked = appendNew(appendNew(f.unchecked, h.Mesh), h.Unchecked)
 	for _, s := range h.Steps {
 		switch {
 		case s.Verdict == Unknown:

@@ -23,6 +23,9 @@ func (q HopRequest) Values() url.Values {
 	set("egress", q.Egress.IsValid(), q.Egress.String())
 	set("service", q.Service.IsValid(), q.Service.String())
 	set("reply", q.Reply, "true")
+	set("untracked", q.Conntrack.Untracked, "true")
+	set("connmark", q.Conntrack.Mark != 0, fmt.Sprint(q.Conntrack.Mark))
+	set("connmark-unknown", q.Conntrack.UnknownMark != 0, fmt.Sprint(q.Conntrack.UnknownMark))
 	return v
 }
 
@@ -36,7 +39,7 @@ func ParseHopRequest(v url.Values) (q HopRequest, err error) {
 	}
 	for name := range v {
 		switch name {
-		case "from", "to", "protocol", "port", "from-port", "at", "tunnel", "first", "reply", "egress", "service":
+		case "from", "to", "protocol", "port", "from-port", "at", "tunnel", "first", "reply", "egress", "service", "untracked", "connmark", "connmark-unknown":
 		default:
 			return q, fmt.Errorf("%s: unknown parameter", name)
 		}
@@ -78,8 +81,17 @@ func ParseHopRequest(v url.Values) (q HopRequest, err error) {
 	if q.Tunnel = v.Get("tunnel"); len(q.Tunnel) > maxInterfaceName {
 		return HopRequest{}, invalid("tunnel", "the name of an interface")
 	}
-	if q.Reply = v.Get("reply") == "true"; !q.Reply && v.Has("reply") {
-		return HopRequest{}, invalid("reply", "true or omitted")
+	for name, to := range map[string]*uint32{"connmark": &q.Conntrack.Mark, "connmark-unknown": &q.Conntrack.UnknownMark} {
+		n, err := number(name, 32)
+		if err != nil {
+			return HopRequest{}, invalid(name, "a number of 32 bits")
+		}
+		*to = uint32(n)
+	}
+	for name, to := range map[string]*bool{"reply": &q.Reply, "untracked": &q.Conntrack.Untracked} {
+		if *to = v.Get(name) == "true"; !*to && v.Has(name) {
+			return HopRequest{}, invalid(name, "true or omitted")
+		}
 	}
 	return q, nil
 }

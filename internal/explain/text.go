@@ -70,7 +70,7 @@ func (l *Lines) addFindings(way *Path) {
 			continue
 		}
 		for _, s := range leg.Hop.Steps {
-			if s.Verdict == Passes {
+			if s.Verdict == Passes && !s.Noteworthy {
 				continue
 			}
 			text := s.What
@@ -95,6 +95,9 @@ func (l *Lines) addSteps(name string, way *Path) {
 		default:
 			for _, s := range leg.Hop.Steps {
 				l.Steps = append(l.Steps, Line{name, cmp.Or(leg.Hop.Node, "-"), s.Place, string(s.Verdict), s.What})
+			}
+			if leg.Hop.Mesh != "" {
+				l.Steps = append(l.Steps, Line{name, leg.Hop.Node, placeMesh, "not checked", leg.Hop.Mesh})
 			}
 			if leg.Hop.Unchecked != "" {
 				l.Steps = append(l.Steps, Line{name, leg.Hop.Node, PlaceSocket, "not checked", leg.Hop.Unchecked})

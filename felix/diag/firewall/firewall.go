@@ -40,6 +40,7 @@ type Rules struct {
 	// nat has the native nftables base chains of type nat, without kube-proxy's. Translate reads their rules.
 	nat      []nft.Chain
 	proxyNAT []*chain // kube-proxy's base chains of type nat
+	dnat     *Rules   // the nat chains of one hook; nil before ReadNAT
 
 	// Returned is set if our iptables rules return, rather than accept, packets from pods to the host.
 	Returned bool
@@ -47,6 +48,14 @@ type Rules struct {
 	NoHostEndpoints bool
 	// Established evaluates packets with conntrack state established instead of new.
 	Established bool
+	// Invalid evaluates packets with conntrack state invalid.
+	Invalid bool
+	// NoTrack names what exempts the packet from conntrack, if that is not one of these rules.
+	NoTrack string
+	// ConnMark is the connection's mark when the packet arrives.
+	ConnMark Mark
+	// OwnMarks are the bits of the packet's mark that Causeway may have set when the filter chains see it.
+	OwnMarks uint32
 	// SkipOwn evaluates packets as if our iptables rules accepted none of them.
 	SkipOwn bool
 	// Masqueraded is set if the packet has kube-proxy's masquerade mark.
@@ -68,6 +77,14 @@ type chain struct {
 
 // statement is a statement of a rule in the form of libnftables-json(5).
 type statement map[string]json.RawMessage
+
+func newStatement(name string, arg any) statement {
+	text, err := json.Marshal(arg)
+	if err != nil {
+		panic(err) // arg holds only strings, numbers, slices and maps
+	}
+	return statement{name: text}
+}
 
 // sibling returns the key of the named chain in the same table.
 func (c *chain) sibling(name string) [4]string { return [4]string{c.program, c.Family, c.Table, name} }
@@ -133,7 +150,7 @@ func (r *Rules) read(ctx context.Context, families []iptables.Family, of []iptab
 			r.nat = append(r.nat, c)
 		}
 		routed := c.Hook == "forward" || c.Hook == "input" || c.Hook == "output"
-		looked := c.Type == "filter" && (routed || r.allHooks && (c.Hook == "prerouting" || c.Hook == "postrouting")) && !slices.Contains(own, c.Table.Name)
+		looked := c.Type != "nat" && (routed || r.allHooks && (c.Hook == "prerouting" || c.Hook == "postrouting")) && !slices.Contains(own, c.Table.Name)
 		if looked && !r.byIPTables(newChain(c)) {
 			tables[c.Table] = true
 		}
@@ -144,7 +161,7 @@ func (r *Rules) read(ctx context.Context, families []iptables.Family, of []iptab
 			return err
 		}
 		for _, c := range part {
-			if c.Type == "filter" && !r.byIPTables(c) {
+			if (c.Type == "filter" || c.Type == "route") && !r.byIPTables(c) {
 				r.bases = append(r.bases, c)
 			}
 		}
@@ -163,25 +180,16 @@ func (r *Rules) byIPTables(c *chain) bool {
 // as unknown, so matches on them are uncertain.
 func (r *Rules) Evaluate(p trace.Packet) []Finding {
 	var out []Finding
-	for _, hook := range r.hooksOf(p) {
-		for _, c := range r.bases {
-			if !c.sees(hook, &p) {
-				continue
-			}
-			at := p
-			if c.beforeDNAT() && p.FirstDst.IsValid() {
-				at.Dst, at.DstPort = p.FirstDst, p.FirstDstPort
-			}
-			w := walk{rules: r, pkt: &at}
-			if end, sure := w.evaluate(c); end == drops || !sure {
-				f := Finding{Where: c.String(), Drops: sure, BeforeDNAT: c.beforeDNAT()}
-				if sure {
-					f.Refusal = w.refusal
-				}
-				out = append(out, f)
-			}
+	r.traverse(p, r.hooksOf(p), func(c *chain, w *walk, end verdict, sure bool) {
+		if c.isNAT() || end != drops && sure {
+			return
 		}
-	}
+		f := Finding{Where: c.String(), Drops: sure, BeforeDNAT: c.beforeDNAT()}
+		if sure {
+			f.Refusal = w.refusal
+		}
+		out = append(out, f)
+	})
 	return out
 }
 

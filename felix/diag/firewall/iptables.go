@@ -1,8 +1,8 @@
 package firewall
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -67,10 +67,12 @@ func (r *Rules) readTable(ctx context.Context, cache optionCache, f iptables.Fam
 }
 
 // plainModules are the match modules that have no effect apart from their options.
-var plainModules = []string{"addrtype", "comment", "conntrack", "mark", "multiport", "nfacct", "recent", "sctp", "set", "state", "statistic", "tcp", "udp"}
+var plainModules = []string{"addrtype", "comment", "connmark", "conntrack", "mark", "multiport", "nfacct", "recent", "sctp", "set", "state", "statistic", "tcp", "udp"}
 
 // nonTerminating are the targets after which evaluation continues with the next rule.
-var nonTerminating = []string{"LOG", "NFLOG", "MARK", "CONNMARK", "SET", "TRACE", "ULOG", "AUDIT"}
+var nonTerminating = []string{
+	"AUDIT", "CHECKSUM", "CLASSIFY", "CONNSECMARK", "CT", "HL", "LOG", "NFLOG", "SECMARK", "SET", "TCPMSS", "TRACE", "TTL", "ULOG",
+}
 
 // option is one option of an iptables rule, with its value.
 type option struct {
@@ -91,8 +93,10 @@ func (s optionCache) translate(family, chain string, r iptables.SavedRule) (out 
 			o.not = true
 			continue
 		}
-		if o.name == "-j" && i+1 < len(r.Args) && r.Args[i+1] == "DNAT" {
-			return append(out, dnat(r.Args[i+2:]))
+		if o.name == "-j" && i+1 < len(r.Args) {
+			if s := action(r.Args[i+1], r.Args[i+2:]); s != nil {
+				return append(out, s)
+			}
 		}
 		if o.name == "--match-set" && i+2 < len(r.Args) {
 			out = append(out, statement{"ipset": fmt.Appendf(nil, `{"set": %q, "flags": %q, "not": %t}`, r.Args[i+1], r.Args[i+2], o.not)})
@@ -124,14 +128,37 @@ func (s optionCache) translate(family, chain string, r iptables.SavedRule) (out 
 	return out
 }
 
+// action converts a target that changes the packet or its state. It returns nil for other targets.
+func action(target string, options []string) statement {
+	switch {
+	case target == "DNAT":
+		return dnat(options)
+	case target == "MARK":
+		return newStatement("set mark", markTarget(packetMark, options))
+	case target == "CONNMARK":
+		return newStatement("set mark", markTarget(connMark, options))
+	case target == "NOTRACK", target == "CT" && slices.Contains(options, "--notrack"):
+		return newStatement("notrack", nil)
+	case target == "DSCP", target == "TOS":
+		return newStatement("set tos", nil)
+	}
+	return nil
+}
+
+// valueOf returns the argument of an option, or "".
+func valueOf(options []string, name string) string {
+	if i := slices.Index(options, name); i >= 0 && i+1 < len(options) {
+		return options[i+1]
+	}
+	return ""
+}
+
 // dnat converts the options of the DNAT target to a dnat statement.
 func dnat(options []string) statement {
-	var to netip.AddrPort
-	if i := slices.Index(options, "--to-destination"); i >= 0 && i+1 < len(options) {
-		to, _ = netip.ParseAddrPort(options[i+1])
-		if a, err := netip.ParseAddr(options[i+1]); err == nil {
-			to = netip.AddrPortFrom(a, 0)
-		}
+	text := valueOf(options, "--to-destination")
+	to, _ := netip.ParseAddrPort(text)
+	if a, err := netip.ParseAddr(text); err == nil {
+		to = netip.AddrPortFrom(a, 0)
 	}
 	return statement{"dnat": fmt.Appendf(nil, `{"addr": %q, "port": %d}`, to.Addr(), to.Port())}
 }
@@ -139,19 +166,13 @@ func dnat(options []string) statement {
 // takesValue reports whether the option is supported and consumes the next argument.
 func (o option) takesValue() bool {
 	return slices.Contains([]string{
-		"-i", "-o", "-s", "-d", "-p", "--dport", "--dports", "--ctstate", "--state", "--dst-type", "--src-type", "--comment", "-m", "--mark", "--nfacct-name",
+		"-i", "-o", "-s", "-d", "-p", "--dport", "--dports", "--sport", "--sports", "--ctstate", "--state", "--dst-type", "--src-type", "--comment", "-m", "--mark", "--nfacct-name",
 	}, o.name)
 }
 
 // statements converts the option to nftables statements.
 func (o option) statements() (out []statement) {
-	add := func(name string, arg any) {
-		text, err := json.Marshal(arg)
-		if err != nil {
-			panic(err) // arg holds only strings and maps
-		}
-		out = append(out, statement{name: text})
-	}
+	add := func(name string, arg any) { out = append(out, newStatement(name, arg)) }
 	match := func(left, right any) {
 		add("match", object{"op": map[bool]string{false: "==", true: "!="}[o.not], "left": left, "right": right})
 	}
@@ -174,21 +195,25 @@ func (o option) statements() (out []statement) {
 		match(header(o.family, map[string]string{"-s": "saddr", "-d": "daddr"}[o.name]), object{"prefix": object{"addr": addr, "len": bits}})
 	case "-p":
 		match(meta("l4proto"), o.value)
-	case "--dport", "--dports":
-		if strings.Contains(o.value, ":") {
-			add("range", o.value)
-		} else {
-			match(header("th", "dport"), list(o.value))
+	case "--dport", "--dports", "--sport", "--sports":
+		var ports []any
+		for text := range strings.SplitSeq(o.value, ",") {
+			first, last, _ := strings.Cut(text, ":")
+			ports = append(ports, object{"range": []string{first, cmp.Or(last, first)}})
 		}
+		match(header("th", strings.TrimSuffix(o.name[2:], "s")), ports)
 	case "--ctstate", "--state":
 		match(object{"ct": object{"key": "state"}}, list(o.value))
 	case "--dst-type", "--src-type":
 		match(object{"fib": object{"result": "type", "flags": map[string]string{"--dst-type": "daddr", "--src-type": "saddr"}[o.name]}}, list(o.value))
 	case "--mark":
-		if o.ours && o.value == fmt.Sprintf("%#x/%#[1]x", egress.OwnMark) {
+		switch value, mask, ok := parseMark(o.value); {
+		case !ok:
+			add("unknown match", nil)
+		case o.ours && value == egress.OwnMark && mask == value:
 			add("egress mark", nil)
-		} else {
-			add("mark", nil)
+		default:
+			add("mark", markMatch{Of: map[bool]markName{false: packetMark, true: connMark}[o.module == "connmark"], Value: value, Mask: mask, Not: o.not})
 		}
 	case "--comment", "--nfacct-name":
 	case "-m":

@@ -1,7 +1,6 @@
 package firewall
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -106,13 +105,7 @@ func register(n uint32) uint32 {
 	return n
 }
 
-func (d *decoder) add(name string, arg any) {
-	text, err := json.Marshal(arg)
-	if err != nil {
-		panic(err) // arg holds only strings, numbers, slices and maps
-	}
-	d.out = append(d.out, statement{name: text})
-}
+func (d *decoder) add(name string, arg any) { d.out = append(d.out, newStatement(name, arg)) }
 
 func (d *decoder) decode(name string, a nft.Attrs) {
 	get := func(attr uint16) operand { return d.registers[register(a.U32(attr))] }
@@ -125,10 +118,22 @@ func (d *decoder) decode(name string, a nft.Attrs) {
 	}
 	switch name {
 	case "meta":
+		if _, stores := a[unix.NFTA_META_SREG]; stores && a.U32(unix.NFTA_META_KEY) == unix.NFT_META_MARK {
+			d.storeMark(packetMark, get(unix.NFTA_META_SREG))
+			break
+		}
 		load(unix.NFTA_META_DREG, metaOperands[a.U32(unix.NFTA_META_KEY)])
 	case "ct":
+		if _, stores := a[unix.NFTA_CT_SREG]; stores && a.U32(unix.NFTA_CT_KEY) == unix.NFT_CT_MARK {
+			d.storeMark(connMark, get(unix.NFTA_CT_SREG))
+			break
+		}
 		load(unix.NFTA_CT_DREG, ctOperands[a.U32(unix.NFTA_CT_KEY)])
 	case "payload":
+		if _, stores := a[unix.NFTA_PAYLOAD_SREG]; stores && a.U32(unix.NFTA_PAYLOAD_BASE) == unix.NFT_PAYLOAD_NETWORK_HEADER && a.U32(unix.NFTA_PAYLOAD_OFFSET) < 2 {
+			d.add("set tos", nil)
+			break
+		}
 		load(unix.NFTA_PAYLOAD_DREG, payloadOperand(d.family, a))
 	case "fib":
 		load(unix.NFTA_FIB_DREG, fibOperand(a))
@@ -139,6 +144,10 @@ func (d *decoder) decode(name string, a nft.Attrs) {
 	case "bitwise":
 		o := get(unix.NFTA_BITWISE_SREG)
 		mask, xor := a.Data(unix.NFTA_BITWISE_MASK).Value, a.Data(unix.NFTA_BITWISE_XOR).Value
+		if o.mark.of != 0 {
+			load(unix.NFTA_BITWISE_DREG, o.mark.bitwise(mask, xor))
+			break
+		}
 		if o.mask != nil || mask == nil || !zero(xor) {
 			o = operand{}
 		}
@@ -154,6 +163,10 @@ func (d *decoder) decode(name string, a nft.Attrs) {
 		}
 	case "cmp":
 		o, op, value := get(unix.NFTA_CMP_SREG), a.U32(unix.NFTA_CMP_OP), a.Data(unix.NFTA_CMP_DATA).Value
+		if o.mark.of != 0 {
+			d.compareMark(o.mark, op, value)
+			break
+		}
 		if o.family && op == unix.NFT_CMP_EQ && len(value) == 1 {
 			d.family = nft.Family(value[0])
 		}

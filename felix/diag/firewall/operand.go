@@ -27,6 +27,7 @@ type operand struct {
 	flags   map[uint32]string // the property is a set of these bits
 	mask    []byte            // was applied to the property
 
+	mark     markOperand   // instead of a property: a function of a mark
 	constant []byte        // instead of a property: an immediate value
 	choices  []nft.Element // instead of a property: a value of this map
 }
@@ -44,6 +45,7 @@ var metaOperands = map[uint32]operand{
 	unix.NFT_META_IIF:     {left: meta("iifname"), size: 4, format: interfaceOfIndex},
 	unix.NFT_META_OIF:     {left: meta("oifname"), size: 4, format: interfaceOfIndex},
 	unix.NFT_META_L4PROTO: protocolOperand,
+	unix.NFT_META_MARK:    loadedMark(packetMark),
 	unix.NFT_META_NFPROTO: {left: meta("nfproto"), size: 1, family: true, format: func(b []byte) any {
 		return map[byte]string{unix.NFPROTO_IPV4: "ipv4", unix.NFPROTO_IPV6: "ipv6"}[b[0]]
 	}},
@@ -51,7 +53,8 @@ var metaOperands = map[uint32]operand{
 
 // ctOperands has the conntrack bits that walk.value supports (linux/netfilter/nf_conntrack_common.h).
 var ctOperands = map[uint32]operand{
-	unix.NFT_CT_STATE:  flagsOperand("state", map[uint32]string{2: "established", 8: "new"}),
+	unix.NFT_CT_STATE:  flagsOperand("state", map[uint32]string{1: "invalid", 2: "established", 8: "new", 0x40: "untracked"}),
+	unix.NFT_CT_MARK:   loadedMark(connMark),
 	unix.NFT_CT_STATUS: flagsOperand("status", map[uint32]string{0x20: "dnat"}),
 }
 
@@ -67,6 +70,8 @@ func payloadOperand(family nft.Family, a nft.Attrs) operand {
 	}
 	var o operand
 	switch base, offset := a.U32(unix.NFTA_PAYLOAD_BASE), a.U32(unix.NFTA_PAYLOAD_OFFSET); {
+	case base == unix.NFT_PAYLOAD_TRANSPORT_HEADER && offset == 0:
+		o = field("th", "sport", 2, number)
 	case base == unix.NFT_PAYLOAD_TRANSPORT_HEADER && offset == 2:
 		o = field("th", "dport", 2, number)
 	case base != unix.NFT_PAYLOAD_NETWORK_HEADER:

@@ -3,6 +3,7 @@ package firewall
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -17,14 +18,13 @@ type Probe struct {
 	What string // "new connections of pods"
 }
 
-// Checker checks the host's firewall and caches the result, for callers that poll.
+// Checker checks the host's firewall and caches the results, for callers that poll.
 type Checker struct {
 	// IgnoredTables lists the nftables tables to skip. Optional.
 	IgnoredTables []string
 
-	mu     sync.Mutex
-	until  time.Time // expiry of cached
-	cached []string
+	drops cached[[]string]
+	cidrs cached[[]netip.Prefix]
 }
 
 // A result is cached for minCacheTime, or for cacheFactor times the duration of the check if that is longer.
@@ -33,27 +33,48 @@ const (
 	cacheFactor  = 100
 )
 
+type cached[T any] struct {
+	mu    sync.Mutex
+	until time.Time
+	value T
+}
+
+func (c *cached[T]) get(check func() T) T {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if begin := time.Now(); !begin.Before(c.until) {
+		c.value = check()
+		c.until = time.Now().Add(max(minCacheTime, cacheFactor*time.Since(begin)))
+	}
+	return c.value
+}
+
 // Drops returns a message for each chain that certainly drops one of the probes.
 func (w *Checker) Drops(ctx context.Context, probes ...Probe) []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	begin := time.Now()
-	if begin.Before(w.until) {
-		return w.cached
-	}
-	w.cached = nil
-	rules, err := Read(ctx, w.IgnoredTables...)
-	if err != nil {
-		w.cached = append(w.cached, fmt.Sprintf("cannot read its rules: %v", err))
-		rules = &Rules{}
-	}
-	for _, p := range probes {
-		for _, f := range rules.Evaluate(p.Packet) {
-			if text := f.Where + " drops " + p.What; f.Drops && !slices.Contains(w.cached, text) {
-				w.cached = append(w.cached, text)
+	return w.drops.get(func() (out []string) {
+		rules, err := Read(ctx, w.IgnoredTables...)
+		if err != nil {
+			return []string{fmt.Sprintf("cannot read its rules: %v", err)}
+		}
+		for _, p := range probes {
+			for _, f := range rules.Evaluate(p.Packet) {
+				if text := f.Where + " drops " + p.What; f.Drops && !slices.Contains(out, text) {
+					out = append(out, text)
+				}
 			}
 		}
-	}
-	w.until = time.Now().Add(max(minCacheTime, cacheFactor*time.Since(begin)))
-	return w.cached
+		return out
+	})
+}
+
+// ClusterCIDRs returns the result of ClusterCIDR for each IP family that has one.
+func (w *Checker) ClusterCIDRs(ctx context.Context) []netip.Prefix {
+	return w.cidrs.get(func() (out []netip.Prefix) {
+		for _, v6 := range []bool{false, true} {
+			if cidr, _ := ClusterCIDR(ctx, v6); cidr.IsValid() { // Drops reports rules that cannot be read
+				out = append(out, cidr)
+			}
+		}
+		return out
+	})
 }

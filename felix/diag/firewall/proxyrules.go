@@ -47,14 +47,6 @@ func isServiceChain(name string) bool {
 	return slices.ContainsFunc([]string{"KUBE-SVC-", "KUBE-SVL-", "KUBE-SEP-"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// mark evaluates the iptables match of the packet mark. Only the mark that KUBE-FORWARD tests is known.
-func (w *walk) mark(c *chain) truth {
-	if c.Name != "KUBE-FORWARD" {
-		return unsure
-	}
-	return truthOf(w.rules.Masqueraded)
-}
-
 func truthOf(b bool) truth {
 	if b {
 		return yes

@@ -30,6 +30,10 @@ type Translation struct {
 	IPVS bool
 	// Admitted is set if the packet passed kube-proxy's iptables rules for loadBalancerSourceRanges, or there are none.
 	Admitted bool
+	// Service is set if kube-proxy's rules have the backends, rather than another program's.
+	Service bool
+	// ClusterCIDR is set if kube-proxy masquerades the packet because its source is outside of this range.
+	ClusterCIDR netip.Prefix
 }
 
 // Translate evaluates the nat chains of iptables and nftables, and IPVS. r must come from ReadAllHooks.
@@ -39,20 +43,18 @@ func (r *Rules) Translate(ctx context.Context, p trace.Packet) (Translation, err
 }
 
 func (r *Rules) translate(ctx context.Context, p trace.Packet, servers []netip.AddrPort, virtual bool) (Translation, error) {
-	s, hook := &services{}, "prerouting"
-	if p.In == "" {
-		hook = "output"
-	}
-	nat, err := r.readNAT(ctx, hook, &p)
-	if err != nil {
+	if err := r.ReadNAT(ctx, p); err != nil {
 		return Translation{}, err
 	}
+	s, nat := &services{}, r.dnat
+	state := r.beforeNAT(p)
 	if len(nat.foreign) > 0 {
 		s.Doubt = "table " + nat.foreign[0][0] + " nat"
 	}
 	for _, c := range nat.bases {
 		s.base, s.skipped = c.String(), ""
-		(&walk{rules: nat, pkt: &p, services: s}).chain(c, 0)
+		(&walk{rules: nat, pkt: &p, base: c, state: state, services: s}).chain(c, 0)
+		s.Service = s.Service || c.Table == kubeProxyTable && len(s.Backends) > 0
 		if len(s.Backends) > 0 && s.Doubt == "" { // only the first translation applies
 			return s.Translation, nil
 		}
@@ -65,6 +67,14 @@ func (r *Rules) translate(ctx context.Context, p trace.Packet, servers []netip.A
 		s.Doubt = cmp.Or(s.Doubt, s.markDoubt)
 	}
 	return s.Translation, nil
+}
+
+// ReadNAT reads the nat chains that the packet meets before it is routed. Rules keeps them, so it serves one packet.
+func (r *Rules) ReadNAT(ctx context.Context, p trace.Packet) (err error) {
+	if r.dnat == nil {
+		r.dnat, err = r.readNAT(ctx, firstHook(&p), &p)
+	}
+	return err
 }
 
 // readNAT returns the nat chains of a hook in the order of their priorities.
@@ -194,10 +204,13 @@ func (s *services) enter(c *chain, uncertain, random bool) (leave func(over bool
 // masqueradeChains mark a packet for masquerading: kube-proxy's, and that of the CNI plugin portmap.
 var masqueradeChains = []string{"KUBE-MARK-MASQ", "CNI-HOSTPORT-SETMARK"}
 
+func (s *services) masquerades() bool { return s != nil && s.masquerade }
+
 // jumped records a jump to a chain.
 func (s *services) jumped(chain string) {
 	if s != nil {
 		s.masquerade = s.masquerade || slices.Contains(masqueradeChains, chain)
+		s.Service = s.Service || isServiceChain(chain)
 		s.Admitted = s.Admitted || strings.HasPrefix(chain, "KUBE-EXT-")
 	}
 }
@@ -229,7 +242,7 @@ func (s *services) followAllBranches(w *walk, c *chain, arg json.RawMessage, lev
 		var to statement
 		_ = json.Unmarshal(pair[1], &to)
 		for name, target := range to {
-			leave := s.enter(c, false, true)
+			leave := w.enter(c, false, true)
 			_, over := w.verdict(c, name, target, level)
 			leave(over)
 		}

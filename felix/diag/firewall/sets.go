@@ -47,7 +47,8 @@ func (d *decoder) namedLookup(a nft.Attrs) bool {
 func setKey(p *trace.Packet, fields []string) (key []byte) {
 	for _, f := range fields {
 		key = append(key, map[string][]byte{
-			"saddr": p.Src.AsSlice(), "daddr": p.Dst.AsSlice(), "l4proto": {p.Protocol}, "dport": {byte(p.DstPort >> 8), byte(p.DstPort)},
+			"saddr": p.Src.AsSlice(), "daddr": p.Dst.AsSlice(), "l4proto": {p.Protocol},
+			"sport": {byte(p.SrcPort >> 8), byte(p.SrcPort)}, "dport": {byte(p.DstPort >> 8), byte(p.DstPort)},
 		}[f]...)
 		for len(fields) > 1 && len(key)%4 != 0 {
 			key = append(key, 0)
@@ -85,20 +86,29 @@ func (w *walk) ipset(arg json.RawMessage) truth {
 	if json.Unmarshal(arg, &m) != nil || !strings.HasPrefix(m.Set, "KUBE-") || w.pkt.Dst.IsUnspecified() || w.pkt.Src.IsUnspecified() {
 		return unsure
 	}
-	header, err := ipsetRequest(nl.IPSET_CMD_HEADER, 0, m.Set).Execute(unix.NETLINK_NETFILTER, 0)
+	t := inIPSet(m.Set, w.pkt, strings.Split(m.Flags, ","))
+	if m.Not {
+		return yes - t
+	}
+	return t
+}
+
+// inIPSet tests a packet against an ipset. flags has src or dst for each dimension.
+func inIPSet(set string, p *trace.Packet, flags []string) truth {
+	header, err := ipsetRequest(nl.IPSET_CMD_HEADER, 0, set).Execute(unix.NETLINK_NETFILTER, 0)
 	if err != nil || len(header) != 1 || len(header[0]) < nl.SizeofNfgenmsg {
 		return unsure
 	}
-	member := ipsetMember(w.pkt, nft.Parse(header[0][nl.SizeofNfgenmsg:]).Text(nl.IPSET_ATTR_TYPENAME), strings.Split(m.Flags, ","))
+	member := ipsetMember(p, nft.Parse(header[0][nl.SizeofNfgenmsg:]).Text(nl.IPSET_ATTR_TYPENAME), flags)
 	if member == nil {
 		return unsure
 	}
-	test := ipsetRequest(nl.IPSET_CMD_TEST, unix.NLM_F_ACK, m.Set)
+	test := ipsetRequest(nl.IPSET_CMD_TEST, unix.NLM_F_ACK, set)
 	test.AddRawData(member)
 	if _, err = test.Execute(unix.NETLINK_NETFILTER, 0); err != nil && !errors.Is(err, unix.Errno(nl.IPSET_ERR_EXIST)) {
 		return unsure
 	}
-	return truthOf((err == nil) != m.Not)
+	return truthOf(err == nil)
 }
 
 func ipsetRequest(command, flags int, set string) *nl.NetlinkRequest {

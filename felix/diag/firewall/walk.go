@@ -2,6 +2,7 @@ package firewall
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -35,6 +36,10 @@ const (
 type walk struct {
 	rules *Rules
 	pkt   *trace.Packet
+	base  *chain
+	state State
+	// uncertain counts the enclosing rules that may not match.
+	uncertain int
 	// mayAccept and mayDrop record the verdicts of rules whose match was uncertain.
 	mayAccept, mayDrop bool
 	services           *services // nil unless DNAT destinations are collected
@@ -71,7 +76,12 @@ func (w *walk) chain(c *chain, level int) verdict {
 		return continues
 	}
 	for _, rule := range c.rules {
-		if end, over := w.rule(c, rule, level); over {
+		masqueraded := w.services.masquerades()
+		end, over := w.rule(c, rule, level)
+		if !masqueraded && w.services.masquerades() && testsClusterCIDR(c.Name) {
+			w.services.ClusterCIDR = cmp.Or(w.services.ClusterCIDR, clusterCIDROf(rule))
+		}
+		if over {
 			return end
 		}
 	}
@@ -92,7 +102,7 @@ func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bo
 			case "ipset":
 				sure = w.ipset(arg)
 			case "mark":
-				sure = w.mark(c)
+				sure = w.matchMark(c, arg)
 			case "egress mark":
 				sure = truthOf(w.rules.EgressTunnel)
 			case "choice":
@@ -103,7 +113,7 @@ func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bo
 				} else {
 					name, arg, sure = w.vmap(arg)
 				}
-			case "counter", "log", "comment", "notrack", "mangle":
+			case "counter", "log", "comment", "notrack", "mangle", "set mark", "set tos":
 			case "accept", "drop", "reject", "return", "jump", "goto", "policy", "own accept", "dnat":
 			default: // limit, xt, …
 				sure = unsure
@@ -111,7 +121,7 @@ func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bo
 			if matches = min(matches, sure); matches == no {
 				return continues, false
 			}
-			leave := w.services.enter(c, matches == unsure, random)
+			leave := w.enter(c, matches == unsure, random)
 			end, over := w.verdict(c, name, arg, level)
 			leave(over)
 			if over && matches == yes && !random {
@@ -123,6 +133,20 @@ func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bo
 		}
 	}
 	return continues, false
+}
+
+// enter starts a statement of a rule that may be uncertain, or apply to a random share of the connections. The argument
+// of leave is true if the statement ends the chain.
+func (w *walk) enter(c *chain, uncertain, random bool) (leave func(over bool)) {
+	inner := w.services.enter(c, uncertain, random)
+	if !uncertain && !random {
+		return inner
+	}
+	w.uncertain++
+	return func(over bool) {
+		w.uncertain--
+		inner(over)
+	}
 }
 
 // verdict executes a verdict statement. over is false if evaluation continues with the chain's next rule.
@@ -137,8 +161,13 @@ func (w *walk) verdict(c *chain, name string, arg json.RawMessage, level int) (e
 	case "drop", "reject":
 		w.refusal = refusalOf(c, name)
 		return drops, true
-	case "mangle":
+	case "set mark":
+		w.setMark(c, arg)
 		w.services.marked(c)
+	case "set tos":
+		w.state.TOSChanged = true
+	case "notrack":
+		w.noTrack(c)
 	case "branches":
 		w.services.followAllBranches(w, c, arg, level)
 		return accepts, true
@@ -236,13 +265,13 @@ func (w *walk) value(left json.RawMessage) (is string, known bool) {
 	p := w.pkt
 	switch {
 	case l.Ct != nil && l.Ct.Key == "state":
-		return map[bool]string{false: "new", true: "established"}[w.rules.Established], true
+		return w.ctState(), true
 	case l.Ct != nil && l.Ct.Key == "status":
 		return "none", !p.FirstDst.IsValid()
 	case l.Fib != nil && l.Fib.Result == "type" && strings.Contains(fmt.Sprint(l.Fib.Flags), "saddr"):
 		return map[bool]string{true: "local", false: "unicast"}[p.In == ""], true
 	case l.Fib != nil && l.Fib.Result == "type" && strings.Contains(fmt.Sprint(l.Fib.Flags), "daddr"):
-		return map[bool]string{true: "local", false: "unicast"}[p.Out == ""], true
+		return map[bool]string{true: "local", false: "unicast"}[p.Out == "" || p.Out == "lo"], true
 	case l.Fib != nil && l.Fib.Result == "oif" && strings.Contains(fmt.Sprint(l.Fib.Flags), "iif"): // reverse path check
 		return fmt.Sprint(w.rules.ReturnInterface == p.In), w.rules.ReturnInterface != ""
 	case l.Meta != nil:
@@ -264,6 +293,8 @@ func (w *walk) value(left json.RawMessage) (is string, known bool) {
 			return address(p.Src, l.Payload.Protocol)
 		case "ip daddr", "ip6 daddr":
 			return address(p.Dst, l.Payload.Protocol)
+		case "th sport":
+			return fmt.Sprint(p.SrcPort), p.SrcPort != 0
 		case "th dport":
 			return fmt.Sprint(p.DstPort), p.DstPort != 0
 		}

@@ -1,44 +1,41 @@
 package hop
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
-	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // route looks up the packet's route in the kernel, and the route's origin in Causeway's route table.
-func (p *packet) route(ctx context.Context) (err error) {
+func (p *packet) route(ctx context.Context) error {
 	if p.entersEgressTunnel() {
-		return p.routeToEgressTunnel()
+		return p.routeToEgressTunnel(ctx)
 	}
-	source, in := p.q.From, p.In
-	if p.role != noEgress { // the packet left the egress tunnel, whose sources have no return route
-		source, in = netip.Addr{}, ""
-	}
-	if p.bypassesWireGuard() {
-		p.kernel.Mark = model.WireGuardMark
-	}
-	if in != "" && p.cfg.Snapshot().Felix.Egress.Enabled() { // without a mark, a routing rule drops a steered pod's packets
-		p.kernel.Mark |= egress.DirectMark
-	}
-	if p.fib, err = p.kernel.Route(source, p.q.To, in); err != nil {
+	if err := p.lookUp(ctx); err != nil {
 		return err
 	}
 	w := &p.fib
 	prefix, known := p.cfg.Routes.Match(p.q.To)
 	switch {
 	case w.Sysctl != "":
-		p.stop("route", "set it to 1, and find the program that resets it, such as systemd-sysctl with a file in /etc/sysctl.d", "the host does not forward: %s is 0", w.Sysctl)
+		remedy := "set it to 1, and find the program that resets it, such as systemd-sysctl with a file in /etc/sysctl.d"
+		if p.q.To.Is6() {
+			remedy = "first set accept_ra to 2 on uplinks that depend on router advertisements, or they lose their routes. Then " + remedy
+		}
+		p.stop("route", remedy, "the host does not forward: %s is 0", w.Sysctl)
 		return nil
 	case w.Refused != "":
 		p.reportUnroutable(prefix, known)
@@ -59,8 +56,9 @@ func (p *packet) route(ctx context.Context) (err error) {
 	switch {
 	case w.Table == model.WireGuardTable:
 		where += ", installed by Causeway (WireGuard)"
+	case w.Table != 0 && !w.Cause.Foreign():
+		where += ", in table " + lookup.TableName(w.Table)
 	case w.Table != 0:
-		where += fmt.Sprintf(", in table %d, selected by an ip rule", w.Table)
 	case known == nil || known.Owner == "" || prefix != w.Route:
 		where += ", not installed by Causeway"
 		foreign = true
@@ -70,29 +68,12 @@ func (p *packet) route(ctx context.Context) (err error) {
 	default:
 		where += ", installed by Causeway (" + known.Owner + ")"
 	}
-	p.Pass("route", "%s", where+p.missing(w.Route))
+	p.Pass("route", "%s", where+p.selectedBy(w)+p.missing(w.Route))
 	p.checkRouter(foreign, advertisers)
-	if err := p.checkRules(); err != nil {
-		return err
-	}
-	if w.NeighbourFailed {
+	if p.checkDiversion(); w.NeighbourFailed && !p.stopped {
 		p.Warn("link", fmt.Sprintf("check that it is up and connected to %s: ip neighbour show %s", w.Name, w.Neighbour), "the last ARP or NDP resolution of %s failed", w.Neighbour)
 	}
 	return nil
-}
-
-// checkRules warns of routing rules that divert the packet, or that may do so. It skips WireGuard's.
-func (p *packet) checkRules() error {
-	list := map[bool]string{true: "ip rule", false: "ip -6 rule"}[p.q.To.Is4()]
-	remedy := "check that the rule is meant for this traffic: " + list
-	if p.fib.Table != 0 && p.fib.Table != model.WireGuardTable {
-		p.Warn("route", remedy, "a foreign ip rule routes the packet to %s by table %d instead of the main table", p.q.To, p.fib.Table)
-	}
-	rules, err := p.kernel.UnevaluatedRules(lookup.Flow{From: p.q.From, To: p.q.To, In: p.In, Protocol: p.q.Protocol, Port: p.q.Port})
-	for _, r := range rules {
-		p.Warn("route", remedy, "the foreign ip rule %d may divert or drop the packet: its match on %s is not evaluated", r.Priority, r.Selector)
-	}
-	return err
 }
 
 func from(peers []netip.Addr) string {
@@ -111,7 +92,7 @@ func from(peers []netip.Addr) string {
 func (p *packet) checkRouter(foreign bool, advertisers []netip.Addr) {
 	w := &p.fib
 	isNode := func(a netip.Addr) bool { return p.nodeAt(a) != "" }
-	if w.Tunnel != nil || isNode(w.Neighbour) || w.Neighbour == p.q.To || !p.inAnyPool() {
+	if w.Tunnel != nil || isNode(w.Neighbour) || w.Neighbour == p.q.To || !p.inAnyPool() || w.Diverted {
 		return
 	}
 	switch {
@@ -133,25 +114,35 @@ func (p *packet) noRouteRemedy() string {
 	return fmt.Sprintf("run causewayctl peers on both nodes to check the sessions. If all are up, a router filters the pod's block: kubectl causeway routes %s shows to which peers it is advertised", p.q.To)
 }
 
-// reportUnroutable records that the kernel rejects the packet, and names the rejecting route if there is one.
+// reportUnroutable records that the kernel rejects the packet, and names the rule and the route that do.
 func (p *packet) reportUnroutable(prefix netip.Prefix, known *model.KernelRoute) {
-	remedy := fmt.Sprintf("causewayctl routes %s shows the received routes and why they are not used", p.q.To)
-	what := p.fib.Refused
-	if known == nil && p.inAnyPool() {
+	w := &p.fib
+	what, remedy := p.describeRefusedRoute(w), fmt.Sprintf("causewayctl routes %s shows the received routes and why they are not used", p.q.To)
+	owner := ""
+	if known != nil && prefix == w.Cause.Route {
+		owner = known.Owner
+	}
+	switch c := w.Cause; {
+	case w.ReversePath && c.Foreign():
+		p.unroutable(p.ruleRemedy(c, p.q.From), "%s", what)
+		return
+	case w.ReversePath:
+		p.unroutable(fmt.Sprintf("causewayctl routes %s shows the return route; the sender must use that path", p.q.From), "%s", what)
+		return
+	case c.Foreign() && (c.Rule.Table != unix.RT_TABLE_MAIN || owner == ""):
+		remedy = p.ruleRemedy(c, p.q.To)
+	case c.Rule != nil && c.Rule.Own() && c.Rule.Table != unix.RT_TABLE_MAIN:
+		what, remedy = fmt.Sprintf("%s, in Causeway's table %d", what, c.Rule.Table), "run causewayctl problems to see the faults of WireGuard and of egress addresses"
+	case known == nil && p.inAnyPool():
 		what, remedy = fmt.Sprintf("%s: no BGP peer advertised a route to %s", what, p.q.To), p.noRouteRemedy()
+	case owner == model.OwnerBlock.String():
+		what, remedy = fmt.Sprintf("no pod of this node has the address, which is in its block %s", prefix), "use the address of a running pod; see causewayctl addresses"
+	case owner == model.OwnerService.String():
+		what, remedy = fmt.Sprintf("no Service has the address, which is in the advertised range %s", prefix), "use the address of a Service; it must be configured on an interface of the node"
+	case owner == "" && c.Rejects != "":
+		what, remedy = what+"; Causeway did not install it", p.ruleRemedy(c, p.q.To)
 	}
-	if known != nil && known.Route != "" {
-		what += ": " + known.Route
-		switch {
-		case known.Owner == model.OwnerBlock.String():
-			what, remedy = fmt.Sprintf("no pod of this node has the address, which is in its block %s", prefix), "use the address of a running pod; see causewayctl addresses"
-		case known.Owner == model.OwnerService.String():
-			what, remedy = fmt.Sprintf("no Service has the address, which is in the advertised range %s", prefix), "use the address of a Service; it must be configured on an interface of the node"
-		case known.Owner == "":
-			remedy = "remove the route; Causeway did not install it"
-		}
-	}
-	p.stop("route", remedy, "%s", what+p.missing(prefix))
+	p.unroutable(remedy, "%s", what+p.missing(prefix))
 }
 
 // missing describes a desired route that is more specific than the matched one but is not installed, or returns "".
@@ -182,7 +173,7 @@ func (p *packet) traced() trace.Packet {
 
 // policy evaluates the programmed policy. Replies pass as part of an established connection.
 func (p *packet) policy(context.Context) error {
-	if p.q.Reply {
+	if p.established() {
 		p.Pass("policy", "a reply on an established connection")
 		return nil
 	}
@@ -191,7 +182,9 @@ func (p *packet) policy(context.Context) error {
 		return nil
 	}
 	result := p.cfg.Policy.Trace(p.traced())
-	p.Untracked = result.Untracked
+	if result.Untracked {
+		p.Untracked, p.rules.NoTrack = true, "a doNotTrack policy"
+	}
 	for i := range result.Stages {
 		s := &result.Stages[i]
 		p.rules.Returned = p.rules.Returned || s.Point == trace.ToHost && s.Decision == 0
@@ -200,14 +193,8 @@ func (p *packet) policy(context.Context) error {
 			subject = s.Endpoint.String()
 		}
 		if s.Decision == policy.Deny {
-			why, fix := reason(s), remedy(s)
-			for _, m := range result.Near {
-				why += "; " + m.String()
-			}
-			if len(result.Near) > 0 {
-				fix += ", or change the labels or the port to match one of these rules"
-			}
-			p.stop("policy", fix, "%s of %s denies: %s", s.Point, subject, why)
+			why, fix := p.describeDenial(&result)
+			p.stop(explain.PlacePolicy, fix, "%s of %s denies: %s", s.Point, subject, why)
 			return nil
 		}
 		if s.Point != trace.SourceCheck {
@@ -217,46 +204,12 @@ func (p *packet) policy(context.Context) error {
 	return nil
 }
 
-// reason describes what decided the packet at a stage.
-func reason(s *trace.Stage) string {
-	switch s.Reason {
-	case trace.ByRule:
-		h := s.Hits[len(s.Hits)-1]
-		return fmt.Sprintf("%s, %s rule %d, in tier %s", h.Chain.Policy, h.Chain.Direction, h.Index, h.Tier)
-	case trace.ByTier:
-		return fmt.Sprintf("no rule of tier %s matches", s.Tier)
-	case trace.ByDefault, trace.ByNothing:
-		return "no policy decides"
-	case trace.ByNoEndpoint:
-		return "the interface belongs to no known pod"
-	}
-	return s.Reason.String()
-}
-
-// remedy describes how to allow a packet that the stage denies.
-func remedy(s *trace.Stage) string {
-	switch s.Reason {
-	case trace.ByRule:
-		return "change the rule, or add an earlier rule that allows the packet"
-	case trace.ByTier:
-		return fmt.Sprintf("a policy of tier %s that selects %s must allow it", s.Tier, s.Endpoint)
-	case trace.BySource:
-		return "the pod must use its own address as the source"
-	case trace.BySetting:
-		return "set defaultEndpointToHostAction: Accept in the FelixConfiguration"
-	case trace.ByNoEndpoint:
-		return "run causewayctl status to see why the pod's policy is not programmed"
-	}
-	return ""
-}
-
 // findings returns the chains that drop or may drop a packet.
 func (p *packet) findings(t trace.Packet) []firewall.Finding {
-	p.rules.Established, p.rules.Masqueraded, p.rules.EgressTunnel = p.q.Reply, p.masquerade, p.isEgressTunnel()
+	p.rules.Invalid, p.rules.Masqueraded, p.rules.EgressTunnel = p.invalid(), p.masquerade, p.isEgressTunnel()
 	if back, err := p.kernel.Route(netip.Addr{}, p.q.From, ""); err == nil && back.NextHops == 1 {
 		p.rules.ReturnInterface = back.Name
 	}
-	p.rules.NoHostEndpoints = !slices.ContainsFunc(p.endpoints, func(ep policy.Endpoint) bool { return ep.ID.Kind == model.EndpointHost })
 	return p.rules.Evaluate(t)
 }
 
@@ -268,7 +221,7 @@ func (p *packet) firewall(context.Context) error {
 			return nil
 		}
 		if f.Drops {
-			p.stop("firewall", "add a rule to the host's firewall that accepts packets "+p.accept(), "%s drops it", f.Where)
+			p.stop("firewall", "if the drop is not intended, add a rule to the host's firewall that accepts "+p.accept(), "%s drops it", f.Where)
 			return nil
 		}
 		p.Warn("firewall", "read its rules, or check their counters while the client connects", "%s may drop it: some of its rules cannot be evaluated", f.Where)
@@ -278,7 +231,21 @@ func (p *packet) firewall(context.Context) error {
 
 // accept describes the packets that a firewall rule must accept.
 func (p *packet) accept() string {
-	text := "from " + p.q.From.String()
+	text := "protocol " + fmt.Sprint(p.q.Protocol)
+	if name, ok := map[uint8]string{model.ProtocolTCP: "TCP", model.ProtocolUDP: "UDP", model.ProtocolSCTP: "SCTP", model.ProtocolICMP: "ICMP", model.ProtocolICMPv6: "ICMPv6"}[p.q.Protocol]; ok {
+		text = name
+	}
+	switch {
+	case p.established():
+		text = "the established " + text + " packets"
+	case p.q.Port == 0:
+		text += " packets"
+	case p.isReply():
+		text += fmt.Sprintf(" packets of source port %d", p.q.FromPort)
+	default:
+		text += fmt.Sprintf(" packets for port %d", p.q.Port)
+	}
+	text += " from " + p.q.From.String()
 	if p.In != "" {
 		text += " arriving on " + p.In
 	}
@@ -291,14 +258,27 @@ func (p *packet) accept() string {
 
 // source returns the source address after SNAT by kube-proxy or natOutgoing. It is invalid without SNAT.
 func (p *packet) source() (none netip.Addr) {
+	if p.Untracked {
+		p.checkUntranslatedSource()
+		return none
+	}
 	if p.role == holderRequest {
 		p.Pass(placeEgress, "the source is translated to %s", p.describeEgress(p.Egress))
 		return p.Egress
 	}
 	if p.masquerade && p.fib.Source != p.q.From {
-		p.Pass("Service", "the source is translated to %s", p.fib.Source)
+		p.reportMasquerade()
 		return p.fib.Source
 	}
+	to := p.natOutgoing()
+	if to.IsValid() {
+		p.Pass("natOutgoing", "the source is translated to %s", to)
+	}
+	return to
+}
+
+// natOutgoing returns the source that natOutgoing gives a tracked packet, or the zero Addr.
+func (p *packet) natOutgoing() (none netip.Addr) {
 	n := dataplane.OutgoingNAT(p.cfg.Snapshot(), p.q.From.Is6())
 	holds := func(a netip.Addr) func(netip.Prefix) bool {
 		return func(n netip.Prefix) bool { return n.Contains(a) }
@@ -308,12 +288,5 @@ func (p *packet) source() (none netip.Addr) {
 	if p.q.Reply || p.In == "" || !over || !slices.ContainsFunc(n.Sources, holds(p.q.From)) || slices.ContainsFunc(n.Exempt, holds(p.q.To)) {
 		return none
 	}
-	to := n.Address
-	if !to.IsValid() {
-		to = p.fib.Source
-	}
-	if to.IsValid() {
-		p.Pass("natOutgoing", "the source is translated to %s", to)
-	}
-	return to
+	return cmp.Or(n.Address, p.fib.Source)
 }

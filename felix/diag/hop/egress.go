@@ -25,6 +25,9 @@ const (
 	remedyEgress = "run kubectl causeway egress to see the holders and their faults"
 )
 
+// slotBits are the bits of the mark that select an egress address.
+const slotBits = 0xff800000
+
 // egressRole is a node's part in a connection that has an egress address.
 type egressRole int
 
@@ -46,10 +49,13 @@ func (p *packet) steer(context.Context) error {
 		p.role = holderReply
 	case q.Egress.IsValid():
 		p.acceptClient()
-	case q.Reply:
+	case p.isReply():
 	case p.holds(q.To):
 		p.stop(placeEgress, "use a Service for incoming connections", "%s is an egress address, which receives only replies", q.To)
 	case p.from != nil && q.Tunnel == "":
+		if _, own, err := p.kernel.LocalLink(q.To); err != nil || own { // such as the addresses of NodeLocal DNSCache
+			return err
+		}
 		p.selectGateway()
 	}
 	return nil
@@ -66,6 +72,9 @@ func (p *packet) selectGateway() {
 	case rule.Blocked != "":
 		p.stop(placeEgress, "", "the packets of %s to %s are dropped: %s", p.from.ID, p.q.To, rule.Blocked)
 	case !rule.Via.IsValid():
+	case p.Untracked:
+		p.stop(placeEgress, "exclude the pod's traffic from the NOTRACK rule", "the packet is dropped, because it needs %s and %s exempts it from connection tracking",
+			p.describeEgress(rule.Via), p.noTrack)
 	case p.egress.Holder == "" || p.egress.Holder != p.cfg.Name && !p.egress.Remote.IsValid():
 		p.stop(placeEgress, remedyEgress, "there is no tunnel to a holder of %s", p.describeEgress(rule.Via))
 	default:
@@ -95,7 +104,7 @@ func (p *packet) describeEgress(addr netip.Addr) string {
 }
 
 // routeToEgressTunnel is the routing step of a packet that enters the egress tunnel.
-func (p *packet) routeToEgressTunnel() error {
+func (p *packet) routeToEgressTunnel(ctx context.Context) error {
 	if p.role == holderReply {
 		link, err := p.kernel.Link(model.EgressDevice)
 		if err != nil {
@@ -106,14 +115,23 @@ func (p *packet) routeToEgressTunnel() error {
 		p.Pass(placeEgress, "the destination %s is translated back to %s; the reply returns through the request's tunnel", p.q.Egress, p.q.To)
 		return nil
 	}
-	p.kernel.Mark = p.egress.Mark
-	fib, err := p.kernel.Route(netip.Addr{}, p.q.To, "")
-	p.kernel.Mark = 0
+	f, _ := p.flow()
+	state, _, err := p.marks(ctx)
 	if err != nil {
 		return err
 	}
+	f.Mark = state.Mark.Value&^slotBits | p.egress.Mark
+	fib, err := p.kernel.Lookup(f)
+	if err != nil {
+		return err
+	}
+	if priority := p.cfg.Snapshot().Felix.Egress.Defaulted().RulePriority; fib.Cause.Foreign() && fib.Cause.Rule.Priority <= priority {
+		cause, remedy := Precedes(fib.Cause.Rule, "egressIPRoutingRulePriority")
+		p.stop("route", remedy, "the packet is dropped, because its route does not lead to %s: %s", model.EgressDevice, cause)
+		return nil
+	}
 	if !strings.HasPrefix(fib.Name, model.EgressDevice) {
-		p.stop("route", "check ip rule for a rule that precedes Causeway's, and causewayctl status for errors",
+		p.stop("route", "run causewayctl status to see the errors",
 			"the packet is dropped, because its route does not lead to %s", model.EgressDevice)
 		return nil
 	}

@@ -90,6 +90,15 @@ func (p *packet) encrypt() (bool, error) {
 		p.Pass(placeEncryption, "not encrypted, because the reply has the source %s, which is not a pod's address", p.q.Service)
 	case p.bypassesWireGuard():
 		p.Pass(placeEncryption, "not encrypted, because the packet is not from a pod or the WireGuard address of this node")
+	case p.fib.Cause.Foreign() && p.fib.Cause.Rule.Priority <= cmp.Or(snap.Felix.WireGuard.RulePriority, model.DefaultWireGuardRulePriority):
+		cause, remedy := Precedes(p.fib.Cause.Rule, "wireguardRoutingRulePriority")
+		if !snap.Felix.WireGuard.Required {
+			p.Note(placeEncryption, remedy, "the packet is not encrypted, because %s", cause)
+			break
+		}
+		p.Next = nil
+		p.stop(placeEncryption, remedy, "WireGuard is required, and %s", cause)
+		return true, nil
 	case snap.Felix.WireGuard.Required:
 		p.Next = nil
 		p.stop(placeEncryption, remedyNoPeer, "WireGuard is required, and the route does not lead to %s", d.Name)

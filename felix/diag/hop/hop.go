@@ -51,6 +51,10 @@ type Config struct {
 	Attached func() []model.Endpoint
 	// Egress is the state of the egress addresses. Optional.
 	Egress Egress
+	// Marks are the mark bits of policy. Optional.
+	Marks policy.Marks
+	// Label returns the value of a local pod's label, or "". Optional.
+	Label func(pod model.PolicyEndpointID, key string) string
 }
 
 // Node evaluates packets on this node.
@@ -73,6 +77,9 @@ type packet struct {
 	nat        firewall.Translation
 	role       egressRole
 	egress     egress.Path // for the role clientRequest
+	noTrack    string      // the foreign chain that exempts the packet from conntrack
+	marked     string      // names the chain that sets the mark on which the route depends
+	doubtful   bool        // a routing rule that cannot be evaluated may change the route
 	stopped    bool
 }
 
@@ -88,7 +95,10 @@ func (n *Node) Evaluate(ctx context.Context, q explain.HopRequest) (*explain.Hop
 	if p.rules, err = firewall.ReadAllHooks(ctx, q.To.Is6(), n.cfg.IgnoredTables...); err != nil {
 		return nil, fmt.Errorf("read the host's firewall: %w", err)
 	}
-	for _, step := range []func(context.Context) error{p.enter, p.decrypt, p.routeToService, p.service, p.steer, p.route, p.guard, p.policy, p.fullTables, p.firewall, p.offload, p.leave, p.socket} {
+	for _, step := range []func(context.Context) error{
+		p.enter, p.mesh, p.decrypt, p.track, p.routeToService, p.service, p.steer, p.route, p.guard, p.checkBothDirections, p.policy, p.fullTables,
+		p.firewall, p.saveConntrack, p.offload, p.leave, p.socket,
+	} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -130,7 +140,7 @@ func (p *packet) enter(context.Context) error {
 		}
 	case p.from != nil:
 		if link, err = p.kernel.Link(p.from.Interface); err != nil {
-			p.stop("link", "delete the pod so that it is recreated", "the interface of %s is missing: %v", p.from.ID, err)
+			p.stop("link", "replace the pod; if no controller owns it, save its manifest before you delete it", "the interface of %s is missing: %v", p.from.ID, err)
 			return nil
 		}
 		p.Pass("from", "%s", p.from.ID)
@@ -175,7 +185,7 @@ func (p *packet) guard(context.Context) error {
 	if !is || p.In == "" || slices.ContainsFunc(g.Sources, func(n netip.Prefix) bool { return n.Contains(p.q.From) }) {
 		return nil
 	}
-	p.stop("tunnel", "if the sender is a node, add the address to its Node object; otherwise add it to externalNodesList in the FelixConfiguration",
+	p.stop("tunnel", "if the sender is a node, add the address to its Node object. externalNodesList in the FelixConfiguration admits other hosts, which can then send from any pod's address",
 		"encapsulated packets from %s are dropped because it is not a node's address", p.q.From)
 	return nil
 }

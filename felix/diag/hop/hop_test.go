@@ -73,8 +73,9 @@ ip route add unreachable 10.4.0.0/26
 ip route add unreachable 10.6.0.0/26
 ip route add default via 10.0.0.254
 ip route add 10.7.0.0/26 via 10.0.0.254
-ip route add default via 10.0.0.2 table 7
-ip rule add to 10.2.0.7 table 7
+ip route add default via 10.0.0.253 table 7
+ip rule add to 10.2.0.7 table 7 priority 60
+iptables -t mangle -A PREROUTING -d 10.2.0.8 -m length --length 100 -j MARK --set-mark 1
 ip rule add to 10.2.0.8 fwmark 1 prohibit priority 50`)
 	n := New(Config{
 		Name: "n1", Policy: rules{}, Routes: table{}, ReceivedFrom: func(context.Context, netip.Prefix) []netip.Addr { return []netip.Addr{addr("10.0.0.2")} },
@@ -101,10 +102,10 @@ ip rule add to 10.2.0.8 fwmark 1 prohibit priority 50`)
 		{"to a pod without a BGP route, without a default route", "10.1.0.1", "10.6.0.9", 80, "stops |: no BGP peer advertised a route to 10.6.0.9|a router filters the pod's block"},
 		{"to a pod that is gone", "10.0.0.2", "10.1.0.5", 80, "stops no pod of this node has the address, which is in its block 10.1.0.0/26"},
 		{"a route that is not in the kernel", "10.1.0.1", "10.3.0.9", 80, "0.0.0.0/0 via 10.0.0.254 dev eth0, not installed by Causeway; 10.3.0.0/26 is not in the kernel: no next hop is reachable"},
-		{"a foreign route", "10.1.0.1", "10.4.0.9", 80, "stops |unreachable 10.4.0.0/26|remove the route; Causeway did not install it"},
+		{"a foreign route", "10.1.0.1", "10.4.0.9", 80, "stops |unreachable 10.4.0.0/26|Causeway did not install it|if the route 10.4.0.0/26 is not meant for this traffic"},
 		{"a foreign route to a router", "10.1.0.1", "10.7.0.9", 80, "unknown a foreign route sends the packet to the router 10.0.0.254"},
-		{"a foreign rule", "10.1.0.1", "10.2.0.7", 80, "unknown a foreign ip rule routes the packet to 10.2.0.7 by table 7"},
-		{"a rule with a mark", "10.1.0.1", "10.2.0.8", 80, "unknown the foreign ip rule 50 may divert or drop the packet: its match on fwmark"},
+		{"a foreign rule", "10.1.0.1", "10.2.0.7", 80, "unknown the foreign ip rule 60 (from all to 10.2.0.7 lookup 7) routes the packet to 10.2.0.7 by table 7"},
+		{"a rule with a mark", "10.1.0.1", "10.2.0.8", 80, "unknown the foreign ip rule 50 (from all to 10.2.0.8 fwmark 0x1 prohibit) may divert or drop the packet|table mangle, chain PREROUTING"},
 		{"natOutgoing", "10.1.0.1", "203.0.113.9", 80, "the source is translated to 10.0.0.1|> 10.0.0.254 "},
 		{"to the node", "10.0.0.2", "10.0.0.1", 179, "to the node itself|socket stops nothing listens on TCP port 179 in node n1"},
 		{"VXLAN of a node", "10.0.0.2", "10.0.0.1", 4789, "tunnel traffic between nodes|node n1"},

@@ -4,7 +4,7 @@ import "context"
 
 // offload reports whether the flowtable forwards the connection's later packets.
 func (p *packet) offload(ctx context.Context) error {
-	if p.cfg.Offload == nil || p.q.Reply || p.role != noEgress {
+	if p.cfg.Offload == nil || p.isReply() || p.Untracked || p.role != noEgress {
 		return nil
 	}
 	if text := p.cfg.Offload(ctx, p.traced()); text != "" {

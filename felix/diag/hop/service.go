@@ -19,22 +19,24 @@ func (p *packet) routeToService(context.Context) error {
 		return nil
 	}
 	service := p.q.First.Addr()
-	route, err := p.kernel.Route(p.q.From, service, "")
+	f, _ := p.flow()
+	f.To, f.Port = service, p.q.First.Port()
+	route, err := p.kernel.Lookup(f)
 	if err != nil || route.Refused == "" {
 		return err
 	}
-	remedy := "remove the route or rule that rejects it: ip route show table all match %s; ip rule"
+	remedy := p.ruleRemedy(route.Cause, service)
 	if route.Refused == lookup.NoRoute {
-		remedy = "add a route to it; a default route is sufficient. Check with ip route get %s"
+		remedy = fmt.Sprintf("add a route for the range of Services through any uplink. Check with ip route get %s", service)
 	}
-	p.stop("route", fmt.Sprintf(remedy, service), "the node cannot send to the Service's address %s: %s", service, route.Refused)
+	p.stop("route", remedy, "the node cannot send to the Service's address %s: %s", service, p.describeRefusedRoute(&route))
 	return nil
 }
 
 // service evaluates the DNAT rules. For a Service address it returns the backends, and the caller repeats the request
 // for each. For such a repeated request it checks that the backend is still current.
 func (p *packet) service(ctx context.Context) error {
-	if p.q.Reply || !trace.HasPorts(p.q.Protocol) || !p.q.First.IsValid() && p.inPool(p.q.To) {
+	if p.isReply() || !trace.HasPorts(p.q.Protocol) || !p.q.First.IsValid() && p.inPool(p.q.To) {
 		return nil
 	}
 	original := p.traced()
@@ -48,6 +50,10 @@ func (p *packet) service(ctx context.Context) error {
 	var err error
 	if p.nat, err = p.rules.Translate(ctx, original); err != nil {
 		return fmt.Errorf("read the Service rules: %w", err)
+	}
+	if p.Untracked && !p.nat.IPVS { // IPVS has a connection table of its own
+		p.skipTranslation(original.Out == "")
+		return nil
 	}
 	if p.nat.Doubt != "" {
 		p.Warn("Service", "read its rules, or check the result with conntrack -L while the client connects",
@@ -142,6 +148,25 @@ func (p *packet) checkBackend() {
 		p.Warn("Service", "check this node's rules with causewayctl trace, to the Service's address",
 			"IPVS passes the packet through the input and output hooks, but policy and firewall are evaluated as for a forwarded packet")
 	}
+}
+
+// RemedyClusterCIDR describes how kube-proxy can recognize the pods of all pools.
+const RemedyClusterCIDR = "set kube-proxy's clusterCIDR to a range that has all pools and no node's address, or set its detectLocalMode to " +
+	"InterfaceNamePrefix and detectLocal.interfaceNamePrefix to " + model.WorkloadPrefix
+
+// reportMasquerade records kube-proxy's SNAT, and names the range if a pod's address is outside of it.
+func (p *packet) reportMasquerade() {
+	if p.from == nil || !p.nat.ClusterCIDR.IsValid() {
+		p.Pass("Service", "the source is translated to %s", p.fib.Source)
+		return
+	}
+	client := p.q.From.String()
+	for _, pool := range p.cfg.Snapshot().Pools {
+		if pool.CIDR.Contains(p.q.From) {
+			client += fmt.Sprintf(" of IPPool %s (%s)", pool.Name, pool.CIDR)
+		}
+	}
+	p.Note("Service", RemedyClusterCIDR, "kube-proxy masquerades the source to %s, because %s is outside its clusterCIDR %s", p.fib.Source, client, p.nat.ClusterCIDR)
 }
 
 // inPool reports whether an address is in an enabled IP pool that has no addresses of Services.

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// TestNoRouteToService checks that a default route is suggested only if it would help.
+// TestNoRouteToService checks that a new route is suggested only if it would help.
 func TestNoRouteToService(t *testing.T) {
 	lab := kerneltest.New(t, kerneltest.Config{Links: []string{"eth0"}, Host: []netip.Addr{addr("192.0.2.1")}})
 	lab.Run(t, "sh", "-ec", `ip address add 10.0.0.1/24 dev eth0
@@ -23,9 +23,9 @@ ip rule add to 10.96.0.3 prohibit`)
 		Guards:   func() [2]model.EncapGuard { return [2]model.EncapGuard{} },
 	})
 	for service, want := range map[string]string{
-		"10.96.0.1": "a default route is sufficient",
-		"10.96.0.2": "remove the route or rule",
-		"10.96.0.3": "remove the route or rule",
+		"10.96.0.1": "add a route for the range",
+		"10.96.0.2": "if the route 10.96.0.2/32 is not meant",
+		"10.96.0.3": "if the rule is not meant",
 	} {
 		q := explain.HopRequest{
 			Packet: explain.Packet{From: addr("10.0.0.1"), To: addr("10.2.0.9"), Protocol: model.ProtocolTCP, Port: 80, FromPort: 49152},

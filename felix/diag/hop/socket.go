@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
+	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/podns"
@@ -17,7 +18,7 @@ import (
 
 // socket checks that the recipient of a request listens on the port.
 func (p *packet) socket(ctx context.Context) error {
-	if tunnel, _ := p.encapsulated(); tunnel || p.isEgressTunnel() || p.End == "" || p.q.Reply || p.q.Port == 0 {
+	if tunnel, _ := p.encapsulated(); tunnel || p.isEgressTunnel() || p.End == "" || p.isReply() || p.q.Port == 0 {
 		return nil
 	}
 	protocol, known := map[uint8]string{model.ProtocolTCP: "TCP", model.ProtocolUDP: "UDP"}[p.q.Protocol]
@@ -32,7 +33,11 @@ func (p *packet) socket(ctx context.Context) error {
 	case p.fib.Local:
 		sockets, err = lookup.Sockets(p.q.Protocol)
 	default:
-		if sockets, redirected, err = p.podSockets(); err != nil && p.q.Protocol == model.ProtocolTCP && p.probePort(ctx) {
+		switch sockets, redirected, err = p.podSockets(); {
+		case p.q.Protocol != model.ProtocolTCP:
+		case err != nil && p.sidecar(p.to) != "":
+			err = errors.New("its sidecar accepts connections to every port")
+		case err != nil && p.probePort(ctx):
 			return nil
 		}
 	}
@@ -95,6 +100,9 @@ func (p *packet) noListener(protocol string, sockets []lookup.Socket) (what, rem
 		if loopback {
 			what += ", a loopback address"
 		}
+		if p.fib.Local { // such a server often has no authentication
+			return what, fmt.Sprintf("if the server is meant for other hosts and authenticates its clients, configure it to listen on %s", netip.AddrPortFrom(p.q.To, p.q.Port))
+		}
 		wildcard := map[bool]netip.Addr{true: netip.IPv4Unspecified(), false: netip.IPv6Unspecified()}[p.q.To.Is4()]
 		return what, fmt.Sprintf("configure the server to listen on %s", netip.AddrPortFrom(wildcard, p.q.Port))
 	}
@@ -108,20 +116,7 @@ func (p *packet) noListener(protocol string, sockets []lookup.Socket) (what, rem
 
 // podSockets returns the sockets of the destination pod, and whether it has NAT rules, as a service mesh adds them.
 func (p *packet) podSockets() (sockets []lookup.Socket, nat bool, err error) {
-	var attached []model.Endpoint
-	if p.cfg.Attached != nil {
-		attached = p.cfg.Attached()
-	}
-	i := slices.IndexFunc(attached, func(ep model.Endpoint) bool { return ep.HostInterface == p.to.Interface })
-	if i < 0 {
-		return nil, false, podns.ErrNotVisible
-	}
-	ns, err := podns.Open(attached[i].NetNSHandle, attached[i].NetNSInode, podns.Dir)
-	if err != nil {
-		return nil, false, err
-	}
-	defer ns.Close()
-	err = podns.Do(ns, func() (err error) {
+	err = p.enterPod(p.to, func() (err error) {
 		if err = hasOwnStack(p.q.To); err == nil {
 			sockets, err = lookup.Sockets(p.q.Protocol)
 			nat = firewall.HasNAT()
@@ -129,6 +124,24 @@ func (p *packet) podSockets() (sockets []lookup.Socket, nat bool, err error) {
 		return err
 	})
 	return sockets, nat, err
+}
+
+// enterPod runs f in a local pod's network namespace.
+func (p *packet) enterPod(pod *policy.Endpoint, f func() error) error {
+	var attached []model.Endpoint
+	if p.cfg.Attached != nil {
+		attached = p.cfg.Attached()
+	}
+	i := slices.IndexFunc(attached, func(ep model.Endpoint) bool { return ep.HostInterface == pod.Interface })
+	if i < 0 {
+		return podns.ErrNotVisible
+	}
+	ns, err := podns.Open(attached[i].NetNSHandle, attached[i].NetNSInode, podns.Dir)
+	if err != nil {
+		return err
+	}
+	defer ns.Close()
+	return podns.Do(ns, f)
 }
 
 // hasOwnStack returns an error unless the thread's network namespace itself receives the packets to an address. Kata

@@ -4,6 +4,7 @@
 package lookup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -20,7 +21,8 @@ const NoRoute = "there is no route"
 
 // Result is the result of a route lookup.
 type Result struct {
-	// Refused is the reason why the packet cannot be routed, or empty. If it is set, only Sysctl is meaningful.
+	// Refused is the reason why the packet cannot be routed, or empty. If it is set, only Sysctl, Cause and
+	// ReversePath are meaningful.
 	Refused string
 	// Sysctl is the disabled forwarding sysctl, if that is the reason for Refused.
 	Sysctl string
@@ -38,6 +40,14 @@ type Result struct {
 	// Source is the address that the host uses for its own and for masqueraded packets to the destination.
 	Source netip.Addr
 	Tunnel *Tunnel // nil unless the interface is a tunnel
+
+	// Only Lookup sets the following fields. With ReversePath the packet fails the source check, and Cause is that of the
+	// route to its source. Diverted is set if a foreign rule selects a next hop that the main table does not have.
+	Cause                 Cause
+	ReversePath, Diverted bool
+
+	errno       unix.Errno
+	table, link int
 }
 
 // Link is a network interface.
@@ -53,10 +63,11 @@ type Tunnel struct {
 	Port uint16
 }
 
-// Kernel runs lookups in the network namespace of the thread that opened it.
+// Kernel runs lookups in one network namespace, in which its caller's thread must stay.
 type Kernel struct {
-	nl *netlink.Handle
-	// Mark is the packet mark of the following lookups.
+	nl    *netlink.Handle
+	rules map[int][]*Rule // by family
+	// Mark is the packet mark of the following calls of Route.
 	Mark uint32
 }
 
@@ -66,7 +77,7 @@ func Open() (*Kernel, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open a netlink socket: %w", err)
 	}
-	return &Kernel{nl: h}, nil
+	return &Kernel{nl: h, rules: map[int][]*Rule{}}, nil
 }
 
 // Close closes the socket.
@@ -105,64 +116,59 @@ func (k *Kernel) link(index int) (Link, error) {
 }
 
 // Route looks up the route of a packet that arrives on the interface in. If in is empty, the host sends the packet.
-func (k *Kernel) Route(from, to netip.Addr, in string) (w Result, err error) {
-	o := netlink.RouteGetOptions{Iif: in, Mark: k.Mark}
-	if from.IsValid() {
-		o.SrcAddr = from.AsSlice()
-	}
-	o.FIBMatch = true
-	if matched, err := k.nl.RouteGetWithOptions(to.AsSlice(), &o); err == nil && len(matched) == 1 {
-		w.Route, w.NextHops = prefix(matched[0].Dst, to), max(1, len(matched[0].MultiPath))
-		if t := matched[0].Table; t != unix.RT_TABLE_MAIN && t != unix.RT_TABLE_LOCAL {
-			w.Table = t
+func (k *Kernel) Route(from, to netip.Addr, in string) (Result, error) {
+	return k.route(Flow{From: from, To: to, In: in, Mark: k.Mark})
+}
+
+func (k *Kernel) route(f Flow) (w Result, err error) {
+	if matched, err := k.getRoute(f, true); err == nil {
+		w.Route, w.NextHops, w.table = matched.prefix, matched.nextHops, matched.table
+		if w.table != unix.RT_TABLE_MAIN && w.table != unix.RT_TABLE_LOCAL {
+			w.Table = w.table
 		}
 	}
-	o.FIBMatch = false
-	routes, err := k.nl.RouteGetWithOptions(to.AsSlice(), &o)
-	if no := unix.Errno(0); errors.As(err, &no) {
-		w.Refused = refusal(no)
-		if no == unix.EHOSTUNREACH && in != "" {
-			w.Sysctl = forwardingOff(in, to.Is6())
-		}
-		if no == unix.EINVAL && in != "" {
-			// The kernel returns EINVAL both for a blackhole route and for a failed rp_filter check.
-			if _, err := k.nl.RouteGet(to.AsSlice()); !errors.Is(err, no) {
-				w.Refused = fmt.Sprintf("packets from %s are dropped on %s because the return route uses another interface (rp_filter)", from, in)
-			}
+	r, err := k.getRoute(f, false)
+	if err == nil {
+		w.errno = map[uint8]unix.Errno{unix.RTN_BLACKHOLE: unix.EINVAL, unix.RTN_UNREACHABLE: unix.EHOSTUNREACH, unix.RTN_PROHIBIT: unix.EACCES}[r.kind]
+	} else if !errors.As(err, &w.errno) {
+		return w, fmt.Errorf("look up the route to %s: %w", f.To, err)
+	}
+	if w.errno != 0 {
+		w.Refused = refusal(w.errno)
+		if w.errno == unix.EHOSTUNREACH && f.In != "" {
+			w.Sysctl = forwardingOff(f.In, f.To.Is6())
 		}
 		return w, nil
 	}
-	if err != nil {
-		return w, fmt.Errorf("look up the route to %s: %w", to, err)
-	}
-	if len(routes) == 0 {
-		return w, fmt.Errorf("look up the route to %s: empty response from the kernel", to)
-	}
-	r := &routes[0]
-	switch r.Type {
-	case unix.RTN_LOCAL, unix.RTN_BROADCAST, unix.RTN_MULTICAST, unix.RTN_ANYCAST:
-		w.Local = true
-		return w, nil
-	case unix.RTN_BLACKHOLE, unix.RTN_UNREACHABLE, unix.RTN_PROHIBIT:
-		w.Refused = refusal(map[int]unix.Errno{unix.RTN_BLACKHOLE: unix.EINVAL, unix.RTN_UNREACHABLE: unix.EHOSTUNREACH, unix.RTN_PROHIBIT: unix.EACCES}[r.Type])
+	if w.Local = r.kind != unix.RTN_UNICAST; w.Local {
 		return w, nil
 	}
-	w.Neighbour = to
-	if r.Gw != nil {
-		w.Neighbour = addr(r.Gw)
-	}
-	if via, ok := r.Via.(*netlink.Via); ok {
-		w.Neighbour = addr(via.Addr)
-	}
-	if to.Is6() && in != "" { // an IPv6 lookup succeeds even if forwarding is off
-		if w.Sysctl = forwardingOff(in, true); w.Sysctl != "" {
+	w.link, w.Neighbour = r.link, cmp.Or(r.gateway, f.To)
+	if f.To.Is6() && f.In != "" { // an IPv6 lookup succeeds even if forwarding is off
+		if w.Sysctl = forwardingOff(f.In, true); w.Sysctl != "" {
 			w.Refused = "IPv6 forwarding is disabled (net.ipv6.conf.all.forwarding is 0)"
 		}
 	}
-	if own, err := k.nl.RouteGetWithOptions(to.AsSlice(), &netlink.RouteGetOptions{Mark: k.Mark}); err == nil && len(own) > 0 {
-		w.Source = addr(own[0].Src)
+	own, err := k.getRoute(Flow{To: f.To, Mark: f.Mark}, false)
+	if w.Source = own.source; w.Table != 0 && (err != nil || own.link != r.link) { // the rule does not match the host's packets
+		w.Source = k.sourceOn(r.link, w.Neighbour)
 	}
-	return w, k.describeOutput(&w, r.LinkIndex)
+	return w, k.describeOutput(&w, r.link)
+}
+
+// sourceOn returns the address that MASQUERADE selects on an interface: one in the neighbour's subnet, or the first.
+func (k *Kernel) sourceOn(link int, neighbour netip.Addr) (source netip.Addr) {
+	all, _ := nlmsg.RetryDump(func() ([]netlink.Addr, error) { return k.nl.AddrList(nil, family(neighbour)) }) // the source is then unknown
+	for _, has := range all {
+		switch {
+		case has.LinkIndex != link || has.Scope != unix.RT_SCOPE_UNIVERSE:
+		case has.Contains(neighbour.AsSlice()):
+			return addr(has.IP)
+		default:
+			source = cmp.Or(source, addr(has.IP))
+		}
+	}
+	return source
 }
 
 // refusal describes the errno of a failed lookup (fib_props in net/ipv4/fib_semantics.c).

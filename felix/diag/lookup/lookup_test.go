@@ -44,10 +44,10 @@ func TestLookup(t *testing.T) {
 		{"10.0.0.1", "10.1.0.1", "", "10.1.0.0/24 eth0 1400 10.0.0.2"},
 		{"10.0.0.2", "10.5.0.7", "eth0", "10.5.0.7/32 cali1 1500 10.5.0.7"},
 		{"10.5.0.7", "10.0.0.5", "cali1", "10.0.0.0/24 eth0 1400 10.0.0.5"},
-		{"10.5.0.7", "10.2.0.1", "cali1", "a blackhole route matches"},
-		{"10.5.0.7", "10.3.0.1", "cali1", "an unreachable route matches, or the host does not forward"},
-		{"10.5.0.7", "10.4.0.1", "cali1", "a prohibit route or rule matches"},
-		{"10.5.0.7", "10.7.0.1", "cali1", "a prohibit route or rule matches"},
+		{"10.5.0.7", "10.2.0.1", "cali1", `the route "blackhole 10.2.0.0/24" rejects the packet`},
+		{"10.5.0.7", "10.3.0.1", "cali1", `the route "unreachable 10.3.0.0/24" rejects the packet`},
+		{"10.5.0.7", "10.4.0.1", "cali1", `the route "prohibit 10.4.0.0/24" rejects the packet`},
+		{"10.5.0.7", "10.7.0.1", "cali1", "ip rule 32764 (from all to 10.7.0.0/24 prohibit) rejects the packet"},
 		{"10.5.0.7", "10.9.0.1", "cali1", "there is no route"},
 		{"10.5.0.7", "10.6.0.1", "cali1", "10.6.0.0/24 in table 7 eth0 1400 10.0.0.2"},
 		{"10.0.0.2", "10.5.0.7", "eth1", "packets from 10.0.0.2 are dropped on eth1 because the return route uses another interface (rp_filter)"},
@@ -56,7 +56,7 @@ func TestLookup(t *testing.T) {
 		{"10.5.0.7", "10.8.1.5", "cali1", "10.8.1.0/26 vx 1350 10.8.1.0 in invalid IP > invalid IP port 4789"},
 		{"fd00::1", "fd01::1", "", "fd01::/64 eth0 1400 fd00::2"},
 		{"fd00::2", "fd01::1", "eth0", "fd01::/64 eth0 1400 fd00::2"},
-		{"fd00::2", "fd02::1", "eth0", "a blackhole route matches"},
+		{"fd00::2", "fd02::1", "eth0", `the route "blackhole fd02::/64" rejects the packet`},
 		{"fd00::2", "fd09::1", "eth0", "there is no route"},
 		{"fd00::2", "2001:db8::1", "eth0", "2001:db8::1/128 local"},
 	} {
@@ -68,7 +68,7 @@ func TestLookup(t *testing.T) {
 					return err
 				}
 				defer k.Close()
-				got, err = k.Route(netip.MustParseAddr(c.from), netip.MustParseAddr(c.to), c.in)
+				got, err = k.Lookup(Flow{From: netip.MustParseAddr(c.from), To: netip.MustParseAddr(c.to), In: c.in})
 				return err
 			}))
 			if text := describe(got); text != c.want {

@@ -16,6 +16,7 @@ import (
 type Socket struct {
 	netip.AddrPort
 	V6Only bool // IPV6_V6ONLY
+	UID    uint32
 }
 
 // Accepts reports whether the socket receives packets to an address on its port.
@@ -33,6 +34,7 @@ const (
 	diagMessageSize = 72
 	diagPortOffset  = 4
 	diagAddrOffset  = 8
+	diagUIDOffset   = 64
 	diagV6Only      = 11 // INET_DIAG_SKV6ONLY
 
 	stateUnconnected = 7 // TCP_CLOSE
@@ -60,6 +62,7 @@ func Sockets(protocol uint8) (out []Socket, err error) {
 				continue
 			}
 			s := Socket{AddrPort: netip.AddrPortFrom(addr(m[diagAddrOffset:][:f.size]), binary.BigEndian.Uint16(m[diagPortOffset:]))}
+			s.UID = hostOrder(m[diagUIDOffset:])
 			for kind, value := range nlmsg.Attributes(m[diagMessageSize:]) {
 				s.V6Only = s.V6Only || kind == diagV6Only && len(value) > 0 && value[0] != 0
 			}

@@ -1,0 +1,104 @@
+package diag
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/causeway-net/causeway/felix/diag/hop"
+	"github.com/causeway-net/causeway/felix/diag/lookup"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// clusterCIDRWarnings reports the pools whose pods kube-proxy on this node does not recognize as pods.
+func (d *Diagnostics) clusterCIDRWarnings(ctx context.Context) (out []string) {
+	snap := d.cfg.Host.Snapshot()
+	for _, cidr := range d.firewall.ClusterCIDRs(ctx) {
+		for _, pool := range poolsOutside(cidr, snap.Pools, snap.Node(d.cfg.Node), d.cfg.Host.Endpoints()) {
+			out = append(out, fmt.Sprintf("IPPool %s (%s) is not within kube-proxy's clusterCIDR %s: kube-proxy masquerades its pods' connections to Services, "+
+				"so backends and their policies see the node's address; %s", pool.Name, pool.CIDR, cidr, hop.RemedyClusterCIDR))
+		}
+	}
+	return out
+}
+
+// poolsOutside returns the pools from which a pod of the node has, or can get, an address outside of cidr.
+func poolsOutside(cidr netip.Prefix, pools []model.Pool, node *model.Node, pods []model.Endpoint) []model.Pool {
+	return slices.DeleteFunc(slices.Clone(pools), func(p model.Pool) bool {
+		if p.CIDR.Addr().Is4() != cidr.Addr().Is4() || cidr.Bits() <= p.CIDR.Bits() && cidr.Contains(p.CIDR.Addr()) {
+			return true
+		}
+		assigns := !p.Disabled && p.Allows(model.UseWorkload) && (p.NodeSelector == nil || node != nil && p.NodeSelector.Matches(node.Labels))
+		return !assigns && !slices.ContainsFunc(pods, func(pod model.Endpoint) bool {
+			return slices.ContainsFunc(pod.Addresses, func(a netip.Addr) bool { return p.CIDR.Contains(a) && !cidr.Contains(a) })
+		})
+	})
+}
+
+// routingWarnings reports foreign routing rules that cut the node off from its pods, or that bypass WireGuard.
+func routingWarnings(snap *model.Snapshot, self string, pods []model.Endpoint) (out []string, err error) {
+	node := snap.Node(self)
+	if node == nil {
+		return nil, nil
+	}
+	k, err := lookup.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer k.Close()
+	for family, own := range []netip.Addr{node.Address(false), node.Address(true)} {
+		pod, addr := samplePod(pods, family)
+		if !own.IsValid() || pod == nil {
+			continue
+		}
+		if rules, err := k.Rules(own); err != nil {
+			return out, err
+		} else if !slices.ContainsFunc(rules, (*lookup.Rule).Foreign) {
+			continue
+		}
+		w, err := k.Lookup(lookup.Flow{From: own, To: addr})
+		if err != nil {
+			return out, err
+		}
+		if w.Cause.Foreign() && w.Name != pod.HostInterface {
+			out = append(out, fmt.Sprintf("the foreign %s keeps packets from %s from reaching this node's pods; causewayctl explain %s POD shows the remedy", w.Cause.Rule, own, self))
+		}
+		if text := bypassedWireGuard(k, snap, self, family, lookup.Flow{From: addr, In: pod.HostInterface}); text != "" {
+			out = append(out, text)
+		}
+	}
+	return out, nil
+}
+
+// samplePod returns an attached pod and its address of an IP family, or nil.
+func samplePod(pods []model.Endpoint, family int) (*model.Endpoint, netip.Addr) {
+	for i := range pods {
+		for _, a := range pods[i].Addresses {
+			if pods[i].Wired() && model.FamilyIndex(a.Is6()) == family {
+				return &pods[i], a
+			}
+		}
+	}
+	return nil, netip.Addr{}
+}
+
+// bypassedWireGuard describes a foreign rule that routes a pod's packets to another node before WireGuard's rule, or
+// returns "". wg-quick adds such a rule, because the kernel puts a rule without a priority first.
+func bypassedWireGuard(k *lookup.Kernel, snap *model.Snapshot, self string, family int, f lookup.Flow) string {
+	config := &snap.Felix.WireGuard
+	i := slices.IndexFunc(snap.Blocks, func(b model.Block) bool {
+		return b.Node != "" && b.Node != self && model.FamilyIndex(b.CIDR.Addr().Is6()) == family
+	})
+	if !config.Device(family).Enabled || i < 0 {
+		return ""
+	}
+	f.To = snap.Blocks[i].CIDR.Addr()
+	w, err := k.Lookup(f)
+	if err != nil || !w.Cause.Foreign() || w.Cause.Rule.Priority > cmp.Or(config.RulePriority, model.DefaultWireGuardRulePriority) { // the pod may be gone
+		return ""
+	}
+	cause, remedy := hop.Precedes(w.Cause.Rule, "wireguardRoutingRulePriority")
+	return fmt.Sprintf("pod traffic to other nodes does not enter WireGuard, because %s; %s", cause, remedy)
+}
