@@ -97,7 +97,7 @@ func TraceConnection(ctx context.Context, f Fabric, c Connection) ([]*Answer, er
 		p := Packet{From: a, To: b, Protocol: c.Protocol, Port: c.Port}
 		switch {
 		case p.Port != 0:
-			p.FromPort = ephemeral
+			p.FromPort = EphemeralPort
 		case p.Protocol == 0 && v6:
 			p.Protocol = model.ProtocolICMPv6
 		case p.Protocol == 0:
@@ -178,8 +178,8 @@ func (w *Path) flagStaleBackend(node string, service Place) {
 	w.Legs, w.Verdict = append([]Leg{{Hop: h}}, w.Legs...), worst(w.Verdict, Unknown)
 }
 
-// ephemeral is the default source port, the first dynamic port of RFC 6335 section 6.
-const ephemeral = 49152
+// EphemeralPort is the default source port, the first dynamic port of RFC 6335 section 6.
+const EphemeralPort = 49152
 
 // setDefaults sets the port and protocol, from the Service's ports if the destination is one.
 func (c *Connection) setDefaults(to Place) error {

@@ -90,6 +90,9 @@ func (n *Node) Evaluate(ctx context.Context, q explain.HopRequest) (*explain.Hop
 		return nil, err
 	}
 	defer k.Close()
+	if q.Port != 0 && q.FromPort == 0 { // VXLAN takes its source port from the range of ephemeral ports
+		q.FromPort = explain.EphemeralPort
+	}
 	p := &packet{Node: n, Hop: &explain.Hop{Node: n.cfg.Name}, q: q, kernel: k, endpoints: n.cfg.Policy.Endpoints()}
 	p.from, p.to = p.pod(q.From), p.pod(q.To)
 	if p.rules, err = firewall.ReadAllHooks(ctx, q.To.Is6(), n.cfg.IgnoredTables...); err != nil {
