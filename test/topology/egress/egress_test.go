@@ -68,6 +68,7 @@ func TestSources(t *testing.T) {
 	f.run(t,
 		step{"clients have the egress address, and other pods their node's", sources},
 		step{"traffic with pods and nodes, and replies, are not steered", notSteered},
+		step{"clients reach NodeLocal DNSCache", nodeLocalDNS},
 		step{"the tools show the holders", tools},
 		step{"explain follows a connection through the holder and back", explained},
 		drain.under(2),

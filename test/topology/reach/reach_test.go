@@ -102,6 +102,7 @@ func run(t *testing.T, stream uint64, nftables, vxlan, nat string) {
 		}
 	}
 	t.Run("before and after translation", f.translated)
+	t.Run("neighbours", f.neighbours)
 	t.Run("services", f.services)
 	t.Run("sockets", f.sockets)
 	t.Run("kube-proxy", func(t *testing.T) {
