@@ -58,12 +58,19 @@ func routingWarnings(snap *model.Snapshot, self string, pods []model.Endpoint) (
 		} else if !slices.ContainsFunc(rules, (*lookup.Rule).Foreign) {
 			continue
 		}
-		w, err := k.Lookup(lookup.Flow{From: own, To: addr})
+		unbound, err := k.Route(netip.Addr{}, addr, "") // it has the source of the kubelet's probes
 		if err != nil {
 			return out, err
 		}
-		if w.Cause.Foreign() && w.Name != pod.HostInterface {
-			out = append(out, fmt.Sprintf("the foreign %s keeps packets from %s from reaching this node's pods; causewayctl explain %s POD shows the remedy", w.Cause.Rule, own, self))
+		for _, from := range []netip.Addr{own, cmp.Or(unbound.Source, own)} {
+			w, err := k.Lookup(lookup.Flow{From: from, To: addr})
+			if err != nil {
+				return out, err
+			}
+			if w.Cause.Foreign() && w.Name != pod.HostInterface {
+				out = append(out, fmt.Sprintf("the foreign %s keeps packets from %s from reaching this node's pods; causewayctl explain %[2]s POD shows the remedy", w.Cause.Rule, from))
+				break
+			}
 		}
 		if text := bypassedWireGuard(k, snap, self, family, lookup.Flow{From: addr, In: pod.HostInterface}); text != "" {
 			out = append(out, text)
