@@ -63,6 +63,9 @@ func TestExplain(t *testing.T) {
 	if a[0].From.Name != "near" || a[0].To.Name != "web" || last.Point != trace.WorkloadIngress || last.Reason != trace.ByTier || last.Tier != model.TierDefault {
 		t.Errorf("answer %+v", a[0])
 	}
+	if app := w.Label(a[0].From, "app"); app != "near" || len(last.Isolating) != 1 || last.Isolating[0].Name != "only-client" {
+		t.Errorf("the client has app=%s, and %v isolates the server", app, last.Isolating)
+	}
 	const miss = "KubernetesNetworkPolicy default/only-client, ingress rule 1, allows it from pods with app=client in namespace default, " +
 		"but Pod default/near has the label app=near"
 	if near := a[0].Result.Near; len(near) != 1 || near[0].String() != miss {
