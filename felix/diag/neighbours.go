@@ -37,7 +37,8 @@ func poolsOutside(cidr netip.Prefix, pools []model.Pool, node *model.Node, pods 
 	})
 }
 
-// routingWarnings reports foreign routing rules that cut the node off from its pods, or that bypass WireGuard.
+// routingWarnings reports foreign routing rules that cut the node off from its pods, or that bypass WireGuard or the
+// tunnel of egress addresses.
 func routingWarnings(snap *model.Snapshot, self string, pods []model.Endpoint) (out []string, err error) {
 	node := snap.Node(self)
 	if node == nil {
@@ -53,30 +54,31 @@ func routingWarnings(snap *model.Snapshot, self string, pods []model.Endpoint) (
 		if !own.IsValid() || pod == nil {
 			continue
 		}
-		if rules, err := k.Rules(own); err != nil {
-			return out, err
-		} else if !slices.ContainsFunc(rules, (*lookup.Rule).Foreign) {
+		rules, err := k.Rules(own)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(rules, (*lookup.Rule).Foreign) {
 			continue
 		}
 		unbound, err := k.Route(netip.Addr{}, addr, "") // it has the source of the kubelet's probes
 		if err != nil {
-			return out, err
+			return nil, err
 		}
 		for _, from := range []netip.Addr{own, cmp.Or(unbound.Source, own)} {
 			w, err := k.Lookup(lookup.Flow{From: from, To: addr})
 			if err != nil {
-				return out, err
+				return nil, err
 			}
 			if w.Cause.Foreign() && w.Name != pod.HostInterface {
 				out = append(out, fmt.Sprintf("the foreign %s keeps packets from %s from reaching this node's pods; causewayctl explain %[2]s POD shows the remedy", w.Cause.Rule, from))
 				break
 			}
 		}
-		if text := bypassedWireGuard(k, snap, self, family, lookup.Flow{From: addr, In: pod.HostInterface}); text != "" {
-			out = append(out, text)
-		}
+		fromPod := lookup.Flow{From: addr, In: pod.HostInterface}
+		out = append(out, bypassedWireGuard(k, snap, self, family, fromPod), bypassedEgress(k, rules, fromPod))
 	}
-	return out, nil
+	return slices.Compact(slices.DeleteFunc(out, func(text string) bool { return text == "" })), nil
 }
 
 // samplePod returns an attached pod and its address of an IP family, or nil.
@@ -108,4 +110,21 @@ func bypassedWireGuard(k *lookup.Kernel, snap *model.Snapshot, self string, fami
 	}
 	cause, remedy := hop.Precedes(w.Cause.Rule, "wireguardRoutingRulePriority")
 	return fmt.Sprintf("pod traffic to other nodes does not enter WireGuard, because %s; %s", cause, remedy)
+}
+
+// bypassedEgress describes a foreign rule that takes a pod's packets to any outside address before the rules of egress
+// addresses, or returns "".
+func bypassedEgress(k *lookup.Kernel, rules []*lookup.Rule, f lookup.Flow) string {
+	i := slices.IndexFunc(rules, func(r *lookup.Rule) bool { return r.Own() && r.Mark != 0 && r.Table != model.WireGuardTable })
+	if i < 0 {
+		return ""
+	}
+	f.Mark = rules[i].Mark | model.WireGuardMark
+	f.To = netip.MustParseAddr(map[bool]string{true: "203.0.113.254", false: "2001:db8:ffff::1"}[f.From.Is4()]) // RFC 5737, RFC 3849
+	w, err := k.Lookup(f)
+	if err != nil || !w.Cause.Foreign() || w.Cause.Rule.Priority > rules[i].Priority { // the pod may be gone
+		return ""
+	}
+	cause, remedy := hop.Precedes(w.Cause.Rule, "egressIPRoutingRulePriority")
+	return fmt.Sprintf("the connections of pods with egress addresses are dropped, because %s; %s", cause, remedy)
 }

@@ -36,7 +36,7 @@ func TestPoolsOutside(t *testing.T) {
 	}
 }
 
-// TestRoutingWarnings adds WireGuard's rule, then those of wg-quick, then one for the source of the kubelet's probes.
+// TestRoutingWarnings adds Causeway's rules, then those of wg-quick, then one for the source of the kubelet's probes.
 func TestRoutingWarnings(t *testing.T) {
 	lab := kerneltest.New(t, kerneltest.Config{Links: []string{"eth0", "cali1", "wg"}, Host: []netip.Addr{addr("192.0.2.1")}})
 	snap := &model.Snapshot{Nodes: []model.Node{{Name: "n1", IPv4: prefix("192.0.2.1/24")}}, Blocks: []model.Block{{CIDR: prefix("10.2.0.0/26"), Node: "n2"}}}
@@ -44,8 +44,10 @@ func TestRoutingWarnings(t *testing.T) {
 	pods := []model.Endpoint{{HostInterface: "cali1", Addresses: []netip.Addr{addr("10.1.0.1")}}}
 	for _, c := range []struct{ script, want string }{
 		{`ip route add 10.1.0.1 dev cali1; ip route add 10.2.0.0/26 dev eth0; ip route add 10.2.0.0/26 dev wg table 7179
-ip rule add pref 99 not fwmark 0x200000/0x200000 lookup 7179 protocol 82; ip rule add pref 200 lookup main`, ""},
+ip rule add pref 99 not fwmark 0x200000/0x200000 lookup 7179 protocol 82; ip rule add pref 200 lookup main
+ip route add default dev wg table 7201; ip rule add pref 100 fwmark 0x800000/0xff800000 lookup 7201 protocol 82`, ""},
 		{"ip rule add not fwmark 51820 lookup 51820; ip rule add lookup main suppress_prefixlength 0", "set wireguardRoutingRulePriority below 97"},
+		{"ip route add default dev eth0 table 51820", "set egressIPRoutingRulePriority below 98"},
 		{`ip address add 10.9.0.1/24 dev eth0; ip route replace 10.1.0.1 dev cali1 src 10.9.0.1
 ip route add default dev eth0 table 5; ip rule add from 10.9.0.1 lookup 5`, "keeps packets from 10.9.0.1 from reaching"},
 	} {

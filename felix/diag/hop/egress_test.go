@@ -23,6 +23,7 @@ func (gateways) ExplainEgress(_, dst netip.Addr) egress.Path {
 		addr("198.51.100.3"): {Rule: rule, Holder: "n1", Mark: 2 << 23},
 		addr("198.51.100.4"): {Rule: rule, Holder: "n2", Remote: addr("10.0.0.2"), Mark: 3 << 23},
 		addr("198.51.100.5"): {Rule: rule},
+		addr("198.51.100.8"): {Rule: rule, Holder: "n2", Remote: addr("10.0.0.2"), Mark: 1 << 23},
 		addr("198.51.100.6"): {Rule: model.EgressRule{Blocked: "no gateway matches"}},
 	}[dst]
 }
@@ -41,6 +42,7 @@ ip route add default dev egress.cali-tx table 7202
 ip rule add fwmark 0x800000/0xff800000 table 7201 protocol 82
 ip rule add fwmark 0x1000000/0xff800000 table 7202 protocol 82
 ip route add blackhole default table 7200
+ip rule add pref 9 to 198.51.100.8 lookup main
 ip rule add from 10.1.0.1 iif cali1 fwmark 0/0xff800000 table 7200 protocol 82`)
 	snap := &model.Snapshot{
 		Nodes:  []model.Node{{Name: "n1", IPv4: prefix("10.0.0.1/24")}, {Name: "n2", IPv4: prefix("10.0.0.2/24")}},
@@ -62,6 +64,7 @@ ip rule add from 10.1.0.1 iif cali1 fwmark 0/0xff800000 table 7200 protocol 82`)
 		{"over WireGuard", "10.1.0.1", "198.51.100.2", "", "", false, explain.Passes, "UDP 10.1.0.0 > 10.1.1.0:4790"},
 		{"on the holder itself", "10.1.0.1", "198.51.100.3", "", "", false, explain.Passes, "egress.cali-rx of n1"},
 		{"without the routing rule", "10.1.0.1", "198.51.100.4", "", "", false, explain.Stops, "does not lead to egress.cali"},
+		{"after a foreign rule", "10.1.0.1", "198.51.100.8", "", "", false, explain.Stops, "the foreign ip rule 9|egressIPRoutingRulePriority below 9"},
 		{"without a holder", "10.1.0.1", "198.51.100.5", "", "", false, explain.Stops, "there is no tunnel to a holder"},
 		{"blocked", "10.1.0.1", "198.51.100.6", "", "", false, explain.Stops, "are dropped: no gateway matches"},
 		{"not steered", "10.1.0.1", "198.51.100.7", "", "", false, explain.Passes, "source 10.0.0.1"},

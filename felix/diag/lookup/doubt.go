@@ -69,7 +69,7 @@ func (r *Rule) variants(f Flow, unknown Unknown) (selector string, out []Flow) {
 		vary("uidrange", func(v *Flow) { v.UID = (r.uids[1] + 1) % math.MaxUint32 })
 	}
 	if open := unknown.Mark & r.mask; open != 0 {
-		inside.Mark = f.Mark&^open | r.mark&open
+		inside.Mark = f.Mark&^open | r.Mark&open
 		vary("fwmark", func(v *Flow) { v.Mark ^= open & -open })
 	}
 	return selector, slices.DeleteFunc(append(out, inside), func(v Flow) bool { return r.matches(v) == r.matches(f) })

@@ -22,10 +22,11 @@ type Rule struct {
 	Priority int
 	Table    int // 0 unless the action is a lookup
 	From     netip.Prefix
+	Mark     uint32
 
 	to           netip.Prefix
 	iif, oif     string
-	mark, mask   uint32
+	mask         uint32
 	tos, tosMask uint8
 	protocol     uint8
 	sport, dport portMatch
@@ -112,7 +113,7 @@ func parseRule(message []byte) *Rule {
 		case unix.FRA_OIFNAME:
 			r.oif = unix.ByteSliceToString(b)
 		case unix.FRA_FWMARK:
-			r.mark = hostOrder(b)
+			r.Mark = hostOrder(b)
 		case unix.FRA_FWMASK:
 			r.mask = hostOrder(b)
 		case fraDSCP:
@@ -170,7 +171,7 @@ func (r *Rule) TestsMark() bool { return r.mask != 0 }
 func (r *Rule) matches(f Flow) bool {
 	within := func(p netip.Prefix, a netip.Addr) bool { return !p.IsValid() || p.Contains(a) }
 	all := within(r.From, f.From) && within(r.to, f.To) && (r.iif == "" || r.iif == f.In || r.iif == "lo" && f.In == "") && r.oif == "" &&
-		(r.mark^f.Mark)&r.mask == 0 && (r.tos^f.TOS)&r.tosMask == 0 && (r.protocol == 0 || r.protocol == f.Protocol) &&
+		(r.Mark^f.Mark)&r.mask == 0 && (r.tos^f.TOS)&r.tosMask == 0 && (r.protocol == 0 || r.protocol == f.Protocol) &&
 		r.sport.matches(f.FromPort) && r.dport.matches(f.Port) && (r.uids == nil || r.uids[0] <= f.UID && f.UID <= r.uids[1]) && r.other == ""
 	return all != r.invert
 }
@@ -206,8 +207,8 @@ func (r *Rule) String() string {
 	add(r.From.IsValid(), "from %s", shortPrefix(r.From))
 	add(r.to.IsValid(), "to %s", shortPrefix(r.to))
 	add(r.tosMask != 0, "tos %#x", r.tos)
-	add(r.mask == math.MaxUint32, "fwmark %#x", r.mark)
-	add(r.mask != math.MaxUint32 && r.mask != 0, "fwmark %#x/%#x", r.mark, r.mask)
+	add(r.mask == math.MaxUint32, "fwmark %#x", r.Mark)
+	add(r.mask != math.MaxUint32 && r.mask != 0, "fwmark %#x/%#x", r.Mark, r.mask)
 	add(r.iif != "", "iif %s", r.iif)
 	add(r.oif != "", "oif %s", r.oif)
 	if r.uids != nil {
