@@ -56,8 +56,6 @@ type Config struct {
 	// Kubeadm bootstraps the cluster with kubeadm, which must be among the ready-made programs (apiserver.PrebuiltVar).
 	// Such a cluster has no audit log, and its API server and kube-proxy are pods.
 	Kubeadm bool `json:"kubeadm"`
-	// OneNode starts only node1, for an emulated computer.
-	OneNode bool `json:"oneNode"`
 	// NoCrashBackOff makes kubelet restart a container one second after each crash.
 	NoCrashBackOff bool `json:"noCrashBackOff"`
 	// Log takes progress; default: discarded.
@@ -162,9 +160,6 @@ func newCluster(cfg Config) *Cluster {
 	for _, p := range plan {
 		c.nodes = append(c.nodes, &Node{place: p, cluster: c})
 	}
-	if cfg.OneNode {
-		c.nodes = c.nodes[:1]
-	}
 	return c
 }
 
@@ -247,7 +242,7 @@ func Attach(cfg Config) (*Cluster, error) {
 	case !st.Complete:
 		return fail(errors.New("is half built: it is being brought up, or that was interrupted; taking it down removes it"))
 	}
-	cfg.ProxyMode, cfg.Kubeadm, cfg.OneNode, cfg.NoCrashBackOff = st.ProxyMode, st.Kubeadm, st.OneNode, st.NoCrashBackOff
+	cfg.ProxyMode, cfg.Kubeadm, cfg.NoCrashBackOff = st.ProxyMode, st.Kubeadm, st.NoCrashBackOff
 	c := newCluster(cfg)
 	if c.fabric, err = lab.Open(c.labRoot(), cfg.Name); err != nil {
 		return fail(err)

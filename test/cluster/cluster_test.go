@@ -162,8 +162,7 @@ func TestCluster(t *testing.T) {
 	if other := os.Getenv("CAUSEWAY_CLUSTER"); other != "" {
 		name = other + "-" + name // runs that have clusters of their own do not share this one
 	}
-	// Four kubelets do not register in the emulated machine of `make test-vm`.
-	cfg := cluster.Config{Name: name, OneNode: os.Getenv("CAUSEWAY_TEST_VM") != "", Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	cfg := cluster.Config{Name: name, Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 	// One that is up is another run's, and not ours to take down: Up refuses, too.
 	if _, err := cluster.Attach(cfg); !errors.Is(err, cluster.ErrNotUp) {
 		t.Fatalf("attach before up: %v, want ErrNotUp", err)
@@ -190,7 +189,7 @@ func TestCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := c.Kubectl(t.Context(), "get", "nodes", "--no-headers"); err != nil || strings.Count(out, "NotReady") != len(c.Nodes()) {
+	if out, err := c.Kubectl(t.Context(), "get", "nodes", "--no-headers"); err != nil || strings.Count(out, "NotReady") != 4 {
 		t.Fatalf("nodes without a network: %v\n%s", err, out)
 	}
 	standIn(t, c)
@@ -217,7 +216,7 @@ func TestCluster(t *testing.T) {
 	})
 
 	t.Run("daemons", func(t *testing.T) {
-		s, err := traffic.Start(t.Context(), traffic.Config{From: pods[0], To: pods[len(pods)-1], Target: pods[len(pods)-1].Addr(false)})
+		s, err := traffic.Start(t.Context(), traffic.Config{From: pods[0], To: pods[3], Target: pods[3].Addr(false)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -244,7 +243,7 @@ func TestCluster(t *testing.T) {
 	})
 
 	t.Run("power", func(t *testing.T) {
-		n := c.Nodes()[len(c.Nodes())-1]
+		n := c.Node("node4")
 		hardware := func() string {
 			t.Helper()
 			out, err := n.Exec(t.Context(), "cat", "/sys/class/net/eth0/address")

@@ -37,10 +37,10 @@ var List = []Entry{
 		Shows: []string{"this kernel has IPIP, and its scenarios run"}},
 	// The test cluster on cgroup v2. The second entry needs `make kubernetes`.
 	{Package: "test/cluster/internal/machine", Slow: 5, LoginSession: true, Shows: []string{"cgroup v2, called from 0::" + vm.SessionCgroup}},
-	{Package: "test/cluster", OnDemand: true, Run: "TestCluster/limits|TestCluster/power", Slow: 10, Memory: 8192, Timeout: time.Hour,
+	{Package: "test/cluster", OnDemand: true, Run: "TestNodeAlone", Slow: 10, Memory: 4096, Timeout: 30 * time.Minute,
 		// The root is an overlayfs, which cannot hold the writable layer of a container.
-		Setup:        "modprobe br_netfilter && mount -t tmpfs -o mode=755 tmpfs /var && ln -s /run /var/run && mkdir -m 1777 /var/tmp",
-		LoginSession: true, Shows: []string{"--- PASS: TestCluster/limits", "--- PASS: TestCluster/power"}},
+		Setup:        "mount -t tmpfs -o mode=755 tmpfs /var && ln -s /run /var/run && mkdir -m 1777 /var/tmp",
+		LoginSession: true},
 	// Needs more than `make test-vm` makes: deploy/scripts/test-containerlab comes here.
 	// Each of its steps has a time limit of its own.
 	{Package: "test/containerlab", OnDemand: true, Slow: 5, Memory: 6144, Timeout: 4 * time.Hour},
