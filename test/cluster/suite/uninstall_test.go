@@ -1,17 +1,41 @@
 package suite
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/causeway-net/causeway/test/cluster"
 )
 
 // TestUninstall removes Causeway in both ways, and installs it again after each.
 func TestUninstall(t *testing.T) {
+	// On a busy machine the installation takes longer than the default restart time, and the ToRs then remove the routes.
+	setRestartTime(t, "20m", 1200)
 	t.Run("reinstall", testReinstall)
+	setRestartTime(t, "2m", 120)
 	t.Run("command", testUninstallCommand)
+}
+
+// setRestartTime sets maxRestartTime of the ToRs' BGPPeers, and waits until the ToRs have received it.
+func setRestartTime(t *testing.T, text string, seconds int) {
+	t.Helper()
+	kubectl(t, "patch", "bgppeers", "tor1-ipv4", "tor1-ipv6", "tor2-ipv4", "tor2-ipv6", "--type=merge", "-p", `{"spec": {"maxRestartTime": "`+text+`"}}`)
+	for _, n := range c.Nodes() {
+		for _, addr := range n.Addrs() {
+			eventually(t, 2*time.Minute, func() error {
+				out, err := c.ToR(n.Rack()).Vtysh(t.Context(), "show bgp neighbors "+addr.String())
+				for _, want := range []string{"BGP state = Established", fmt.Sprintf("Remote Restart timer is %d seconds", seconds), "End-of-RIB received: IPv"} {
+					if err == nil && !strings.Contains(out, want) {
+						err = fmt.Errorf("the session of %s lacks %q:\n%s", addr, want, out)
+					}
+				}
+				return err
+			})
+		}
+	}
 }
 
 // testReinstall removes Causeway as it was installed, all but the CRDs and what users keep
