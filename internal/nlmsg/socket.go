@@ -3,6 +3,7 @@ package nlmsg
 import (
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/vishvananda/netlink/nl"
@@ -142,4 +143,30 @@ func RetryDump[T any](dump func() (T, error)) (out T, err error) {
 		}
 	}
 	return out, err
+}
+
+// Request sends one request that has NLM_F_ACK or NLM_F_DUMP, and returns the kernel's error. It calls each for the
+// messages of a dump. The socket must be blocking.
+func (s *Socket) Request(request []byte, each func(Message)) error {
+	var result error
+	err := s.Send(request)
+	for err == nil {
+		err = s.Receive(func(m Message) error {
+			if m.Flags&unix.NLM_F_DUMP_INTR != 0 {
+				result = nl.ErrDumpInterrupted
+			}
+			switch {
+			case m.Type != unix.NLMSG_ERROR && m.Type != unix.NLMSG_DONE:
+				each(m)
+				return nil
+			case m.Errno() != 0:
+				result = m.Errno()
+			}
+			return io.EOF
+		})
+	}
+	if errors.Is(err, io.EOF) {
+		return result
+	}
+	return err
 }

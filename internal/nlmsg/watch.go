@@ -43,3 +43,33 @@ func (w *Watcher) Run(ctx context.Context, concerns func(Message) bool, changed 
 		}
 	}
 }
+
+// Close closes a Watcher that is not run.
+func (w *Watcher) Close() error { return w.socket.Close() }
+
+// Filter makes the kernel drop the notifications for which a classic BPF program returns 0.
+func (w *Watcher) Filter(program []unix.SockFilter) error {
+	return w.control(func(fd int) error {
+		return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
+	})
+}
+
+// LinkName returns the name of a link in the socket's network namespace, or "" if no link has the index.
+func (w *Watcher) LinkName(index int) string {
+	request, _ := unix.NewIfreq("") // only a long name is an error
+	request.SetUint32(uint32(index))
+	if w.control(func(fd int) error { return unix.IoctlIfreq(fd, unix.SIOCGIFNAME, request) }) != nil {
+		return ""
+	}
+	return request.Name()
+}
+
+func (w *Watcher) control(f func(fd int) error) error {
+	conn, err := w.socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var failed error
+	err = conn.Control(func(fd uintptr) { failed = f(int(fd)) })
+	return errors.Join(err, failed)
+}
