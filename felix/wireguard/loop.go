@@ -22,7 +22,7 @@ func (e *Encryption) run(ctx context.Context) {
 		t.closeProbes()
 		t.filter.Close()
 	}
-	e.stopWatching()
+	e.watcher.stop()
 }
 
 // apply is one pass over both families.
@@ -82,10 +82,10 @@ func (e *Encryption) reportUse(in input, resync bool) error {
 	e.reportAddresses()
 	err := e.save(in.snap.Felix.WireGuard, resync)
 	if !e.tunnels[0].inUse() && !e.tunnels[1].inUse() {
-		e.stopWatching()
+		e.watcher.stop()
 		return err
 	}
-	return errors.Join(err, e.startWatching())
+	return errors.Join(err, e.watcher.start([2]string{e.tunnels[0].config.Name, e.tunnels[1].config.Name}))
 }
 
 // earliest returns the earlier of two times. The zero time means never.

@@ -19,6 +19,11 @@ func Remove(ctx context.Context) ([]string, error) {
 }
 
 func remove(ctx context.Context, family int) (done []string, err error) {
+	socket, err := openRoutes()
+	if err != nil {
+		return nil, err
+	}
+	defer socket.Close()
 	var errs []error
 	report := func(removed bool, err error, format string, args ...any) {
 		if errs = append(errs, err); removed && err == nil {
@@ -29,7 +34,7 @@ func remove(ctx context.Context, family int) (done []string, err error) {
 	report(len(rules) > 0, errors.Join(err, deleteRules(rules, family)), "routing rule for table %d removed", routeTable)
 	routes, err := listRoutes(family, 0)
 	for key := range routes {
-		err = errors.Join(err, key.delete())
+		err = errors.Join(err, key.delete(socket))
 	}
 	report(len(routes) > 0, err, "%d routes of table %d removed", len(routes), routeTable)
 	links, err := nlmsg.RetryDump(netlink.LinkList)

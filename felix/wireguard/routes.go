@@ -133,6 +133,10 @@ func (t *tunnel) index() int {
 // writeRoutes adds routes and then removes routes, in an order that never sends a local pod's packets to the device.
 // Without a device it leaves the routes to the device as they are. It removes routes only if want is complete.
 func (t *tunnel) writeRoutes(want map[routeKey]routeType, complete bool) error {
+	socket := t.watcher.socket
+	if socket == nil {
+		return errors.New("there is no netlink socket for the routes")
+	}
 	var add, del []routeKey
 	for key, kind := range want {
 		if t.routes[key] != kind && (kind != toDevice || t.device != nil) {
@@ -150,18 +154,14 @@ func (t *tunnel) writeRoutes(want map[routeKey]routeType, complete bool) error {
 	slices.SortFunc(del, func(a, b routeKey) int { return cmp.Or(a.prefix.Bits()-b.prefix.Bits(), b.metric-a.metric) })
 	var errs []error
 	for _, key := range add {
-		r := key.route()
-		if r.Type = map[routeType]int{toDevice: unix.RTN_UNICAST, throw: unix.RTN_THROW, unreachable: unix.RTN_UNREACHABLE}[want[key]]; want[key] == toDevice {
-			r.LinkIndex, r.Scope = t.device.index, netlink.SCOPE_LINK
-		}
-		if err := netlink.RouteReplace(r); err != nil {
+		if err := key.replace(socket, want[key], t.index()); err != nil {
 			errs = append(errs, fmt.Errorf("add the route to %s: %w", key.prefix, err))
 		} else {
 			t.routes[key] = want[key]
 		}
 	}
 	for _, key := range del {
-		if err := key.delete(); err != nil {
+		if err := key.delete(socket); err != nil {
 			errs = append(errs, err)
 		} else {
 			delete(t.routes, key)
@@ -173,14 +173,39 @@ func (t *tunnel) writeRoutes(want map[routeKey]routeType, complete bool) error {
 	return nil
 }
 
-func (k routeKey) route() *netlink.Route {
-	return &netlink.Route{Dst: ipNet(k.prefix), Priority: k.metric, Table: routeTable, Protocol: route.DefaultProtocol}
+// request sends a message about the route. device is an interface index, or 0.
+func (k routeKey) request(s *nlmsg.Socket, typ, flags uint16, header unix.RtMsg, device int) error {
+	family := byte(unix.AF_INET)
+	if k.prefix.Addr().Is6() {
+		family = unix.AF_INET6
+	}
+	var e nlmsg.Encoder
+	at := e.Begin(typ, unix.NLM_F_ACK|flags, 0)
+	e.Buf = append(e.Buf, family, byte(k.prefix.Bits()), 0, 0, unix.RT_TABLE_UNSPEC, route.DefaultProtocol, header.Scope, header.Type, 0, 0, 0, 0)
+	e.Uint32(unix.RTA_TABLE, routeTable)
+	e.Uint32(unix.RTA_PRIORITY, uint32(k.metric))
+	e.Bytes(unix.RTA_DST, k.prefix.Addr().AsSlice()...)
+	if device != 0 {
+		e.Uint32(unix.RTA_OIF, uint32(device))
+	}
+	e.End(at)
+	return s.Request(e.Buf, nil)
 }
 
-func (k routeKey) delete() error {
-	r := k.route()
-	r.Scope = netlink.SCOPE_NOWHERE // matches any scope
-	if err := netlink.RouteDel(r); err != nil && !errors.Is(err, unix.ESRCH) {
+func (k routeKey) replace(s *nlmsg.Socket, kind routeType, device int) error {
+	header := unix.RtMsg{Type: unix.RTN_UNICAST, Scope: unix.RT_SCOPE_LINK}
+	switch kind {
+	case throw:
+		header, device = unix.RtMsg{Type: unix.RTN_THROW}, 0
+	case unreachable:
+		header, device = unix.RtMsg{Type: unix.RTN_UNREACHABLE}, 0
+	}
+	return k.request(s, unix.RTM_NEWROUTE, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, header, device)
+}
+
+func (k routeKey) delete(s *nlmsg.Socket) error {
+	anyScope := unix.RtMsg{Scope: unix.RT_SCOPE_NOWHERE}
+	if err := k.request(s, unix.RTM_DELROUTE, 0, anyScope, 0); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("remove the route to %s: %w", k.prefix, err)
 	}
 	return nil

@@ -26,11 +26,12 @@ const (
 
 // tunnel is the state of one IP family.
 type tunnel struct {
-	family int // 0 for IPv4, 1 for IPv6
-	cfg    *Config
-	log    *slog.Logger
-	loop   *reconcile.Loop
-	filter *owned.Reconciler
+	family  int // 0 for IPv4, 1 for IPv6
+	cfg     *Config
+	log     *slog.Logger
+	loop    *reconcile.Loop
+	filter  *owned.Reconciler
+	watcher *watcher
 
 	snap   *model.Snapshot // the source of plan
 	plan   *plan
@@ -59,8 +60,8 @@ type tunnel struct {
 	next    time.Time // when the next pass is due, or the zero time
 }
 
-func newTunnel(family int, cfg *Config, loop *reconcile.Loop) *tunnel {
-	t := &tunnel{family: family, cfg: cfg, loop: loop, sending: map[string]bool{}, contacts: map[wgtypes.Key]*contact{}}
+func newTunnel(family int, cfg *Config, loop *reconcile.Loop, w *watcher) *tunnel {
+	t := &tunnel{family: family, cfg: cfg, loop: loop, watcher: w, sending: map[string]bool{}, contacts: map[wgtypes.Key]*contact{}}
 	t.log = cfg.Log.With("reconciler", "wireguard", "family", t.String())
 	t.filter = owned.New(owned.WireGuard[family], t.log, loop.Poke)
 	return t
@@ -118,7 +119,7 @@ func (t *tunnel) apply(ctx context.Context, in input, resync bool) error {
 		t.log.Info("WireGuard removed")
 	}
 	*t = tunnel{
-		family: t.family, cfg: t.cfg, log: t.log, loop: t.loop, filter: t.filter, snap: t.snap, plan: t.plan, clean: true, endKnown: true,
+		family: t.family, cfg: t.cfg, log: t.log, loop: t.loop, filter: t.filter, watcher: t.watcher, snap: t.snap, plan: t.plan, clean: true, endKnown: true,
 		sending: map[string]bool{}, contacts: map[wgtypes.Key]*contact{},
 	}
 	return nil

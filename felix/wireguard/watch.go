@@ -1,44 +1,54 @@
 package wireguard
 
 import (
-	"bytes"
-	"context"
-	"fmt"
-	"sync"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
-// startWatching requests a resync whenever a routing rule is deleted (I5). The probe socket reports a device that is
-// down or deleted. Routes, addresses and peers wait for the periodic resync.
-func (e *Encryption) startWatching() error {
-	if e.unwatch != nil {
-		return nil
-	}
-	w, err := nlmsg.Watch(unix.NETLINK_ROUTE, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE)
-	if err != nil {
-		return fmt.Errorf("subscribe to changes of rules: %w", err)
-	}
-	deleted := func(m nlmsg.Message) bool {
-		return m.Type == unix.RTM_DELRULE && !bytes.Contains(m.Body, []byte(model.WorkloadPrefix)) // felix/egress has rules for pods
-	}
-	var running sync.WaitGroup
-	ctx, cancel := context.WithCancel(context.Background())
-	e.unwatch = func() { cancel(); running.Wait() }
-	running.Go(func() {
-		if err := w.Run(ctx, deleted, e.loop.PokeResync); err != nil {
-			e.cfg.Log.Warn("netlink subscription failed; repairs wait for the resync", "error", err)
-		}
-	})
-	return nil
+// watcher requests a resync when the devices, their routes or the routing rules may have changed (I5). The kernel does
+// not report changes of a device's key or peers.
+type watcher struct {
+	drift.Watcher
+	devices [2]string
+	socket  *nlmsg.Socket // writes the routes, so that its port identifies their notifications; nil while stopped
 }
 
-func (e *Encryption) stopWatching() {
-	if e.unwatch != nil {
-		e.unwatch()
-		e.unwatch = nil
+// start subscribes, unless it has done so for these devices.
+func (w *watcher) start(devices [2]string) (err error) {
+	if w.socket == nil {
+		if w.socket, err = openRoutes(); err != nil {
+			return err
+		}
 	}
+	if devices != w.devices {
+		w.Stop()
+		w.devices = devices
+	}
+	return w.Start()
+}
+
+func (w *watcher) stop() {
+	w.Stop()
+	w.socket.Close()
+	w.socket = nil
+}
+
+func (w *watcher) concerns(c drift.Change) bool {
+	switch {
+	case c.Kind == drift.Route:
+		return c.Table == routeTable && c.Port != w.socket.Port
+	case c.Kind == drift.Rule:
+		return c.Table == routeTable && c.Deleted
+	case c.Link == "" || c.OfPod():
+		return c.Kind == drift.Lost
+	}
+	return c.ReversePathOn || slices.Contains(w.devices[:], c.Link) // see checkReversePathByMark
+}
+
+func openRoutes() (*nlmsg.Socket, error) {
+	return nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_ROUTE, Send: 1 << 16, Receive: 1 << 16, Read: 1 << 12})
 }

@@ -22,6 +22,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 	"github.com/causeway-net/causeway/internal/task"
@@ -79,8 +80,8 @@ type Encryption struct {
 	pass      sync.Mutex // held during a pass; guards the fields below
 	tunnels   [2]*tunnel
 	wake      *time.Timer
-	unsaved   bool   // the last write of the state file failed
-	unwatch   func() // ends the subscription; nil while no family is in use
+	unsaved   bool    // the last write of the state file failed
+	watcher   watcher // runs while a family is in use
 	ports     []uint16
 	addressed []model.Tunnel // nil before the first call of Config.Addresses
 	published *[2]model.WireGuardEnd
@@ -92,9 +93,12 @@ func New(cfg Config) *Encryption {
 	resync := min(cmp.Or(cfg.Resync, maxResync), maxResync)
 	e.loop = (&reconcile.Loop{Name: "wireguard", Log: cfg.Log, Apply: e.apply, Resync: resync, MaxBackoff: 5 * time.Second}).Init()
 	e.start.Run, e.passed.L = e.run, &e.mu
+	e.watcher.Watcher = drift.Watcher{
+		Log: cfg.Log, Kinds: drift.Link | drift.Address | drift.Sysctl | drift.Route | drift.Rule, Concerns: e.watcher.concerns, Repair: e.loop.PokeResync,
+	}
 	e.saved = load(cfg.StateDir, cfg.Log)
 	for family := range e.tunnels {
-		t := newTunnel(family, &e.cfg, e.loop)
+		t := newTunnel(family, &e.cfg, e.loop, &e.watcher)
 		if e.tunnels[family] = t; e.saved != nil && e.saved.Devices[family].Port != 0 {
 			t.config = e.saved.Device(family)
 		}

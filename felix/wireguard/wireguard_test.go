@@ -21,6 +21,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/internal/sysctl"
 	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -185,25 +186,39 @@ func TestRepair(t *testing.T) {
 	sandbox.Run(t, "ip", "route", "add", "blackhole", "192.0.2.0/24", "table", "7179")
 	defer sandbox.Run(t, "ip", "route", "del", "blackhole", "192.0.2.0/24", "table", "7179")
 	state := func() string {
-		return kernelState(t) + sandbox.Run(t, "sh", "-c", "ip -4 -br address; wg show all fwmark")
+		return kernelState(t) + sandbox.Run(t, "sh", "-c", "ip -4 -br address; wg show all fwmark; ip link | grep -o 'mtu [0-9]*'; cat /proc/sys/net/ipv4/conf/*/rp_filter")
 	}
 	want := state()
+	soon := sandbox.Wait{Timeout: maxResync / 3}
 	for script, notified := range map[string]bool{
 		"nft flush ruleset": true, "nft flush chain ip causeway-wireguard clear": true, "ip rule del priority 99": true, "ip link set " + deviceName + " down": true,
-		"ip route flush table 7179 proto 82": false, "ip address flush dev " + deviceName: false, "wg set " + deviceName + " fwmark 0": false,
+		"ip route flush table 7179 proto 82": true, "ip address flush dev " + deviceName: true,
+		"echo 1 >/proc/sys/net/ipv4/conf/" + deviceName + "/rp_filter": true, "ip link set mtu 1300 " + deviceName: true,
+		"wg set " + deviceName + " fwmark 0":                                                  false,
 		"wg set " + deviceName + " peer " + testKey(1).String() + " allowed-ips 192.0.2.0/24": false,
 		"wg set " + deviceName + " peer " + testKey(9).String() + " allowed-ips 10.0.1.0/26":  false,
 	} {
 		if sandbox.Run(t, "sh", "-c", script); !notified {
 			a.loop.PokeResync()
 		}
-		sandbox.Eventually(t, func() string {
+		soon.Eventually(t, func() string {
 			if got := state(); got != want {
 				return fmt.Sprintf("after %s:\n%s\nwant:\n%s", script, got, want)
 			}
 			return ""
 		})
 	}
+}
+
+// TestNewStrictLink gives a new link rp_filter=1, as udev does on RHEL.
+func TestNewStrictLink(t *testing.T) {
+	provideDevice(t)
+	startAgent(t, Config{StateDir: t.TempDir()}).apply(t, cluster(3, true))
+	sandbox.Run(t, "sh", "-ec", "ip link add up0 type veth peer up1; echo 1 >/proc/sys/net/ipv4/conf/up0/rp_filter")
+	defer sandbox.Run(t, "ip", "link", "delete", "up0")
+	sandbox.Wait{Timeout: maxResync / 3}.Until(t, "the link has src_valid_mark", func() bool {
+		return sysctl.Dir{}.Read("net/ipv4/conf/up0/src_valid_mark") == "1"
+	})
 }
 
 func TestPublishIsRepeated(t *testing.T) {
