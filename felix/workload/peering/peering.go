@@ -21,6 +21,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 	"github.com/causeway-net/causeway/internal/reconcile"
@@ -28,8 +29,9 @@ import (
 
 // Addresses reconciles the peering addresses on the pods' links.
 type Addresses struct {
-	log  *slog.Logger
-	loop *reconcile.Loop
+	log     *slog.Logger
+	loop    *reconcile.Loop
+	watcher drift.Watcher // runs while an address is desired
 
 	mu   sync.Mutex
 	want []model.LinkAddr // sorted
@@ -41,6 +43,9 @@ type Addresses struct {
 func New(log *slog.Logger, resync time.Duration) *Addresses {
 	a := &Addresses{log: log.With("reconciler", "peering")}
 	a.loop = (&reconcile.Loop{Name: "peering", Log: log, Apply: a.apply, Resync: resync}).Init()
+	a.watcher = drift.Watcher{Log: a.log, Kinds: drift.Address, Repair: a.loop.Poke, Concerns: func(c drift.Change) bool {
+		return c.Deleted && c.OfPod() || c.Kind == drift.Lost
+	}}
 	return a
 }
 
@@ -57,7 +62,10 @@ func (a *Addresses) Set(want []model.LinkAddr) {
 }
 
 // Run reconciles the addresses until ctx is cancelled. They remain in the kernel afterwards (I3).
-func (a *Addresses) Run(ctx context.Context) error { return a.loop.Run(ctx) }
+func (a *Addresses) Run(ctx context.Context) error {
+	defer a.watcher.Stop()
+	return a.loop.Run(ctx)
+}
 
 func (a *Addresses) apply(context.Context, bool) error {
 	a.mu.Lock()
@@ -66,11 +74,11 @@ func (a *Addresses) apply(context.Context, bool) error {
 	if !set {
 		return nil
 	}
+	errs := []error{a.watcher.Enable(len(want) > 0)}
 	links, have, err := read()
 	if err != nil {
 		return err
 	}
-	var errs []error
 	for _, w := range want {
 		// A missing link was deleted with its pod.
 		if index, exists := links[w.Link]; exists && !slices.Contains(have, w) {
