@@ -3,29 +3,84 @@ package server
 import (
 	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
+	"github.com/causeway-net/causeway/internal/drift"
 )
 
-// keepLinks periodically checks the host end of every pod's link and reverts external changes (I5). It leaves the
-// pod's end alone.
+// mendDelay batches the notifications of a link, and keeps its check out of the ADD that causes them.
+const mendDelay = 100 * time.Millisecond
+
+// changedLinks collects the pods' links that the kernel has reported.
+type changedLinks struct {
+	mu    sync.Mutex
+	names map[string]bool
+	all   bool // notifications were lost
+}
+
+// add reports whether the change needs a check.
+func (l *changedLinks) add(c drift.Change) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case c.Kind == drift.Route:
+		return c.Deleted && c.Protocol == veth.GatewayProtocol
+	case c.Kind == drift.Lost:
+		l.all = true
+	case c.Kind == drift.Link && c.Deleted || !c.OfPod():
+		return false
+	default:
+		l.names[c.Link] = true
+	}
+	return true
+}
+
+func (l *changedLinks) take() (names map[string]bool, all bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	names, all = l.names, l.all
+	l.names, l.all = map[string]bool{}, false
+	return names, all
+}
+
+// keepLinks reverts external changes of the host end of the pods' links, after the kernel's notification and at each
+// resync (I5). It leaves the pod's end alone.
 func (s *Server) keepLinks(ctx context.Context) {
-	for {
-		s.mendLinks(ctx)
+	changed, due := changedLinks{names: map[string]bool{}, all: true}, time.NewTimer(0)
+	w := drift.Watcher{
+		Log: s.Log, Kinds: drift.Link | drift.Address | drift.Sysctl | drift.Route, MainProtocol: veth.GatewayProtocol,
+		Concerns: changed.add, Repair: func() { due.Reset(mendDelay) },
+	}
+	defer w.Stop()
+	for resync := time.Tick(s.Resync); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(s.Resync):
+		case <-resync:
+			changed.add(drift.Change{Kind: drift.Lost})
+		case <-due.C:
 		}
+		if err := w.Enable(!s.ResyncOnly); err != nil {
+			s.Log.Warn("repairs of the pods' links wait for the resync", "error", err)
+		}
+		names, all := changed.take()
+		s.mendLinks(ctx, names, all)
 	}
 }
 
-func (s *Server) mendLinks(ctx context.Context) {
+func (s *Server) mendLinks(ctx context.Context, names map[string]bool, all bool) {
 	if err := s.wirer.RouteGateway(); err != nil {
 		s.Log.Error("pods without a static neighbour may not reach their gateway", "error", err)
 	}
-	owned, err := s.wirer.Owned()
+	var owned map[string]veth.Owner
+	var err error
+	if all {
+		owned, err = s.wirer.Owned()
+	} else {
+		owned, err = s.wirer.OwnersOf(names)
+	}
 	if err != nil {
 		s.Log.Error("cannot list the pods' links", "error", err)
 		return
@@ -48,7 +103,8 @@ func (s *Server) mendLinks(ctx context.Context) {
 			for _, d := range found {
 				what = append(what, d.String())
 			}
-			s.Log.Warn("a pod's link was changed externally; repaired it", "attachment", owner.Key.String(), "link", name, "changed", strings.Join(what, "; "))
+			// This is no warning, because systemd applies its own rp_filter to each new link.
+			s.Log.Info("a pod's link was changed externally; repaired it", "attachment", owner.Key.String(), "link", name, "changed", strings.Join(what, "; "))
 		}
 	}
 }

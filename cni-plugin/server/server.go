@@ -83,6 +83,8 @@ type Config struct {
 	// Resync is how often the host's ends of the pods' links are looked at, to mend what
 	// others changed. Default 90 s.
 	Resync time.Duration
+	// ResyncOnly disables the repairs that follow the kernel's notifications. It is for tests of CHECK.
+	ResyncOnly bool
 	// Drain is how long requests may go on when Run is to end. Default 5 s. What they need
 	// must live as long as Run does.
 	Drain time.Duration

@@ -251,6 +251,7 @@ func TestDelOfTheGone(t *testing.T) {
 // TestCheck names the damage, each with its code.
 func TestCheck(t *testing.T) {
 	r := newRig(t)
+	r.config.ResyncOnly = true
 	r.start()
 	ns := sandbox.Pod(t)
 	l, rt := r.list("1.1.0", ""), runtime("c1", ns)

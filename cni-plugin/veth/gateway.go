@@ -8,15 +8,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// gatewayProtocol marks the host's route to GatewayIPv4. It differs from the protocol of
+// GatewayProtocol marks the host's route to GatewayIPv4. It differs from the protocol of
 // felix/route, which would prune the route.
-const gatewayProtocol = 83
+const GatewayProtocol = 83
 
 // loopbackIndex is the index of lo in every namespace (LOOPBACK_IFINDEX, include/net/flow.h).
 const loopbackIndex = 1
 
 func gatewayRoute(table int) *netlink.Route {
-	return &netlink.Route{Dst: ipNet(single(GatewayIPv4)), LinkIndex: loopbackIndex, Scope: netlink.SCOPE_LINK, Table: table, Protocol: gatewayProtocol}
+	return &netlink.Route{Dst: ipNet(single(GatewayIPv4)), LinkIndex: loopbackIndex, Scope: netlink.SCOPE_LINK, Table: table, Protocol: GatewayProtocol}
 }
 
 // RouteGateway gives the host a route to GatewayIPv4. Proxy ARP replies only for an address
