@@ -57,7 +57,17 @@ func (w *Writer) Run(ctx context.Context, script string) error {
 		return err
 	}
 	lines := strings.Split(strings.TrimSuffix(script, "\n"), "\n")
-	b := &batch{conn: w.Conn, sets: map[setName]*set{}}
+	b, err := w.compile(lines)
+	if err != nil || b.last == 0 {
+		return err
+	}
+	b.delimiter(unix.NFNL_MSG_BATCH_END)
+	return w.nameModule(w.commit(b.out.Buf, lines))
+}
+
+// compile returns a batch without its end.
+func (c *Conn) compile(lines []string) (*batch, error) {
+	b := &batch{conn: c, sets: map[setName]*set{}}
 	b.delimiter(unix.NFNL_MSG_BATCH_BEGIN)
 	for i, text := range lines {
 		if text == "" {
@@ -65,15 +75,13 @@ func (w *Writer) Run(ctx context.Context, script string) error {
 		}
 		b.scanner, b.line = scanner{rest: text}, uint32(i+1)
 		if b.command(); b.err != nil {
-			return &Error{i + 1, text, b.err}
+			return nil, &Error{i + 1, text, b.err}
 		}
 	}
-	if b.last == 0 {
-		return nil
+	if b.last != 0 {
+		b.out.RequestAck(b.last)
 	}
-	b.out.RequestAck(b.last)
-	b.delimiter(unix.NFNL_MSG_BATCH_END)
-	return w.commit(b.out.Buf, lines)
+	return b, nil
 }
 
 // commit sends a batch and returns its first error.
@@ -91,6 +99,8 @@ func (c *Conn) commit(batch []byte, lines []string) error {
 			acknowledged = true
 		case line >= 1 && line <= len(lines):
 			refused = &Error{line, lines[line-1], explain(m.Errno())}
+		case m.Errno() == unix.EOPNOTSUPP: // the reply to the start of the batch
+			refused = &ModuleError{"nf_tables", m.Errno()}
 		default:
 			refused = fmt.Errorf("nf_tables: %w", explain(m.Errno()))
 		}

@@ -27,7 +27,7 @@ func (c Contents) add(objects ...Object) {
 func (t Table) read(conn *nft.Conn) (Contents, map[string]string, error) {
 	out, table := Contents{}, Active()
 	found, err := conn.Query(t.Family, unix.NFT_MSG_GETTABLE, 0, map[uint16]string{unix.NFTA_TABLE_NAME: t.Name})
-	if errors.Is(err, unix.ENOENT) {
+	if errors.Is(err, unix.ENOENT) || nft.Unsupported(err) { // a write then names the missing module
 		return out, map[string]string{}, nil
 	} else if err != nil || len(found) == 0 {
 		return out, nil, err
