@@ -22,6 +22,7 @@ import (
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 	"github.com/causeway-net/causeway/internal/sysctl"
@@ -51,6 +52,8 @@ type Config struct {
 	Exempt func(mark uint32)
 	// Reselected is called after the path of running connections may have changed.
 	Reselected func()
+
+	check func(nft.Feature, nft.Family) error // tests replace nft.Feature.Check
 }
 
 func (c *Config) sysctls() sysctl.Dir { return sysctl.Dir{Root: c.ProcSys} }
@@ -76,6 +79,9 @@ type Egress struct {
 func New(cfg Config) *Egress {
 	if cfg.Within == nil {
 		cfg.Within = func(f func() error) error { return f() }
+	}
+	if cfg.check == nil {
+		cfg.check = nft.Feature.Check
 	}
 	e := &Egress{cfg: cfg, in: newInput(cfg.Node, cfg.HasPods)}
 	e.loop = (&reconcile.Loop{Name: e.String(), Log: cfg.Log, Apply: e.apply, Resync: cmp.Or(cfg.Resync, defaultResync), MaxBackoff: 5 * time.Second}).Init()
@@ -143,7 +149,8 @@ func (e *Egress) Restore(eps ...model.Endpoint) {
 // Recovering sets whether some restored pods still lack their identity.
 func (e *Egress) Recovering(on bool) { e.change(func(in *input) { in.setRecovering(on) }) }
 
-// Attach returns when the pod's packets are steered, blocked or left alone, as its selection demands.
+// Attach returns when the pod's packets are steered, blocked or left alone, as its selection demands. If the
+// kernel refuses the whole table, it fails only for a pod that selects a gateway.
 func (e *Egress) Attach(ctx context.Context, ep model.Endpoint) error {
 	e.change(func(in *input) { in.attach(ep, false) })
 	e.mu.Lock()
@@ -152,8 +159,10 @@ func (e *Egress) Attach(ctx context.Context, ep model.Endpoint) error {
 	if err := e.passed.Wait(ctx, func() bool { return e.applied >= requested }); err != nil {
 		return errors.Join(errors.New("the rules of egress addresses are not programmed yet"), err)
 	}
-	if e.report.unguarded != nil {
-		return fmt.Errorf("the rules of egress addresses cannot be programmed: %w", e.report.unguarded)
+	for _, a := range ep.Addresses {
+		if f := familyOf(a); e.report.faults[f].affects(e.in.pods[ep.Key], f) {
+			return fmt.Errorf("the rules of egress addresses cannot be programmed: %w", e.report.faults[f].err)
+		}
 	}
 	return nil
 }

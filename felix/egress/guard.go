@@ -1,14 +1,11 @@
 package egress
 
 import (
-	"bytes"
 	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
-
-	"github.com/causeway-net/causeway/internal/model"
 )
 
 // guard is a routing rule that drops a steered pod's packets to the outside while the nftables table is missing, as
@@ -61,22 +58,6 @@ func (p *planner) guardObjects(x *pod, addr netip.Addr) []object {
 // sameGuards reports whether the guards and throw routes of all pods are the same in both views.
 func sameGuards(a, b *view) bool {
 	return a.config.RulePriority == b.config.RulePriority && slices.Equal(a.pools, b.pools)
-}
-
-// needsRule reports whether the notification of a deleted routing rule concerns anything but the guard of a pod that is
-// no longer steered.
-func (e *Egress) needsRule(notification []byte) bool {
-	if !bytes.Contains(notification, []byte(model.WorkloadPrefix)) {
-		return true
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, p := range e.in.pods {
-		if (!p.known || len(p.rules) > 0) && p.HostInterface != "" && bytes.Contains(notification, []byte(p.HostInterface+"\x00")) {
-			return true
-		}
-	}
-	return false
 }
 
 // checkReversePathByMark sets src_valid_mark if a link has rp_filter. The reverse path check of a packet to a pod looks

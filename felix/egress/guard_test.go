@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -107,7 +108,7 @@ func TestRemovedGuardNeedsNoResync(t *testing.T) {
 		t.Errorf("want only the guards of %s:\n%s", stays.HostInterface, sandbox.In(t, l.c.ns, "sh", "-c", "ip rule; ip -6 rule"))
 	}
 	for link, want := range map[string]bool{stays.HostInterface: true, leaves.HostInterface: false, "": true} {
-		if got := l.c.needsRule([]byte(link + "\x00")); got != want {
+		if got := l.c.session.concerns(drift.Change{Kind: drift.Rule, Deleted: true, Table: tableBase, Link: link}); got != want {
 			t.Errorf("a deleted rule for the link %q starts a resync: %t, want %t", link, got, want)
 		}
 	}

@@ -119,26 +119,23 @@ func TestHolds(t *testing.T) {
 	})
 }
 
-// TestRepair damages each kind of object (I5).
+// TestRepair damages each kind of object (I5). The rig has no periodic resync.
 func TestRepair(t *testing.T) {
 	l := newLab(t)
 	p, local := l.c.addPod(via(first)), l.a.addPod(via(first))
 	l.awaitHolder(l.a, l.nodes()...)
 	want := l.a.kernel()
-	for _, c := range []struct {
-		command string
-		resync  bool
-	}{
-		{"nft delete table ip causeway-egress", false}, {"nft flush table ip6 causeway-egress", false},
-		{"ip rule flush protocol 82", false}, {"ip -6 rule delete table 7200", false},
-		{"ip link delete egress.cali", false}, {"ip link set egress.cali-rx down", false},
-		{"nft flush map ip causeway-egress clients; nft insert rule ip causeway-egress internal accept; nft add element ip causeway-egress nodes { 10.9.9.9 }", false},
-		{"ip route flush table 7711; ip route flush table 7200; ip -6 route flush table 7201; ip route replace default via 10.0.1.1 table 7201 proto 82; ip neighbour flush nud permanent dev egress.cali", true},
+	for _, command := range []string{
+		"nft delete table ip causeway-egress", "nft flush table ip6 causeway-egress",
+		"ip rule flush protocol 82", "ip -6 rule delete table 7200",
+		"ip link delete egress.cali", "ip link set egress.cali-rx down",
+		"nft flush map ip causeway-egress clients; nft insert rule ip causeway-egress internal accept; nft add element ip causeway-egress nodes { 10.9.9.9 }",
+		"ip route flush table 7711; ip route flush table 7200; ip -6 route flush table 7201", "ip route replace default via 10.0.1.1 table 7201 proto 82",
+		"ip neighbour flush nud permanent dev egress.cali", "ip address flush dev egress.cali-rx",
+		"echo 1 >/proc/sys/net/ipv4/conf/egress.cali/rp_filter", "echo 0 >/proc/sys/net/ipv4/conf/egress.cali-rx/forwarding",
 	} {
-		t.Log(c.command)
-		if sandbox.In(t, l.a.ns, "sh", "-ec", c.command); c.resync {
-			l.a.loop.PokeResync()
-		}
+		t.Log(command)
+		sandbox.In(t, l.a.ns, "sh", "-ec", command)
 		l.a.wantKernel(want)
 	}
 	p.wantSource(serverAddr, first)

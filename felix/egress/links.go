@@ -2,6 +2,7 @@ package egress
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -36,6 +37,15 @@ const defaultMTU = minMTU
 // unless their sources are routed to it. A loopback address adds no way to reach the node.
 var linkAddress = netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4(127, 72, 0, 1), Mask: net.CIDRMask(32, 32)}, Scope: unix.RT_SCOPE_HOST}
 
+// newMAC returns a random hardware address for a new link. udev replaces one that the kernel has chosen
+// (MACAddressPolicy=persistent), which flushes the link's neighbour entries. VXLAN drops a packet from its own address,
+// so the nodes cannot share one.
+func newMAC() net.HardwareAddr {
+	mac := net.HardwareAddr{0x02, 0, 0, 0, 0, 0}
+	_, _ = rand.Read(mac[1:]) // it never fails
+	return mac
+}
+
 // ensureLinks creates and configures the links. mtu 0 keeps their MTU. The result has the links that work, also after
 // an error.
 //
@@ -44,8 +54,8 @@ func ensureLinks(sys sysctl.Dir, port, mtu int) (links, error) {
 	out := links{index: map[string]int{}, mtu: cmp.Or(mtu, defaultMTU)}
 	var errs []error
 	for _, want := range []netlink.Link{
-		&netlink.Veth{LinkAttrs: linkAttrs(linkLoopOut, out.mtu), PeerName: linkLoopIn},
-		&netlink.Veth{LinkAttrs: linkAttrs(linkLoopIn, out.mtu), PeerName: linkLoopOut},
+		&netlink.Veth{LinkAttrs: linkAttrs(linkLoopOut, out.mtu), PeerName: linkLoopIn, PeerHardwareAddr: newMAC()},
+		&netlink.Veth{LinkAttrs: linkAttrs(linkLoopIn, out.mtu), PeerName: linkLoopOut, PeerHardwareAddr: newMAC()},
 		&netlink.Vxlan{LinkAttrs: linkAttrs(linkTunnel, out.mtu), FlowBased: true, Port: port},
 	} {
 		name := want.Attrs().Name
@@ -56,6 +66,9 @@ func ensureLinks(sys sysctl.Dir, port, mtu int) (links, error) {
 		}
 		if errors.Is(err, unix.EADDRINUSE) || errors.Is(err, unix.EEXIST) {
 			err = fmt.Errorf("%w; if another program uses UDP port %d, change egressIPVXLANPort", err, port)
+		}
+		if l == nil && errors.Is(err, unix.EOPNOTSUPP) {
+			err = fmt.Errorf("the kernel lacks %s: %w", want.Type(), err)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("link %s: %w", name, err))
@@ -68,7 +81,7 @@ func ensureLinks(sys sysctl.Dir, port, mtu int) (links, error) {
 
 func linkAttrs(name string, mtu int) netlink.LinkAttrs {
 	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.MTU = name, mtu
+	attrs.Name, attrs.MTU, attrs.HardwareAddr = name, mtu, newMAC()
 	return attrs
 }
 

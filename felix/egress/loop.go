@@ -49,7 +49,7 @@ func (e *Egress) program(ctx context.Context, in settings, resync bool) report {
 			return report{}
 		}
 		if e.session, err = startSession(ctx, e); err != nil {
-			return report{err: err, unguarded: err}
+			return failed(err)
 		}
 		e.cfg.Exempt(markOwn)
 	}

@@ -16,12 +16,13 @@ type planner struct {
 	*view
 	dialect
 	slots slots
+	lacks lacks
 }
 
 // held returns the addresses for which this node translates.
 func (p *planner) held() (out []netip.Addr) {
 	for _, h := range p.holds {
-		if p.slots.get(h.Addr) != 0 {
+		if p.lacks.zones == nil && p.slots.get(h.Addr) != 0 {
 			out = append(out, h.Addr)
 		}
 	}
@@ -31,7 +32,7 @@ func (p *planner) held() (out []netip.Addr) {
 // base returns the objects that depend on the snapshot alone.
 func (p *planner) base(mtu int) []object {
 	held := p.held()
-	out := append(p.fixedChains(p.view, mtu), activeTable, p.natChain(held, p.slots.of))
+	out := append(p.fixedChains(p.view, mtu, len(p.holds) > 0 && p.lacks.dup == nil), activeTable, p.natChain(held, p.slots.of))
 	out = append(out, p.guardRoutes()...)
 	for name, typ := range setTypes {
 		out = append(out, nftObject{owned.Set(name, p.Replace(typ))})
@@ -131,7 +132,7 @@ func (p *planner) clientChains(c *model.EgressClient) []object {
 	var targets []object
 	var lines []string
 	for _, a := range c.Addresses {
-		if familyOf(a) == p.family && p.slots.get(a) != 0 {
+		if familyOf(a) == p.family && p.lacks.zones == nil && p.slots.get(a) != 0 {
 			request := p.requestChain(p.slots.of[a], a)
 			targets, lines = append(targets, request), append(lines, fmt.Sprintf("ether daddr %s goto %s", requestMAC(a), request.Name))
 		}

@@ -33,14 +33,20 @@ func Remove(ctx context.Context) (done []string, err error) {
 	if left, err := leftInKernel(); !left {
 		return nil, err
 	}
+	socket, err := openRoutes()
+	if err != nil {
+		return nil, err
+	}
+	defer socket.Close()
 	var errs []error
 	for _, f := range families {
-		objects, err := readRouting(f, links{})
+		routes := &routeSocket{Socket: socket, family: f}
+		objects, err := routes.read()
 		changes, n := make([]change, len(objects)), 0
 		for i, o := range objects {
 			changes[i].old = o
 		}
-		if errs = append(errs, err, writeRouting(f, links{}, changes, func(change) { n++ })); n > 0 {
+		if errs = append(errs, err, routes.write(changes, func(change) { n++ })); n > 0 {
 			done = append(done, fmt.Sprintf("%d %s routes and routing rules of egress addresses removed", n, f))
 		}
 	}

@@ -11,7 +11,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/task"
@@ -54,6 +56,7 @@ type node struct {
 	number   int
 	addr     pair
 	stop     func()
+	missing  []nft.Feature // the next start pretends that the kernel lacks them
 
 	mu    sync.Mutex
 	holds []model.EgressHold // nil before the first call
@@ -177,7 +180,13 @@ func (n *node) start() {
 	n.holds = nil
 	n.Egress = New(Config{
 		Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", n.name), Node: n.name, HasPods: true, Within: sandbox.Runner(n.ns),
-		Exempt: func(uint32) {}, Reselected: func() {},
+		Resync: time.Hour, Exempt: func(uint32) {}, Reselected: func() {},
+		check: func(f nft.Feature, _ nft.Family) error {
+			if slices.Contains(n.missing, f) {
+				return &nft.ModuleError{Module: "a module"}
+			}
+			return nil
+		},
 		Holds: func(holds []model.EgressHold) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -221,7 +230,7 @@ func (n *node) settle() {
 		defer n.Egress.mu.Unlock()
 		return n.applied == n.requested
 	})
-	if err := n.Err(); err != nil {
+	if err := n.Err(); err != nil && n.missing == nil {
 		n.lab.t.Fatal(err)
 	}
 }
@@ -330,7 +339,8 @@ func (n *node) drops(reason string, send func()) {
 // kernel returns everything that egress addresses can add to the node's kernel, without the counters.
 func (n *node) kernel() string {
 	out := sandbox.In(n.lab.t, n.ns, "sh", "-c", `nft -s list ruleset | tr -d ',{}\t' | sed 's/elements = //' | tr ' ' '\n'
-		ip -4 rule; ip -6 rule; ip route show table all proto 82; ip neighbour show nud permanent; ip -br link | grep -o '^egress[^ ]* *[A-Z]*' || true`)
+		ip -4 rule; ip -6 rule; ip route show table all proto 82; ip neighbour show nud permanent; grep -s . /proc/sys/net/ipv4/conf/egress*/rp_filter /proc/sys/net/ipv4/conf/egress*/forwarding
+		ip -o -4 address | grep -o 'egress.*/32'; ip -br link | grep -o '^egress[^ ]* *[A-Z]*' || true`)
 	lines := slices.DeleteFunc(strings.Split(out, "\n"), func(s string) bool { return s == "" })
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")

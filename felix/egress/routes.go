@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 
 	"github.com/vishvananda/netlink/nl"
@@ -34,10 +33,9 @@ type routeSocket struct {
 	links  links
 }
 
-func openRoutes(f family, l links) (*routeSocket, error) {
-	// With strict checking the kernel filters a dump by table.
-	s, err := nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_ROUTE, Send: 1 << 16, Receive: 1 << 20, Read: 1 << 16, Options: []int{unix.NETLINK_GET_STRICT_CHK}})
-	return &routeSocket{s, f, l}, err
+// openRoutes opens the socket of a routeSocket. With strict checking the kernel filters a dump by table.
+func openRoutes() (*nlmsg.Socket, error) {
+	return nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_ROUTE, Send: 1 << 16, Receive: 1 << 20, Read: 1 << 16, Options: []int{unix.NETLINK_GET_STRICT_CHK}})
 }
 
 // request sends a message about the table of a slot, and calls each for the routes in the reply.
@@ -49,27 +47,7 @@ func (s *routeSocket) request(typ, flags uint16, header unix.RtMsg, n slot, attr
 	e.Uint32(unix.RTA_TABLE, uint32(n.table()))
 	attrs(&e)
 	e.End(at)
-	var result error
-	err := s.Send(e.Buf)
-	for err == nil {
-		err = s.Receive(func(m nlmsg.Message) error {
-			if m.Flags&unix.NLM_F_DUMP_INTR != 0 {
-				result = nl.ErrDumpInterrupted
-			}
-			switch {
-			case m.Type == unix.RTM_NEWROUTE:
-				each(m.Body)
-				return nil
-			case m.Errno() != 0:
-				result = m.Errno()
-			}
-			return io.EOF
-		})
-	}
-	if errors.Is(err, io.EOF) {
-		return result
-	}
-	return err
+	return s.Request(e.Buf, func(m nlmsg.Message) { each(m.Body) })
 }
 
 // list returns the routes in the tables of all slots.
@@ -153,6 +131,9 @@ func (s *routeSocket) replace(r route) error {
 			e.EndAttr(outer)
 		}
 	}, nil)
+	if r.remote.IsValid() && errors.Is(err, unix.EOPNOTSUPP) {
+		err = fmt.Errorf("the kernel lacks CONFIG_LWTUNNEL: %w", err)
+	}
 	if err != nil {
 		return fmt.Errorf("add the route to %s in table %d: %w", r.to, r.slot.table(), err)
 	}

@@ -13,14 +13,10 @@ import (
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
-// readRouting returns the routing rules, neighbour entries and routes of a family.
-func readRouting(f family, l links) ([]object, error) {
-	socket, err := openRoutes(f, l)
-	if err != nil {
-		return nil, err
-	}
-	defer socket.Close()
-	out, err := socket.list()
+// read returns the routing rules, neighbour entries and routes of the family.
+func (s *routeSocket) read() ([]object, error) {
+	f, l := s.family, s.links
+	out, err := s.list()
 	if err != nil {
 		return nil, err
 	}
@@ -34,8 +30,8 @@ func readRouting(f family, l links) ([]object, error) {
 		}
 		if g, ok := parseGuard(&r); ok {
 			out = append(out, g)
-		} else if s := slot(r.Table - tableBase); s >= 1 && s <= slotReturn && r.Mark == s.mark() {
-			out = append(out, rule{s, r.Priority})
+		} else if n := slot(r.Table - tableBase); n >= 1 && n <= slotReturn && r.Mark == n.mark() {
+			out = append(out, rule{n, r.Priority})
 		}
 	}
 	neighbours, err := nlmsg.RetryDump(func() ([]netlink.Neigh, error) { return netlink.NeighList(0, f.number()) })
@@ -50,19 +46,11 @@ func readRouting(f family, l links) ([]object, error) {
 	return out, nil
 }
 
-// writeRouting applies changes of neighbour entries, routes and routing rules, and calls done after each. It continues
+// write applies changes of neighbour entries, routes and routing rules, and calls done after each. It continues
 // after an error, and returns the first.
-func writeRouting(f family, l links, changes []change, done func(change)) error {
-	if len(changes) == 0 {
-		return nil
-	}
-	socket, err := openRoutes(f, l)
-	if err != nil {
-		return err
-	}
-	defer socket.Close()
+func (s *routeSocket) write(changes []change, done func(change)) (err error) {
 	for _, c := range changes {
-		if failed := socket.apply(c); failed == nil {
+		if failed := s.apply(c); failed == nil {
 			done(c)
 		} else if err == nil {
 			err = failed

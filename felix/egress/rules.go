@@ -91,8 +91,9 @@ func setSlot(s slot) string {
 	return fmt.Sprintf("meta mark set meta mark and %#x or %#x", ^uint32(markSlots), s.mark()|model.WireGuardMark)
 }
 
-// fixedChains returns the chains that depend on no pod and no egress address. mtu is that of the tunnel.
-func (d dialect) fixedChains(v *view, mtu int) []object {
+// fixedChains returns the chains that depend on no pod and no egress address. mtu is that of the tunnel. relays
+// is set on a holder that can pass packets to another one.
+func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 	port := fmt.Sprintf("meta l4proto 17 th dport %d", v.config.Port)
 	relayed := slotReturn.mark() | markOwn
 	direct := fmt.Sprintf("meta mark set meta mark and %#x or %#x", ^uint32(markSlots), slotDirect.mark())
@@ -140,7 +141,7 @@ func (d dialect) fixedChains(v *view, mtu int) []object {
 			"ct direction reply accept", // a connection from the address has come back into the cluster, e.g. to a NodePort
 			"iifname $tunnel goto drop-no-connection",
 			"tcp flags & 0x12 == 0x2 goto drop-no-connection",
-			when(len(v.holds) > 0, "$ip daddr @relayed meta mark set %#x dup to $loopback drop", relayed),
+			when(relays, "$ip daddr @relayed meta mark set %#x dup to $loopback drop", relayed),
 			"goto drop-no-connection",
 		),
 		d.chain("input", "filter hook input priority -10",

@@ -1,10 +1,8 @@
 package egress
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -12,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
@@ -21,6 +20,8 @@ type session struct {
 	*Egress
 	stacks  []*stack
 	flows   *flows
+	socket  *nlmsg.Socket // its port identifies the notifications of this session's routes
+	watcher drift.Watcher
 	cancel  func()
 	running sync.WaitGroup
 
@@ -39,23 +40,21 @@ func startSession(ctx context.Context, e *Egress) (*session, error) {
 			s.stacks = append(s.stacks, newStack(f, e.cfg.Node, e.cfg.Log, e.loop.Poke))
 		}
 	}
-	// A change of a table, and a removed routing rule or link, is repaired at once. Other damage waits for the resync (I5).
-	w, err := nlmsg.Watch(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE)
-	if err != nil {
-		return nil, fmt.Errorf("subscribe to changes of the kernel: %w", err)
+	var err error
+	if s.socket, err = openRoutes(); err != nil {
+		return nil, err
 	}
-	concerns := func(m nlmsg.Message) bool {
-		return m.Type == unix.RTM_DELRULE && e.needsRule(m.Body) || bytes.Contains(m.Body, []byte(model.EgressDevice))
+	s.watcher = drift.Watcher{Log: e.cfg.Log, Kinds: watched, Concerns: s.concerns, Repair: e.loop.PokeResync}
+	if err := s.watcher.Start(); err != nil {
+		s.socket.Close()
+		return nil, err
 	}
 	ctx, s.cancel = context.WithCancel(ctx)
 	s.running.Go(func() { _ = s.flows.loop.Run(ctx) }) // it returns nil
-	s.running.Go(func() {
-		if err := w.Run(ctx, concerns, s.loop.PokeResync); err != nil {
-			s.cfg.Log.Warn("netlink subscription failed; repairs wait for the resync", "error", err)
-		}
-	})
 	return s, nil
 }
+
+func (s *session) routes(st *stack) *routeSocket { return &routeSocket{s.socket, st.family, s.links} }
 
 func (s *session) stop() {
 	s.cancel()
@@ -63,6 +62,8 @@ func (s *session) stop() {
 		st.prober.stop()
 		st.table.Close()
 	}
+	s.watcher.Stop()
+	s.socket.Close()
 	s.running.Wait()
 }
 
@@ -79,17 +80,20 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 	for _, st := range s.stacks {
 		if !reread {
 			break
-		} else if err := st.read(s.links); err != nil {
-			return report{err: err, unguarded: err}
+		} else if err := st.read(s.routes(st)); err != nil {
+			return failed(err)
 		}
+	}
+	for _, st := range s.stacks {
+		st.replan = st.checkFeatures(s.views[st.family], &s.cfg, reread)
 	}
 	clientsKnown := s.plan(in, reread)
 	s.advertise(in, s.advertised) // withdraws addresses before their translation is removed
 
 	r, errs := report{views: s.views, addresses: map[netip.Addr]addressReport{}}, []error{linksErr}
-	var complete [2]bool
+	var complete, unroutable [2]bool
 	for _, st := range s.stacks {
-		w := st.write(ctx, s.links, &s.cfg)
+		w := st.write(ctx, s.routes(st), &s.cfg)
 		if len(st.holds) > 0 && w.tableErr == nil && (reread || len(s.holds) == 0) {
 			errs = append(errs, relaxConntrack(s.cfg.sysctls()))
 		}
@@ -98,11 +102,12 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 		}
 		s.flows.emptyZones(st.family, st.handedOver())
 		s.flows.schedule(st.family, st.moved(), st.releaseSlots(), w.reselected)
-		r.unguarded, complete[st.family] = errors.Join(r.unguarded, w.tableErr), st.current && clientsKnown
+		r.faults[st.family], r.limited = fault{w.tableErr, w.guardsOnly}, errors.Join(r.limited, st.limitation())
+		complete[st.family], unroutable[st.family] = st.current && clientsKnown, errors.Is(w.routingErr, unix.EOPNOTSUPP)
 		errs = append(errs, w.tableErr, w.routingErr, st.prober.listen(ctx, st.addr))
 	}
 	s.advertise(in, func(st *stack, h model.EgressHold) bool {
-		return linksErr == nil && st.translates(h) && (complete[st.family] || s.advertised(st, h))
+		return linksErr == nil && !unroutable[st.family] && st.translates(h) && (complete[st.family] || s.advertised(st, h))
 	})
 	s.addReports(&r)
 	r.err = errors.Join(errs...)

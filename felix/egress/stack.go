@@ -29,6 +29,8 @@ type stack struct {
 
 	hadGuards     bool // at the last read of the kernel
 	sysctlChecked bool // since that read
+	dupChecked    bool
+	replan        bool // planner.lacks has changed
 }
 
 // basis is what a plan depends on, beside the view and the single pods and clients.
@@ -54,10 +56,10 @@ func newStack(f family, self string, log *slog.Logger, changed func()) *stack {
 }
 
 // read updates the ledger from the kernel. The first call restores the previous agent's slots.
-func (s *stack) read(l links) error {
+func (s *stack) read(routes *routeSocket) error {
 	s.current = false
 	contents, tableErr := s.table.Read()
-	routing, routingErr := readRouting(s.family, l)
+	routing, routingErr := routes.read()
 	if err := errors.Join(tableErr, routingErr); err != nil {
 		return err
 	}
@@ -78,7 +80,7 @@ func (s *stack) read(l links) error {
 
 // plan updates the desired objects from the input. After a read of the kernel, reread is set. plan does no I/O.
 func (s *stack) plan(in *input, v *view, now basis, reread bool) {
-	everything := s.view == nil || reread && s.slots.exhausted
+	everything := s.view == nil || s.replan || reread && s.slots.exhausted
 	allClients := everything || v != s.view && !sameTunnels(s.view, v)
 	allPods := everything || v != s.view && !sameGuards(s.view, v) || now.podsKnown != s.planned.podsKnown || reread && !now.podsKnown
 	s.unswept = s.unswept || now.podsKnown && !s.planned.podsKnown
@@ -188,11 +190,12 @@ func (s *stack) viaInKernel(a netip.Addr) string {
 type written struct {
 	tableErr, routingErr error
 	reselected           bool // the rules of running pods have changed
+	guardsOnly           bool // see fault
 }
 
 // write brings the kernel to the plan. Routes are added before the rules that use them, and removed after those.
 // Guards have the opposite order, because they drop the packets that the rules have not marked.
-func (s *stack) write(ctx context.Context, l links, cfg *Config) (w written) {
+func (s *stack) write(ctx context.Context, routes *routeSocket, cfg *Config) (w written) {
 	var before, rules, guards, removed []change
 	var transaction []owned.Change
 	for _, c := range s.ledger.changes() {
@@ -207,7 +210,7 @@ func (s *stack) write(ctx context.Context, l links, cfg *Config) (w written) {
 			removed = append(removed, c)
 		}
 	}
-	w.routingErr = writeRouting(s.family, l, before, s.ledger.record)
+	w.routingErr = routes.write(before, s.ledger.record)
 	if w.tableErr = s.table.Write(ctx, transaction); w.tableErr == nil {
 		w.reselected, s.unswept = s.unswept, false
 		for _, c := range rules {
@@ -215,21 +218,26 @@ func (s *stack) write(ctx context.Context, l links, cfg *Config) (w written) {
 			w.reselected = w.reselected || reselects(c)
 		}
 		slices.Reverse(removed)
-		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, l, cfg), writeRouting(s.family, l, removed, s.ledger.record))
+		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, routes, cfg), routes.write(removed, s.ledger.record))
+	} else if !s.hasTable() { // pods that select a gateway must not send with another source
+		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, routes, cfg))
+		w.guardsOnly = !slices.ContainsFunc(s.ledger.changes(), func(c change) bool {
+			return c.key().kind == kindGuard || c.key().kind == kindRoute && c.key().number == 0 && c.next != nil
+		})
 	}
 	s.current = w.tableErr == nil && w.routingErr == nil
 	return w
 }
 
 // addGuards adds guards. Once after each read of the kernel, it checks the sysctl that guards need.
-func (s *stack) addGuards(guards []change, l links, cfg *Config) error {
+func (s *stack) addGuards(guards []change, routes *routeSocket, cfg *Config) error {
 	if s.family == ipv4 && !s.sysctlChecked && (s.hadGuards || len(guards) > 0) {
 		if err := checkReversePathByMark(cfg); err != nil {
 			return err
 		}
 		s.sysctlChecked = true
 	}
-	return writeRouting(s.family, l, guards, s.ledger.record)
+	return routes.write(guards, s.ledger.record)
 }
 
 // reselects reports whether a change can move the connections of a running pod.

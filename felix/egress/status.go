@@ -12,12 +12,29 @@ import (
 
 // report is the result of a pass. It does not change.
 type report struct {
-	views     [2]*view // nil unless the rules were written
+	views     [2]*view // nil unless the kernel was read
 	addresses map[netip.Addr]addressReport
-	exhausted bool  // some addresses have no slot
-	unguarded error // why the rules of a new pod may be missing
+	exhausted bool // some addresses have no slot
+	faults    [2]fault
+	limited   error // see stack.limitation; a retry does not help
 	err       error
 }
+
+// fault is why the rules of a family's pods may be missing or outdated.
+type fault struct {
+	err error // nil if the rules were written
+	// guardsOnly is set if the kernel has no table, and has all guards. These block the pods that select a gateway or whose
+	// selection is unknown. The other pods are not affected.
+	guardsOnly bool
+}
+
+// affects reports whether a pod cannot use the network as its selection demands. p may be nil.
+func (x fault) affects(p *pod, f family) bool {
+	return x.err != nil && (!x.guardsOnly || p != nil && len(rulesOf(p.rules, f)) > 0)
+}
+
+// failed returns the report of a pass that could not read the kernel.
+func failed(err error) report { return report{err: err, faults: [2]fault{{err: err}, {err: err}}} }
 
 // addressReport is an address that this node uses or holds.
 type addressReport struct {
@@ -32,9 +49,9 @@ func (e *Egress) Err() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.report.exhausted {
-		return errors.Join(e.report.err, errNoSlot)
+		return errors.Join(e.report.err, e.report.limited, errNoSlot)
 	}
-	return e.report.err
+	return errors.Join(e.report.err, e.report.limited)
 }
 
 // AddStatus adds the problems of annotations, and fills st.Egress if egress addresses are enabled.
@@ -93,7 +110,9 @@ func (e *Egress) status() *status.Egress {
 // blocked returns why the packets of a pod's rule are dropped, or "". It is called with mu held.
 func (e *Egress) blocked(p *pod, r model.EgressRule) string {
 	v := e.report.views[familyOf(r.To.Addr())]
-	switch {
+	switch x := e.report.faults[familyOf(r.To.Addr())]; {
+	case x.guardsOnly:
+		return "the rules of egress addresses cannot be programmed on its node: " + x.err.Error()
 	case v == nil || !p.known && e.in.provisional(p): // the kernel has no rules, or those of the previous agent
 		return ""
 	case !r.Via.IsValid() || e.report.addresses[r.Via].via != "":
