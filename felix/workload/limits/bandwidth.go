@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
@@ -55,6 +56,21 @@ func bucketOf(l model.Limit, link netlink.Link) *netlink.Tbf {
 
 func sameBucket(a, b *netlink.Tbf) bool {
 	return a.Handle == b.Handle && a.Rate == b.Rate && a.Buffer == b.Buffer && a.Limit == b.Limit && a.Peakrate == b.Peakrate
+}
+
+func limitsBandwidth(want map[string]model.Limits) bool {
+	for _, l := range want {
+		if l.Ingress.Rate > 0 || l.Egress.Rate > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// concernsBandwidth reports whether a change can affect a bandwidth limit. The deletion of a pod's link reports that of
+// its qdiscs, but no longer with the link's name.
+func concernsBandwidth(c drift.Change) bool {
+	return c.Kind == drift.Lost || c.Kind == drift.Qdisc && c.OfPod() || strings.HasPrefix(c.Link, devicePrefix+model.WorkloadPrefix)
 }
 
 // links returns the pods' links and Causeway's ifb devices, by name.
@@ -164,7 +180,7 @@ func setBucket(link netlink.Link, have, want *netlink.Tbf) (changed bool, err er
 	case want == nil:
 		return true, ignoreMissing(netlink.QdiscDel(have), "remove the tbf qdisc of "+name)
 	}
-	return true, ignoreMissing(netlink.QdiscReplace(want), "set the tbf qdisc of "+name)
+	return true, needsModule(netlink.QdiscReplace(want), "sch_tbf", "set the tbf qdisc of "+name)
 }
 
 // setEgress redirects a pod's egress traffic through an ifb device with a tbf qdisc. If the rate is unlimited, it
@@ -182,7 +198,7 @@ func setEgress(link, device netlink.Link, l model.Limit, roots map[int]*netlink.
 		at := netlink.NewLinkAttrs()
 		at.Name, at.MTU, at.Flags = deviceOf(name), link.Attrs().MTU, net.FlagUp
 		if err := netlink.LinkAdd(&netlink.Ifb{LinkAttrs: at}); err != nil {
-			return false, fmt.Errorf("add %s: %w", at.Name, err)
+			return false, needsModule(err, "ifb", "add "+at.Name)
 		}
 		if device, err = netlink.LinkByName(at.Name); err != nil {
 			return false, fmt.Errorf("find %s: %w", at.Name, err)
@@ -217,7 +233,7 @@ func redirect(link netlink.Link, device int) error {
 			return nil
 		}
 		ingress = &netlink.Ingress{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: link.Attrs().Index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_INGRESS}}
-		if err := ignoreMissing(netlink.QdiscAdd(ingress), "add the ingress qdisc to "+name); err != nil {
+		if err := needsModule(netlink.QdiscAdd(ingress), "sch_ingress", "add the ingress qdisc to "+name); err != nil {
 			return err
 		}
 	}
@@ -239,10 +255,10 @@ func redirect(link netlink.Link, device int) error {
 	if device == 0 || exists {
 		return nil
 	}
-	return ignoreMissing(netlink.FilterAdd(&netlink.U32{
+	return needsModule(netlink.FilterAdd(&netlink.U32{
 		FilterAttrs: netlink.FilterAttrs{LinkIndex: link.Attrs().Index, Parent: ingress.Attrs().Handle, Priority: 1, Protocol: unix.ETH_P_ALL},
 		ClassId:     netlink.MakeHandle(1, 1), Actions: []netlink.Action{netlink.NewMirredAction(device)},
-	}), "add a filter to "+name)
+	}), "cls_u32 or act_mirred", "add a filter to "+name)
 }
 
 // redirectTarget returns the ifindex that a filter redirects to, or 0 if it has no mirred action.
@@ -255,6 +271,14 @@ func redirectTarget(f netlink.Filter) int {
 		}
 	}
 	return 0
+}
+
+// needsModule is ignoreMissing for the creation of an object. There the kernel reports an unknown kind as ENOENT or EOPNOTSUPP.
+func needsModule(err error, module, operation string) error {
+	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EOPNOTSUPP) {
+		return fmt.Errorf("a bandwidth limit is not enforced: %s: the kernel lacks %s", operation, module)
+	}
+	return ignoreMissing(err, operation)
 }
 
 // ignoreMissing returns nil if err reports that the link or object was already deleted. It wraps other errors with

@@ -49,7 +49,8 @@ func chainOf(link, verdicts string, l model.Limit) string {
 }
 
 // countObjects returns the content of the table owned.Limits. Without limits of packets or connections there is no table.
-func countObjects(want map[string]model.Limits) (out []owned.Object) {
+// Unless reset is set, connections over the limit are dropped.
+func countObjects(want map[string]model.Limits, reset bool) (out []owned.Object) {
 	for link, l := range want {
 		for _, d := range directions {
 			if name := chainOf(link, d.verdicts, d.limit(l)); name != "" {
@@ -65,6 +66,9 @@ func countObjects(want map[string]model.Limits) (out []owned.Object) {
 	}
 	for _, c := range baseChains {
 		out = append(out, owned.Chain(c.hook, "filter hook "+c.hook+" priority "+priority, c.rules...))
+	}
+	if !reset {
+		return append(out, owned.Chain(refuse, "", "drop"))
 	}
 	return append(out, owned.Chain(refuse, "", "meta l4proto tcp reject with tcp reset", "drop"))
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
@@ -25,6 +26,8 @@ type Limits struct {
 	loop    *reconcile.Loop
 	wanted  Desired
 	table   *owned.Reconciler
+	watcher drift.Watcher // runs while a pod has a bandwidth limit
+	missing missing
 	want    map[string]model.Limits // the last known limits
 	known   bool                    // want was set
 	applied bool                    // want is programmed
@@ -37,6 +40,7 @@ func New(log *slog.Logger, resync time.Duration, wanted Desired) *Limits {
 	l := &Limits{log: log.With("reconciler", "limits"), wanted: wanted}
 	l.loop = (&reconcile.Loop{Name: "limits", Log: log, Apply: l.apply, Resync: resync}).Init()
 	l.table = owned.New(owned.Limits, log, l.loop.Poke)
+	l.watcher = drift.Watcher{Log: l.log, Kinds: drift.Link | drift.Qdisc, Concerns: concernsBandwidth, Repair: l.loop.PokeResync}
 	return l
 }
 
@@ -48,6 +52,7 @@ func (l *Limits) Changed() { l.loop.Poke() }
 // Run reconciles the limits until ctx is cancelled. They remain in the kernel afterwards (I3).
 func (l *Limits) Run(ctx context.Context) error {
 	defer l.table.Close()
+	defer l.watcher.Stop()
 	return l.loop.Run(ctx)
 }
 
@@ -60,12 +65,13 @@ func (l *Limits) apply(ctx context.Context, resync bool) error {
 	switch {
 	case !l.known:
 	case resync || !l.applied:
-		err = errors.Join(shape(l.log, l.want), l.table.Sync(ctx, countObjects(l.want), resync))
+		err = errors.Join(l.watcher.Enable(limitsBandwidth(l.want)), shape(l.log, l.want), l.syncCounts(ctx, resync))
 	case l.table.Stale():
-		err = l.table.Sync(ctx, countObjects(l.want), false)
+		err = l.syncCounts(ctx, false)
 	}
 	l.applied = l.known && err == nil
-	l.err.Store(&err)
+	reported := errors.Join(err, l.missing.err())
+	l.err.Store(&reported)
 	return err
 }
 

@@ -53,6 +53,7 @@ func (r *rig) limit(want map[string]model.Limits) {
 	r.t.Helper()
 	l := New(slog.New(slog.NewTextHandler(r.t.Output(), nil)), 0, func() (map[string]model.Limits, bool) { return want, true })
 	defer l.table.Close()
+	defer l.watcher.Stop()
 	var state [2]string
 	for i := range state {
 		r.in(r.node, func() error { return l.apply(r.t.Context(), true) })
