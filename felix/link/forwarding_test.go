@@ -1,6 +1,7 @@
 package link
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"testing"
@@ -45,4 +46,20 @@ func TestForwardingRepaired(t *testing.T) {
 	if got := r.u.sys.Read(foreign); got != "0" {
 		t.Errorf("%s is %s: the link is neither an uplink nor a pod's", foreign, got)
 	}
+}
+
+// TestOneAddressRemoved removes one of the node's two addresses, as a network manager that fails does.
+func TestOneAddressRemoved(t *testing.T) {
+	if !sandbox.ReexecTest(t) {
+		return
+	}
+	r := start(t, "none", "none", time.Second)
+	r.ip("link add up0 type veth peer name other0")
+	r.ip("address add 192.0.2.1/24 dev up0")
+	r.ip("address add 2001:db8::1/64 dev up0 nodad")
+	r.u.SetNodeAddrs(netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1"))
+	trouble := func() string { return fmt.Sprint(r.u.Ready(), r.u.Trouble()) }
+	r.until("<nil> <nil>", trouble)
+	r.ip("address delete 192.0.2.1/24 dev up0")
+	r.until("<nil> no link has this node's address 192.0.2.1", trouble)
 }

@@ -164,6 +164,12 @@ func (u *Uplinks) Trouble() error {
 		} else {
 			errs = append(errs, fmt.Errorf("no link has an address of this node (%v); new pods get MTU %d", u.addrs, u.mtu))
 		}
+	} else if u.read {
+		for _, a := range u.addrs { // a network manager can remove the address of one family
+			if _, ok := u.subnets[a]; !ok && a.IsValid() {
+				errs = append(errs, fmt.Errorf("no link has this node's address %s", a))
+			}
+		}
 	}
 	return errors.Join(errs...)
 }
