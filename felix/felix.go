@@ -117,6 +117,7 @@ type Dataplane struct {
 	to        Consumers
 	started   time.Time
 	inherited bool // pods were running when the agent started
+	nflog     bool // the kernel has nfnetlink_log
 
 	routes    *route.Table
 	links     *link.Uplinks
@@ -134,6 +135,7 @@ type Dataplane struct {
 	guard     *serviceguard.Guard
 	tables    *capacity.Monitor
 	diag      *diag.Diagnostics
+	firewall  hostFirewall
 
 	applying sync.Mutex                     // held while a snapshot is applied; guards received
 	received *model.Snapshot                // as the datastore delivered it
@@ -190,9 +192,10 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 		return err
 	}
 	d.diag = diag.New(diag.Config{Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}, Marks: marks})
+	d.nflog = d.diag.HasNFLOG()
 	filter := packetfilter.Config{
 		Log: cfg.Log, Policy: d.policy, Marks: marks, Resync: cfg.Resync, StateDir: cfg.StateDir,
-		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.diag.HasNFLOG(), Calico: cfg.Takeover,
+		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.nflog, Calico: cfg.Takeover,
 	}
 	for _, ep := range running {
 		filter.Known = append(filter.Known, ep.HostInterface)

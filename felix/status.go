@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/overlay"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/tunnel"
@@ -77,11 +79,24 @@ func (d *Dataplane) Warnings() []string {
 	if text := d.overlay.Status().Error; text != "" {
 		overlayErr = errors.New(text)
 	}
+	var nflogErr error
+	if !d.nflog {
+		nflogErr = denied.ErrUnsupported
+	}
 	return slices.Concat(
 		status.Messages(d.links.Trouble()), d.tables.Warnings(), d.links.SourceWarnings(d.Snapshot().Felix), d.filter.Warnings(),
-		status.Messages(d.PolicyErr(), named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
-		d.diag.Warnings(), status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
+		status.Messages(d.PolicyErr(), d.connectionsErr(), nflogErr, named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
+		union(d.diag.Warnings(), d.firewall.warnings(d.Snapshot(), d.cfg.Node, d.links.Names(), d.filter.Guards())),
+		status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
 	)
+}
+
+// connectionsErr returns an error if the kernel cannot list its connections. No pod can be attached then.
+func (d *Dataplane) connectionsErr() error {
+	if d.policy.Status().Flows.Unsupported {
+		return conntrack.ErrUnsupported
+	}
+	return nil
 }
 
 // Probes returns a liveness probe for each part.

@@ -93,6 +93,8 @@ type Stats struct {
 	// LastRound is how long the last round took, and LastDelay how long after the first Poke that it was
 	// about it ended.
 	LastRound, LastDelay time.Duration
+	// Unsupported is set if the last round failed with ErrUnsupported.
+	Unsupported bool
 }
 
 // scope is which flows are looked at.
@@ -255,7 +257,7 @@ func (c *Cutter) apply(ctx context.Context, resync bool) error {
 	s.Read += r.read
 	s.Cut += r.cut
 	s.Cleared += r.cleared
-	s.LastRound = c.took
+	s.LastRound, s.Unsupported = c.took, errors.Is(err, ErrUnsupported)
 	if err != nil {
 		s.Failures++
 		c.pending.add(work)

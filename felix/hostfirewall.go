@@ -1,0 +1,171 @@
+package felix
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/nftables"
+	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// firewallProbe is a sample packet that the host's firewall must pass. Unlike those of felix/diag it has real addresses
+// and links, because firewalld's zones depend on them.
+type firewallProbe struct {
+	trace.Packet
+	what       string
+	returnLink string // of the route to the source; empty if unknown
+	egressMark bool   // it is an outer packet of the egress tunnel
+}
+
+// firewallView is the input of the probes of one family.
+type firewallView struct {
+	snap         *model.Snapshot
+	self, uplink string
+	family       int // 0 for IPv4, 1 for IPv6
+	guard        model.EncapGuard
+}
+
+// samplePort is the TCP port of the probes that stand for any connection.
+const samplePort = 443
+
+// podAddress returns an address in a block of this node or of another one, or the zero Addr.
+func (v firewallView) podAddress(local bool) netip.Addr {
+	for _, b := range v.snap.Blocks {
+		if b.CIDR.Addr().Is6() == (v.family == 1) && b.Node != "" && (b.Node == v.self) == local && !b.CIDR.IsSingleIP() {
+			return b.CIDR.Addr()
+		}
+	}
+	return netip.Addr{}
+}
+
+// fromNode returns the probe of a tunnel's packet from another node, or nothing if there is no such node.
+func (v firewallView) fromNode(protocol uint8, port int, what string) []firewallProbe {
+	self, v6 := v.snap.Node(v.self), v.family == 1
+	other := slices.IndexFunc(v.snap.Nodes, func(n model.Node) bool { return n.Name != v.self && n.Address(v6).IsValid() })
+	if self == nil || !self.Address(v6).IsValid() || other < 0 {
+		return nil
+	}
+	p := trace.Packet{Src: v.snap.Nodes[other].Address(v6), Dst: self.Address(v6), In: v.uplink, Protocol: protocol, DstPort: uint16(port)}
+	return []firewallProbe{{Packet: p, what: what + " of other nodes", returnLink: v.uplink}}
+}
+
+// podProbes returns the probes of the traffic between pods.
+func (v firewallView) podProbes() (out []firewallProbe) {
+	if local := v.podAddress(true); local.IsValid() {
+		const link = model.WorkloadPrefix + "0"
+		remote := cmp.Or(v.podAddress(false), local.Next())
+		for _, p := range []trace.Packet{{Src: local, Dst: remote, In: link, Out: v.uplink}, {Src: remote, Dst: local, In: v.uplink, Out: link}} {
+			p.Protocol, p.DstPort = model.ProtocolTCP, samplePort
+			out = append(out, firewallProbe{Packet: p, what: "new connections of pods", returnLink: p.In})
+		}
+	}
+	if v.guard.IPIP {
+		out = append(out, v.fromNode(unix.IPPROTO_IPIP, 0, "IPIP")...)
+	}
+	if v.guard.VXLANPort != 0 {
+		out = append(out, v.fromNode(model.ProtocolUDP, int(v.guard.VXLANPort), "VXLAN")...)
+	}
+	return out
+}
+
+// featureProbes returns the probes of WireGuard and of egress addresses.
+func (v firewallView) featureProbes() (out []firewallProbe) {
+	wg := v.snap.Felix.WireGuard.Device(v.family)
+	if wg.Enabled {
+		out = v.fromNode(model.ProtocolUDP, wg.Port, fmt.Sprintf("WireGuard (UDP port %d)", wg.Port))
+	}
+	inFamily := func(a model.EgressAddress) bool { return a.Addr.Is6() == (v.family == 1) }
+	if !v.snap.Felix.Egress.Enabled() || !slices.ContainsFunc(v.snap.Egress, inFamily) {
+		return out
+	}
+	if port := v.snap.Felix.Egress.Defaulted().Port; !wg.Enabled { // otherwise it arrives inside WireGuard
+		for _, p := range v.fromNode(model.ProtocolUDP, port, fmt.Sprintf("the egress tunnel (UDP port %d)", port)) {
+			p.egressMark = true
+			out = append(out, p)
+		}
+	}
+	client := cmp.Or(v.podAddress(false), v.podAddress(true))
+	if client.IsValid() && slices.ContainsFunc(v.snap.Egress, func(a model.EgressAddress) bool { return inFamily(a) && slices.Contains(a.Holders, v.self) }) {
+		anywhere := [2]netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}[v.family]
+		out = append(out, firewallProbe{
+			Packet:     trace.Packet{Src: client, Dst: anywhere, In: model.EgressDevice, Out: v.uplink, Protocol: model.ProtocolTCP, DstPort: samplePort},
+			what:       "the packets of egress clients; allow them from egress.cali*, without a reverse path check (firewalld: IPv6_rpfilter=no)",
+			returnLink: v.uplink,
+		})
+	}
+	return out
+}
+
+// hostFirewall finds the rules of the host's firewall that drop a probe. It reads no rules unless the host has firewalld,
+// or WireGuard or egress addresses are enabled.
+type hostFirewall struct {
+	mu     sync.Mutex
+	until  time.Time // expiry of cached
+	cached []string
+}
+
+// A result is cached for firewallCacheTime, or for 100 times the duration of the check if that is longer.
+const firewallCacheTime = 5 * time.Second
+
+var firewalldTable = nft.Table{Family: nft.INet, Name: "firewalld"}
+
+func (f *hostFirewall) warnings(snap *model.Snapshot, self string, uplinks []string, guards [2]model.EncapGuard) []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if begin := time.Now(); !begin.Before(f.until) {
+		f.cached = nil
+		firewalld, _ := firewalldTable.Exists() // felix/diag reports rules that cannot be read
+		for family, guard := range guards {
+			v := firewallView{snap, self, append(slices.Clip(uplinks), "*")[0], family, guard}
+			probes := v.featureProbes()
+			if firewalld {
+				probes = append(v.podProbes(), probes...)
+			}
+			f.cached = union(f.cached, droppedProbes(probes, family == 1))
+		}
+		f.until = time.Now().Add(max(firewallCacheTime, 100*time.Since(begin)))
+	}
+	return f.cached
+}
+
+// union appends the texts that a lacks.
+func union(a, b []string) []string {
+	for _, text := range b {
+		if !slices.Contains(a, text) {
+			a = append(a, text)
+		}
+	}
+	return a
+}
+
+func droppedProbes(probes []firewallProbe, v6 bool) (out []string) {
+	if len(probes) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	rules, err := firewall.ReadAllHooks(ctx, v6, append(owned.Names(), nftables.TableName)...)
+	if err != nil {
+		return []string{"the host's firewall: cannot read its rules: " + err.Error()}
+	}
+	for _, p := range probes {
+		rules.ReturnInterface, rules.EgressTunnel = p.returnLink, p.egressMark
+		for _, found := range rules.Evaluate(p.Packet) {
+			if found.Drops {
+				out = append(out, "the host's firewall: "+found.Where+" drops "+p.what)
+			}
+		}
+	}
+	return out
+}

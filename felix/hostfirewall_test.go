@@ -1,0 +1,49 @@
+package felix
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
+)
+
+// TestHostFirewall uses rules like those of firewalld, and opens them step by step.
+func TestHostFirewall(t *testing.T) {
+	if !sandbox.ReexecTest(t) {
+		return
+	}
+	snap := testSnapshot()
+	snap.Nodes = []model.Node{
+		{Name: "a", IPv4: netip.MustParsePrefix("192.0.2.1/24"), IPv6: netip.MustParsePrefix("fd01::1/64")},
+		{Name: "b", IPv4: netip.MustParsePrefix("192.0.2.2/24"), IPv6: netip.MustParsePrefix("fd01::2/64")},
+	}
+	snap.Blocks = append(snap.Blocks, model.Block{CIDR: netip.MustParsePrefix("fd00::/122"), Node: "b"})
+	sandbox.Run(t, "nft", `table inet firewalld {
+		chain pre { type filter hook prerouting priority 10; icmpv6 type nd-neighbor-solicit accept; meta nfproto ipv6 fib saddr . mark . iif oif missing drop; }
+		chain in { type filter hook input priority 10; ct state established accept; iifname lo accept; reject; }
+		chain through { type filter hook forward priority 10; ct state established accept; iifname eth0 oifname eth0 accept; reject; }; }`)
+	want := func(texts ...string) {
+		t.Helper()
+		got := new(hostFirewall).warnings(snap, "a", []string{"eth0"}, [2]model.EncapGuard{{VXLANPort: 4789}})
+		for i, text := range texts {
+			if len(got) == len(texts) && !strings.Contains(got[i], text) {
+				t.Errorf("warning %q, want %q", got[i], text)
+			}
+		}
+		if len(got) != len(texts) {
+			t.Errorf("warnings %q, want %q", got, texts)
+		}
+	}
+	want("chain through drops new connections of pods", "chain in drops VXLAN")
+	sandbox.Run(t, "nft", "insert rule inet firewalld in udp dport 4789 accept; insert rule inet firewalld through ip saddr 10.0.0.0/24 accept")
+	want()
+	snap.Felix.Egress.Support, snap.Felix.WireGuard.Devices[0].Enabled = model.EgressPerNamespace, true
+	snap.Egress = []model.EgressAddress{{Addr: netip.MustParseAddr("fd02::1"), Holders: []string{"a"}}}
+	want("chain in drops WireGuard", "chain in drops the egress tunnel", "chain pre drops the packets of egress", "chain through drops the packets of egress")
+	sandbox.Run(t, "nft", "insert rule inet firewalld in udp dport { 4790, 51820 } accept; insert rule inet firewalld through ip6 saddr fd00::/64 accept")
+	want("IPv6_rpfilter=no")
+	snap.Egress[0].Holders = []string{"b"}
+	want()
+}
