@@ -59,15 +59,23 @@ func (s *routeSocket) write(changes []change, done func(change)) (err error) {
 	return err
 }
 
+var errNoLink = errors.New("routes and neighbour entries wait for their link")
+
 func (s *routeSocket) apply(c change) error {
 	switch next := c.next.(type) {
 	case route:
+		if next.device != "" && s.links.index[next.device] == 0 {
+			return errNoLink
+		}
 		return s.replace(next)
 	case rule:
 		return describe(netlink.RuleAdd(next.message(s.family)), unix.EEXIST, "add the routing rule for table %d", next.slot.table())
 	case guard:
 		return describe(netlink.RuleAdd(next.message(s.family)), unix.EEXIST, "add the routing rule for %s", next.addr)
 	case neighbour:
+		if s.links.index[next.device] == 0 {
+			return errNoLink
+		}
 		return describe(netlink.NeighSet(next.message(s.links)), nil, "add the neighbour %s on %s", next.addr, next.device)
 	}
 	switch old := c.old.(type) {
