@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 	"github.com/causeway-net/causeway/internal/status"
@@ -77,10 +78,12 @@ type Offload struct {
 	outdated atomic.Bool // links or the table may have changed
 	batching atomic.Bool // a timer will poke the loop
 
-	mu       sync.Mutex // guards the fields below
-	settings settings
-	state    status.FlowOffload
-	err      error
+	mu           sync.Mutex // guards the fields below
+	settings     settings
+	state        status.FlowOffload
+	err          error
+	neighbourErr error
+	devices      map[int]string // the flowtable's links by index; it is replaced, and not changed
 
 	// The remaining fields belong to the goroutine of Run.
 	table        *owned.Reconciler // writes the scripts, and reports the changes of other programs
@@ -90,6 +93,7 @@ type Offload struct {
 	synced       bool   // the table matches applied and pods
 	unsupported  bool
 	deleted      time.Time
+	watcher      drift.Watcher
 	watchers     sync.WaitGroup
 	stopWatchers context.CancelFunc // nil while they do not run
 }
@@ -103,6 +107,7 @@ func New(cfg Config) *Offload {
 	o.state.Inactive = awaitingPolicy
 	o.loop = (&reconcile.Loop{Name: "flowtable", Log: cfg.Log, Apply: o.apply, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
 	o.table = owned.New(owned.Flowtable, o.log, o.kernelChanged)
+	o.watcher = drift.Watcher{Log: o.log, Kinds: drift.Link | drift.Qdisc, Concerns: func(drift.Change) bool { return true }, Repair: o.kernelChanged}
 	return o
 }
 
@@ -311,5 +316,9 @@ func (o *Offload) sync(ctx context.Context) error {
 	defer o.mu.Unlock()
 	o.state = status.FlowOffload{Excluded: excluded, Flushes: o.state.Flushes}
 	setDevices(&o.state, want.devices)
+	o.devices = make(map[int]string, len(want.devices))
+	for name := range want.devices {
+		o.devices[links[name].index] = name
+	}
 	return nil
 }

@@ -143,7 +143,39 @@ func TestPaths(t *testing.T) {
 	ip(t, self, "link set tunl0 up\nroute replace 10.9.0.0/24 via 10.1.1.2 dev tunl0 onlink")
 	ip(t, remote.ns, "link set tunl0 up\nroute replace 10.0.0.0/24 via 10.1.1.1 dev tunl0 onlink")
 	only("tunl0")
-	await(t, fastPath, routed[0], routed[1], routed[4], routed[5])
+	wait.Until(t, "the status has tunl0", func() bool {
+		st := o.Status()
+		return slices.Contains(st.Interfaces, "tunl0") || st.Excluded["tunl0"] != ""
+	})
+	path := uint64(fastPath)
+	if err := o.Err(); o.Status().Excluded["tunl0"] != "" {
+		if path = normalPath; !strings.Contains(fmt.Sprint(err), "no effect on IPIP") || !strings.Contains(sandbox.Run(t, "cat", "/proc/kallsyms"), "ipip_fill_forward_path") {
+			t.Errorf("tunl0 is excluded, with the error %v", err)
+		}
+	}
+	await(t, path, routed[0], routed[1], routed[4], routed[5])
+}
+
+// TestNeighbourLoss removes the next hops of offloaded connections, as the kernel's garbage collection does. The other
+// ends have static entries, so that their requests do not restore the node's.
+func TestNeighbourLoss(t *testing.T) {
+	o, pods, remote := startOffload(t)
+	if o == nil {
+		return
+	}
+	conns := slices.Concat(dial(t, pods[0], remote), dial(t, pods[0], pods[1]))
+	await(t, fastPath, conns...)
+	for _, h := range []*host{pods[0], pods[1], remote} {
+		sandbox.In(t, h.ns, "sh", "-ec", "ip neighbour | grep -o '.* lladdr [0-9a-f:]*' | while read -r entry; do ip neighbour replace $entry nud permanent; done")
+	}
+	for range 2 {
+		sandbox.Run(t, "ip", "neighbour", "flush", "all")
+		awaitOpen(t, conns...)
+		await(t, fastPath, conns...)
+	}
+	if st := o.Status(); st.Flushes != 0 || o.Err() != nil {
+		t.Errorf("status %+v, error %v", st, o.Err())
+	}
 }
 
 // TestMembers checks which links join and leave the flowtable, and the repair of the table.

@@ -45,7 +45,9 @@ func readPods(from Policy, encrypted bool) (p *pods, known bool) {
 
 // link is an interface in the kernel.
 type link struct {
+	index                    int
 	up, loopback, bridgePort bool
+	bypassed                 bool   // it is tunl0, and the kernel bypassesIPIP
 	qdisc                    string // the kind of a qdisc that can limit bandwidth, or ""
 }
 
@@ -122,6 +124,8 @@ func exclusion(p *pods, name string, l link) string {
 		return "WireGuard is enabled, and an offloaded packet would bypass it"
 	case !isPod(name) && p.untracked:
 		return "a host endpoint has doNotTrack policies, which apply to every packet"
+	case l.bypassed:
+		return ipipExcluded
 	case l.bridgePort:
 		// The kernel would cache the next hop's MAC address and ignore route changes (FLOW_OFFLOAD_XMIT_DIRECT).
 		return "it is a bridge port; match the bridge instead"

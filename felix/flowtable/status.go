@@ -2,10 +2,12 @@ package flowtable
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -61,8 +63,13 @@ func (o *Offload) ReadStatus(ctx context.Context) *status.FlowOffload {
 func (o *Offload) Err() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.err == nil && o.settings.enabled && o.state.Inactive == errUnsupported.Error() {
+	switch {
+	case o.err != nil || !o.settings.enabled:
+		return o.err
+	case o.state.Inactive == errUnsupported.Error():
 		return fmt.Errorf("nftablesFlowTableOffload has no effect: %w", errUnsupported)
+	case o.state.Excluded[model.TunnelIPIP.Device()] == ipipExcluded:
+		return errors.Join(errors.New("nftablesFlowTableOffload has no effect on IPIP: "+ipipExcluded), o.neighbourErr)
 	}
-	return o.err
+	return o.neighbourErr
 }
