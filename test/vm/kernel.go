@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -25,24 +24,22 @@ type kernel struct {
 	dir     string // as the package has it: boot, lib/modules
 }
 
-func (k kernel) image() string   { return filepath.Join(k.dir, "boot", "vmlinuz-"+k.version) }
+// image is beside the modules in newer suites.
+func (k kernel) image() string {
+	boot := filepath.Join(k.dir, "boot", "vmlinuz-"+k.version)
+	if _, err := os.Stat(boot); err == nil {
+		return boot
+	}
+	return filepath.Join(k.modules(), "vmlinuz")
+}
+
 func (k kernel) modules() string { return filepath.Join(k.dir, "lib/modules", k.version) }
 
-// stockKernel returns the kernel that the machine's package lists call the newest. It is
-// downloaded and unpacked when it is not yet below cache, in a folder of its version.
-func stockKernel(ctx context.Context, cache string, log *slog.Logger) (kernel, error) {
+// stockKernel returns the kernel that Config.Kernel selects. It is downloaded and unpacked when it is not yet below cache,
+// in a folder of its version.
+func stockKernel(ctx context.Context, selected, cache string, log *slog.Logger) (kernel, error) {
 	if runtime.GOARCH != "amd64" {
 		return kernel{}, fmt.Errorf("the machine is emulated for amd64 alone, this is %s", runtime.GOARCH)
-	}
-	version, err := newest(ctx)
-	if err != nil { // a new machine has no lists
-		log.Info("apt-get update", "because", err)
-		if _, uerr := output(ctx, "", "apt-get", "update", "-qq"); uerr != nil {
-			return kernel{}, errors.Join(err, uerr)
-		}
-		if version, err = newest(ctx); err != nil {
-			return kernel{}, err
-		}
 	}
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return kernel{}, err
@@ -52,46 +49,34 @@ func stockKernel(ctx context.Context, cache string, log *slog.Logger) (kernel, e
 		return kernel{}, err
 	}
 	defer unlock()
-	k := kernel{version: version, dir: filepath.Join(cache, version)}
-	if _, err := os.Stat(k.dir); err == nil {
-		return k, nil
-	}
-	log.Info("fetching Debian's kernel", "version", version, "folder", k.dir)
-	if err := unpack(ctx, version, k.dir); err != nil {
-		// The lists may be older than the archive, which keeps no old packages.
-		if _, uerr := output(ctx, "", "apt-get", "update", "-qq"); uerr != nil {
-			return kernel{}, errors.Join(err, uerr)
-		}
-		if k.version, err = newest(ctx); err != nil {
-			return kernel{}, err
+	source := newAptSource(selected, cache)
+	fetch := func() (k kernel, err error) {
+		if k.version, err = source.version(ctx); err != nil {
+			return k, err
 		}
 		k.dir = filepath.Join(cache, k.version)
 		if _, err := os.Stat(k.dir); err == nil {
 			return k, nil
 		}
-		if err := unpack(ctx, k.version, k.dir); err != nil {
-			return kernel{}, fmt.Errorf("kernel %s: %w", k.version, err)
+		log.Info("fetching Debian's kernel", "version", k.version, "folder", k.dir)
+		return k, unpack(ctx, source, k.version, k.dir)
+	}
+	if !source.outdated() {
+		// A new computer has no lists. Old lists can name a package that the archive no longer has.
+		k, err := fetch()
+		if err == nil {
+			return k, nil
 		}
+		log.Info("apt-get update", "because", err)
 	}
-	return k, nil
-}
-
-// newest asks apt which kernel the metapackage stands for.
-func newest(ctx context.Context) (string, error) {
-	out, err := output(ctx, "", "apt-cache", "depends", "--important", metapackage)
-	if err != nil {
-		return "", err
+	if err := source.update(ctx); err != nil {
+		return kernel{}, err
 	}
-	for line := range strings.Lines(string(out)) {
-		if _, version, ok := strings.Cut(strings.TrimSpace(line), "Depends: linux-image-"); ok {
-			return version, nil
-		}
-	}
-	return "", fmt.Errorf("apt cannot find the package %s: Debian's archive must be among its sources", metapackage)
+	return fetch()
 }
 
 // unpack makes dir out of the kernel's package, whole or not at all.
-func unpack(ctx context.Context, version, dir string) error {
+func unpack(ctx context.Context, source aptSource, version, dir string) error {
 	tmp, err := os.MkdirTemp(filepath.Dir(dir), "unpacking-")
 	if err != nil {
 		return err
@@ -101,16 +86,23 @@ func unpack(ctx context.Context, version, dir string) error {
 	if err := os.Chmod(tmp, 0o755); err != nil {
 		return err
 	}
-	if _, err := output(ctx, tmp, "apt-get", "download", "-qq", "linux-image-"+version); err != nil {
+	if err := source.download(ctx, version, tmp); err != nil {
 		return err
 	}
 	debs, err := filepath.Glob(filepath.Join(tmp, "*.deb"))
-	if err != nil || len(debs) != 1 {
-		return fmt.Errorf("apt-get download left %d packages, not one", len(debs))
+	if err != nil {
+		return err
 	}
 	root := filepath.Join(tmp, "root")
-	if _, err := output(ctx, "", "dpkg-deb", "-x", debs[0], root); err != nil {
-		return err
+	for _, deb := range debs {
+		if _, err := output(ctx, "", "dpkg-deb", "-x", deb, root); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Stat(filepath.Join(root, "lib")); err != nil { // newer suites have only /usr/lib
+		if err := os.Symlink("usr/lib", filepath.Join(root, "lib")); err != nil {
+			return err
+		}
 	}
 	if _, err := output(ctx, "", "depmod", "-b", root, version); err != nil {
 		return err

@@ -7,6 +7,7 @@
 package vm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,9 @@ type Config struct {
 	// LoginSession runs the command in SessionCgroup instead of the root cgroup, with systemd's mount options.
 	LoginSession bool
 
+	// Kernel is KernelRelease (the default), KernelNewest, or a Debian suite such as trixie-backports.
+	Kernel string
+
 	Memory int // MiB; default 2048
 	CPUs   int // default as many as the computer has
 	// Timeout ends the machine; default 10 minutes, from the start of the machine on.
@@ -52,6 +56,9 @@ func (c *Config) fill() error {
 	}
 	if os.Getuid() != 0 {
 		return errors.New("needs root: the machine sees this computer's files with the rights of its maker")
+	}
+	if c.Kernel = cmp.Or(c.Kernel, KernelRelease); !suiteName.MatchString(c.Kernel) {
+		return fmt.Errorf("kernel %q: must be %s, %s or the name of a Debian suite", c.Kernel, KernelRelease, KernelNewest)
 	}
 	if c.Memory == 0 {
 		c.Memory = 2048
@@ -113,7 +120,7 @@ func Run(ctx context.Context, c Config) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("vm: %w", err)
 	}
-	k, err := stockKernel(ctx, cache, c.Log)
+	k, err := stockKernel(ctx, c.Kernel, cache, c.Log)
 	if err != nil {
 		return 0, fmt.Errorf("vm: %w", err)
 	}

@@ -129,10 +129,24 @@ func TestPanic(t *testing.T) {
 	}
 }
 
+// TestNewestKernel boots the kernel of Debian unstable, and loads one of its modules.
+func TestNewestKernel(t *testing.T) {
+	var release, newest bytes.Buffer
+	for kernel, out := range map[string]*bytes.Buffer{KernelRelease: &release, KernelNewest: &newest} {
+		if code, err := Run(t.Context(), Config{Kernel: kernel, Args: []string{"sh", "-c", "/sbin/modprobe ipip && uname -r"}, Stdout: out}); code != 0 || err != nil {
+			t.Fatalf("kernel %s: exit code %d, %v", kernel, code, err)
+		}
+	}
+	if newest.Len() == 0 || newest.String() == release.String() {
+		t.Errorf("the newest kernel is %q, and that of the release %q", &newest, &release)
+	}
+}
+
 func TestConfig(t *testing.T) {
 	for want, c := range map[string]Config{
 		"no command":          {},
 		"memory 100 MiB":      {Args: []string{"true"}, Memory: 100},
+		`kernel "../x"`:       {Args: []string{"true"}, Kernel: "../x"},
 		"-1 CPUs":             {Args: []string{"true"}, CPUs: -1},
 		"timeout -1s":         {Args: []string{"true"}, Timeout: -time.Second},
 		"share /dev/null":     {Args: []string{"true"}, Share: []string{"/dev/null"}},

@@ -43,6 +43,8 @@ type Entry struct {
 	Modules []string
 	// Shows are texts that the output must hold, for the same reason.
 	Shows []string
+	// Newest entries run a second time under vm.KernelNewest, unless Config.VM selects a kernel.
+	Newest bool
 	// OnDemand entries run only when Config.Only names them.
 	OnDemand bool
 }
@@ -50,10 +52,10 @@ type Entry struct {
 // Config of a run.
 type Config struct {
 	Root   string    // the module's folder
-	Only   string    // run entries whose package contains one of these comma-separated texts; empty is all but those on demand
+	Only   string    // run entries whose package or Run contains one of these comma-separated texts; empty is all but those on demand
 	Count  int       // how often each test runs, in one machine; default 1
 	Output io.Writer // required: the tests' output and the summary
-	VM     vm.Config // what all machines share: CPUs, Log
+	VM     vm.Config // what all machines share: Kernel, CPUs, Log
 }
 
 // Run runs the entries one after the other and prints a summary. The error says which
@@ -66,23 +68,33 @@ func Run(ctx context.Context, list []Entry, c Config) error {
 	defer os.RemoveAll(binaries)
 	var results []result
 	for _, e := range list {
-		if !slices.ContainsFunc(strings.Split(c.Only, ","), func(text string) bool { return strings.Contains(e.Package, text) }) || e.OnDemand && c.Only == "" {
+		if !slices.ContainsFunc(strings.Split(c.Only, ","), func(text string) bool { return strings.Contains(e.Package+" "+e.Run, text) }) || e.OnDemand && c.Only == "" {
 			continue
 		}
 		binary, err := compile(ctx, c.Root, binaries, e.Package)
 		if err != nil {
 			return err
 		}
-		r := c.run(ctx, e, binary)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
+		for _, kernel := range e.kernels(c.VM.Kernel) {
+			r := c.run(ctx, e, kernel, binary)
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			results = append(results, r)
 		}
-		results = append(results, r)
 	}
 	if len(results) == 0 {
 		return fmt.Errorf("no entry has %q in its package", c.Only)
 	}
 	return summarize(c.Output, results)
+}
+
+// kernels returns the values of vm.Config.Kernel under which the entry runs.
+func (e Entry) kernels(selected string) []string {
+	if selected == "" && e.Newest {
+		return []string{vm.KernelRelease, vm.KernelNewest}
+	}
+	return []string{cmp.Or(selected, vm.KernelRelease)}
 }
 
 // compile builds a package's tests as a static program, which needs nothing inside.
@@ -100,23 +112,23 @@ func compile(ctx context.Context, root, dir, pkg string) (string, error) {
 	return binary, nil
 }
 
-// afterwards runs the command in its arguments, says which modules are loaded and ends as
+// afterwards prints the kernel's release, runs the command in its arguments, says which modules are loaded and ends as
 // the command did.
-const afterwards = `"$@"; code=$?; while read -r name rest; do echo "` + moduleMark + `$name"; done </proc/modules; exit $code`
+const afterwards = `uname -sr; "$@"; code=$?; while read -r name rest; do echo "` + moduleMark + `$name"; done </proc/modules; exit $code`
 
-func (c Config) run(ctx context.Context, e Entry, binary string) result {
+func (c Config) run(ctx context.Context, e Entry, kernel, binary string) result {
 	if e.Timeout == 0 {
 		e.Timeout = 5 * time.Minute
 	}
 	count := max(1, c.Count)
 	e.Timeout *= time.Duration(count)
-	fmt.Fprintf(c.Output, "\n== %s %s\n", e.Package, e.Run)
-	r := result{Entry: e}
+	fmt.Fprintf(c.Output, "\n== %s %s, kernel %s\n", e.Package, e.Run, kernel)
+	r := result{Entry: e, kernel: kernel}
 	out := &judge{result: &r, to: c.Output}
 	m := c.VM
 	m.Args = []string{"/bin/sh", "-c", cmp.Or(e.Setup, "true") + " || exit; " + afterwards, "sh", binary, "-test.v", "-test.timeout=" + e.Timeout.String(), "-test.run=" + e.Run, fmt.Sprint("-test.count=", count)}
 	m.Dir = filepath.Join(c.Root, e.Package)
-	m.Memory, m.LoginSession = e.Memory, e.LoginSession
+	m.Kernel, m.Memory, m.LoginSession = kernel, e.Memory, e.LoginSession
 	m.Timeout = e.Timeout + 2*time.Minute // the tests' own timeout says more
 	m.Stdout, m.Stderr = out, c.Output
 	if e.Slow != 0 {
@@ -139,6 +151,7 @@ func (c Config) run(ctx context.Context, e Entry, binary string) result {
 // result is what became of one entry.
 type result struct {
 	Entry
+	kernel                  string
 	took                    time.Duration
 	passed, failed, skipped int      // tests and subtests
 	culprits                []string // failed tests without failed subtests
@@ -239,7 +252,7 @@ func missing(want, have []string) []string {
 func summarize(to io.Writer, results []result) error {
 	fmt.Fprintln(to, "\nUnder a stock kernel:")
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "PACKAGE\tTESTS\tFAILED\tTIME\tRESULT")
+	fmt.Fprintln(w, "PACKAGE\tKERNEL\tTESTS\tFAILED\tTIME\tRESULT")
 	var failed []error
 	for _, r := range results {
 		verdict := "ok"
@@ -250,7 +263,7 @@ func summarize(to io.Writer, results []result) error {
 			verdict, _, _ = strings.Cut(strings.Join(r.complaints, "; "), "\n")
 			failed = append(failed, fmt.Errorf("%s: %s", r.Package, strings.Join(r.complaints, "; ")))
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\n", r.Package, r.passed+r.failed, r.failed, r.took.Round(time.Second), verdict)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\n", r.Package, r.kernel, r.passed+r.failed, r.failed, r.took.Round(time.Second), verdict)
 	}
 	w.Flush()
 	return errors.Join(failed...)

@@ -47,13 +47,13 @@ func TestJudge(t *testing.T) {
 func TestSummary(t *testing.T) {
 	var b strings.Builder
 	err := summarize(&b, []result{
-		{Entry: Entry{Package: "good"}, passed: 3},
-		{Entry: Entry{Package: "bad"}, passed: 1, failed: 1, complaints: []string{"exit code 1"}},
+		{Entry: Entry{Package: "good"}, kernel: "newest", passed: 3},
+		{Entry: Entry{Package: "bad"}, kernel: "newest", passed: 1, failed: 1, complaints: []string{"exit code 1"}},
 	})
 	if err == nil || !strings.Contains(err.Error(), "bad: exit code 1") || strings.Contains(err.Error(), "good") {
 		t.Errorf("error: %v", err)
 	}
-	for _, want := range []string{"good     3      0", "bad      2      1", "exit code 1"} {
+	for _, want := range []string{"good     newest  3      0", "bad      newest  2      1", "exit code 1"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, b.String())
 		}

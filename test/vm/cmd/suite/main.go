@@ -18,7 +18,8 @@ import (
 func main() {
 	vm.Reexec()
 	c := suite.Config{Output: os.Stdout, VM: vm.Config{Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}}
-	flag.StringVar(&c.Only, "only", "", "run the packages whose path contains one of these comma-separated `texts`")
+	flag.StringVar(&c.Only, "only", "", "run the entries whose package or tests contain one of these comma-separated `texts`")
+	flag.StringVar(&c.VM.Kernel, "kernel", "", "release, newest, or a Debian `suite`; default release, and for some entries also newest")
 	flag.IntVar(&c.Count, "count", 1, "run each test so many `times`, in one machine")
 	flag.IntVar(&c.VM.CPUs, "cpus", 0, "of the machines; 0 is as many as this computer has")
 	flag.Parse()

@@ -25,6 +25,7 @@ func main() {
 			"The command sees this computer's files. What it writes is forgotten, but for what is below --share.\n\n")
 		flag.PrintDefaults()
 	}
+	flag.StringVar(&c.Kernel, "kernel", vm.KernelRelease, "release, newest, or a Debian `suite`")
 	flag.IntVar(&c.Memory, "memory", 2048, "of the machine, in `MiB`")
 	flag.IntVar(&c.CPUs, "cpus", 0, "of the machine; 0 is as many as this computer has")
 	flag.DurationVar(&c.Timeout, "timeout", 10*time.Minute, "after which the machine is switched off; exit code 124")
