@@ -20,7 +20,7 @@ var List = []Entry{
 		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
 	{Package: "felix/nftables/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
 	{Package: "felix/flowtable", Newest: true, Slow: 3, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
-	{Package: "felix", Run: "TestMissingModules", Slow: 5, Timeout: 30 * time.Minute},
+	{Package: "felix", OnDemand: true, Run: "TestMissingModules", Slow: 5, Timeout: 30 * time.Minute},
 	{Package: "felix/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},
 	{Package: "felix/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},
 	{Package: "felix/handover", Run: "TestCalico328", Slow: 10, Modules: []string{"ipip", "vxlan", "iptable_raw"}, Shows: []string{"this kernel has ipip, and tunl0 was taken and returned"}},
