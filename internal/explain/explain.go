@@ -77,6 +77,10 @@ type Conntrack struct {
 type Ambient struct {
 	From bool `json:"from,omitempty"`
 	To   bool `json:"to,omitempty"`
+	// FromSidecar is set if the client has Istio's sidecar. ToSidecar is set if the server has one that accepts
+	// ztunnel's connections.
+	FromSidecar bool `json:"fromSidecar,omitempty"`
+	ToSidecar   bool `json:"toSidecar,omitempty"`
 	// ToPool is set with From if the destination is in an IP pool, and so may be such a pod of another node.
 	ToPool bool `json:"toPool,omitempty"`
 }

@@ -10,33 +10,47 @@ const hbonePort = 15008
 
 const placeMesh = "mesh"
 
-// throughAmbientMesh returns the trip that replaces a plain one between two pods of Istio's ambient mesh. The client's
-// ztunnel selects a Service's backend itself, and connects from the client's address to hbonePort of that pod.
+// mayTunnel reports whether the client's proxy uses hbonePort if the server does. A sidecar knows only the backends of
+// Services, and passes other connections through.
+func (a Ambient) mayTunnel(service bool) bool {
+	return a.From && (service || a.ToPool) || a.FromSidecar && service
+}
+
+// throughAmbientMesh returns the trip that replaces a plain one between two pods of Istio, of which at least one is
+// ambient. The client's proxy selects a Service's backend itself, and connects from the client's address to hbonePort
+// of that pod.
 func throughAmbientMesh(ctx context.Context, f Fabric, s start, plain Trip) Trip {
 	q := HopRequest{Packet: plain.Request.Packet}
-	if s.first == nil || !s.first.Ambient.From || q.Port == hbonePort || q.To == s.to && !s.first.Ambient.ToPool {
+	if s.first == nil || q.Port == hbonePort || !s.first.Ambient.mayTunnel(q.To != s.to) {
 		return plain
 	}
+	ambientClient := s.first.Ambient.From
 	q.Port = hbonePort
 	var last *Hop
 	if to, err := f.Find(ctx, q.To.String()); err == nil && to.Node != "" {
 		last, _ = f.Hop(ctx, to.Node, q) // on failure the destination's membership is unknown
 	}
-	if last != nil && !last.Ambient.To {
+	if last != nil && !last.Ambient.To && (!ambientClient || !last.Ambient.ToSidecar) {
 		return plain
 	}
 	tunnelled, h := newWalk(f).trip(ctx, s.node, q), &Hop{Node: s.node}
 	switch {
 	case last != nil:
-		h.Mesh = "whether a server listens behind ztunnel, and waypoints"
-		h.Note(placeMesh, "", "both pods are in Istio's ambient mesh, so the connection goes to TCP port %d, and policy sees that port instead of %d", hbonePort, plain.Request.Port)
+		why := "both pods are in Istio's ambient mesh"
+		if !ambientClient || !last.Ambient.To {
+			why = "one pod is in Istio's ambient mesh and the other has its sidecar"
+		}
+		h.Mesh = "whether a server listens behind Istio's proxy, and waypoints"
+		h.Note(placeMesh, "", "%s, so the connection goes to TCP port %d, and policy sees that port instead of %d", why, hbonePort, plain.Request.Port)
+	case !ambientClient && plain.Verdict() != Stops: // most meshes of sidecars have no ambient pod
+		return plain
 	case tunnelled.Verdict() == Stops && plain.Verdict() == Stops:
 		return plain
 	default:
 		if tunnelled.Verdict() == Stops {
 			tunnelled = plain
 		}
-		h.Warn(placeMesh, "run kubectl causeway explain", "the client is in Istio's ambient mesh; if %s is too, the connection goes to TCP port %d", q.To, hbonePort)
+		h.Warn(placeMesh, "run kubectl causeway explain", "the client is in Istio's mesh; if %s is an ambient pod, the connection goes to TCP port %d", q.To, hbonePort)
 	}
 	request := tunnelled.Request
 	request.Legs, request.Verdict = slices.Insert(request.Legs, 0, Leg{Hop: h}), worst(request.Verdict, h.Verdict())

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +22,7 @@ func TestAmbientMesh(t *testing.T) {
 		{"both ends, the server's port", []string{"n1", "n2"}, false, 80, Stops, "policy sees that port instead of 80"},
 		{"only the client", []string{"n1"}, false, 80, Passes, ""},
 		{"only the server", []string{"n2"}, false, hbonePort, Stops, ""},
-		{"the server is unknown", []string{"n1"}, true, hbonePort, Unknown, "if 10.1.2.1 is too"},
+		{"the server is unknown", []string{"n1"}, true, hbonePort, Unknown, "if 10.1.2.1 is an ambient pod"},
 		{"no port is allowed", []string{"n1"}, true, 1, Stops, ""},
 	} {
 		w := &world{change: func(node string, q HopRequest, h *Hop) {
@@ -40,6 +41,36 @@ func TestAmbientMesh(t *testing.T) {
 		}
 		if text := fmt.Sprint(a.Text()); a.Verdict != c.want || !strings.Contains(text, c.says) || c.says == "" && strings.Contains(text, "ambient") {
 			t.Errorf("%s: want %s and %q: %s", c.name, c.want, c.says, text)
+		}
+	}
+}
+
+// TestSidecarsBesideAmbientPods checks the port of a connection in a mesh that has both kinds of pods.
+func TestSidecarsBesideAmbientPods(t *testing.T) {
+	const pod, service = "10.1.2.1", "10.96.0.1"
+	for _, c := range []struct {
+		name           string
+		client, server Ambient
+		to             string
+		want           uint16
+	}{
+		{"ambient to sidecar", Ambient{From: true, ToPool: true}, Ambient{ToSidecar: true}, pod, hbonePort},
+		{"sidecar to an ambient Service", Ambient{FromSidecar: true}, Ambient{To: true}, service, hbonePort},
+		{"sidecar to an ambient pod", Ambient{FromSidecar: true}, Ambient{To: true}, pod, 80},
+		{"sidecar to sidecar", Ambient{FromSidecar: true}, Ambient{ToSidecar: true}, service, 80},
+	} {
+		w := &world{change: func(node string, q HopRequest, h *Hop) {
+			h.Ambient = map[string]Ambient{"n1": c.client, "n2": c.server}[node]
+			if q.To.String() == service {
+				h.Backends = []netip.AddrPort{netip.MustParseAddrPort(pod + ":80")}
+			}
+		}}
+		a, err := Follow(t.Context(), w, "n1", ping("10.1.1.1", c.to))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := a.Trips[0].Request.Port; got != c.want {
+			t.Errorf("%s: port %d, want %d", c.name, got, c.want)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package hop
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/policy"
@@ -35,6 +37,8 @@ func (p *packet) mesh(context.Context) error {
 	p.Ambient.From = p.from != nil && firewall.InAmbientMesh(p.q.From)
 	p.Ambient.ToPool = p.Ambient.From && p.inAnyPool()
 	p.Ambient.To = p.to != nil && firewall.InAmbientMesh(p.q.To)
+	p.Ambient.FromSidecar = p.sidecar(p.from) == "Istio"
+	p.Ambient.ToSidecar = p.sidecar(p.to) == "Istio" && slices.Contains(strings.Split(p.cfg.Label(p.to.ID, "networking.istio.io/tunnel"), ","), "http")
 	const (
 		unchecked = "the routing, mTLS and authorization of %s, whose %s handles the connection in %s"
 		redirects = "the NAT rules in %s, which may pass the connection to a proxy"

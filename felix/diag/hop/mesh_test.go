@@ -18,13 +18,14 @@ func TestSidecar(t *testing.T) {
 		Name: "n1", Policy: rules{}, Routes: table{},
 		Snapshot: func() *model.Snapshot { return &model.Snapshot{} }, Guards: func() (none [2]model.EncapGuard) { return none },
 		Label: func(_ model.PolicyEndpointID, key string) string {
-			return map[string]string{"security.istio.io/tlsMode": "istio"}[key]
+			return map[string]string{"security.istio.io/tlsMode": "istio", "networking.istio.io/tunnel": "http"}[key]
 		},
 	})
 	q := explain.HopRequest{Packet: explain.Packet{From: addr("10.0.0.2"), To: addr("10.1.0.1"), Protocol: model.ProtocolTCP, Port: 80, FromPort: 49152}}
 	var h *explain.Hop
 	kerneltest.Must(t, lab.Within(func() (err error) { h, err = n.Evaluate(t.Context(), q); return err }))
-	if !strings.Contains(h.Mesh, "Istio, whose sidecar") || !strings.Contains(h.Unchecked, "every port") || h.Verdict() != explain.Passes {
+	if !strings.Contains(h.Mesh, "Istio, whose sidecar") || !strings.Contains(h.Unchecked, "every port") || h.Verdict() != explain.Passes ||
+		h.Ambient != (explain.Ambient{ToSidecar: true}) {
 		t.Errorf("%+v", h)
 	}
 }
