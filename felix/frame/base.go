@@ -46,6 +46,8 @@ func (f *Frame) Base(has Features) []Chain {
 		when(has.Forward, Rule{In: Others, Do: Jump, To: shared(HostForwardIn)}),
 		[]Rule{{In: Workloads, Do: Apply, To: shared(WorkloadEgress)}, {Out: Workloads, Do: Apply, To: shared(WorkloadIngress)}},
 		when(has.Forward, Rule{Out: Others, Do: Jump, To: shared(HostForwardOut)}),
+		// Tailscale masquerades a packet only if no other bit of its mask is set.
+		when(has.Forward, Rule{Clear: f.verdict()}),
 	)
 	output := slices.Concat(
 		// The host can always reach its own workloads. Packets with a non-local source, which IPVS forwards through

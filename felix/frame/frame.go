@@ -25,6 +25,18 @@ type Frame struct {
 // verdict returns the mark bits that an endpoint's chains set. They are cleared before its policies are evaluated.
 func (f *Frame) verdict() uint32 { return f.Marks.Accept | f.Marks.Pass }
 
+// tailscaleMark is the mark that Tailscale sets in the forward hook, possibly before Causeway's rules run.
+const tailscaleMark = 0x40000
+
+// untrackedForward returns the mark bit of a forwarded packet that an untracked policy has allowed. It is not
+// Tailscale's bit, or Tailscale's packets would skip the forward policies. Forbidden is otherwise only a conntrack mark.
+func (f *Frame) untrackedForward() uint32 {
+	if f.Marks.Untracked == tailscaleMark {
+		return f.Marks.Forbidden
+	}
+	return f.Marks.Untracked
+}
+
 // Chain is a chain with its rules.
 type Chain struct {
 	Name  Name

@@ -75,7 +75,7 @@ func (f *Frame) Hosts(hosts []policy.Endpoint) []Chain {
 	has := FeaturesOf(hosts)
 	out := []Chain{f.toHostEnd()}
 	if has.Untracked {
-		out = append(out, Chain{shared(HostNoTrack), []Rule{{ToLocal: true, Do: NoTrack}, {Set: f.Marks.Untracked}}})
+		out = append(out, Chain{shared(HostNoTrack), []Rule{{ToLocal: true, Do: NoTrack}, {Set: f.Marks.Untracked | f.untrackedForward()}}})
 	}
 	for i := range stages {
 		if p := &stages[i]; has.needs(p.kind) {
@@ -133,19 +133,19 @@ func (f *Frame) stageChains(p *stage, hosts []policy.Endpoint, has Features) []C
 // preamble returns the rules of a stage that precede the dispatch to host endpoints.
 func (f *Frame) preamble(p *stage, has Features) []Rule {
 	unmark := Rule{Clear: f.verdict()}
-	// An untracked policy has allowed the packet. Without such policies the bit is another program's, such as Tailscale's.
-	allowed := when(has.Untracked, Rule{Marked: f.Marks.Untracked, Do: Return})
+	// An untracked policy has allowed the packet. Without such policies the bit is another program's.
+	allowed := func(bit uint32) []Rule { return when(has.Untracked, Rule{Marked: bit, Do: Return}) }
 	switch p.kind {
 	case HostIngress, HostEgress:
 		return append([]Rule{{State: Established, Do: Accept}, unmark}, f.linkMessages(Accept)...)
 	case HostTranslated:
 		return []Rule{{Clear: f.verdict() | f.Marks.Translated}, {Out: Workloads, Do: Return}, {State: Established, Do: Return}}
 	case HostUntrackedIn, HostUntrackedOut:
-		return append([]Rule{{Clear: f.verdict() | f.Marks.Untracked}}, f.linkMessages(Return)...)
+		return append([]Rule{{Clear: f.verdict() | f.Marks.Untracked | f.untrackedForward()}}, f.linkMessages(Return)...)
 	case HostPreDNAT:
-		return slices.Concat(allowed, []Rule{{State: Established, Do: Return}, unmark}, f.linkMessages(Return))
+		return slices.Concat(allowed(f.Marks.Untracked), []Rule{{State: Established, Do: Return}, unmark}, f.linkMessages(Return))
 	}
-	return append(allowed, Rule{State: Established, Do: Return}, unmark)
+	return append(allowed(f.untrackedForward()), Rule{State: Established, Do: Return}, unmark)
 }
 
 // linkMessages returns rules that apply the action end to packets that match policy.LinkMessages.

@@ -27,6 +27,7 @@ func Scenarios(t *testing.T, start Start) {
 		{"LinkLocal", linkLocal},
 		{"HostLink", hostLink},
 		{"Untracked", untracked},
+		{"Tailscale", tailscale},
 		{"Relayed", relayed},
 		{"IPVS", ipvs},
 		{"Services", services},
