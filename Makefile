@@ -100,7 +100,7 @@ tier:
 
 ## campaign: inject random, overlapping faults under traffic, with both datastores and both backends (test/campaign/README.md); ARGS=-help for the options
 campaign: deps build kubernetes-api
-	$(GO) run ./test/campaign/cmd/campaign $(ARGS)
+	$(GO) run -exec 'deploy/scripts/repeat-if-paused /dev/stderr' ./test/campaign/cmd/campaign $(ARGS)
 
 ## test-upgrade: upgrade from each release to this tree and back, under traffic; needs the full git history
 test-upgrade: deps build kubernetes-api
