@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/bgp/bfd/realtime"
 	"github.com/causeway-net/causeway/bgp/bfd/server"
 	"github.com/causeway-net/causeway/internal/release"
 )
@@ -42,9 +43,15 @@ func run() error {
 	if len(os.Args) != 2 || level.UnmarshalText([]byte(os.Args[1])) != nil {
 		return errors.New("do not run this binary directly; run `causeway bfd`")
 	}
-	log := slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	return realtime.WithLog(os.Stderr, level, serve)
+}
+
+func serve(log *slog.Logger) error {
+	if err := realtime.LockBinary(); err != nil {
+		log.Warn("cannot lock the binary in memory, so a slow disk can delay packets; raise RLIMIT_MEMLOCK to 8 MiB", "error", err)
+	}
 	a, err := unix.SchedGetAttr(0, 0)
-	realtime := err == nil && a.Policy == unix.SCHED_RR
-	log.Info("bfd starting", "version", release.Version(version), "realtime", realtime)
-	return server.New(server.Config{Dir: ".", Log: log, NoRealtime: !realtime}).RunUntilSignal(context.Background())
+	prioritized := err == nil && a.Policy == unix.SCHED_RR
+	log.Info("bfd starting", "version", release.Version(version), "realtime", prioritized)
+	return server.New(server.Config{Dir: ".", Log: log, NoRealtime: !prioritized}).RunUntilSignal(context.Background())
 }
