@@ -83,6 +83,9 @@ type Ambient struct {
 	ToSidecar   bool `json:"toSidecar,omitempty"`
 	// ToPool is set with From if the destination is in an IP pool, and so may be such a pod of another node.
 	ToPool bool `json:"toPool,omitempty"`
+	// ToExternal is set with From or FromSidecar if the node translates a destination that is no cluster IP, such as a
+	// node port.
+	ToExternal bool `json:"toExternal,omitempty"`
 }
 
 // Hop describes how one node handles a packet. Steps are in processing order.

@@ -10,10 +10,16 @@ const hbonePort = 15008
 
 const placeMesh = "mesh"
 
-// mayTunnel reports whether the client's proxy uses hbonePort if the server does. A sidecar knows only the backends of
-// Services, and passes other connections through.
-func (a Ambient) mayTunnel(service bool) bool {
-	return a.From && (service || a.ToPool) || a.FromSidecar && service
+// proxySelectsBackend reports whether the hop is from a pod of Istio to a cluster IP. The proxies pass connections to
+// node ports, host ports, external IPs and LoadBalancer addresses through.
+func (h *Hop) proxySelectsBackend() bool {
+	return (h.Ambient.From || h.Ambient.FromSidecar) && len(h.Backends) > 0 && !h.Ambient.ToExternal
+}
+
+// mayTunnel reports whether the client's proxy uses hbonePort if the server does. ztunnel also recognizes the addresses
+// of pods, but a sidecar does not.
+func (h *Hop) mayTunnel(translated bool) bool {
+	return h.proxySelectsBackend() || h.Ambient.From && h.Ambient.ToPool && !translated
 }
 
 // throughAmbientMesh returns the trip that replaces a plain one between two pods of Istio, of which at least one is
@@ -21,7 +27,7 @@ func (a Ambient) mayTunnel(service bool) bool {
 // of that pod.
 func throughAmbientMesh(ctx context.Context, f Fabric, s start, plain Trip) Trip {
 	q := HopRequest{Packet: plain.Request.Packet}
-	if s.first == nil || q.Port == hbonePort || !s.first.Ambient.mayTunnel(q.To != s.to) {
+	if s.first == nil || q.Port == hbonePort || !s.first.mayTunnel(q.To != s.to) {
 		return plain
 	}
 	ambientClient := s.first.Ambient.From

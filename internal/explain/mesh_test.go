@@ -58,6 +58,9 @@ func TestSidecarsBesideAmbientPods(t *testing.T) {
 		{"sidecar to an ambient Service", Ambient{FromSidecar: true}, Ambient{To: true}, service, hbonePort},
 		{"sidecar to an ambient pod", Ambient{FromSidecar: true}, Ambient{To: true}, pod, 80},
 		{"sidecar to sidecar", Ambient{FromSidecar: true}, Ambient{ToSidecar: true}, service, 80},
+		{"ambient to a cluster IP", Ambient{From: true}, Ambient{To: true}, service, hbonePort},
+		{"ambient to a LoadBalancer address", Ambient{From: true, ToPool: true, ToExternal: true}, Ambient{To: true}, service, 80},
+		{"sidecar to an external IP", Ambient{FromSidecar: true, ToExternal: true}, Ambient{To: true}, service, 80},
 	} {
 		w := &world{change: func(node string, q HopRequest, h *Hop) {
 			h.Ambient = map[string]Ambient{"n1": c.client, "n2": c.server}[node]

@@ -21,3 +21,13 @@ func InAmbientMesh(pod netip.Addr) bool {
 	})
 	return err == nil && e != nil
 }
+
+// IsClusterIP reports whether the destination of p, for which t was evaluated, is a cluster IP. Istio's proxies select a
+// backend only for these addresses.
+func (t *Translation) IsClusterIP(p trace.Packet) bool {
+	if t.IPVS {
+		set := map[bool]string{true: "KUBE-CLUSTER-IP", false: "KUBE-6-CLUSTER-IP"}[p.Dst.Is4()]
+		return inIPSet(set, &p, []string{"dst", "dst"}) != no
+	}
+	return t.Service && !t.external
+}

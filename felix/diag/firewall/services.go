@@ -34,6 +34,8 @@ type Translation struct {
 	Service bool
 	// ClusterCIDR is set if kube-proxy masquerades the packet because its source is outside of this range.
 	ClusterCIDR netip.Prefix
+
+	external bool // the packet entered kube-proxy's chain for node ports, external IPs and LoadBalancer addresses
 }
 
 // Translate evaluates the nat chains of iptables and nftables, and IPVS. r must come from ReadAllHooks.
@@ -212,6 +214,7 @@ func (s *services) jumped(chain string) {
 		s.masquerade = s.masquerade || slices.Contains(masqueradeChains, chain)
 		s.Service = s.Service || isServiceChain(chain)
 		s.Admitted = s.Admitted || strings.HasPrefix(chain, "KUBE-EXT-")
+		s.external = s.external || s.Admitted || strings.HasPrefix(chain, "external-")
 	}
 }
 

@@ -66,6 +66,7 @@ func (p *packet) service(ctx context.Context) error {
 	if p.checkRefusal(original); p.stopped {
 		return nil
 	}
+	p.Ambient.ToExternal = (p.Ambient.From || p.Ambient.FromSidecar) && len(p.nat.Backends) > 0 && !p.nat.IsClusterIP(original)
 	for _, b := range p.nat.Backends {
 		if !slices.Contains(p.Backends, b.To) {
 			p.Backends, p.stopped = append(p.Backends, b.To), true
