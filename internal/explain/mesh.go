@@ -10,6 +10,9 @@ const hbonePort = 15008
 
 const placeMesh = "mesh"
 
+// behindProxy is Hop.Mesh for a connection that ends at Istio's proxy.
+const behindProxy = "whether a server listens behind Istio's proxy, and waypoints"
+
 // proxySelectsBackend reports whether the hop is from a pod of Istio to a cluster IP. The proxies pass connections to
 // node ports, host ports, external IPs and LoadBalancer addresses through.
 func (h *Hop) proxySelectsBackend() bool {
@@ -27,6 +30,9 @@ func (h *Hop) mayTunnel(translated bool) bool {
 // of that pod.
 func throughAmbientMesh(ctx context.Context, f Fabric, s start, plain Trip) Trip {
 	q := HopRequest{Packet: plain.Request.Packet}
+	if s.first != nil && s.first.proxySelectsBackend() && q.To == q.From {
+		return withinPod(s.node, q.Packet)
+	}
 	if s.first == nil || q.Port == hbonePort || !s.first.mayTunnel(q.To != s.to) {
 		return plain
 	}
@@ -46,7 +52,7 @@ func throughAmbientMesh(ctx context.Context, f Fabric, s start, plain Trip) Trip
 		if !ambientClient || !last.Ambient.To {
 			why = "one pod is in Istio's ambient mesh and the other has its sidecar"
 		}
-		h.Mesh = "whether a server listens behind Istio's proxy, and waypoints"
+		h.Mesh = behindProxy
 		h.Note(placeMesh, "", "%s, so the connection goes to TCP port %d, and policy sees that port instead of %d", why, hbonePort, plain.Request.Port)
 	case !ambientClient && plain.Verdict() != Stops: // most meshes of sidecars have no ambient pod
 		return plain
@@ -61,4 +67,11 @@ func throughAmbientMesh(ctx context.Context, f Fabric, s start, plain Trip) Trip
 	request := tunnelled.Request
 	request.Legs, request.Verdict = slices.Insert(request.Legs, 0, Leg{Hop: h}), worst(request.Verdict, h.Verdict())
 	return tunnelled
+}
+
+// withinPod returns the trip of a connection for which the client's proxy selects its own pod as the backend.
+func withinPod(node string, p Packet) Trip {
+	h := &Hop{Node: node, Mesh: behindProxy}
+	h.Note(placeMesh, "", "the backend is the client itself, so Istio's proxy connects inside the pod, and policy does not apply")
+	return Trip{Request: &Path{Packet: p, Verdict: Passes, Legs: []Leg{{Hop: h}}}}
 }

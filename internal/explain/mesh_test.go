@@ -78,6 +78,30 @@ func TestSidecarsBesideAmbientPods(t *testing.T) {
 	}
 }
 
+// TestMeshPodToItself checks that policy does not apply if a pod's proxy selects that pod as the backend.
+func TestMeshPodToItself(t *testing.T) {
+	const pod, service = "10.1.1.1", "10.96.0.1"
+	for client, want := range map[Ambient]Verdict{
+		{From: true}: Passes, {FromSidecar: true}: Passes, {From: true, ToExternal: true}: Stops, {}: Stops,
+	} {
+		w := &world{change: func(_ string, q HopRequest, h *Hop) {
+			h.Ambient = client
+			if q.To.String() == service {
+				h.Backends = []netip.AddrPort{netip.MustParseAddrPort(pod + ":80")}
+			} else {
+				h.Stop(PlacePolicy, "", "denied")
+			}
+		}}
+		a, err := Follow(t.Context(), w, "n1", ping(pod, service))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if a.Verdict != want {
+			t.Errorf("%+v: want %s: %v", client, want, a.Text())
+		}
+	}
+}
+
 // TestUntrackedService checks a Service's address at which the client's node answers, as with NodeLocal DNSCache.
 func TestUntrackedService(t *testing.T) {
 	w := &world{change: func(_ string, _ HopRequest, h *Hop) { h.Untracked, h.End, h.Next = true, "node n1", nil }}
