@@ -104,21 +104,21 @@ campaign: deps build kubernetes-api
 
 ## test-upgrade: upgrade from each release to this tree and back, under traffic; needs the full git history
 test-upgrade: deps build kubernetes-api
-	$(GO) test -count=1 -timeout 40m -parallel 8 -v ./test/upgrade
+	$(GO) test -count=1 -vet=off -timeout 40m -parallel 8 -v ./test/upgrade
 
 ## test-encryption: switch WireGuard on and off under traffic, and prove its required mode under faults
 test-encryption: deps build plugins
-	$(GO) test -count=1 -timeout 15m -v ./test/topology/encryption -run '^TestLong' $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 15m -v ./test/topology/encryption -run '^TestLong' $(ARGS)
 
 ## test-egress: prove egress addresses with 1,000 new pods, and failures under TCP connections; ARGS='-run Kubernetes -pods 100' for a part
 test-egress: deps build kubernetes-api
-	$(GO) test -count=1 -timeout 30m -v ./test/topology/egress -run '^TestLong' $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/topology/egress -run '^TestLong' $(ARGS)
 
 ## test-takeover: take over the Calico in CAUSEWAY_CALICO_PREBUILT, revert and finish, under traffic (test/cluster/README.md)
 test-takeover:
 	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "test-takeover: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/cluster/README.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory deps build plugins kubernetes-nodes image
-	$(GO) test -count=1 -timeout 60m -v ./test/cluster/takeover $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 60m -v ./test/cluster/takeover $(ARGS)
 
 ## bench-cluster: measure CNI ADD and API server load on the test cluster, and update docs/benchmarks.md (5 minutes)
 bench-cluster: kubernetes-nodes image plugins

@@ -197,7 +197,7 @@ func (b *builder) build(p program, progress string) error {
 	}
 	args := []string{"build"}
 	if p.test {
-		args = []string{"test", "-c"}
+		args = []string{"test", "-c", "-vet=off"} // vet would analyse all of Kubernetes
 	}
 	args = append(args, "-trimpath", "-ldflags", "-s -w -X k8s.io/component-base/version.gitVersion="+m.versions["k8s.io/kubernetes"])
 	if p.tags != "" {
