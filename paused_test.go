@@ -9,8 +9,8 @@ import (
 )
 
 func TestRepeatIfPaused(t *testing.T) {
-	// pause stops the script's other child, which reads the clock.
-	const pause = `for pid in $(pgrep -P $PPID -f 'measure \(\)'); do kill -STOP $pid; sleep 0.3; kill -CONT $pid; done; `
+	// pause stops one of the processes that read the clock. Their parent is the script's other child.
+	const pause = `pid=$(pgrep -n -P $(pgrep -P $PPID | grep -vx $$)); kill -STOP $pid; sleep 0.3; kill -CONT $pid; `
 	if out, err := exec.Command("chrt", "--fifo", "2", "true").CombinedOutput(); err != nil {
 		t.Skipf("pauses are not measured without real-time priority: %v: %s", err, out)
 	}
