@@ -99,7 +99,7 @@ func (n *Node) Evaluate(ctx context.Context, q explain.HopRequest) (*explain.Hop
 		return nil, fmt.Errorf("read the host's firewall: %w", err)
 	}
 	for _, step := range []func(context.Context) error{
-		p.enter, p.mesh, p.decrypt, p.track, p.routeToService, p.service, p.steer, p.route, p.guard, p.checkBothDirections, p.policy, p.fullTables,
+		p.withinPod, p.enter, p.mesh, p.decrypt, p.track, p.routeToService, p.service, p.steer, p.route, p.guard, p.checkBothDirections, p.policy, p.fullTables,
 		p.firewall, p.saveConntrack, p.offload, p.leave, p.socket,
 	} {
 		if err := step(ctx); err != nil {
@@ -127,6 +127,16 @@ func (p *packet) pod(a netip.Addr) *policy.Endpoint {
 func (p *packet) stop(place, remedy, format string, args ...any) {
 	p.Stop(place, remedy, format, args...)
 	p.stopped = true
+}
+
+// withinPod delivers a pod's packet to its own address. One that a Service translates to that address passes the node.
+func (p *packet) withinPod(ctx context.Context) error {
+	if p.from == nil || p.q.From != p.q.To || p.q.First.IsValid() {
+		return nil
+	}
+	p.Pass("from", "%s, to its own address: the packet stays in the pod, and policy does not apply", p.from.ID)
+	p.End, p.stopped = p.from.ID.String(), true
+	return p.socket(ctx)
 }
 
 // enter determines the packet's input interface.

@@ -92,6 +92,9 @@ $ipt -t raw -A X-PREROUTING -p tcp -m multiport --dports 80,8080 -j CT --notrack
 		"LOCAL udp FAR 80 passes", "POD udp LOCAL 80 stops|the reply is evaluated as a new connection", "POD tcp 10.96.1.1 80 stops|is not translated, because",
 		"POD tcp LOCAL 8080 stops|dropped as invalid", "POD tcp LOCAL 9090 stops|dropped as invalid",
 	}},
+	{name: "a pod's own address", policy: isolating(""), connections: []string{
+		"POD tcp POD 8080 passes|stays in the pod", "POD tcp POD 8099 stops|nothing listens", "POD tcp LOCAL 8080 stops",
+	}},
 	{name: "translation", policy: isolating("{to: [{namespaceSelector: {}}], ports: [{port: 80}]}"), connections: []string{
 		"POD tcp 10.96.1.1 80 stops|after the translation of 10.96.1.1:80|NetworkPolicy shop/lock, egress rule 0, would allow it without",
 		"LOCAL tcp 10.96.1.2 80 stops|On n2 workload ingress|after the translation of 10.96.1.2:80 on n1",
