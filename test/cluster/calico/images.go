@@ -37,7 +37,7 @@ func (r *Release) cniImage(name string) *image.Image {
 		img.Copy("/opt/cni/bin/"+program, filepath.Join(r.bin, program), 0o755)
 	}
 	img.Symlink("/opt/cni/bin/calico-ipam", "calico") // the installer copies its target
-	for _, plugin := range []string{"portmap", "bandwidth"} {
+	for _, plugin := range []string{"loopback", "portmap", "bandwidth"} {
 		img.Copy("/opt/cni/bin/"+plugin, filepath.Join(r.root, "bin", plugin), 0o755) // from `make plugins`
 	}
 	return img
