@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // TestAgentDown changes the encapsulation under traffic while the agent of c is down. The agent
@@ -23,12 +23,6 @@ func TestAgentDown(t *testing.T) {
 	r := newRacks(t, 0)
 	off, vxlan := r.snapshot(never, never, never), r.snapshot(never, always, always)
 	changes := []*model.Snapshot{vxlan, off}
-	// An emulated machine drops a few packets, even in flows that the change does not affect. Without the handshake
-	// more than 1,000 packets are lost.
-	tolerated := 0
-	if os.Getenv("CAUSEWAY_TEST_SLOW") != "" {
-		tolerated = 30
-	}
 	if kernelHasIPIP(t, newNetNS(t)) {
 		ipip := r.snapshot(always, never, never)
 		changes = append(changes, ipip, vxlan, ipip, off)
@@ -69,10 +63,13 @@ func TestAgentDown(t *testing.T) {
 		r.start(2, snap)
 		r.idle(snap)
 		for _, f := range flows {
-			_, before, _ := f.reset()
-			r.carries(f, 50) // a loss is detected only when a later packet arrives
-			if _, after, _ := f.reset(); before+after > tolerated {
-				t.Errorf("change %d: %s lost %d packets", step, f.name, before+after)
+			got, _ := f.counts()
+			r.carries(f, got+50) // a loss is detected only when a later packet arrives
+			// A missing packet may still be in the backlog of another CPU.
+			var missing int
+			complete := func() bool { _, missing = f.counts(); return missing <= 0 }
+			if !(sandbox.Wait{Timeout: 2 * time.Second}).Reached(complete) {
+				t.Errorf("change %d: %s lost %d packets", step, f.name, missing)
 			}
 		}
 		if got, direct := a.device(0, 2), snap == off; (got == "up0") != direct {

@@ -3,6 +3,7 @@ package overlay
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -12,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/route"
@@ -260,6 +263,7 @@ type flow struct {
 	mu   sync.Mutex
 	sent int64 // when the last packet that arrived was sent, in ns since start; 0: none
 	seq  uint64
+	base uint64 // seq at the last reset
 	lost int
 	gap  time.Duration // the longest time whose packets were all lost
 	got  int
@@ -276,7 +280,7 @@ func (r *racks) send(from, to, family int, ctx context.Context) *flow {
 	r.nodes[to].pod.run(func() (err error) {
 		in, err = net.ListenPacket("udp", net.JoinHostPort(host(to), port))
 		if err == nil {
-			err = in.(*net.UDPConn).SetReadBuffer(4 << 20)
+			err = forceReadBuffer(in.(*net.UDPConn), 4<<20)
 		}
 		return err
 	})
@@ -322,10 +326,24 @@ func (r *racks) send(from, to, family int, ctx context.Context) *flow {
 	return f
 }
 
+// forceReadBuffer exceeds net.core.rmem_max, whose default holds less than one second of a flow.
+func forceReadBuffer(conn *net.UDPConn, size int) error {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var setErr error
+	err = raw.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, size) })
+	return errors.Join(err, setErr)
+}
+
 func (f *flow) take(seq uint64, sent int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.got++
+	if seq <= f.base { // a late packet of the previous measurement must not cancel a loss in this one
+		return
+	}
 	if seq <= f.seq { // overtaken on the way: it is not lost after all
 		f.lost--
 		return
@@ -342,8 +360,15 @@ func (f *flow) reset() (got, lost int, gap time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	got, lost, gap = f.got, f.lost, f.gap
-	f.got, f.lost, f.gap = 0, 0, 0
+	f.got, f.lost, f.gap, f.base = 0, 0, 0, f.seq
 	return got, lost, gap
+}
+
+// counts returns the packets that were received and that are missing since the last reset.
+func (f *flow) counts() (got, missing int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.got, f.lost
 }
 
 // carries waits until a flow has delivered so many packets since the last reset.
