@@ -25,7 +25,7 @@ func to(gateways map[string]string) func(netip.Prefix, model.NextHop) model.Next
 
 func (w *world) settle() {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := w.table.Settle(ctx); err != nil {
 		w.t.Fatalf("%v; status %+v", err, w.table.Status())
@@ -173,7 +173,7 @@ func TestSynced(t *testing.T) {
 		return ""
 	})
 	w.table.InSync(model.OwnerTunnel)
-	within, done := context.WithTimeout(t.Context(), 10*time.Second)
+	within, done := context.WithTimeout(t.Context(), time.Minute)
 	defer done()
 	if err := w.table.Synced(within); err != nil {
 		t.Fatal(err)

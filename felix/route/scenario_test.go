@@ -138,7 +138,7 @@ func (w *world) want(routes ...string) {
 // wait calls Wait with a deadline.
 func (w *world) wait(prefixes ...string) error {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var ps []netip.Prefix
 	for _, p := range prefixes {

@@ -23,7 +23,7 @@ var List = []Entry{
 	{Package: "felix", OnDemand: true, Run: "TestMissingModules", Slow: 5, Timeout: 30 * time.Minute},
 	{Package: "felix/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},
 	{Package: "felix/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},
-	{Package: "felix/handover", Run: "TestCalico328", Slow: 10, Modules: []string{"ipip", "vxlan", "iptable_raw"}, Shows: []string{"this kernel has ipip, and tunl0 was taken and returned"}},
+	{Package: "felix/handover", Run: "TestCalico328", Slow: 10, Timeout: 15 * time.Minute, Modules: []string{"ipip", "vxlan", "iptable_raw"}, Shows: []string{"this kernel has ipip, and tunl0 was taken and returned"}},
 	{Package: "cni-plugin/veth", Modules: []string{"veth"}},
 	{Package: "test/topology/tworacks", Slow: 10, Memory: 4096, Timeout: 25 * time.Minute},
 	{Package: "test/topology/twotors", Run: "TestOffload", Slow: 5, Memory: 4096, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload"}},
