@@ -37,8 +37,24 @@ func (s *scenario) installCalico(ctx context.Context, release *calico.Release) {
 	default:
 		s.t.Fatalf("-routing %q: use %s, %s or %s", *routing, mesh, reflectors, vxlanOnly)
 	}
+	if *routing != vxlanOnly {
+		s.loosenReversePathFilter(ctx)
+	}
 	s.must(release.Install(ctx, s.c, objects, *routing != vxlanOnly))
 	s.awaitToRs(ctx)
+}
+
+// loosenReversePathFilter changes a strict rp_filter to a loose one. Between a routed pool and a VXLAN pool only one
+// direction uses the tunnel, so a strict filter drops this traffic under Calico, before the takeover.
+func (s *scenario) loosenReversePathFilter(ctx context.Context) {
+	for _, n := range s.c.Nodes() {
+		mode, err := n.Exec(ctx, "sysctl", "-n", "net.ipv4.conf.default.rp_filter")
+		s.must(err)
+		if strings.TrimSpace(mode) == "1" {
+			_, err = n.Exec(ctx, "sysctl", "-w", "net.ipv4.conf.all.rp_filter=2")
+			s.must(err)
+		}
+	}
 }
 
 func (s *scenario) awaitToRs(ctx context.Context) {
