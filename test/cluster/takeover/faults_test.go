@@ -163,6 +163,7 @@ func (s *scenario) withOutage(ctx context.Context, n *cluster.Node, take func())
 		take()
 		return
 	}
+	s.freezeEndpoints(ctx)
 	done := make(chan error, 1)
 	s.background(ctx, func(ctx context.Context) { done <- s.outage(ctx, n) })
 	take()
@@ -171,6 +172,16 @@ func (s *scenario) withOutage(ctx context.Context, n *cluster.Node, take func())
 	_, err := s.c.Kubectl(ctx, "wait", "--for=condition=Ready", "--timeout=3m", "nodes", "--all")
 	s.must(err)
 	s.judge(ctx)
+}
+
+// freezeEndpoints removes the selectors of the probed Services, so that their EndpointSlices no longer change. An outage
+// marks pods NotReady. kube-proxy then deletes the conntrack entries of their UDP flows, also with
+// publishNotReadyAddresses (pkg/proxy/conntrack), and a reply in flight is lost.
+func (s *scenario) freezeEndpoints(ctx context.Context) {
+	for _, namespace := range pools {
+		_, err := s.c.Kubectl(ctx, "patch", "service", "peers", "-n", namespace, "--type=merge", "-p", `{"spec":{"selector":null}}`)
+		s.must(err)
+	}
 }
 
 func (s *scenario) outage(ctx context.Context, n *cluster.Node) error {
