@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/test/sandbox"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
 // TestAgentDown changes the encapsulation under traffic while the agent of c is down. The agent
@@ -31,16 +31,12 @@ func TestAgentDown(t *testing.T) {
 		r.start(i, off)
 	}
 	r.idle(off)
-	var flows []*flow
+	var flows []*traffic.Probe
 	for family := range 2 {
-		flows = append(flows, r.send(0, 2, family, t.Context()), r.send(2, 0, family, t.Context()), r.send(1, 2, family, t.Context()))
+		flows = append(flows, r.send(0, 2, family), r.send(2, 0, family), r.send(1, 2, family))
 	}
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	for step, snap := range changes {
-		for _, f := range flows {
-			r.carries(f, 50)
-			f.reset()
-		}
 		waitsForC := func(n *computer) {
 			r.eventually(func() string {
 				if w := n.over.Status().Waiting; !strings.HasSuffix(w, ": c") && !strings.Contains(w, "device on c;") {
@@ -57,19 +53,13 @@ func TestAgentDown(t *testing.T) {
 		r.start(1, snap)
 		waitsForC(a)
 		waitsForC(b)
-		for _, f := range flows {
-			r.carries(f, 1500) // one packet per millisecond, so this takes longer than Lead and Linger
-		}
+		r.carries(1500, flows...) // one packet per millisecond, so this takes longer than Lead and Linger
 		r.start(2, snap)
 		r.idle(snap)
-		for _, f := range flows {
-			got, _ := f.counts()
-			r.carries(f, got+50) // a loss is detected only when a later packet arrives
-			// A missing packet may still be in the backlog of another CPU.
-			var missing int
-			complete := func() bool { _, missing = f.counts(); return missing <= 0 }
-			if !(sandbox.Wait{Timeout: 2 * time.Second}).Reached(complete) {
-				t.Errorf("change %d: %s lost %d packets", step, f.name, missing)
+		r.carries(50, flows...)
+		for _, f := range measure(flows...) {
+			if f.lost > 0 {
+				t.Errorf("change %d: %s lost %d packets", step, f.flow, f.lost)
 			}
 		}
 		if got, direct := a.device(0, 2), snap == off; (got == "up0") != direct {

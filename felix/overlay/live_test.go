@@ -1,13 +1,13 @@
 package overlay
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
 // change is one live change: the modes after it, and the device that packets of a take to b
@@ -28,36 +28,25 @@ func (r *racks) live(changes []change, families int, most time.Duration) (worst 
 		r.start(i, first)
 	}
 	r.idle(first)
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	var flows []*flow
+	var flows []*traffic.Probe
 	for family := range families {
 		for _, pair := range [][2]int{{0, 1}, {1, 0}, {0, 2}, {2, 0}} {
-			flows = append(flows, r.send(pair[0], pair[1], family, ctx))
+			flows = append(flows, r.send(pair[0], pair[1], family))
 		}
 	}
 	for i, ch := range changes {
-		for _, f := range flows { // all that was sent before the change has arrived or is lost
-			r.carries(f, 50)
-		}
-		for _, f := range flows {
-			f.reset()
-		}
 		snap := r.snapshot(ch.ipip, ch.vxlan, ch.vxlan)
 		if i > 0 {
 			r.set(snap)
 			r.idle(snap)
 		}
-		for _, f := range flows {
-			r.carries(f, 100)
-		}
+		r.carries(100, flows...)
 		report := ""
-		for _, f := range flows {
-			got, lost, gap := f.reset()
-			worst = max(worst, gap)
-			report += fmt.Sprintf(" %s:%d/%d", f.name, lost, lost+got)
-			if gap > most {
-				r.t.Errorf("%s: %s was interrupted for %v, %d packets lost", ch.name, f.name, gap, lost)
+		for _, f := range measure(flows...) {
+			worst = max(worst, f.outage)
+			report += fmt.Sprintf(" %s:%d/%d", f.flow, f.lost, f.sent)
+			if f.outage > most {
+				r.t.Errorf("%s: %s was interrupted for %v, %d packets lost", ch.name, f.flow, f.outage, f.lost)
 			}
 		}
 		r.t.Logf("%s: lost%s", ch.name, report)
@@ -70,9 +59,8 @@ func (r *racks) live(changes []change, families int, most time.Duration) (worst 
 				}
 			}
 			if w[1] != "up0" { // they are seen in the tunnel, and those of direct flows are not
-				flows[4*family+2].reset()
 				before := a.sentBy(w[1])
-				r.carries(flows[4*family+2], 200)
+				r.carries(200, flows[4*family+2])
 				if sent := a.sentBy(w[1]) - before; sent < 150 {
 					r.t.Errorf("%s: %s sent %d packets only", ch.name, w[1], sent)
 				}
@@ -134,11 +122,7 @@ func testNoIPIP(t *testing.T) {
 		r.start(i, before)
 	}
 	r.idle(before)
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	flow := r.send(0, 2, 0, ctx)
-	r.carries(flow, 50)
-	flow.reset()
+	flow := r.send(0, 2, 0)
 	r.set(r.snapshot(always, never, cross))
 	r.eventually(func() string {
 		for _, c := range r.nodes {
@@ -149,9 +133,9 @@ func testNoIPIP(t *testing.T) {
 		}
 		return ""
 	})
-	r.carries(flow, 200)
-	if _, lost, gap := flow.reset(); lost > 0 {
-		t.Errorf("%d packets lost, %v", lost, gap)
+	r.carries(200, flow)
+	if f := measure(flow)[0]; f.lost > 0 {
+		t.Errorf("%d packets lost, %v", f.lost, f.outage)
 	}
 	if got := r.nodes[0].device(0, 2); got != "vxlan.calico" {
 		t.Errorf("packets take %s", got)
@@ -176,14 +160,8 @@ func TestRestart(t *testing.T) {
 		r.start(i, mode[never])
 	}
 	r.idle(mode[never])
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	flows := []*flow{r.send(0, 1, 0, ctx), r.send(2, 0, 0, ctx), r.send(0, 2, 1, ctx)}
+	flows := []*traffic.Probe{r.send(0, 1, 0), r.send(2, 0, 0), r.send(0, 2, 1)}
 	for i, to := range []model.EncapMode{always, never, cross, never} {
-		for _, f := range flows {
-			r.carries(f, 50)
-			f.reset()
-		}
 		r.set(mode[to])
 		time.Sleep(time.Duration(i*120) * time.Millisecond) // at another step each time
 		for k, c := range r.nodes {
@@ -191,12 +169,12 @@ func TestRestart(t *testing.T) {
 			r.start(k, mode[to])
 		}
 		r.idle(mode[to])
-		for _, f := range flows {
-			r.carries(f, 50)
-			if _, lost, gap := f.reset(); gap > time.Second {
-				t.Errorf("to %s: %s was interrupted for %v, %d packets lost", to, f.name, gap, lost)
+		r.carries(50, flows...)
+		for _, f := range measure(flows...) {
+			if f.outage > time.Second {
+				t.Errorf("to %s: %s was interrupted for %v, %d packets lost", to, f.flow, f.outage, f.lost)
 			} else {
-				t.Logf("to %s: %s lost %d, %v", to, f.name, lost, gap)
+				t.Logf("to %s: %s lost %d, %v", to, f.flow, f.lost, f.outage)
 			}
 		}
 	}

@@ -2,11 +2,8 @@ package overlay
 
 import (
 	"context"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"strings"
@@ -14,13 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/tunnel"
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -83,9 +79,10 @@ type computer struct {
 // racks are computers a and b in one subnet and c in another, with a router between that
 // knows the pods, so that every mode works.
 type racks struct {
-	t     testing.TB
-	nodes [3]*computer
-	own   [3][2]string // node addresses with their masks
+	t      testing.TB
+	nodes  [3]*computer
+	own    [3][2]string // node addresses with their masks
+	prober traffic.Prober
 }
 
 var rackOf = [3]int{1, 1, 2}
@@ -256,138 +253,9 @@ func (r *racks) eventually(check func() string) {
 	sandbox.Wait{Timeout: time.Minute, Interval: 5 * time.Millisecond}.Eventually(r.t, check)
 }
 
-// flow is datagrams from one pod to another, one a millisecond, each with its number and the
-// time it was sent at.
-type flow struct {
-	name string
-	mu   sync.Mutex
-	sent int64 // when the last packet that arrived was sent, in ns since start; 0: none
-	seq  uint64
-	base uint64 // seq at the last reset
-	lost int
-	gap  time.Duration // the longest time whose packets were all lost
-	got  int
-}
-
-// send starts a flow from pod to pod of one family; it ends with the test.
-func (r *racks) send(from, to, family int, ctx context.Context) *flow {
-	r.t.Helper()
-	host := func(i int) string {
-		return []string{fmt.Sprintf("10.1.%d.10", i), fmt.Sprintf("fd01::%d:10", i)}[family]
-	}
-	port := fmt.Sprint(7000 + from)
-	var in, out net.PacketConn
-	r.nodes[to].pod.run(func() (err error) {
-		in, err = net.ListenPacket("udp", net.JoinHostPort(host(to), port))
-		if err == nil {
-			err = forceReadBuffer(in.(*net.UDPConn), 4<<20)
-		}
-		return err
-	})
-	r.nodes[from].pod.run(func() (err error) {
-		out, err = net.ListenPacket("udp", net.JoinHostPort(host(from), "0"))
-		return err
-	})
-	f := &flow{name: fmt.Sprintf("%s>%s/%d", r.nodes[from].name, r.nodes[to].name, 4+2*family)}
-	dst, start := net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr(host(to)), uint16(7000+from))), time.Now()
-	var done sync.WaitGroup
-	done.Go(func() {
-		tick := time.NewTicker(time.Millisecond)
-		defer tick.Stop()
-		b := make([]byte, 64)
-		for seq := uint64(1); ; seq++ {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-			binary.BigEndian.PutUint64(b, seq)
-			binary.BigEndian.PutUint64(b[8:], uint64(time.Since(start)))
-			_, _ = out.WriteTo(b, dst) // an ICMP error of an earlier one is no matter
-		}
-	})
-	done.Go(func() {
-		b := make([]byte, 100)
-		for {
-			n, _, err := in.ReadFrom(b)
-			if err != nil {
-				return
-			}
-			if n == 64 {
-				f.take(binary.BigEndian.Uint64(b), int64(binary.BigEndian.Uint64(b[8:])))
-			}
-		}
-	})
-	r.t.Cleanup(func() {
-		out.Close()
-		in.Close()
-		done.Wait()
-	})
-	return f
-}
-
-// forceReadBuffer exceeds net.core.rmem_max, whose default holds less than one second of a flow.
-func forceReadBuffer(conn *net.UDPConn, size int) error {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var setErr error
-	err = raw.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, size) })
-	return errors.Join(err, setErr)
-}
-
-func (f *flow) take(seq uint64, sent int64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.got++
-	if seq <= f.base { // a late packet of the previous measurement must not cancel a loss in this one
-		return
-	}
-	if seq <= f.seq { // overtaken on the way: it is not lost after all
-		f.lost--
-		return
-	}
-	if f.sent != 0 && seq > f.seq+1 {
-		f.lost += int(seq - f.seq - 1)
-		f.gap = max(f.gap, time.Duration(sent-f.sent))
-	}
-	f.seq, f.sent = seq, sent
-}
-
-// reset begins a new measurement and returns the last one.
-func (f *flow) reset() (got, lost int, gap time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	got, lost, gap = f.got, f.lost, f.gap
-	f.got, f.lost, f.gap, f.base = 0, 0, 0, f.seq
-	return got, lost, gap
-}
-
-// counts returns the packets that were received and that are missing since the last reset.
-func (f *flow) counts() (got, missing int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.got, f.lost
-}
-
-// carries waits until a flow has delivered so many packets since the last reset.
-func (r *racks) carries(f *flow, packets int) {
-	r.t.Helper()
-	r.eventually(func() string {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if f.got >= packets {
-			return ""
-		}
-		return fmt.Sprintf("%s: %d packets of %d", f.name, f.got, packets)
-	})
-}
-
 // device is the one that packets for the pod of node to take.
 func (c *computer) device(family, to int) string {
-	dst := []string{fmt.Sprintf("10.1.%d.10", to), fmt.Sprintf("fd01::%d:10", to)}[family]
-	f := strings.Fields(c.ip(fmt.Sprintf("-%d route get %s", 4+2*family, dst)))
+	f := strings.Fields(c.ip(fmt.Sprintf("-%d route get %s", 4+2*family, podAddress(to, family))))
 	for i := range f {
 		if f[i] == "dev" {
 			return f[i+1]

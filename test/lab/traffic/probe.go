@@ -118,9 +118,18 @@ func AwaitReplies(ctx context.Context, probes ...*Probe) error {
 // Loss counts the packets of one probe that have no reply. outage is the longest time from such a packet to the next
 // one with a reply.
 func Loss(packets []Packet) (lost int, outage time.Duration) {
+	return loss(packets, func(k Packet) bool { return k.Answered })
+}
+
+// OneWayLoss is Loss for the packets that have not arrived at the server.
+func OneWayLoss(packets []Packet) (lost int, outage time.Duration) {
+	return loss(packets, func(k Packet) bool { return k.Arrived })
+}
+
+func loss(packets []Packet, delivered func(Packet) bool) (lost int, outage time.Duration) {
 	first := 0 // of the current gap
 	for i, k := range packets {
-		if !k.Answered {
+		if !delivered(k) {
 			lost++
 			continue
 		}
