@@ -19,7 +19,7 @@ VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-egress test-encryption
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster conformance tier tiers
-.PHONY: all build plugins deps test race bench demo lint clean generate manifests image deb
+.PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
 all: build
 
@@ -39,14 +39,16 @@ deps:
 demo: deps build plugins
 	$(BIN)/causeway-lab demo
 
+# The packages are installed while the programs compile.
+prepare-test:
+	@deploy/scripts/deps $(PACKAGES) chromium & $(MAKE) --no-print-directory build plugins; built=$$?; wait $$! && exit $$built
+
 ## test: run all tests that need no Kubernetes
-test: deps build plugins
-	@deploy/scripts/deps chromium
+test: prepare-test
 	deploy/scripts/test
 
 ## race: run the unit tests with the race detector
-race: deps build plugins
-	@deploy/scripts/deps chromium
+race: prepare-test
 	deploy/scripts/test --race
 
 ## lint: run gofmt and go vet on all files, and golangci-lint on the files that are newer than the first release
