@@ -191,7 +191,10 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	if err != nil {
 		return err
 	}
-	d.diag = diag.New(diag.Config{Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}, Marks: marks})
+	d.diag = diag.New(diag.Config{
+		Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}, Marks: marks,
+		Uplinks: func() []string { return d.links.Names() },
+	})
 	d.nflog = d.diag.HasNFLOG()
 	filter := packetfilter.Config{
 		Log: cfg.Log, Policy: d.policy, Marks: marks, Resync: cfg.Resync, StateDir: cfg.StateDir,

@@ -43,6 +43,8 @@ type Config struct {
 	Tables *capacity.Monitor
 	Host   Host
 	Marks  policy.Marks
+	// Uplinks returns the names of the links that lead to other nodes.
+	Uplinks func() []string
 }
 
 // Diagnostics serves the queries.

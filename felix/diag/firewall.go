@@ -18,7 +18,7 @@ import (
 // ignoredTables are the nftables tables that the firewall check skips: Causeway's and kube-proxy's.
 var ignoredTables = append(owned.Names(), nftables.TableName, "kube-proxy")
 
-// Warnings reports the settings of kube-proxy, of the host's firewall and of foreign routing rules that affect pods.
+// Warnings reports the settings of kube-proxy, the host's firewall, foreign routing rules and rp_filter that affect pods.
 func (d *Diagnostics) Warnings() []string {
 	var out []string
 	if _, err := net.InterfaceByName("kube-ipvs0"); err == nil {
@@ -30,7 +30,7 @@ func (d *Diagnostics) Warnings() []string {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	routing, err := routingWarnings(d.cfg.Host.Snapshot(), d.cfg.Node, d.cfg.Host.Endpoints())
-	return slices.Concat(out, d.clusterCIDRWarnings(ctx), routing, status.Messages(err))
+	return slices.Concat(out, d.clusterCIDRWarnings(ctx), routing, status.Messages(err), d.reversePathWarnings())
 }
 
 // blockedTraffic describes each kind of required traffic that the host's firewall drops.

@@ -132,3 +132,19 @@ func (e *entry) forwardsTo(h hop) bool {
 	}
 	return false
 }
+
+// FirstVia returns the first prefix inside within whose route in the kernel is ours and uses the named interface. It
+// returns the zero Prefix if there is none.
+func (t *Table) FirstVia(within netip.Prefix, device string) netip.Prefix {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	uses := func(h hop) bool { l := t.core.links[h.dev]; return l != nil && l.name == device }
+	for p, e := range t.core.entries.Subnets(within) {
+		for f := e.fib; f != nil; f = f.next {
+			if f.ours && slices.ContainsFunc(f.group.hops, uses) {
+				return p
+			}
+		}
+	}
+	return netip.Prefix{}
+}

@@ -31,6 +31,12 @@ func (d Dir) ReversePathLinks() (out []string, err error) {
 	return out, nil
 }
 
+// StrictReversePath reports whether a link has a strict rp_filter. The kernel uses the higher of the link's value and
+// that of "all".
+func (d Dir) StrictReversePath(link string) bool {
+	return max(d.Read("net/ipv4/conf/all/rp_filter"), d.Read("net/ipv4/conf/"+link+"/rp_filter")) == "1"
+}
+
 // SetValidMark sets src_valid_mark of a link or of "all", so that the reverse path check uses the packet's mark. A
 // deleted link is no error.
 func (d Dir) SetValidMark(link string) error {

@@ -133,6 +133,7 @@ func mixed(t *testing.T, f *fabric) {
 			t.Errorf("%s to %s: seen %v", c.from, c.to, seen)
 		}
 	}
+	strictReversePath(t, f.pod("n1a"), routed[2])
 	deletePods(t, routed)
 	manifests.Remove(t, "routed.yaml")
 	for _, n := range f.Agents() {
