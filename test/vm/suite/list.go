@@ -28,7 +28,8 @@ var List = []Entry{
 	{Package: "test/topology/tworacks", Slow: 10, Memory: 4096, Timeout: 25 * time.Minute},
 	{Package: "test/topology/twotors", Run: "TestOffload", Slow: 5, Memory: 4096, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload"}},
 	{Package: "felix/egress", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"vxlan", "veth", "nft_dup_ipv4", "nft_dup_ipv6"}},
-	{Package: "felix/wireguard", Slow: 5, Modules: []string{"wireguard"}},
+	// The machine has no udev, so /dev/net/tun exists only after its module is loaded.
+	{Package: "felix/wireguard", Slow: 5, Setup: "modprobe tun", Modules: []string{"wireguard"}},
 	{Package: "test/topology/encryption", Slow: 5, Memory: 4096, Timeout: 20 * time.Minute, Modules: []string{"wireguard", "nft_flow_offload"},
 		Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
 	{Package: "test/topology/egress", Run: "TestLongFlowtable|TestLongWireGuard", Slow: 10, Memory: 4096, Timeout: 25 * time.Minute,
