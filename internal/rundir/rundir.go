@@ -36,6 +36,8 @@ type Dir struct {
 	log       *slog.Logger
 	restarted bool
 	started   atomic.Bool // startedFile should exist
+	// leftover has the sockets of the previous agent, by name. This agent replaces them at some time during its start.
+	leftover map[string]os.FileInfo
 
 	yields  *os.File      // the lock on yieldsFile; nil if this agent does not yield
 	yielded chan struct{} // closed when another agent takes over
@@ -50,7 +52,12 @@ func Lock(path string, log *slog.Logger) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{path: path, lock: f, log: log, yielded: make(chan struct{})}
+	d := &Dir{path: path, lock: f, log: log, yielded: make(chan struct{}), leftover: map[string]os.FileInfo{}}
+	for _, name := range []string{AgentSocket, CNISocket} {
+		if socket, err := os.Lstat(d.Path(name)); err == nil {
+			d.leftover[name] = socket
+		}
+	}
 	if _, err = os.Stat(d.Path(startedFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.Close()
 		return nil, err
@@ -148,7 +155,7 @@ func (d *Dir) checkFiles(seen map[string]os.FileInfo) error {
 		now, err := os.Lstat(d.Path(name))
 		before := seen[name]
 		switch {
-		case before == nil && err == nil:
+		case before == nil && err == nil && !d.isLeftover(name, now):
 			seen[name] = now
 		case before == nil: // not created yet
 		case err != nil:
@@ -158,4 +165,10 @@ func (d *Dir) checkFiles(seen map[string]os.FileInfo) error {
 		}
 	}
 	return nil
+}
+
+// isLeftover also compares the times, because a new socket can get the inode number of the old one.
+func (d *Dir) isLeftover(name string, file os.FileInfo) bool {
+	old := d.leftover[name]
+	return old != nil && os.SameFile(old, file) && old.ModTime().Equal(file.ModTime())
 }

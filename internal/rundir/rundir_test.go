@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 var discard = slog.New(slog.DiscardHandler)
@@ -112,6 +113,30 @@ func TestLock(t *testing.T) {
 	}
 	if next, err := Lock(dir, discard); err != nil || !next.Restarted() || r.Restarted() {
 		t.Errorf("the next agent does not detect the restart: %v", err)
+	}
+}
+
+// TestLeftoverSockets replaces the sockets of the previous agent after the first check, as a slow start does.
+func TestLeftoverSockets(t *testing.T) {
+	for _, name := range []string{AgentSocket, CNISocket} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, name)
+		replace := func() error { return errors.Join(os.WriteFile(path+".new", nil, 0o600), os.Rename(path+".new", path)) }
+		if err := errors.Join(replace(), os.Chtimes(path, time.Time{}, time.Now().Add(-time.Minute))); err != nil {
+			t.Fatal(err)
+		}
+		r, err := Lock(dir, discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		seen := map[string]os.FileInfo{}
+		if err := errors.Join(r.checkFiles(seen), os.Remove(path), r.checkFiles(seen), replace(), r.checkFiles(seen)); err != nil {
+			t.Errorf("the agent's own replacement: %v", err)
+		}
+		if err := replace(); err != nil || r.checkFiles(seen) == nil {
+			t.Errorf("%s: a later replacement is not detected: %v", name, err)
+		}
 	}
 }
 
