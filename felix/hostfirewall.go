@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -109,22 +108,12 @@ func (v firewallView) featureProbes() (out []firewallProbe) {
 
 // hostFirewall finds the rules of the host's firewall that drop a probe. It reads no rules unless the host has firewalld,
 // or WireGuard or egress addresses are enabled.
-type hostFirewall struct {
-	mu     sync.Mutex
-	until  time.Time // expiry of cached
-	cached []string
-}
-
-// A result is cached for firewallCacheTime, or for 100 times the duration of the check if that is longer.
-const firewallCacheTime = 5 * time.Second
+type hostFirewall struct{ cache firewall.Cache[[]string] }
 
 var firewalldTable = nft.Table{Family: nft.INet, Name: "firewalld"}
 
 func (f *hostFirewall) warnings(snap *model.Snapshot, self string, uplinks []string, guards [2]model.EncapGuard) []string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if begin := time.Now(); !begin.Before(f.until) {
-		f.cached = nil
+	return f.cache.Get(func() (out []string) {
 		firewalld, _ := firewalldTable.Exists() // felix/diag reports rules that cannot be read
 		for family, guard := range guards {
 			v := firewallView{snap, self, append(slices.Clip(uplinks), "*")[0], family, guard}
@@ -132,11 +121,10 @@ func (f *hostFirewall) warnings(snap *model.Snapshot, self string, uplinks []str
 			if firewalld {
 				probes = append(v.podProbes(), probes...)
 			}
-			f.cached = union(f.cached, droppedProbes(probes, family == 1))
+			out = union(out, droppedProbes(probes, family == 1))
 		}
-		f.until = time.Now().Add(max(firewallCacheTime, 100*time.Since(begin)))
-	}
-	return f.cached
+		return out
+	})
 }
 
 // union appends the texts that a lacks.
