@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 
 	goiptables "github.com/coreos/go-iptables/iptables"
 )
@@ -113,12 +114,14 @@ func Detect(ctx context.Context) (Backend, error) {
 	for _, b := range []Backend{NFT, Legacy} {
 		f := seen[b]
 		for _, family := range []Family{IPv4, IPv6} {
+			var text []byte
 			p, err := find(ctx, family, b)
-			if err != nil {
-				errs = append(errs, err)
-				continue
+			if err == nil {
+				text, err = save(ctx, p, "")
 			}
-			text, err := save(ctx, p, "")
+			if err != nil && (ctx.Err() != nil || killed(err)) { // the backend may be the right one
+				return Auto, fmt.Errorf("iptables: the detection of the backend was interrupted: %w", err)
+			}
 			if err != nil {
 				errs = append(errs, err)
 				continue
@@ -150,6 +153,12 @@ func Detect(ctx context.Context) (Backend, error) {
 		return Legacy, nil
 	}
 	return NFT, nil
+}
+
+// killed reports whether a program ended with SIGKILL, as after a timeout or a lack of memory.
+func killed(err error) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	return ok && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
 }
 
 // census counts the rules of a save that are not ours, and those that are.
