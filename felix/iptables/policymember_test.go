@@ -8,10 +8,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
+	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
@@ -240,13 +242,27 @@ func TestPolicyStaysOpen(t *testing.T) {
 		t.Errorf("Wait: %v", err)
 	}
 	w.Expect("refused", "outside > pod0:81 yes", "outside > pod0:80 yes")
-	w.rig.hold(nil)
-	poll.Eventually(t, func() string {
-		if err := w.Backend.Wait(ctx, "cali0"); err != nil {
-			return err.Error()
+
+	// The retry writes the rules, and then removes the pod from the set of open pods. Wait must cover that removal.
+	var removing atomic.Bool
+	blocked, release := context.WithCancel(t.Context())
+	defer release()
+	block := func(commands []ipset.Command) {
+		if slices.ContainsFunc(commands, func(c ipset.Command) bool { return strings.HasSuffix(c.Name, "open") }) {
+			removing.Store(true)
+			<-blocked.Done()
 		}
-		return ""
-	})
+	}
+	w.rig.beforeSets.Store(&block)
+	w.rig.hold(nil)
+	poll.Until(t, "the removal from the set of open pods", removing.Load)
+	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if w.Backend.Wait(brief, "cali0") == nil {
+		t.Error("Wait succeeds while the pod is open")
+	}
+	release()
+	poll.Succeeds(t, func() error { return w.Backend.Wait(t.Context(), "cali0") })
 	w.Expect("taken", "outside > pod0:81 no", "outside > pod0:80 yes")
 }
 

@@ -21,6 +21,8 @@ type setsWithin struct {
 	*ipset.Host
 	lab *kerneltest.Lab
 	bad *atomic.Value // name of a set that cannot be made
+	// before is called with the commands of each Apply, if it is set.
+	before *atomic.Pointer[func([]ipset.Command)]
 }
 
 func (s setsWithin) Headers(ctx context.Context) (out []ipset.Header, err error) {
@@ -33,6 +35,9 @@ func (s setsWithin) List(ctx context.Context, name string, begin func(ipset.Head
 }
 
 func (s setsWithin) Apply(ctx context.Context, commands []ipset.Command) (out []error, err error) {
+	if f := s.before.Load(); f != nil {
+		(*f)(commands)
+	}
 	bad, _ := s.bad.Load().(string)
 	var good []ipset.Command
 	for _, c := range commands {
@@ -108,6 +113,8 @@ type policyRig struct {
 	bad   atomic.Value
 	sets  *ipset.Reconciler
 	stop  func()
+
+	beforeSets atomic.Pointer[func([]ipset.Command)]
 }
 
 func startPolicy(t testing.TB, l *kerneltest.Lab, b iptables.Backend, known ...string) *policyRig {
@@ -123,7 +130,7 @@ func startRefusing(t testing.TB, l *kerneltest.Lab, b iptables.Backend, refuse s
 	host := ipset.NewHost()
 	r := &policyRig{}
 	r.bad.Store(refuse)
-	sets, err := ipset.New(ipset.Config{Log: log, Owners: []string{"policy"}, Kernel: setsWithin{host, l, &r.bad}, Glance: 200 * time.Millisecond})
+	sets, err := ipset.New(ipset.Config{Log: log, Owners: []string{"policy"}, Kernel: setsWithin{host, l, &r.bad, &r.beforeSets}, Glance: 200 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

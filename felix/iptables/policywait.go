@@ -68,9 +68,7 @@ func (p *Policy) waitFor(ctx context.Context, interfaces []string) error {
 		_, pending := p.members.leaving[ep.Interface]
 		leaving = leaving || pending
 		if strings.HasPrefix(ep.Interface, p.prefix) {
-			for _, f := range p.families {
-				sets = append(sets, memberSet(f.rules.family, roleOf(&ep.Endpoint)))
-			}
+			sets = p.memberSets() // of both roles: the removal from the previous role's set may not be written yet
 		}
 	}
 	p.mu.Unlock()
@@ -103,19 +101,23 @@ func (p *Policy) waitFor(ctx context.Context, interfaces []string) error {
 	// A retry of a failed step removes the interface from its previous set after the step counts as done. That removal
 	// may have been requested since the wait for the sets above.
 	if leaving && len(errs) == 0 {
-		var both []string
-		for _, f := range p.families {
-			for _, r := range roles {
-				both = append(both, memberSet(f.rules.family, r))
-			}
-		}
 		p.mu.Unlock()
 		defer p.mu.Lock()
-		if err := p.sets.Wait(ctx, both...); err != nil {
+		if err := p.sets.Wait(ctx, sets...); err != nil {
 			return fmt.Errorf("policy: addresses of interfaces: %w", err)
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// memberSets returns the names of the sets of both roles, in all families.
+func (p *Policy) memberSets() (names []string) {
+	for _, f := range p.families {
+		for _, r := range roles {
+			names = append(names, memberSet(f.rules.family, r))
+		}
+	}
+	return names
 }
 
 // needs is the step with which the last of the rules came that decide on an endpoint's packets. It is
