@@ -23,8 +23,8 @@ func (c *Cache[T]) Get(check func() T) T {
 	return c.value
 }
 
-// cacheTime limits the checks to 1 % of the time. The upper bound keeps one slow check on a busy node from leaving an
-// outdated result in the status.
+// cacheTime grows with the duration of the check, to limit its cost. The upper bound keeps one slow check on a busy node
+// from leaving an outdated result in the status.
 func cacheTime(took time.Duration) time.Duration {
 	return min(max(5*time.Second, 100*took), time.Minute)
 }
