@@ -1311,7 +1311,7 @@ spec:
         request.operation != 'UPDATE' || variables.changed.all(k, k in [
           'causeway-net.github.io/takeover-status',
           'projectcalico.org/IPv4Address', 'projectcalico.org/IPv6Address', 'projectcalico.org/IPv4IPIPTunnelAddr',
-          'projectcalico.org/Interfaces',
+          'projectcalico.org/Interfaces', 'causeway-net.github.io/egress-ports',
           'projectcalico.org/IPv4VXLANTunnelAddr', 'projectcalico.org/VXLANTunnelMACAddr',
           'projectcalico.org/IPv6VXLANTunnelAddr', 'projectcalico.org/VXLANTunnelMACAddrV6',
           'projectcalico.org/IPv4WireguardInterfaceAddr', 'projectcalico.org/WireguardPublicKey',

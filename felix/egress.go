@@ -13,6 +13,7 @@ func (d *Dataplane) buildEgress() {
 	d.egress = egress.New(egress.Config{
 		Log: cfg.Log, Node: cfg.Node, HasPods: cfg.Datastore.HasPods(), Takeover: cfg.Takeover, ProcSys: cfg.ProcSys, Resync: cfg.Resync,
 		Holds: func(holds []model.EgressHold) { d.to.BGP.SetEgress(holds) }, Reselected: d.offload.Flush,
+		PublishPorts: func(claim string) error { return d.to.EgressPorts(claim) },
 		Exempt: func(mark uint32) {
 			d.filter.SetExemptMark(mark)
 			d.policy.SetExemptMark(mark)

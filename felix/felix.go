@@ -107,6 +107,8 @@ type Consumers struct {
 	Node NodeAnnotations
 	// Keys publishes this node's public WireGuard keys. It is required if WireGuard can be enabled.
 	Keys func([2]model.WireGuardEnd) error
+	// EgressPorts publishes this node's claim of source ports. It is required if egress addresses can be enabled.
+	EgressPorts func(claim string) error
 	// Attached is called when a pod's routes and policy are in the kernel. Optional.
 	Attached func(model.Endpoint)
 }

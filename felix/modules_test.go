@@ -143,7 +143,7 @@ func newModuleNode(t *testing.T, c moduleCase) *moduleNode {
 	t.Cleanup(dir.Close)
 	n.d, err = New(Config{Log: log, Node: "a", RunDir: dir, StateDir: t.TempDir(), IPAM: n, Datastore: n, ServiceProxy: true})
 	n.must(err)
-	n.d.Connect(Consumers{BGP: n, Keys: func([2]model.WireGuardEnd) error { return nil }})
+	n.d.Connect(Consumers{BGP: n, Keys: func([2]model.WireGuardEnd) error { return nil }, EgressPorts: func(string) error { return nil }})
 	runTasks(t, n.d)
 
 	snap := testSnapshot()

@@ -56,7 +56,7 @@ func runCleanup(ctx context.Context, o options, out io.Writer) error {
 	if o.datastore == kubernetes {
 		report(clearNode(ctx, o))
 	} else if dir, _, err := o.folder(); err == nil {
-		report(nil, source.WithdrawKeys(dir, o.nodeName))
+		report(nil, source.Withdraw(dir, o.nodeName))
 	}
 	for _, dir := range []string{o.stateDir, o.runDir} {
 		removed, err := rundir.Remove(dir)

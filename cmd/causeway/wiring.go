@@ -60,11 +60,11 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 			return nil, err
 		}
 	}
-	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set}, Keys: data.PublishKeys}
+	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts}
 	subscriber := source.Subscriber{Dataplane: a.felix, Services: a.bgp}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)
-		consumers.Keys = a.node.PublishKeys
+		consumers.Keys, consumers.EgressPorts = a.node.PublishKeys, a.node.PublishEgressPorts
 		subscriber.AnnounceKey, subscriber.AnnotatedPod = a.announce.SetKey, a.announce.Annotated
 	}
 	if a.annotate != nil {

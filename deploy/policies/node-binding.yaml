@@ -50,7 +50,7 @@ spec:
     - expression: |-
         request.operation != 'UPDATE' || variables.changed.all(k, k in [
           'projectcalico.org/IPv4Address', 'projectcalico.org/IPv6Address', 'projectcalico.org/IPv4IPIPTunnelAddr',
-          'projectcalico.org/Interfaces',
+          'projectcalico.org/Interfaces', 'causeway-net.github.io/egress-ports',
           'projectcalico.org/IPv4VXLANTunnelAddr', 'projectcalico.org/VXLANTunnelMACAddr',
           'projectcalico.org/IPv6VXLANTunnelAddr', 'projectcalico.org/VXLANTunnelMACAddrV6',
           'projectcalico.org/IPv4WireguardInterfaceAddr', 'projectcalico.org/WireguardPublicKey',

@@ -303,7 +303,7 @@ func (t *Table) forget(ctx context.Context, addrs map[netip.Addr]struct{}) (int,
 		return 0, fmt.Errorf("reading connections: %w", err)
 	}
 	n, err := s.delete(ctx, found)
-	if err != nil {
+	if err = errors.Join(err, s.reserveEgressPorts(ctx, found)); err != nil {
 		return n, fmt.Errorf("deleting the conntrack entries of %d addresses: %w", len(addrs), err)
 	}
 	return n, nil
@@ -343,7 +343,7 @@ func (t *Table) ForgetIn(ctx context.Context, prefixes []netip.Prefix, keep func
 		}
 	}
 	n, err := s.delete(ctx, found)
-	if err != nil {
+	if err = errors.Join(err, s.reserveEgressPorts(ctx, found)); err != nil {
 		return n, fmt.Errorf("deleting the conntrack entries of addresses in %v: %w", prefixes, err)
 	}
 	return n, nil

@@ -2,6 +2,7 @@ package egress
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -13,11 +14,14 @@ type clients struct {
 	remote, local map[netip.Prefix]*model.EgressClient
 	all           map[netip.Prefix]*model.EgressClient // a local pod hides an outdated remote one with its address
 	changed       map[netip.Prefix]bool                // since the last pass
+
+	permitted    map[string]map[netip.Addr]int // by node, the number of its clients that may use each address
+	nodesChanged bool                          // a node has gained or lost an address since the last pass
 }
 
 func newClients() clients {
 	type bySource = map[netip.Prefix]*model.EgressClient
-	return clients{bySource{}, bySource{}, bySource{}, map[netip.Prefix]bool{}}
+	return clients{bySource{}, bySource{}, bySource{}, map[netip.Prefix]bool{}, map[string]map[netip.Addr]int{}, false}
 }
 
 // setRemote replaces a client on another node. nil deletes it.
@@ -41,8 +45,37 @@ func (c *clients) setLocal(source netip.Addr, self string, addrs []netip.Addr) {
 }
 
 func (c *clients) merge(source netip.Prefix) {
-	setOrDelete(c.all, source, cmp.Or(c.local[source], c.remote[source]))
+	next := cmp.Or(c.local[source], c.remote[source])
+	c.count(next, 1)
+	c.count(c.all[source], -1)
+	setOrDelete(c.all, source, next)
 	c.changed[source] = true
+}
+
+// count adds a client to permitted, or removes it. client may be nil.
+func (c *clients) count(client *model.EgressClient, delta int) {
+	if client == nil {
+		return
+	}
+	counts := c.permitted[client.Node]
+	if counts == nil {
+		counts = map[netip.Addr]int{}
+	}
+	for _, a := range client.Addresses {
+		c.nodesChanged = c.nodesChanged || counts[a] == 0 || counts[a]+delta == 0
+		if counts[a] += delta; counts[a] == 0 {
+			delete(counts, a)
+		}
+	}
+	if c.permitted[client.Node] = counts; len(counts) == 0 {
+		delete(c.permitted, client.Node)
+	}
+}
+
+// addressesOf returns the addresses of one family that the clients of a node may use, sorted.
+func (c *clients) addressesOf(node string, f family) []netip.Addr {
+	all := slices.SortedFunc(maps.Keys(c.permitted[node]), netip.Addr.Compare)
+	return slices.DeleteFunc(all, func(a netip.Addr) bool { return familyOf(a) != f })
 }
 
 // ranges returns the sources of one family that are not single addresses, the longest first.

@@ -10,20 +10,28 @@ import (
 // attrCounterPackets is NFTA_COUNTER_PACKETS.
 const attrCounterPackets = 2
 
-// readDropped returns the dropped packets of both families by reason.
-func readDropped() (map[string]uint64, error) {
-	out := map[string]uint64{}
-	return out, nft.With(func(c *nft.Conn) (err error) {
+// readCounters calls each for the counters of a chain in both families, or of all chains if chain is empty.
+func readCounters(chain string, each func(f family, chain string, packets uint64)) error {
+	return nft.With(func(c *nft.Conn) (err error) {
 		for _, f := range families {
-			err = errors.Join(err, c.Rules(f.table(), "", func(r nft.Rule) {
-				reason, ok := strings.CutPrefix(r.Chain, "drop-")
+			err = errors.Join(err, c.Rules(f.table(), chain, func(r nft.Rule) {
 				for e := range r.Exprs() {
-					if ok && e.Name == "counter" {
-						out[reason] += e.Attrs().U64(attrCounterPackets)
+					if e.Name == "counter" {
+						each(f, r.Chain, e.Attrs().U64(attrCounterPackets))
 					}
 				}
 			}))
 		}
 		return err
+	})
+}
+
+// readDropped returns the dropped packets of both families by reason.
+func readDropped() (map[string]uint64, error) {
+	out := map[string]uint64{}
+	return out, readCounters("", func(_ family, chain string, packets uint64) {
+		if reason, ok := strings.CutPrefix(chain, "drop-"); ok {
+			out[reason] += packets
+		}
 	})
 }

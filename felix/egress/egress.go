@@ -4,7 +4,7 @@
 // holder with probes. It marks the connections of its pods with the number of their address, and a routing table for
 // each number leads through a VXLAN tunnel to the holder. The inner destination MAC address identifies the egress
 // address. The holder translates in a conntrack zone of that address, and returns the replies through the tunnel. A pod
-// on the holder itself takes the same path through a veth pair.
+// on the holder itself takes the same path through a veth pair. The client's node chooses the source port; see ports.go.
 //
 // Each IP family has an nftables table, which works beside either policy backend. Its last rules drop every packet that
 // would leave with another source, and a routing rule does so while the table is missing. All state survives the
@@ -23,6 +23,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/internal/egress/ports"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 	"github.com/causeway-net/causeway/internal/sysctl"
@@ -52,6 +53,8 @@ type Config struct {
 	Exempt func(mark uint32)
 	// Reselected is called after the path of running connections may have changed.
 	Reselected func()
+	// PublishPorts publishes this node's ports.Claim, which later snapshots have. The empty text withdraws it.
+	PublishPorts func(claim string) error
 
 	check func(nft.Feature, nft.Family) error // tests replace nft.Feature.Check
 }
@@ -71,6 +74,7 @@ type Egress struct {
 	applied   uint64         // requested, at the start of the last finished pass
 	passed    reconcile.Cond // broadcast after each pass
 	report    report
+	usage     ports.Usage // the last count
 
 	session *session // belongs to the loop; nil while egress addresses are disabled
 }
@@ -164,6 +168,13 @@ func (e *Egress) Attach(ctx context.Context, ep model.Endpoint) error {
 			return fmt.Errorf("the rules of egress addresses cannot be programmed: %w", e.report.faults[f].err)
 		}
 	}
+	// Without a port range the pod starts blocked, which the status reports.
+	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	defer cancel()
+	_ = e.passed.Wait(ctx, func() bool {
+		p := e.in.pods[ep.Key]
+		return p == nil || !slices.ContainsFunc(p.rules, func(r model.EgressRule) bool { return e.blocked(p, r) == noRange })
+	})
 	return nil
 }
 

@@ -50,7 +50,7 @@ func TestSources(t *testing.T) {
 		run(t, l.c.ns, fmt.Sprintf("table %s proxy { chain c { type nat hook prerouting priority -100; %[1]s daddr %s dnat to %s; }; }", f.table().Family, service, serverAddr[f]), "nft", "-f", "-")
 		udp.client = dialUDP(t, remote.ns, netip.AddrPortFrom(service, udp.server.LocalAddr().(*net.UDPAddr).AddrPort().Port()))
 		from := udp.request([]byte("request"))
-		if udp.reply([]byte("reply"), from); from != netip.AddrPortFrom(first[f], udp.client.LocalAddr().(*net.UDPAddr).AddrPort().Port()) {
+		if udp.reply([]byte("reply"), from); from.Addr() != first[f] {
 			t.Errorf("the endpoint of a Service sees %s for %s", from, udp.client.LocalAddr())
 		}
 
@@ -131,11 +131,11 @@ func TestNoWrongSource(t *testing.T) {
 	l := newLab(t)
 	const reason = "no gateway matches"
 	client, blocked := l.c.addPod(via(first)), l.c.addPod([]model.EgressRule{{To: ipv4.everything(), Blocked: reason}, {To: ipv6.everything(), Blocked: reason}})
-	unheld, stranger, unknown := l.c.addPod(via(numbered(2, 0, 3))), l.c.addPod(via(second)), l.c.newPod()
+	unheld, stranger, unknown := l.c.addPod(via(numbered(2, 0, 3))), l.b.addPod(via(second)), l.c.newPod()
 	unknown.attach()
-	stranger.rules = via(first) // the holders do not permit that address
-	l.c.Update(l.c.update(stranger))
-	l.c.settle()
+	stranger.rules = via(first) // the active holder permits that address to no pod of b
+	l.b.Update(l.b.update(stranger))
+	l.b.settle()
 	l.awaitHolder(l.a, l.nodes()...)
 	if got := l.c.status().Blocked; len(got) != 6 || got[0].Reason != reason || !strings.Contains(got[2].Reason, "no node holds") || got[4].Reason != unknownSelection {
 		t.Errorf("blocked: %+v", got)
@@ -241,6 +241,8 @@ func TestRanges(t *testing.T) {
 	l.a.settle()
 	client.attach()
 	excluded.attach()
+	client.wantSource(serverAddr, first)
+	l.setClaims(map[*node]string{l.b: ""}) // beside an older holder the tunnel has the addresses of pods
 	client.wantSource(serverAddr, first)
 	for _, f := range families {
 		l.a.drops("not-client", newFlow(t, excluded.ns, l.server, serverAddr[f]).send)

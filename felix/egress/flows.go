@@ -69,8 +69,7 @@ func (f *flows) schedule(of family, moved, released []slot, sweep bool) {
 }
 
 // emptyZones requests the deletion of the connections that this node has translated. It does not see the end of those
-// that another holder continues. Their entries would occupy their ports for days, and the next failover would give
-// another port to a connection that uses one of them.
+// that another holder continues. Their entries would occupy their ports for days.
 func (f *flows) emptyZones(of family, slots []slot) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -167,7 +166,8 @@ func socketAddress(a netip.Addr) unix.Sockaddr {
 
 // staleFlows returns a test for the connections whose NAT contradicts their pod's selection: masqueraded ones that are
 // now steered, and steered ones that no longer are. The rules drop their packets until their entries are deleted. The
-// next packet then takes the right path, and the server resets a TCP connection.
+// next packet then takes the right path, and the server resets a TCP connection. It also matches a holder's connections
+// from an alias that no node claims, whose ports can now belong to another alias.
 func (e *Egress) staleFlows() func(*conntrack.Flow) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -182,14 +182,21 @@ func (e *Egress) staleFlows() func(*conntrack.Flow) bool {
 			}
 		}
 	}
+	claimed, allClaims := map[netip.Addr]bool{}, e.in.addressesKnown()
+	for _, r := range views[ipv4].claims.owners {
+		claimed[alias(ipv4, r.Range)], claimed[alias(ipv6, r.Range)] = true, true
+	}
 	return func(c *conntrack.Flow) bool {
 		from, to := c.Source.Addr(), c.Destination.Addr()
+		if model.IsEgressAlias(from) {
+			return allClaims && c.Zone != 0 && !claimed[from]
+		}
 		own, known := rules[from]
 		if !known || c.Zone != 0 {
 			return false
 		}
 		if match(own, to).Via.IsValid() && !views[familyOf(to)].isInternal(to) {
-			return c.ReplyTo.Addr() != from
+			return c.ReplyTo.Addr() != from && !model.IsEgressAlias(c.ReplyTo.Addr())
 		}
 		return slotOf(c) != 0
 	}

@@ -79,7 +79,7 @@ func TestGuardsFollowThePriority(t *testing.T) {
 	l.c.addPod(via(first))
 	snap := *l.snap
 	snap.Felix.Egress.RulePriority = 50
-	if l.c.sync(&snap, false); strings.Contains(l.c.kernel(), "100:") || strings.Count(l.c.kernel(), "lookup 7200") != 2 {
+	if l.c.sync(&snap, false); strings.Contains(l.c.kernel(), "100:\t") || strings.Count(l.c.kernel(), "lookup 7200") != 2 {
 		t.Errorf("want all rules at priority 50:\n%s", sandbox.In(t, l.c.ns, "sh", "-c", "ip rule; ip -6 rule"))
 	}
 }

@@ -91,6 +91,7 @@ func (in *input) provisional(p *pod) bool { return p.restored && !in.podsKnown }
 func (in *input) clearChanges() {
 	clear(in.changedPods)
 	clear(in.clients.changed)
+	in.clients.nodesChanged = false
 }
 
 func (in *input) setSnapshot(snap *model.Snapshot) {

@@ -87,7 +87,7 @@ func TestRestart(t *testing.T) {
 	l.pods = l.pods[1:3]
 	l.c.start()
 	l.c.sync(l.snap, true)
-	if k := l.c.kernel(); strings.Contains(k, gone.HostInterface) || strings.Contains(k, "via-1-") || strings.Count(k, "fwmark") != 4 {
+	if k := l.c.kernel(); strings.Contains(k, gone.HostInterface) || strings.Contains(k, "via-1-") || strings.Count(k, "fwmark") != 6 {
 		t.Errorf("stale state remains:\n%s", sandbox.In(t, l.c.ns, "sh", "-c", "nft list ruleset; ip rule"))
 	}
 	l.pods[0].wantSource(serverAddr, first)
@@ -225,7 +225,7 @@ func TestCostOfAPod(t *testing.T) {
 		{func() { addClient(5000) }, map[kind]int{kindNFTables: 1, kindRoute: 1}},
 	} {
 		c.change()
-		if touched, written := pass(); touched > 14 || !maps.Equal(written, c.want) {
+		if touched, written := pass(); touched > 15 || !maps.Equal(written, c.want) {
 			t.Errorf("compared %d objects and wrote %v, want %v", touched, written, c.want)
 		}
 	}

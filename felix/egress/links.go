@@ -125,6 +125,9 @@ func configureLink(sys sysctl.Dir, l netlink.Link, mtu int) error {
 	}
 	v4, v6 := "net/ipv4/conf/"+l.Attrs().Name, "net/ipv6/conf/"+l.Attrs().Name
 	settings := [][2]string{{v4 + "/forwarding", "1"}, {v4 + "/rp_filter", reversePath}}
+	if l.Attrs().Name == linkLoopIn { // a holder's ICMP errors to its own pods
+		settings = append(settings, [2]string{v4 + "/accept_local", "1"})
+	}
 	if hasIPv6(sys) { // the link has no IPv6 address, and so sends nothing of its own
 		settings = append(settings, [][2]string{
 			{v6 + "/addr_gen_mode", "1"}, {v6 + "/accept_ra", "0"}, {v6 + "/disable_ipv6", "0"},

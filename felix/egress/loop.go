@@ -26,7 +26,9 @@ func (e *Egress) apply(ctx context.Context, resync bool) error {
 			r = e.program(ctx, in, resync)
 			return r.err
 		case inKernel && !in.snap.FelixUnknown: // without a valid configuration the previous agent's state stays (I4)
-			err = e.disable(ctx)
+			if err = e.disable(ctx); err == nil && in.snap.Node(e.cfg.Node).EgressPorts != "" {
+				err = e.cfg.PublishPorts("")
+			}
 			removed = err == nil
 		}
 		return err

@@ -72,7 +72,7 @@ type slot int
 const (
 	maxAddresses      = 508
 	slotDirect   slot = 509 // a packet from or to a steered pod takes its ordinary route; the slot ends after routing
-	slotDiscard  slot = 510 // a holder discards the packet after conntrack has recorded its connection
+	slotDiscard  slot = 510 // the packet is discarded after conntrack has recorded its connection
 	slotReturn   slot = 511 // a holder returns the packet to a client, or relays it to another holder
 )
 
@@ -103,6 +103,9 @@ func (s slot) gateway(f family) netip.Addr {
 // All destinations are group addresses, so a link receives them whatever its own address is. The kernel forwards such a
 // packet only after the rules have changed its type, and so not while the rules are missing.
 const returnMAC = "07:00:00:00:00:01"
+
+// discardMAC is the destination of the packets of slotDiscard.
+const discardMAC = "07:00:00:00:00:02"
 
 // requestMAC returns the destination of the packets that are to be translated to an address. It is part of the protocol
 // between nodes.

@@ -62,6 +62,12 @@ type rule struct {
 
 func (r rule) key() key { return key{kind: kindRule, number: r.priority<<16 | int(r.slot)} }
 
+// aliasRule is the routing rule that selects the table of slotReturn for the aliases. A holder's reverse path check and its
+// ICMP errors need a route to them without a mark.
+type aliasRule struct{ priority int }
+
+func (r aliasRule) key() key { return key{kind: kindRule, name: "aliases", number: r.priority} }
+
 // nftObject is the nftables table, or one of its sets, chains and elements.
 type nftObject struct{ owned.Object }
 

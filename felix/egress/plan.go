@@ -45,8 +45,10 @@ func (p *planner) base(mtu int) []object {
 		out = append(out, c, element(mapInbound, a.String(), "goto "+c.Name), element(setHeld, a.String(), ""))
 	}
 	if len(held) > 0 {
-		out = slices.Concat(out, p.slotObjects(slotReturn, returnMAC), p.slotObjects(slotDiscard, returnMAC))
-		out = append(out, p.routeTo(p.self, slotDiscard, p.family.everything())...)
+		out = append(append(out, p.slotObjects(slotReturn, returnMAC)...), aliasRule{p.config.RulePriority})
+	}
+	if len(held) > 0 || len(p.claims.own.Confirmed()) > 0 {
+		out = slices.Concat(out, p.slotObjects(slotDiscard, discardMAC), p.routeTo(p.self, slotDiscard, p.family.everything()))
 	}
 	return out
 }

@@ -10,10 +10,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/internal/egress/ports"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/task"
@@ -56,7 +58,9 @@ type node struct {
 	number   int
 	addr     pair
 	stop     func()
-	missing  []nft.Feature // the next start pretends that the kernel lacks them
+	missing  []nft.Feature          // the next start pretends that the kernel lacks them
+	faulty   bool                   // settle accepts errors
+	claim    atomic.Pointer[string] // the last one that the agent has published
 
 	mu    sync.Mutex
 	holds []model.EgressHold // nil before the first call
@@ -150,7 +154,8 @@ func (l *lab) addNode(name string, number int) *node {
 	sysctls(l.t, n.ns, "ipv4/conf/all/rp_filter=1")
 	n.masquerade()
 	snap := *l.snap // running nodes read the previous snapshot
-	snap.Nodes = append(slices.Clip(snap.Nodes), model.Node{Name: name, IPv4: netip.PrefixFrom(n.addr[ipv4], 24), IPv6: netip.PrefixFrom(n.addr[ipv6], 64)})
+	snap.Nodes = append(slices.Clip(snap.Nodes), model.Node{Name: name, IPv4: netip.PrefixFrom(n.addr[ipv4], 24), IPv6: netip.PrefixFrom(n.addr[ipv6], 64),
+		EgressPorts: ports.Claim{Active: ports.Range{First: 4096 * number, Size: 4096}}.String()})
 	l.snap = &snap
 	return n
 }
@@ -181,6 +186,7 @@ func (n *node) start() {
 	n.Egress = New(Config{
 		Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", n.name), Node: n.name, HasPods: true, Within: sandbox.Runner(n.ns),
 		Resync: time.Hour, Exempt: func(uint32) {}, Reselected: func() {},
+		PublishPorts: func(claim string) error { n.claim.Store(&claim); return nil },
 		check: func(f nft.Feature, _ nft.Family) error {
 			if slices.Contains(n.missing, f) {
 				return &nft.ModuleError{Module: "a module"}
@@ -230,7 +236,7 @@ func (n *node) settle() {
 		defer n.Egress.mu.Unlock()
 		return n.applied == n.requested
 	})
-	if err := n.Err(); err != nil && n.missing == nil {
+	if err := n.Err(); err != nil && n.missing == nil && !n.faulty {
 		n.lab.t.Fatal(err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	fib "github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
@@ -32,6 +33,8 @@ func (s *routeSocket) read() ([]object, error) {
 			out = append(out, g)
 		} else if n := slot(r.Table - tableBase); n >= 1 && n <= slotReturn && r.Mark == n.mark() {
 			out = append(out, rule{n, r.Priority})
+		} else if n == slotReturn && r.Dst != nil {
+			out = append(out, aliasRule{r.Priority})
 		}
 	}
 	neighbours, err := nlmsg.RetryDump(func() ([]netlink.Neigh, error) { return netlink.NeighList(0, f.number()) })
@@ -70,6 +73,8 @@ func (s *routeSocket) apply(c change) error {
 		return s.replace(next)
 	case rule:
 		return describe(netlink.RuleAdd(next.message(s.family)), unix.EEXIST, "add the routing rule for table %d", next.slot.table())
+	case aliasRule:
+		return describe(netlink.RuleAdd(next.message(s.family)), unix.EEXIST, "add the routing rule for %s", model.EgressAliases[s.family])
 	case guard:
 		return describe(netlink.RuleAdd(next.message(s.family)), unix.EEXIST, "add the routing rule for %s", next.addr)
 	case neighbour:
@@ -83,6 +88,8 @@ func (s *routeSocket) apply(c change) error {
 		return s.remove(old)
 	case rule:
 		return describe(netlink.RuleDel(old.message(s.family)), unix.ENOENT, "remove the routing rule for table %d", old.slot.table())
+	case aliasRule:
+		return describe(netlink.RuleDel(old.message(s.family)), unix.ENOENT, "remove the routing rule for %s", model.EgressAliases[s.family])
 	case guard:
 		return describe(netlink.RuleDel(old.message(s.family)), unix.ENOENT, "remove the routing rule for %s", old.addr)
 	case neighbour:
@@ -103,6 +110,12 @@ func (r rule) message(f family) *netlink.Rule {
 	out, mask := netlink.NewRule(), uint32(markSlots)
 	out.Family, out.Priority, out.Table, out.Protocol = f.number(), r.priority, r.slot.table(), fib.DefaultProtocol
 	out.Mark, out.Mask = r.slot.mark(), &mask
+	return out
+}
+
+func (r aliasRule) message(f family) *netlink.Rule {
+	out, to := rule{slotReturn, r.priority}.message(f), model.EgressAliases[f]
+	out.Mark, out.Mask, out.Dst = 0, nil, &net.IPNet{IP: to.Addr().AsSlice(), Mask: net.CIDRMask(to.Bits(), to.Addr().BitLen())}
 	return out
 }
 

@@ -34,6 +34,7 @@ var dropReasons = []string{
 	"no-route",      // the packet does not enter the tunnel: no holder is reachable, or a route is missing
 	"wrong-source",  // the connection is older than the pod's selection, or the holder has not translated it
 	"invalid",       // conntrack does not track the packet, so NAT would not apply
+	"no-port",       // this node has no range of source ports
 	"not-client",    // the source may not use the egress address
 	"not-node",      // a tunnel packet that no node has sent
 	"no-connection", // a packet for an egress address or from a holder that belongs to no connection
@@ -51,6 +52,7 @@ func newDialect(f family) dialect {
 		"$loopback", pick(f, "127.0.0.1", "::1"),
 		"$probe", pick(f, "icmp type 8", "icmpv6 type 128")+probe, "$reply", pick(f, "icmp type 0", "icmpv6 type 129")+probe,
 		"$pod", `"`+model.WorkloadPrefix+`*"`, "$tunnel", `"`+model.EgressDevice+`*"`, "$return", returnMAC,
+		"$aliases", model.EgressAliases[f].String(), "$icmp", pick(f, "1", "58"), "$ported", pick(f, "{ 1, 6, 17, 132 }", "{ 6, 17, 58, 132 }"),
 		"$own", fmt.Sprintf("%#x", markOwn), "$slots", fmt.Sprintf("%#x", uint32(markSlots)), "$clear", fmt.Sprintf("%#x", model.WireGuardMark),
 	)}
 }
@@ -108,9 +110,9 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 		),
 		d.chain("own", "", "meta mark set meta mark or $own notrack"),
 		d.chain("from-tunnel", "",
+			"ether daddr "+discardMAC+" drop",
 			"meta mark set 0 meta pkttype set host",
 			"ether daddr != $return goto from-client",
-			"$ip saddr @held drop", // see slotDiscard
 			"$ip daddr vmap @inbound",
 		),
 		d.chain("from-client", "", "$ip saddr vmap @clients", "goto "+chainRanges),
@@ -125,6 +127,8 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			"ct state invalid,untracked goto drop-invalid",
 			"ether daddr != $return accept",
 			"ct direction reply ct mark & $slots != 0 accept",
+			// The entry keeps the port from other pods while a server sends to a connection that this node has forgotten.
+			"$ip daddr $aliases meta l4proto 17 ct status & confirmed == 0 "+setSlot(slotDiscard)+" accept",
 			"goto drop-no-connection",
 		),
 		d.chain("from-pod", "", "$ip saddr @guarded "+direct, "$ip saddr vmap @pods", "iifname @open accept", "goto unknown-pod"),
@@ -158,7 +162,8 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			// The kernel routes the relayed copy again, because its mark changes.
 			fmt.Sprintf("meta mark & %#x == %#x meta mark set meta mark or $clear", uint32(markSlots|markOwn), relayed),
 			"meta mark & $own != 0 accept",
-			"$ip saddr vmap @pods", // IPVS forwards through this hook
+			"$ip daddr $aliases ct direction reply "+setSlot(slotReturn)+" accept", // an ICMP error of the holder
+			"$ip saddr vmap @pods",                                                 // IPVS forwards through this hook
 		),
 
 		// Priority 90 precedes SNAT, which would give a pod's packet the source of a node.
@@ -188,12 +193,17 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 	return out
 }
 
-// natChain returns the chain that translates to the held addresses. The kernel keeps the source port unless it is taken.
+// natChain returns the chain that translates to the held addresses. It keeps the port of an alias, or drops the packet.
 // Priority 90 precedes natOutgoing and kube-proxy, and the first NAT of a connection is its only one.
 func (d dialect) natChain(held []netip.Addr, of map[netip.Addr]slot) nftObject {
-	rules := []string{"oifname $tunnel ct mark & $slots != 0 snat $ip to $ip saddr", "iifname != $tunnel accept"}
+	rules := []string{"oifname $tunnel ct mark & $slots != 0 goto " + chainPorts, "iifname != $tunnel accept"}
 	for _, a := range held {
-		rules = append(rules, fmt.Sprintf("ct zone %d snat $ip to %s", of[a].table(), a))
+		zone := fmt.Sprintf("ct zone %d ", of[a].table())
+		rules = append(rules,
+			zone+"$ip saddr $aliases meta l4proto { 6, 17, 132 } snat $ip to "+bracketed(a)+" : th sport",
+			zone+"$ip saddr $aliases meta l4proto $icmp snat $ip to "+bracketed(a)+" : @th,32,16",
+			zone+"snat $ip to "+a.String(),
+		)
 	}
 	return d.chain("nat", "nat hook postrouting priority 90", rules...)
 }

@@ -30,6 +30,7 @@ type session struct {
 	links      links
 	linkConfig [2]int                          // the port and the MTU of links; zero after a failure
 	holds      map[netip.Addr]model.EgressHold // as passed to Config.Holds; nil before the first call
+	published  string                          // the last claim of ports; empty while the previous agent's applies
 }
 
 // startSession starts the goroutines of a session. It must be called in the node's network namespace.
@@ -51,6 +52,7 @@ func startSession(ctx context.Context, e *Egress) (*session, error) {
 	}
 	ctx, s.cancel = context.WithCancel(ctx)
 	s.running.Go(func() { _ = s.flows.loop.Run(ctx) }) // it returns nil
+	s.running.Go(func() { s.monitor(ctx) })
 	return s, nil
 }
 
@@ -101,7 +103,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 			s.cfg.Reselected()
 		}
 		s.flows.emptyZones(st.family, st.handedOver())
-		s.flows.schedule(st.family, st.moved(), st.releaseSlots(), w.reselected)
+		s.flows.schedule(st.family, st.moved(), st.releaseSlots(), w.reselected || w.aliasRemoved)
 		r.faults[st.family], r.limited = fault{w.tableErr, w.guardsOnly}, errors.Join(r.limited, st.limitation())
 		complete[st.family], unroutable[st.family] = st.current && clientsKnown, errors.Is(w.routingErr, unix.EOPNOTSUPP)
 		errs = append(errs, w.tableErr, w.routingErr, st.prober.listen(ctx, st.addr))
@@ -110,7 +112,10 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 		return linksErr == nil && !unroutable[st.family] && st.translates(h) && (complete[st.family] || s.advertised(st, h))
 	})
 	s.addReports(&r)
-	r.err = errors.Join(errs...)
+	if r.faults == [2]fault{} && in.addressesKnown {
+		r.ports = &s.views[ipv4].claims.usable
+	}
+	r.err = errors.Join(append(errs, s.claim(in, resync))...)
 	return r
 }
 

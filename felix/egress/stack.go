@@ -45,6 +45,7 @@ type part int
 const (
 	partBase part = iota
 	partRanges
+	partAliases
 	partAddresses
 )
 
@@ -96,7 +97,21 @@ func (s *stack) plan(in *input, v *view, now basis, reread bool) {
 	if s.planClients(in, allClients) || changed {
 		s.ledger.set(partRanges, s.preferInherited(s.clientRanges(in.clients.ranges(s.family), in.clients.all), !now.clientsKnown))
 	}
+	if changed || in.clients.nodesChanged {
+		s.planAliases(in)
+	}
 	s.planAddresses()
+}
+
+// planAliases plans the aliases as clients. While the input is incomplete, those of the previous agent stay as they are.
+func (s *stack) planAliases(in *input) {
+	var objects []object
+	for source, c := range s.aliasClients(&in.clients) {
+		if !s.ledger.keeps(element(mapClients, source.Addr().String(), "").key()) || s.planned.addressesKnown && s.planned.clientsKnown {
+			objects = append(objects, s.client(source, c)...)
+		}
+	}
+	s.ledger.set(partAliases, objects)
 }
 
 // preferInherited omits, if the input is incomplete, the chains of which the previous agent has left an intact version.
@@ -167,7 +182,7 @@ func (s *stack) planAddresses() {
 		}
 	}
 	s.outcomes = s.prober.set(probed, s.viaInKernel)
-	var objects []object
+	objects := s.preferInherited([]object{s.portsChain()}, !s.planned.addressesKnown)
 	for addr := range s.slots.of {
 		if s.ledger.needs(s.chainOf(roleVia, addr)) {
 			objects = append(objects, s.steering(addr, s.outcomes[addr].via)...)
@@ -190,6 +205,7 @@ func (s *stack) viaInKernel(a netip.Addr) string {
 type written struct {
 	tableErr, routingErr error
 	reselected           bool // the rules of running pods have changed
+	aliasRemoved         bool // another node may claim its ports
 	guardsOnly           bool // see fault
 }
 
@@ -216,6 +232,7 @@ func (s *stack) write(ctx context.Context, routes *routeSocket, cfg *Config) (w 
 		for _, c := range rules {
 			s.ledger.record(c)
 			w.reselected = w.reselected || reselects(c)
+			w.aliasRemoved = w.aliasRemoved || removesAlias(c)
 		}
 		slices.Reverse(removed)
 		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, routes, cfg), routes.write(removed, s.ledger.record))
@@ -246,6 +263,11 @@ func reselects(c change) bool {
 		return e.Name == mapPods && c.old != nil
 	}
 	return c.key() == chainKey("internal") || c.key() == chainKey("prerouting")
+}
+
+func removesAlias(c change) bool {
+	source, _ := netip.ParseAddr(nftPart(c.old).Member)
+	return c.next == nil && model.IsEgressAlias(source)
 }
 
 // moved returns the slots whose connections the holder in use may lack.

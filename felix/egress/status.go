@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/causeway-net/causeway/internal/egress/ports"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
@@ -14,7 +15,8 @@ import (
 type report struct {
 	views     [2]*view // nil unless the kernel was read
 	addresses map[netip.Addr]addressReport
-	exhausted bool // some addresses have no slot
+	ports     *ports.Claim // the ranges in the kernel; nil if they are unknown
+	exhausted bool         // some addresses have no slot
 	faults    [2]fault
 	limited   error // see stack.limitation; a retry does not help
 	err       error
@@ -48,10 +50,11 @@ type addressReport struct {
 func (e *Egress) Err() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	errs := []error{e.report.err, e.report.limited, e.portsErr()}
 	if e.report.exhausted {
-		return errors.Join(e.report.err, e.report.limited, errNoSlot)
+		errs = append(errs, errNoSlot)
 	}
-	return errors.Join(e.report.err, e.report.limited)
+	return errors.Join(errs...)
 }
 
 // AddStatus adds the problems of annotations, and fills st.Egress if egress addresses are enabled.
@@ -115,8 +118,10 @@ func (e *Egress) blocked(p *pod, r model.EgressRule) string {
 		return "the rules of egress addresses cannot be programmed on its node: " + x.err.Error()
 	case v == nil || !p.known && e.in.provisional(p): // the kernel has no rules, or those of the previous agent
 		return ""
-	case !r.Via.IsValid() || e.report.addresses[r.Via].via != "":
+	case !r.Via.IsValid():
 		return r.Blocked
+	case e.report.addresses[r.Via].via != "":
+		return when(e.report.ports != nil && e.report.ports.Active.Size == 0 && !v.addresses[r.Via].keepsSources, noRange)
 	case len(v.addresses[r.Via].Holders) == 0:
 		return "no node holds the egress address " + r.Via.String() + "; check the status and the nodeSelector of its EgressGateway"
 	}

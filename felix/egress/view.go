@@ -22,6 +22,7 @@ type view struct {
 	tunnels  map[string]tunnel     // by node; it lacks the nodes that no tunnel can reach
 	remotes  map[netip.Addr]string // the nodes, by both addresses at which their tunnels can end
 
+	claims    claims
 	addresses map[netip.Addr]address
 	holds     []model.EgressHold // sorted
 }
@@ -36,6 +37,8 @@ type tunnel struct {
 type address struct {
 	model.EgressAddress
 	responders map[netip.Addr]string // the holders, by the source of their replies to probes
+	// keepsSources is set if a holder accepts only the addresses of pods. Connections then keep their own ports.
+	keepsSources bool
 }
 
 var neverSteered = [...][]netip.Prefix{
@@ -48,7 +51,7 @@ func newView(snap *model.Snapshot, addresses []model.EgressAddress, self string,
 	v := &view{family: f, config: snap.Felix.Egress.Defaulted(), self: self, addr: snap.Node(self).Address(f == ipv6)}
 	v.addDestinations(snap)
 	v.addNodes(snap)
-	v.addresses = map[netip.Addr]address{}
+	v.claims, v.addresses = newClaims(snap, self), map[netip.Addr]address{}
 	for _, a := range addresses {
 		if familyOf(a.Addr) != f {
 			continue
@@ -62,7 +65,7 @@ func newView(snap *model.Snapshot, addresses []model.EgressAddress, self string,
 				v.holds = append(v.holds, model.EgressHold{Addr: a.Addr, Rank: rank})
 			}
 		}
-		v.addresses[a.Addr] = address{a, responders}
+		v.addresses[a.Addr] = address{a, responders, !acceptAliases(snap, a.Holders)}
 	}
 	return v
 }

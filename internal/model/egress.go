@@ -34,6 +34,15 @@ func (c EgressConfig) Defaulted() EgressConfig {
 // EgressDevice is the VXLAN device of egress addresses. The names of their other links begin with it.
 const EgressDevice = "egress.cali"
 
+// EgressAliases has, for IPv4 and IPv6, the addresses that are the sources of connections in the tunnel. Each identifies
+// a range of source ports, and so a node. They never leave the tunnel. The IPv6 prefix is discard-only (RFC 6666).
+var EgressAliases = [2]netip.Prefix{netip.MustParsePrefix("169.254.76.0/22"), netip.MustParsePrefix("100::7200:0/118")}
+
+// IsEgressAlias reports whether an address is in EgressAliases.
+func IsEgressAlias(a netip.Addr) bool {
+	return EgressAliases[0].Contains(a) || EgressAliases[1].Contains(a)
+}
+
 // MaxEgressHolders limits the nodes that advertise one egress address.
 const MaxEgressHolders = 4
 

@@ -164,6 +164,8 @@ type Node struct {
 	Tunnels [Tunnels]TunnelEnd `json:"Tunnels"`
 	// WireGuard are the node's WireGuard devices of IPv4 and IPv6.
 	WireGuard [2]WireGuardEnd `json:"WireGuard,omitzero"`
+	// EgressPorts is the text of the node's ports.Claim. It is empty unless its agent supports and uses port ranges.
+	EgressPorts string `json:"EgressPorts,omitzero"`
 }
 
 // Address is the address the node is reached at in one family; the zero Addr: it has none.

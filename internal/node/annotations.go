@@ -27,6 +27,7 @@ var owned = []string{
 	watch.AnnotationIPv6VXLANTunnelAddr, watch.AnnotationVXLANTunnelMACAddrV6,
 	autohep.InterfacesAnnotation,
 	watch.AnnotationWireGuardKey, watch.AnnotationWireGuardKeyV6, watch.AnnotationWireGuardAddr, watch.AnnotationWireGuardAddrV6,
+	watch.AnnotationEgressPorts,
 }
 
 // SetAddresses says which addresses were found for this node, each with the length of its
@@ -56,6 +57,20 @@ func (r *Reporter) PublishKeys(ends [2]model.WireGuardEnd) error {
 	r.mu.Lock()
 	changed := !maps.Equal(r.wireGuard, want)
 	r.wireGuard = want
+	r.mu.Unlock()
+	if changed {
+		r.poke()
+	}
+	return nil
+}
+
+// PublishEgressPorts sets this node's claim of source ports. The empty claim removes the annotation. Run writes it and
+// retries, so the error is always nil.
+func (r *Reporter) PublishEgressPorts(claim string) error {
+	want := map[string]string{watch.AnnotationEgressPorts: claim}
+	r.mu.Lock()
+	changed := !maps.Equal(r.egressPorts, want)
+	r.egressPorts = want
 	r.mu.Unlock()
 	if changed {
 		r.poke()
@@ -116,7 +131,7 @@ func mergePatch(changes []change) ([]byte, error) {
 func (r *Reporter) writeAnnotations(ctx context.Context, n *corev1.Node) error {
 	methods := [2]nodeaddr.Method{r.cfg.IPv4, r.cfg.IPv6}
 	r.mu.Lock()
-	found, ends, wireGuard := r.found, r.ends, r.wireGuard
+	found, ends, wireGuard, egressPorts := r.found, r.ends, r.wireGuard, r.egressPorts
 	r.mu.Unlock()
 	want, changes, errs := addresses(n, methods, found, r.cfg.Subnet)
 	if r.cfg.AfterCalico {
@@ -124,7 +139,7 @@ func (r *Reporter) writeAnnotations(ctx context.Context, n *corev1.Node) error {
 			want, changes, errs = kept, nil, nil
 		}
 	}
-	changes = slices.Concat(changes, tunnelChanges(n, ends), annotationChanges(n, wireGuard))
+	changes = slices.Concat(changes, tunnelChanges(n, ends), annotationChanges(n, wireGuard), annotationChanges(n, egressPorts))
 	r.mu.Lock()
 	r.status.Addresses = want
 	r.mu.Unlock()

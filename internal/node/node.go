@@ -86,6 +86,8 @@ type Reporter struct {
 	ends   *[model.Tunnels]model.TunnelEnd // nil until SetTunnels
 
 	wireGuard map[string]string // nil until PublishKeys
+
+	egressPorts map[string]string // nil until PublishEgressPorts
 }
 
 // New makes a Reporter; nothing is sent yet.

@@ -32,6 +32,7 @@ var annotations = []string{
 	watch.AnnotationIPv4IPIPTunnelAddr, watch.AnnotationIPv4VXLANTunnelAddr, watch.AnnotationVXLANTunnelMACAddr,
 	watch.AnnotationIPv6VXLANTunnelAddr, watch.AnnotationVXLANTunnelMACAddrV6, watch.AnnotationDrain,
 	watch.AnnotationWireGuardKey, watch.AnnotationWireGuardKeyV6, watch.AnnotationWireGuardAddr, watch.AnnotationWireGuardAddrV6,
+	watch.AnnotationEgressPorts,
 }
 
 // withKeys is in the gzip comment of a shard whose controller copies the WireGuard annotations. Without it a node that

@@ -33,6 +33,8 @@ type Input struct {
 	Unread map[string]Unread
 	// GatewaysRead and EgressPoliciesRead are the states of the EgressGateways and EgressGatewayPolicies in Objects.
 	GatewaysRead, EgressPoliciesRead egressresolver.Read
+	// EgressPorts replaces AnnotationEgressPorts of the nodes in its keys.
+	EgressPorts map[string]string
 
 	// egressBefore is Publisher.EgressBefore.
 	egressBefore model.EgressConfig
@@ -81,6 +83,7 @@ func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, 
 	slices.SortFunc(s.Nodes, func(a, b model.Node) int { return cmp.Compare(a.Name, b.Name) })
 	b.tunnels()
 	b.wireGuardKeys()
+	b.egressPorts()
 	b.bgp()
 	b.peers()
 	b.bfd()
@@ -108,14 +111,14 @@ type builder struct {
 	nodeObjects, poolObjects, peerObjects, configs, blockObjects, felixConfigs, bfdConfigs []Sourced
 	filterObjects                                                                          []model.BGPFilter
 	egressPolicies                                                                         map[string][]egressresolver.Rule
-	keyObjects, gatewayObjects                                                             []Sourced
+	keyObjects, portObjects, gatewayObjects                                                []Sourced
 }
 
 // InSnapshot reports whether Build makes something of objects of the kind. Of others it tells the problems alone.
 func InSnapshot(kind string) bool {
 	switch kind {
 	case KindNode, KindSecret, v3.KindIPPool, v3.KindBGPConfiguration, v3.KindBFDConfiguration, v3.KindFelixConfiguration, v3.KindBGPPeer,
-		v3.KindBGPFilter, v3.KindIPAMConfiguration, v3.KindIPReservation, v3.KindIPAMBlock, KindWireGuardKeys, KindEgressGateway, KindEgressPolicy:
+		v3.KindBGPFilter, v3.KindIPAMConfiguration, v3.KindIPReservation, v3.KindIPAMBlock, KindWireGuardKeys, KindEgressGateway, KindEgressPolicy, KindEgressPorts:
 		return true
 	}
 	return false
@@ -134,6 +137,8 @@ func (b *builder) sortIn() {
 			b.nodeObjects = append(b.nodeObjects, o)
 		case wireGuardEnds:
 			b.keyObjects = append(b.keyObjects, o)
+		case egressPorts:
+			b.portObjects = append(b.portObjects, o)
 		case egressGateway:
 			b.gatewayObjects = append(b.gatewayObjects, o)
 		case egressPolicy:

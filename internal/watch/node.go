@@ -64,6 +64,7 @@ func (c *checker) node(n *corev1.Node) model.Node {
 	}
 	out.Drain = c.drain(n)
 	out.Tunnels, out.WireGuard = c.tunnelEnds(n), c.wireGuardEnds(n.Annotations)
+	out.EgressPorts = string(c.egressPorts(n.Annotations))
 	return out
 }
 

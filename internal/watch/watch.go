@@ -102,6 +102,9 @@ func Check(obj metav1.Object, opt Options) *Object {
 	case *WireGuardKeys:
 		c.o.Key.Kind = KindWireGuardKeys
 		value = c.wireGuardEnds(x.Annotations)
+	case *EgressPorts:
+		c.o.Key.Kind = KindEgressPorts
+		value = c.egressPorts(x.Annotations)
 	case *corev1.Secret:
 		c.o.Key.Kind = KindSecret
 		c.o.Key.Namespace = obj.GetNamespace()

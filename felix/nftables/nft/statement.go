@@ -245,9 +245,20 @@ func (r *rule) snat() {
 		r.load(fields[source], register, t.size)
 	} else {
 		addr, ports, _ = strings.Cut(r.next(), separator)
-		r.immediate(register, Data{Value: r.value(t, strings.TrimPrefix(addr, "["))})
+		r.immediate(register, Data{Value: r.value(t, strings.Trim(addr, "[]"))})
 	}
 	options := r.natOptions(ports, unix.NFTA_NAT_REG_PROTO_MIN, unix.NFTA_NAT_REG_PROTO_MAX, unix.NFTA_NAT_FLAGS)
+	if ports == "" && r.accept(":") { // the port is a field of the packet
+		f := r.field()
+		if f.expr != "payload" || f.typ.size != typePort.size {
+			r.fail("the port must be a header field of 16 bits")
+		}
+		r.load(f, unix.NFT_REG_2, typePort.size)
+		options = func(e *nlmsg.Encoder) {
+			e.Big32(unix.NFTA_NAT_REG_PROTO_MIN, unix.NFT_REG_2)
+			e.Big32(unix.NFTA_NAT_FLAGS, unix.NF_NAT_RANGE_PROTO_SPECIFIED)
+		}
+	}
 	r.expr("nat", func(e *nlmsg.Encoder) {
 		e.Big32(unix.NFTA_NAT_TYPE, unix.NFT_NAT_SNAT)
 		e.Big32(unix.NFTA_NAT_FAMILY, uint32(family))

@@ -37,7 +37,7 @@ var (
 	typeMark       = &datatype{id: 19, size: 4, hostOrder: true}
 	typeState      = &datatype{id: 26, size: 4, hostOrder: true, flags: true, names: map[string]uint64{"invalid": 1, "established": 2, "related": 4, "new": 8, "untracked": 64}}
 	typeDirection  = &datatype{id: 27, size: 1, names: map[string]uint64{"original": 0, "reply": 1}}
-	typeStatus     = &datatype{id: 28, size: 4, hostOrder: true, flags: true, names: map[string]uint64{"assured": 0x4, "snat": 0x10, "dnat": 0x20}}
+	typeStatus     = &datatype{id: 28, size: 4, hostOrder: true, flags: true, names: map[string]uint64{"assured": 0x4, "confirmed": 0x8, "snat": 0x10, "dnat": 0x20}}
 	typeICMPv6Type = &datatype{id: 29, size: 1}
 	typeICMPCode   = &datatype{id: 32, size: 1}
 	typeICMPv6Code = &datatype{id: 33, size: 1}

@@ -80,6 +80,8 @@ func kindOf(kind, apiVersion string, opt watch.Options) (key, want string, make 
 	switch {
 	case kind == watch.KindWireGuardKeys: // only agents write it, so messages do not list it
 		return kind, keysAPIVersion, func() metav1.Object { return &watch.WireGuardKeys{} }
+	case kind == watch.KindEgressPorts:
+		return kind, keysAPIVersion, func() metav1.Object { return &watch.EgressPorts{} }
 	case !opt.Policy || kind == string(model.PolicyKubernetes):
 		return kind, "", nil
 	case kind == v3.KindNetworkPolicy && strings.HasPrefix(apiVersion, networkingv1.GroupName+"/"):

@@ -183,7 +183,7 @@ func (b *evaluation) tailWait(i int) time.Duration {
 		return 0
 	}
 	wait := tailTime
-	if strings.HasPrefix(f.name, blockFolder) || strings.HasPrefix(f.name, keyFolder) {
+	if strings.HasPrefix(f.name, ipamFolder+"/") {
 		wait = 0
 	}
 	if !strings.HasSuffix(f.data, "\n") && !strings.HasSuffix(text, "}") || wait > 0 && len(f.data) > largeFile { // a large file takes longer to write
@@ -235,6 +235,9 @@ func (b *evaluation) version(v version, source, text string, inBlocks bool) {
 		return
 	case strings.HasPrefix(b.file.name, keyFolder) != (v.key.Kind == watch.KindWireGuardKeys):
 		b.note(v.key, source, model.Problem{Message: "is misplaced; the directory " + strings.TrimSuffix(keyFolder, "/") + " holds the agents' WireGuardKeys and nothing else"})
+		return
+	case strings.HasPrefix(b.file.name, portFolder) != (v.key.Kind == watch.KindEgressPorts):
+		b.note(v.key, source, model.Problem{Message: "is misplaced; the directory " + strings.TrimSuffix(portFolder, "/") + " holds the agents' EgressPorts and nothing else"})
 		return
 	case inBlocks != (v.key.Kind == v3.KindIPAMBlock):
 		msg := "belongs in the directory " + strings.TrimSuffix(blockFolder, "/") + ", where IPAM keeps its blocks"

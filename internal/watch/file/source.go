@@ -151,6 +151,7 @@ func New(cfg Config) (*Source, error) {
 		"":          {path: cfg.Dir},
 		blockFolder: {prefix: blockFolder, path: filepath.Join(cfg.Dir, blockFolder)},
 		keyFolder:   {prefix: keyFolder, path: filepath.Join(cfg.Dir, keyFolder)},
+		portFolder:  {prefix: portFolder, path: filepath.Join(cfg.Dir, portFolder)},
 	}
 	return s, nil
 }
@@ -300,8 +301,8 @@ func (s *Source) pollTime() time.Duration {
 // concerns says which file an event is about, or that all must be looked at.
 func (s *Source) concerns(e fsnotify.Event) (name string, all bool) {
 	path := filepath.Clean(e.Name)
-	blocks, keys := s.dirs[blockFolder].path, s.dirs[keyFolder].path
-	if path == s.cfg.Dir || path == blocks || path == keys || path == filepath.Dir(blocks) {
+	blocks, keys, ports := s.dirs[blockFolder].path, s.dirs[keyFolder].path, s.dirs[portFolder].path
+	if path == s.cfg.Dir || path == blocks || path == keys || path == ports || path == filepath.Dir(blocks) {
 		return "", true
 	}
 	base := filepath.Base(path)
@@ -318,6 +319,8 @@ func (s *Source) concerns(e fsnotify.Event) (name string, all bool) {
 		return blockFolder + base, false
 	case keys:
 		return keyFolder + base, false
+	case ports:
+		return portFolder + base, false
 	}
 	return "", false
 }
@@ -329,6 +332,7 @@ func (s *Source) scan() {
 	s.scanDir(s.dirs[""])
 	s.scanDir(s.dirs[blockFolder])
 	s.scanDir(s.dirs[keyFolder])
+	s.scanDir(s.dirs[portFolder])
 }
 
 // rewatch watches the folders that are there, anew where another took a place.
@@ -337,7 +341,7 @@ func (s *Source) rewatch() {
 		return
 	}
 	blocks := s.dirs[blockFolder].path
-	for _, path := range []string{s.cfg.Dir, filepath.Dir(blocks), blocks, s.dirs[keyFolder].path} {
+	for _, path := range []string{s.cfg.Dir, filepath.Dir(blocks), blocks, s.dirs[keyFolder].path, s.dirs[portFolder].path} {
 		st, err := os.Stat(path)
 		if err != nil || !st.IsDir() {
 			delete(s.watched, path)
@@ -477,7 +481,7 @@ func (s *Source) take(x readResult) {
 }
 
 func (s *Source) dirOf(name string) *dir {
-	for _, prefix := range []string{blockFolder, keyFolder} {
+	for _, prefix := range []string{blockFolder, keyFolder, portFolder} {
 		if strings.HasPrefix(name, prefix) {
 			return s.dirs[prefix]
 		}

@@ -26,6 +26,10 @@ type otherNodes struct {
 	// wantIPs is true while policy selects nodes, and haveIPs when ips is complete.
 	wantIPs, haveIPs bool
 
+	// ownPorts is this node's watch.AnnotationEgressPorts as the source of the other nodes has it. A node must read its own
+	// claim in order with the others, and the watch of its own Node can be ahead of them.
+	ownPorts string
+
 	shards    *shardSet
 	shardFeed *feed
 	watch     *nodeWatch // nil while the shards are current
@@ -89,6 +93,13 @@ func (n *otherNodes) put(node nodeshard.Node, version string) bool {
 	return n.table.set(&corev1.Node{ObjectMeta: obj.ObjectMeta})
 }
 
+// putOwn records this node, which is the zero Node if it is missing.
+func (n *otherNodes) putOwn(node nodeshard.Node) (changed bool) {
+	was := n.ownPorts
+	n.ownPorts = node.Annotations[watch.AnnotationEgressPorts]
+	return n.ownPorts != was
+}
+
 func (n *otherNodes) drop(name string) bool {
 	dropped := n.table.drop(name)
 	n.ips.drop(name)
@@ -101,7 +112,7 @@ func (n *otherNodes) apply(c *shardCommit) error {
 	if n.haveIPs != n.wantIPs {
 		before = nil
 	}
-	nodes, err := c.nodesNotIn(before, n.s.cfg.Node)
+	nodes, err := c.nodesNotIn(before)
 	if err != nil {
 		return err
 	}
@@ -111,7 +122,7 @@ func (n *otherNodes) apply(c *shardCommit) error {
 			replaced = append(replaced, name)
 		}
 	} else {
-		old, err := before.nodesNotIn(c, n.s.cfg.Node)
+		old, err := before.nodesNotIn(c)
 		if err != nil {
 			return err
 		}
@@ -122,6 +133,10 @@ func (n *otherNodes) apply(c *shardCommit) error {
 	changed := n.source != fromShards
 	n.use(fromShards, c)
 	n.haveIPs = n.wantIPs
+	if own, ok := nodes[n.s.cfg.Node]; ok || before == nil || slices.Contains(replaced, n.s.cfg.Node) {
+		changed = n.putOwn(own) || changed
+		delete(nodes, n.s.cfg.Node)
+	}
 	for _, node := range nodes {
 		changed = n.put(node, "") || changed
 	}
@@ -155,6 +170,7 @@ func (n *otherNodes) addTo(in *watch.Input) (synced bool) {
 	for _, e := range n.table.rows {
 		e.add(in)
 	}
+	in.EgressPorts = map[string]string{n.s.cfg.Node: n.ownPorts}
 	if n.watch != nil {
 		if p, ok := n.watch.problem(); ok {
 			in.Problems = append(in.Problems, p)

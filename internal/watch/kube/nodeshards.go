@@ -124,9 +124,8 @@ func (t *shardSet) assemble() (*shardCommit, error) {
 	return c, nil
 }
 
-// nodesNotIn decodes the shards of c that other does not have at the same position; all of them if other is nil. The
-// result omits the node named self.
-func (c *shardCommit) nodesNotIn(other *shardCommit, self string) (map[string]nodeshard.Node, error) {
+// nodesNotIn decodes the shards of c that other does not have at the same position; all of them if other is nil.
+func (c *shardCommit) nodesNotIn(other *shardCommit) (map[string]nodeshard.Node, error) {
 	out := map[string]nodeshard.Node{}
 	for i, shard := range c.shards {
 		if other != nil && i < len(other.shards) && other.shards[i].Sum == shard.Sum {
@@ -140,6 +139,5 @@ func (c *shardCommit) nodesNotIn(other *shardCommit, self string) (map[string]no
 			out[n.Name] = n
 		}
 	}
-	delete(out, self)
 	return out, nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-net/causeway/internal/nodeshard"
 )
 
-// nodeWatch is the watch of all other Nodes, which an agent uses while the NodeShards are unusable. It receives every
+// nodeWatch is the watch of all Nodes, which an agent uses while the NodeShards are unusable. It receives every
 // status update of every kubelet: about 1 kB as metadata, and 8 kB or more with the status.
 type nodeWatch struct {
 	*feed
@@ -29,7 +29,6 @@ func (n *otherNodes) newWatch() *nodeWatch {
 	s := n.s
 	w := &nodeWatch{nodes: n, withStatus: n.wantIPs, seed: maphash.MakeSeed(), hashes: map[string]uint64{}}
 	narrow := func(o *metav1.ListOptions) {
-		without(s.cfg.Node)(o)
 		if o.ResourceVersion == "0" { // "0" accepts a cache that is older than the shards
 			o.ResourceVersion = ""
 		}
@@ -65,6 +64,9 @@ func (w *nodeWatch) advance(obj metav1.Object) {
 
 func (w *nodeWatch) set(obj metav1.Object) bool {
 	node := nodeshard.NodeOf(obj)
+	if node.Name == w.s.cfg.Node {
+		return w.nodes.putOwn(node)
+	}
 	if hash := w.hash(node); w.hashes[node.Name] != hash {
 		w.hashes[node.Name] = hash
 		w.advance(obj)
@@ -73,6 +75,9 @@ func (w *nodeWatch) set(obj metav1.Object) bool {
 }
 
 func (w *nodeWatch) remove(obj metav1.Object) bool {
+	if obj.GetName() == w.s.cfg.Node {
+		return w.nodes.putOwn(nodeshard.Node{})
+	}
 	delete(w.hashes, obj.GetName())
 	w.advance(obj)
 	return w.nodes.drop(obj.GetName())
@@ -84,6 +89,7 @@ func (w *nodeWatch) replace(objs []any) bool {
 	n.use(fromWatch, nil)
 	n.haveIPs = n.wantIPs && w.withStatus
 	w.hashes, w.version = make(map[string]uint64, len(objs)), 0
+	n.putOwn(nodeshard.Node{})
 	for _, obj := range objs {
 		w.set(obj.(metav1.Object))
 	}
@@ -100,8 +106,8 @@ func (w *nodeWatch) matches(c *shardCommit) (bool, error) {
 	if c.version < w.version {
 		return false, nil
 	}
-	nodes, err := c.nodesNotIn(nil, w.s.cfg.Node)
-	if err != nil || len(nodes) != len(w.hashes) {
+	nodes, err := c.nodesNotIn(nil)
+	if delete(nodes, w.s.cfg.Node); err != nil || len(nodes) != len(w.hashes) {
 		return false, err
 	}
 	for name, node := range nodes {

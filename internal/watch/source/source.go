@@ -205,9 +205,14 @@ func (s *Source) PublishKeys(ends [2]model.WireGuardEnd) error {
 	return file.PublishKeys(s.cfg.Dir, s.cfg.Node, ends)
 }
 
-// WithdrawKeys removes a node's public WireGuard keys from the directory datastore dir.
-func WithdrawKeys(dir, node string) error {
-	return file.PublishKeys(dir, node, [2]model.WireGuardEnd{})
+// PublishEgressPorts writes this node's claim of source ports to a directory datastore.
+func (s *Source) PublishEgressPorts(claim string) error {
+	return file.PublishEgressPorts(s.cfg.Dir, s.cfg.Node, claim)
+}
+
+// Withdraw removes a node's public WireGuard keys and its claim of source ports from the directory datastore dir.
+func Withdraw(dir, node string) error {
+	return errors.Join(file.PublishKeys(dir, node, [2]model.WireGuardEnd{}), file.PublishEgressPorts(dir, node, ""))
 }
 
 // LeakGrace returns the configured leakGracePeriod.

@@ -84,6 +84,7 @@ func TestLongDirectory(t *testing.T) {
 		step{"policy sees the true source and destination", policy},
 		step{"HostEndpoints pass the tunnel and the probes", hostEndpoints},
 		step{"path MTU discovery works", pathMTU},
+		step{"3,000 connections with equal ports survive a drain", manyConnections},
 		freeze.under(5),
 		upgrade.under(5),
 		maintenance.under(5),

@@ -83,7 +83,7 @@ func (x fault) under(count int) step {
 
 		x.end(t, f, n1)
 		f.awaitHealthy(t)
-		// Entries that stay would take their ports from other connections at the next failover.
+		// Entries that stay would occupy the conntrack table for days.
 		scenario.Eventually(t, time.Minute, "the standby releases its connections", func() error {
 			entries := sh(t, f.Node("n2"), "conntrack -L -q %s; conntrack -L -f ipv6 -q %s", egressAddress[0], egressAddress[1])
 			if n := strings.Count(entries, "ESTABLISHED"); n > 0 {

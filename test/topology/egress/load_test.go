@@ -37,9 +37,6 @@ type connection struct {
 	net.Conn
 	node string
 	port uint16
-	// collides is set if another pod uses the same source port and destination, or did until a moment ago. The holder then
-	// changes one of the two ports, and the next holder cannot know the result.
-	collides bool
 
 	mu       sync.Mutex
 	received time.Time     // the last data
@@ -51,7 +48,6 @@ type connection struct {
 // data. They end with the test.
 func (f *fabric) startLoad(t *testing.T, count int) *load {
 	l := &load{server: f.server, probes: map[string][]*traffic.Probe{}}
-	byPorts := map[string]*connection{}
 	for node, pod := range f.clients {
 		for _, to := range partner {
 			p := &traffic.Probe{Mode: traffic.UDPFlow, From: pod, To: "partner", Target: netip.AddrPortFrom(to, portEcho), Interval: lab.Slow(probeInterval)}
@@ -63,11 +59,7 @@ func (f *fabric) startLoad(t *testing.T, count int) *load {
 					must(t, err)
 					t.Cleanup(func() { conn.Close() })
 					c := &connection{Conn: conn, node: node, port: port, received: time.Now()}
-					key := ports(conn.LocalAddr(), conn.RemoteAddr())
-					if other := byPorts[key]; other != nil {
-						c.collides, other.collides = true, true
-					}
-					byPorts[key], l.connections = c, append(l.connections, c)
+					l.connections = append(l.connections, c)
 					go c.read()
 					go c.write(t.Context())
 				}
@@ -76,19 +68,6 @@ func (f *fabric) startLoad(t *testing.T, count int) *load {
 	}
 	if r := l.check(t, "n1", "n2", "n3"); r.survived < r.connections {
 		t.Fatalf("before any fault: %s", r)
-	}
-	changed := 0
-	for _, c := range l.connections {
-		if _, kept := f.server.open.Load(ports(c.LocalAddr(), c.RemoteAddr())); !kept || c.collides {
-			c.collides, changed = true, changed+1
-		}
-	}
-	// Linux gives neighbouring ports to a pod's connections to one destination, so collisions come in groups.
-	if changed > 0 {
-		t.Logf("%d of %d connections have a source port that collides", changed, len(l.connections))
-	}
-	if changed > len(l.connections)/4 {
-		t.Fatal("the holder does not keep the source ports")
 	}
 	return l
 }
@@ -153,7 +132,7 @@ func (r result) survival() string {
 }
 
 // check makes the server write to the idle connections of the nodes' clients, and waits until each of their connections
-// has received new data. A broken connection fails the test unless its port collides, and is not counted again.
+// has received new data. A broken connection fails the test.
 func (l *load) check(t *testing.T, nodes ...string) (r result) {
 	t.Helper()
 	var probes []*traffic.Probe
@@ -171,7 +150,7 @@ func (l *load) check(t *testing.T, nodes ...string) (r result) {
 	var mu sync.Mutex
 	var broken []string
 	since := time.Now()
-	for _, c := range slices.Clone(l.connections) {
+	for _, c := range l.connections {
 		if !slices.Contains(nodes, c.node) {
 			continue
 		}
@@ -181,10 +160,7 @@ func (l *load) check(t *testing.T, nodes ...string) (r result) {
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				l.connections = slices.DeleteFunc(l.connections, func(other *connection) bool { return other == c })
-				if !c.collides {
-					broken = append(broken, fmt.Sprintf("%s: %v", c, err))
-				}
+				broken = append(broken, fmt.Sprintf("%s: %v", c, err))
 				return
 			}
 			if r.survived++; c.port != portPush {
@@ -202,9 +178,6 @@ func (l *load) check(t *testing.T, nodes ...string) (r result) {
 // await returns nil when the connection has received data after since.
 func (l *load) await(ctx context.Context, c *connection, since time.Time) error {
 	wait := sandbox.Wait{Interval: 50 * time.Millisecond}
-	if c.collides {
-		wait.Timeout = 5 * time.Second // either result passes
-	}
 	pushed := c.port != portPush
 	var ended error
 	err := wait.Poll(ctx, func() error {

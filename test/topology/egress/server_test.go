@@ -49,30 +49,21 @@ type server struct {
 	node   *lab.Node
 	prober traffic.Prober
 	idle   sync.Map // the server's end of each connection to portPush, by the client's first line
-	open   sync.Map // has the result of ports for each connection to portEcho, portDownload and portPush
 }
 
 func startServer(t *testing.T, n *lab.Node) *server {
 	s := &server{node: n}
 	sh(t, n, "nft '%s'", recordSources)
 	serve(t, n, portSource, writeSource)
-	record := func(port int, handle func(net.Conn)) {
-		serve(t, n, port, func(c net.Conn) {
-			key := ports(c.RemoteAddr(), c.LocalAddr())
-			s.open.Store(key, true)
-			defer s.open.Delete(key)
-			handle(c)
-		})
-	}
-	record(portEcho, func(c net.Conn) { _, _ = io.Copy(c, c) })
-	record(portDownload, func(c net.Conn) {
+	serve(t, n, portEcho, func(c net.Conn) { _, _ = io.Copy(c, c) })
+	serve(t, n, portDownload, func(c net.Conn) {
 		for data := make([]byte, 2000); ; time.Sleep(lab.Slow(loadInterval)) {
 			if _, err := c.Write(data); err != nil {
 				return
 			}
 		}
 	})
-	record(portPush, func(c net.Conn) {
+	serve(t, n, portPush, func(c net.Conn) {
 		var name string
 		if _, err := fmt.Fscanln(c, &name); err == nil {
 			s.idle.Store(name, c)
@@ -86,9 +77,6 @@ func startServer(t *testing.T, n *lab.Node) *server {
 	}
 	return s
 }
-
-// ports identifies a TCP connection at both ends, if the holder has kept its source port.
-func ports(client, server net.Addr) string { return fmt.Sprint(client.(*net.TCPAddr).Port, server) }
 
 func writeSource(c net.Conn) { fmt.Fprint(c, c.RemoteAddr()) }
 
