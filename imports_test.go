@@ -47,6 +47,7 @@ var rules = []rule{
 var exact = []rule{
 	{"bgp", []string{"*"}, []string{"std", "internal/model", "internal/plural", "internal/selector"}, "pure"},
 	{"bgp/bfd", []string{"*"}, []string{"std"}, "pure"},
+	{"bgp/sanitize", []string{"*"}, []string{"std"}, "pure"},
 	{"felix/dataplane", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
 	{"felix/policy", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
 	{"felix/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
