@@ -24,7 +24,7 @@ func rounds() int {
 	return 1
 }
 
-// TestCrashNamesThePeer has one of seven peers send what ends GoBGP, while four others keep
+// TestCrashNamesThePeer has one of seven peers send what ends the speaker, while four others keep
 // their sessions alive every second and two send routes without a pause.
 func TestCrashNamesThePeer(t *testing.T) {
 	hosts := subnet(t, 7)
@@ -77,7 +77,7 @@ func TestCrashNamesThePeer(t *testing.T) {
 			if first.Addr == want {
 				byTime++
 			}
-			if d.Killed || d.Stopped || d.Signal != 0 || d.Err == nil || !strings.Contains(d.Err.Error(), "panic: runtime error") {
+			if d.Killed || d.Stopped || d.Signal != 0 || d.Err == nil || !strings.Contains(d.Err.Error(), "panic: simulated crash") {
 				t.Errorf("%s: %+v", name, d)
 			}
 			if !strings.Contains(d.Trace, "recvMessageWithError") {

@@ -1,6 +1,7 @@
 package child_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -20,7 +21,7 @@ func TestMain(m *testing.M) {
 		case "speaker":
 			in, err := child.Inherit()
 			if err == nil {
-				err = speaker.Run(context.Background(), speaker.Options{Inheritance: in, Stderr: os.Stderr})
+				err = speaker.Run(context.Background(), speaker.Options{Inheritance: in, Stderr: crashOnUnknownType{}})
 			}
 			exit(err)
 		case "agent":
@@ -54,4 +55,15 @@ func exit(err error) {
 		os.Exit(1)
 	}
 	os.Exit(0)
+}
+
+// crashOnUnknownType is the speaker's log. It simulates a defect of GoBGP that the message filter misses: it panics in the
+// peer's goroutine when the message type 99 is logged.
+type crashOnUnknownType struct{}
+
+func (crashOnUnknownType) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("unknown message type 99")) {
+		panic("simulated crash")
+	}
+	return os.Stderr.Write(line)
 }

@@ -67,6 +67,7 @@ func (l *life) choreograph(ctx context.Context, now time.Time, want *bgp.Speaker
 	l.r.suspects.pardon(func(a netip.Addr) bool {
 		return slices.ContainsFunc(want.Peers, func(p bgp.Peer) bool { return p.Addr == a })
 	})
+	l.releaseLastPeers(want, now)
 	for _, p := range want.Peers {
 		l.r.suspects.limitChanged(p.Addr, p.MaxPrefixes)
 		restarting = restarting || l.r.restartingFor(p, now)

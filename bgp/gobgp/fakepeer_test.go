@@ -44,6 +44,23 @@ type fakePeer struct {
 // fakePeer starts a fakePeer on a new address and adds it to the desired peers.
 func (l *lab) fakePeer(asn uint32, v6 bool, initial []wireRoute) *fakePeer {
 	l.t.Helper()
+	at, listener := l.listenAsPeer(asn, v6)
+	x := &fakePeer{t: l.t, addr: at, asn: asn, initial: initial}
+	go func() {
+		for {
+			c, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go x.serve(c)
+		}
+	}()
+	return x
+}
+
+// listenAsPeer listens on a new address and adds it to the desired peers.
+func (l *lab) listenAsPeer(asn uint32, v6 bool) (netip.Addr, net.Listener) {
+	l.t.Helper()
 	l.links++
 	at, far := l.addr(200, 2*l.links), l.addr(200, 2*l.links+1)
 	if v6 {
@@ -60,22 +77,12 @@ func (l *lab) fakePeer(asn uint32, v6 bool, initial []wireRoute) *fakePeer {
 		l.t.Fatal(err)
 	}
 	l.t.Cleanup(func() { listener.Close() })
-	x := &fakePeer{t: l.t, addr: at, asn: asn, initial: initial}
-	go func() {
-		for {
-			c, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go x.serve(c)
-		}
-	}()
 	l.want.Peers = append(l.want.Peers, bgp.Peer{
 		Addr: at, Port: 179, ASN: asn, LocalASN: ownASN, LocalAddr: far, Multihop: asn != ownASN,
 		RestartTime: bgp.DefaultRestartTime, HoldTime: bgp.DefaultHoldTime, Keepalive: bgp.DefaultHoldTime / 3, Resource: "fake",
 	})
 	l.want.ListenAddrs = append(l.want.ListenAddrs, far)
-	return x
+	return at, listener
 }
 
 func (x *fakePeer) serve(c net.Conn) {

@@ -450,6 +450,11 @@ func (l *life) takePeer(p *api.Peer) {
 		l.r.changed()
 	case was == api.PeerState_ESTABLISHED:
 		l.log.Warn("session is down", "peer", a.String(), "after", lasted.Round(time.Millisecond))
+		if peer, ok := configOf(l.r.desired(), a); ok && peer.Workload == "" {
+			l.r.mu.Lock()
+			l.r.lastSession = now
+			l.r.mu.Unlock()
+		}
 		continues := collided && l.retention.restarts[a] != nil // the restart before the collision
 		// Events do not say whether the end was graceful. The state of link-local peers does, and must: it is read
 		// ahead of the events.

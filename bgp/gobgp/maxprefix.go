@@ -53,7 +53,7 @@ func (s suspects) limitChanged(a netip.Addr, limit uint32) {
 	}
 }
 
-// entry returns the peer's record. It creates one if there is none, or if the old one has expired.
+// entry returns the peer's record for a new hold. It creates one if there is none, or if the old one has expired.
 func (s suspects) entry(a netip.Addr, at time.Time) *suspect {
 	s.forget(at)
 	x := s[a]
@@ -61,6 +61,7 @@ func (s suspects) entry(a netip.Addr, at time.Time) *suspect {
 		x = &suspect{}
 		s[a] = x
 	}
+	x.crashed = false
 	return x
 }
 

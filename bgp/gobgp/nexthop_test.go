@@ -60,7 +60,7 @@ func TestNextHopBesideReach(t *testing.T) {
 	}
 }
 
-// TestReachWithoutNextHop sends an MP_REACH_NLRI with an empty next hop, which GoBGP accepts. Its routes must not be
+// TestReachWithoutNextHop sends an MP_REACH_NLRI with an empty next hop. Its routes must not be
 // installed, not even with the UPDATE's NEXT_HOP. The session and its other routes must not be affected.
 func TestReachWithoutNextHop(t *testing.T) {
 	t.Parallel()

@@ -129,6 +129,8 @@ type Reconciler struct {
 	// began is when Run did: with Config.Restarting, every peer that has no entry in grace
 	// may keep our routes since then.
 	began time.Time
+	// lastSession is Status.LastSession.
+	lastSession time.Time
 }
 
 // New returns a Reconciler without a desired state.
@@ -204,7 +206,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		failing  string
 	)
 	r.mu.Lock()
-	r.began = time.Now()
+	r.began, r.lastSession = time.Now(), time.Now()
 	r.mu.Unlock()
 	if r.cfg.AbsentFile != "" {
 		var err error
@@ -288,6 +290,11 @@ func (r *Reconciler) bury(ctx context.Context, l *life, inst Instance, e end) {
 	defer r.mu.Unlock()
 	r.life = nil
 	r.suspects.restarted()
+	for _, p := range l.established() {
+		if p.Workload == "" {
+			r.lastSession = now
+		}
+	}
 	if cease {
 		clear(r.grace)
 		r.began = time.Time{}

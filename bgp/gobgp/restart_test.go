@@ -192,7 +192,7 @@ func TestKilledBetween(t *testing.T) {
 	x.over("10.244.2.0/26")
 }
 
-// evil is a peer that can turn bad: it then sends a message type that GoBGP v3.37.0 dies of.
+// evil is a peer that can turn bad: it then sends the message type that crashOnUnknownType panics at.
 type evil struct {
 	bad      atomic.Bool
 	graceful atomic.Bool // it announces graceful restart, and sends no End-of-RIB all the same

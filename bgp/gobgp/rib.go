@@ -192,8 +192,8 @@ func appendNextHops(hops []model.NextHop, p *api.Path, links func(*api.Path) ([]
 	return hops
 }
 
-// nextHopAttribute returns the encoded attribute that has the path's next hop, and the field of that. GoBGP leaves
-// an UPDATE's NEXT_HOP also on the routes of its MP_REACH_NLRI, which it is not for (RFC 4760, section 3).
+// nextHopAttribute returns the encoded attribute that has the path's next hop, and the field of that.
+// MP_REACH_NLRI precedes NEXT_HOP (RFC 4760, section 3).
 func nextHopAttribute(p *api.Path) (attr []byte, field protowire.Number) {
 	for _, a := range p.Pattrs {
 		switch {

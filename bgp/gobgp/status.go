@@ -5,11 +5,14 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	api "github.com/osrg/gobgp/v3/api"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/bgp/child"
 )
 
 // Status is what the reconciler says about the speaker and its sessions.
@@ -30,6 +33,8 @@ type Status struct {
 	// Marked is since when all that is announced carries the marks of a graceful shutdown.
 	Marked time.Time    `json:"marked,omitzero"`
 	Peers  []PeerStatus `json:"peers,omitempty"` // by address
+	// LastSession is when a session with a node or a router last ended, or when the agent started.
+	LastSession time.Time `json:"lastSession,omitzero"`
 }
 
 // PeerStatus is one desired session.
@@ -57,9 +62,14 @@ type PeerStatus struct {
 	Deaths     int       `json:"deaths,omitempty"` // of the speaker, laid to this peer
 	LastError  string    `json:"lastError,omitempty"`
 	Why        string    `json:"why,omitempty"` // there is no session
+	// Malformed describes the peer's routes that are treated as withdrawn (RFC 7606). It is read with the counts.
+	Malformed string `json:"malformed,omitempty"`
 }
 
-type counts struct{ received, accepted, advertised uint64 }
+type counts struct {
+	received, accepted, advertised uint64
+	malformed                      string
+}
 
 // countAdvertisedUpTo bounds the tables for which the sent prefixes are counted: GoBGP goes
 // through the whole table for each peer, and does nothing else meanwhile.
@@ -82,7 +92,7 @@ func (r *Reconciler) Status() Status {
 func (r *Reconciler) Glance() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := Status{Wanted: r.want != nil, Restarts: r.restarts, LastDeath: r.death, DiedAt: r.diedAt}
+	s := Status{Wanted: r.want != nil, Restarts: r.restarts, LastDeath: r.death, DiedAt: r.diedAt, LastSession: r.lastSession}
 	if r.err != nil {
 		s.Error = r.err.Error()
 	}
@@ -125,7 +135,7 @@ func (r *Reconciler) peerStatus(l *life, p bgp.Peer, now time.Time) PeerStatus {
 			}
 		}
 		c := l.counts[p.Addr]
-		s.Received, s.Accepted, s.Advertised = c.received, c.accepted, c.advertised
+		s.Received, s.Accepted, s.Advertised, s.Malformed = c.received, c.accepted, c.advertised, c.malformed
 		if err := l.failures[p.Addr]; err != nil {
 			s.LastError = err.Error()
 		}
@@ -173,7 +183,7 @@ func (l *life) refreshCounts() {
 	defer cancel()
 	advertised := table <= countAdvertisedUpTo
 	got := map[netip.Addr]counts{}
-	s, err := l.client.ListPeer(ctx, &api.ListPeerRequest{EnableAdvertised: advertised})
+	s, err := l.client.ListPeer(metadata.AppendToOutgoingContext(ctx, child.MalformedKey, "1"), &api.ListPeerRequest{EnableAdvertised: advertised})
 	err = list(s, err, func(x *api.ListPeerResponse) {
 		a, err := netip.ParseAddr(x.Peer.GetState().GetNeighborAddress())
 		if err != nil {
@@ -194,9 +204,15 @@ func (l *life) refreshCounts() {
 	if err != nil {
 		return
 	}
+	malformed := map[string]string{}
+	for _, v := range s.Trailer().Get(child.MalformedKey) {
+		peer, text, _ := strings.Cut(v, " ")
+		malformed[peer] = text
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for a, c := range got {
+		c.malformed = malformed[a.String()]
 		if !advertised {
 			c.advertised = l.counts[a].advertised
 		}

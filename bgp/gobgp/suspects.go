@@ -31,6 +31,7 @@ type suspect struct {
 	until         time.Time // held back until then; zero: not held back
 	returned      time.Time // when it was last added again; zero: not since the last death
 	reason        string
+	crashed       bool // the last hold was for a crash
 }
 
 // evidence is what a death leaves behind.
@@ -77,7 +78,7 @@ func (s suspects) blame(e evidence, configured func(netip.Addr) bool) netip.Addr
 func (s suspects) convict(a netip.Addr, at time.Time, reason string) time.Time {
 	x := s.entry(a, at)
 	x.deaths++
-	x.limit = 0
+	x.limit, x.crashed = 0, true
 	x.died, x.returned, x.reason = at, time.Time{}, reason
 	if x.deaths > 1 {
 		x.until = at.Add(reconcile.Backoff(x.deaths-1, firstHold, maxHold))

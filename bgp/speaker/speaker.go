@@ -74,22 +74,24 @@ func Run(ctx context.Context, opts Options) error {
 	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, feed: newFeed(), log: log.slog}
 	sessions := erratum.NewSessions(log)
 	routes := erratum.NewRoutes()
+	messages := newFilter(sessions.Logger(log))
 	log.observe, g.feed.changed = routes.Log, routes.BestChanged
 	srv := server.NewBgpServer(
-		server.LoggerOption(sessions.Logger(log)),
+		server.LoggerOption(messages),
 		server.TimingHookOption(afterwards{limits}),
 		server.GrpcListenAddress(listen),
 		server.GrpcOption([]grpc.ServerOption{
 			grpc.UnaryInterceptor(g.unary),
 			grpc.ChainUnaryInterceptor(sessions.Unary), // runs after the guard
 			grpc.StreamInterceptor(g.stream),
-			grpc.ChainUnaryInterceptor(routes.Unary),
-			grpc.ChainStreamInterceptor(routes.Stream),
+			grpc.ChainUnaryInterceptor(routes.Unary, messages.unary),
+			grpc.ChainStreamInterceptor(routes.Stream, messages.stream),
 			grpc.MaxRecvMsgSize(maxMessage),
 			grpc.MaxSendMsgSize(maxMessage),
 		}),
 	)
 	sessions.Attach(srv)
+	messages.srv = srv
 	tap(srv, g.feed)
 	go srv.Serve() // for as long as the process lives; GoBGP has no way to end it
 	go limits.Run(ctx, srv)

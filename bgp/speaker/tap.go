@@ -12,7 +12,7 @@ import (
 	"github.com/osrg/gobgp/v3/pkg/server"
 )
 
-// This is the only file of the package that uses unexported names of GoBGP (v3.37.0, pkg/server/server.go:
+// This file uses unexported names of GoBGP (v3.37.0, pkg/server/server.go:
 // BgpServer.watcherMap, watcher.filters, and the watchEvent types). The public WatchEvent API passes each path through
 // three goroutines and encodes all its attributes, which takes as long as the routing itself. Reflection checks names
 // and types; no memory layout is assumed. TestFeedMatchesWatchEvent compares the events of both.

@@ -63,6 +63,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no BGP session with {{ $labels.peer }}."
           description: "See causewayctl peers, column NOTE."
+      - alert: CausewayBGPNoSession
+        expr: "max by (instance) (causeway_bgp_peer_established) == 0"
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no BGP session at all."
+          description: "Its pods lose their routes when graceful restart ends. See causewayctl peers."
       - alert: CausewayBGPPeerHeldBack
         expr: "causeway_bgp_peer_held_back == 1"
         labels: {severity: critical}

@@ -136,6 +136,7 @@ tests:
           - {labels: '{alertname="CausewayDrainedForLong"}', value: 1}
           - {labels: '{alertname="CausewayNodeAddressChanged"}', value: 1}
           - {labels: '{alertname="CausewayBGPPeerDown"}', value: 1}
+          - {labels: '{alertname="CausewayBGPNoSession"}', value: 1}
           - {labels: '{alertname="CausewayBGPPeerHeldBack"}', value: 1}
           - {labels: '{alertname="CausewayBGPRoutesLost"}', value: 1}
           - {labels: '{alertname="CausewayBFDDown"}', value: 1}

@@ -15,7 +15,7 @@ const (
 type topology struct {
 	Name  string
 	Peers []peer
-	// FRR selects FRR as the reference instead of BIRD. Its template supports numbered eBGP peers without Transit.
+	// FRR selects FRR as the reference instead of BIRD. Its template supports numbered eBGP peers.
 	FRR bool
 	// Transit gives the node an export filter that accepts all routes, so that the peers see its best paths.
 	Transit bool

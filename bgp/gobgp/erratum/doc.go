@@ -12,7 +12,7 @@
 //   - md5.go: TCP MD5 for link-local peers, and keys that a listener refuses.
 //   - gtsm.go: TTL security for the first segments of an incoming connection.
 //   - holdtimer.go: an expired hold timer is not a graceful restart.
-//   - notification.go: NOTIFICATIONs before Established are logged with their codes.
+//   - notification.go: NOTIFICATIONs that are sent before Established are logged with their codes.
 //   - zonecache.go: a link-local peer on a link that was created again.
 //   - ifdown.go: calls that must not end a session that has just come up.
 //
@@ -24,7 +24,6 @@
 //   - communities.go: NO_EXPORT, NO_EXPORT_SUBCONFED and NO_ADVERTISE.
 //   - multipath.go: ECMP compares MEDs only within one neighbour AS, and omits stale paths.
 //   - weight.go: the node's own route wins against learned paths.
-//   - attributes.go: NEXT_HOP beside MP_REACH_NLRI, LOCAL_PREF over eBGP, and AGGREGATOR with AS 0 are ignored.
 //   - unknown.go: withdrawals of unknown prefixes use no memory.
 //   - adjribout.go: the routes that were sent to each peer are recorded.
 //   - prefixlimit.go: prefix limits cost no time for each UPDATE.
@@ -46,12 +45,13 @@
 //   - filter.go: policies have no jump, and no condition on LOCAL_PREF.
 //   - fastpath.go: a prefix set matches only its longest prefix, and conditions are slow.
 //   - shutdown.go: a policy cannot set LOCAL_PREF 0.
-//   - rib.go: NEXT_HOP stays on the routes of MP_REACH_NLRI if the UPDATE needs it for other routes.
 //   - evaluator.go: listing filtered routes changes the Adj-RIB-In, and gives no reasons.
-//   - suspects.go: malformed messages crash the process.
+//   - suspects.go: a crash that bgp/sanitize does not prevent.
 //
 // In bgp/speaker:
-//   - tap.go: WatchEvent is slow. This file alone uses unexported names, and no correction needs it in particular.
+//   - filter.go, conn.go: the parser crashes, accepts attributes that must be ignored (bgp/sanitize), and does not log a
+//     NOTIFICATION before Established. A hold time of 0 fails every write.
+//   - tap.go: WatchEvent is slow. Only this file and filter.go use unexported names.
 //   - redact.go: API responses contain passwords.
 //   - guard.go, log.go: bad arguments of a call panic or exit.
 //

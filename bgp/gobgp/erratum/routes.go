@@ -204,12 +204,8 @@ func (r *Routes) sessionChanged(f log.Fields) {
 func (r *Routes) receivedUpdate(f log.Fields) {
 	u := updateOf(f)
 	r.trackWithdrawals(u)
-	ignoreNextHop(u)
-	if n := r.peerOf(f); n != nil {
-		discardAttributes(u, n.internal)
-		if r.refuseLoop(n, u) {
-			return
-		}
+	if n := r.peerOf(f); n != nil && r.refuseLoop(n, u) {
+		return
 	}
 	if r.ecmp.observe(u); r.ecmp.active() {
 		for _, nlri := range u.announced {

@@ -170,40 +170,6 @@ func TestWithdrawnAndAnnounced(t *testing.T) {
 	})
 }
 
-// TestNextHopBesideReach checks that the import policy and iBGP peers get the next hop of MP_REACH_NLRI.
-func TestNextHopBesideReach(t *testing.T) {
-	plainAndCorrected(t, func(l *routeLab) {
-		l.setPolicy(api.PolicyDirection_IMPORT, &api.Policy{Name: "hop", Statements: []*api.Statement{{
-			Name: "hop", Conditions: &api.Conditions{NextHopInList: []string{"2001:db8::3"}}, Actions: &api.Actions{RouteAction: api.RouteAction_REJECT},
-		}}})
-		accepted, refused, internal := l.peer(65001), l.peer(65002), l.peer(labAS)
-		stray := bgp.NewPathAttributeNextHop("203.0.113.9")
-		refused.announce(prefix6, refused.ownPath(), stray)
-		l.expect("a policy on the next hop", l.sourcesOf(prefix6), "[127.0.0.3]", "[]")
-		accepted.announce(prefix4, accepted.ownPath(), stray)
-		l.expect("the next hop at an iBGP peer", func() any {
-			return find[*bgp.PathAttributeNextHop](internal.holds(prefix4)[0]).Value
-		}, "203.0.113.9", "192.0.2.2")
-	})
-}
-
-func TestIgnoredAttributes(t *testing.T) {
-	plainAndCorrected(t, func(l *routeLab) {
-		short, long, internal := l.peer(65001), l.peer(65002), l.peer(labAS)
-		short.announce(prefix4, short.ownPath())
-		long.announce(prefix4, asPath(65002, 7), bgp.NewPathAttributeLocalPref(500))
-		l.expect("LOCAL_PREF over eBGP", l.sourcesOf(prefix4), "[127.0.0.3]", "[127.0.0.2]")
-		internal.announce(prefix4, asPath(8, 9, 10), bgp.NewPathAttributeLocalPref(600))
-		l.expect("LOCAL_PREF over iBGP", l.sourcesOf(prefix4), "[127.0.0.4]", "[127.0.0.4]")
-		short.announce(prefix6, short.ownPath(), bgp.NewPathAttributeAggregator(uint32(0), "192.0.2.2"))
-		l.expect("AGGREGATOR with AS 0 is re-advertised", func() any {
-			return slices.ContainsFunc(internal.holds(prefix6)[0], func(a bgp.PathAttributeInterface) bool {
-				return a.GetType() == bgp.BGP_ATTR_TYPE_AGGREGATOR || a.GetType() == 255
-			})
-		}, "true", "false")
-	})
-}
-
 func TestMultipathMED(t *testing.T) {
 	plainAndCorrected(t, func(l *routeLab) {
 		policy, set := rejectCommunity("filter")

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	api "github.com/osrg/gobgp/v3/api"
 	"github.com/osrg/gobgp/v3/pkg/log"
@@ -24,13 +23,12 @@ type Sessions struct {
 
 	changing sync.Mutex // held during a call that changes a peer
 
-	mu           sync.Mutex // guards the rest; never held during a call to GoBGP
-	port         uint16     // of the BGP listeners
-	peers        map[netip.Addr]*peerState
-	keys         map[netip.Addr]string // TCP MD5 keys of the listeners, by address without zone
-	signing      bool                  // signDials is running
-	refreshing   bool                  // the zone cache is being refreshed
-	peekTimedOut time.Time
+	mu         sync.Mutex // guards the rest; never held during a call to GoBGP
+	port       uint16     // of the BGP listeners
+	peers      map[netip.Addr]*peerState
+	keys       map[netip.Addr]string // TCP MD5 keys of the listeners, by address without zone
+	signing    bool                  // signDials is running
+	refreshing bool                  // the zone cache is being refreshed
 }
 
 // transport is the part of a peer's configuration that concerns its TCP connections.
@@ -43,7 +41,6 @@ type transport struct {
 type peerState struct {
 	transport
 	state  string // the name of a bgp.FSMState
-	failed bool   // the last connection ended before Established
 	signed uint64 // SO_COOKIE of the last outgoing socket that got its key in time
 }
 
@@ -175,22 +172,14 @@ func (s *Sessions) stateChanged(a netip.Addr, state string) {
 	if p == nil {
 		return
 	}
-	old := p.state
 	p.state = state
 	switch state {
-	case bgp.BGP_FSM_IDLE.String():
-		p.failed = p.failed || old == bgp.BGP_FSM_OPENSENT.String() || old == bgp.BGP_FSM_OPENCONFIRM.String()
 	case bgp.BGP_FSM_ACTIVE.String():
 		s.startSigning(a, p)
 		s.startZoneRefresh(a)
 	case bgp.BGP_FSM_OPENSENT.String():
 		s.closeUnsigned(a, p)
 		s.closeDistant(a, p)
-		s.peekNotification(a, p)
-	case bgp.BGP_FSM_OPENCONFIRM.String():
-		s.peekNotification(a, p)
-	case bgp.BGP_FSM_ESTABLISHED.String():
-		p.failed = false
 	}
 }
 

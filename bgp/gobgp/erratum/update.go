@@ -8,12 +8,13 @@ import (
 	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
 )
 
+const defaultLocalPref = 100
+
 // update is an UPDATE message from a log line. GoBGP's paths point to the same prefixes and attributes, so a change
 // of their contents changes the paths. Attributes cannot be added or removed.
 type update struct {
 	attrs                []bgp.PathAttributeInterface
 	announced, withdrawn []bgp.AddrPrefixInterface // including those of MP_REACH_NLRI and MP_UNREACH_NLRI
-	classic              int                       // announced prefixes outside MP_REACH_NLRI
 }
 
 func updateOf(f log.Fields) update {
@@ -28,7 +29,6 @@ func updateOf(f log.Fields) update {
 		return out
 	}
 	u.announced, u.withdrawn = list("nlri"), list("withdrawals")
-	u.classic = len(u.announced)
 	if a := find[*bgp.PathAttributeMpReachNLRI](u.attrs); a != nil {
 		u.announced = append(u.announced, a.Value...)
 	}

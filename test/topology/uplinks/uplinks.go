@@ -56,7 +56,7 @@ var Scenarios = []Scenario{
 	{"the agent is killed", agentKilled},
 	{"the speaker is killed", speakerKilled},
 	{"the agent is killed at every step of ADD", killedInADD},
-	{"a peer crashes GoBGP", hostilePeer},
+	{"a peer sends malformed messages", hostilePeer},
 }
 
 // Run runs scenarios, numbered in their order.

@@ -1,0 +1,93 @@
+package speaker
+
+import (
+	"bufio"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
+
+	"github.com/causeway-net/causeway/bgp/sanitize"
+)
+
+// resetHeader has the length 0. GoBGP stops reading at it, and ends the session with a NOTIFICATION. After a read error
+// it would keep the peer's routes for a graceful restart.
+var resetHeader [sanitize.HeaderLength]byte
+
+// filteredConn is the connection of one session as GoBGP sees it. GoBGP reads in one goroutine at a time, and writes one
+// whole message with each call.
+type filteredConn struct {
+	net.Conn
+	session  sanitize.Session
+	in       *bufio.Reader
+	buffer   []byte // the sanitized form of the last message
+	unread   []byte
+	rejected atomic.Pointer[sanitize.Error]
+	closed   atomic.Bool
+}
+
+func newFilteredConn(c net.Conn) *filteredConn {
+	return &filteredConn{Conn: c, in: bufio.NewReaderSize(c, sanitize.MaxLength)}
+}
+
+func (c *filteredConn) Read(p []byte) (int, error) {
+	for len(c.unread) == 0 {
+		if err := c.nextMessage(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(p, c.unread)
+	c.unread = c.unread[n:]
+	return n, nil
+}
+
+func (c *filteredConn) nextMessage() error {
+	if c.closed.Load() || c.rejected.Load() != nil {
+		return net.ErrClosed
+	}
+	header, err := c.in.Peek(sanitize.HeaderLength)
+	if err != nil {
+		return err
+	}
+	length, fault := sanitize.Length(header)
+	if fault == nil {
+		msg, err := c.in.Peek(length)
+		if err != nil {
+			return err
+		}
+		c.buffer, fault = c.session.Receive(c.buffer[:0], msg)
+		c.unread = c.buffer
+	}
+	if fault != nil {
+		c.rejected.Store(fault)
+		c.unread = resetHeader[:]
+	}
+	_, err = c.in.Discard(length)
+	return err
+}
+
+func (c *filteredConn) Write(msg []byte) (int, error) {
+	out := c.session.Send(msg)
+	if e := c.rejected.Load(); e != nil && msg[sanitize.HeaderLength-1] == bgp.BGP_MSG_NOTIFICATION {
+		out = e.Notification()
+	}
+	if _, err := c.Conn.Write(out); err != nil {
+		return 0, err
+	}
+	return len(msg), nil
+}
+
+// SetWriteDeadline ignores the deadline of a session with the hold time 0. GoBGP sets it to the present, so that every
+// write would fail (fsm.go, sendMessageloop).
+func (c *filteredConn) SetWriteDeadline(t time.Time) error {
+	if !c.session.HoldTimer() {
+		return nil
+	}
+	return c.Conn.SetWriteDeadline(t)
+}
+
+func (c *filteredConn) Close() error {
+	c.closed.Store(true)
+	return c.Conn.Close()
+}
