@@ -23,6 +23,7 @@ import (
 	egressapi "github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/spelling"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
@@ -392,7 +393,7 @@ func foreign(prefix, apiVersion, kind string, opt watch.Options) (p model.Proble
 		p.Message, p.Ignored = "is "+kind+", which is not supported yet", true
 		return p, false
 	}
-	if near := nearest(kind, kindNames(opt)); near != "" {
+	if near := spelling.Nearest(kind, kindNames(opt)); near != "" {
 		p.Message = fmt.Sprintf("is %q, which is not known; did you mean %q?", kind, near)
 		return p, true
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/installation"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/spelling"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
@@ -46,7 +47,7 @@ func operatorProblem(kind string, opt watch.Options) model.Problem {
 		return model.Problem{Message: "is not needed by Causeway, which has no equivalent of this component of Calico", Ignored: true}
 	}
 	message := "is not a known kind of " + installation.Group
-	if near := nearest(kind, append(sortedKeys(operatorKinds), installation.Kind)); near != "" {
+	if near := spelling.Nearest(kind, append(sortedKeys(operatorKinds), installation.Kind)); near != "" {
 		message += "; did you mean " + quoteAll([]string{near}) + "?"
 	}
 	return model.Problem{Message: message}

@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/causeway-net/causeway/internal/spelling"
 )
 
 // fieldError says what is wrong with one field and what would be right.
@@ -194,7 +196,7 @@ func suggest(path, name string, fields map[string]reflect.Type) string {
 		names = append(names, n)
 	}
 	sort.Strings(names)
-	if best := nearest(name, names); best != "" {
+	if best := spelling.Nearest(name, names); best != "" {
 		return fmt.Sprintf("did you mean %q?", best)
 	}
 	if spec, ok := fields["spec"]; ok {
@@ -203,20 +205,6 @@ func suggest(path, name string, fields map[string]reflect.Type) string {
 		}
 	}
 	return "the valid fields are " + quoteAll(names)
-}
-
-// nearest is the name that is meant, if one is like it.
-func nearest(name string, names []string) string {
-	if len(name) > maxName {
-		return ""
-	}
-	best, least := "", max(2, len(name)/3)+1
-	for _, n := range names {
-		if d := distance(strings.ToLower(name), strings.ToLower(n)); d < least {
-			best, least = n, d
-		}
-	}
-	return best
 }
 
 var fieldsCache sync.Map // reflect.Type → map[string]reflect.Type
@@ -300,24 +288,4 @@ func (s *strict) show(path string, v any) string {
 		return strconv.FormatBool(x)
 	}
 	return "null"
-}
-
-// distance is the Levenshtein distance: how many letters to add, remove or replace.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			diagonal, row[j+1] = row[j+1], min(row[j]+1, row[j+1]+1, diagonal+cost)
-		}
-	}
-	return row[len(b)]
 }
