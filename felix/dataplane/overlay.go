@@ -122,13 +122,16 @@ func PodMTU(snap *model.Snapshot, uplinkMTU int) int {
 	if uplinkMTU <= 0 {
 		return 0
 	}
-	least := uplinkMTU
+	least, floor := uplinkMTU, 0
+	if slices.ContainsFunc(snap.Pools, func(p model.Pool) bool { return p.CIDR.Addr().Is6() }) {
+		floor = model.MinMTUIPv6 // path MTU discovery finds a smaller MTU of the IPv4 device
+	}
 	for i := range snap.Pools {
 		if t, mode := encapsulation(&snap.Pools[i], &snap.Felix); mode != model.EncapNever {
 			least = min(least, tunnelMTU(t, uplinkMTU, snap.Felix.TunnelMTU))
 		}
 		if w, f := &snap.Felix.WireGuard, family(snap.Pools[i].CIDR.Addr()); w.Devices[f].Enabled {
-			least = min(least, w.MTU(f, uplinkMTU))
+			least = min(least, max(w.MTU(f, uplinkMTU), floor))
 		}
 	}
 	return least

@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -48,9 +49,19 @@ func (w *WireGuard) Device(family int) WireGuardDevice {
 	return d
 }
 
-// MTU returns the MTU of a family's device on an uplink of the given MTU, in bytes.
+// MinMTUIPv6 is the smallest MTU with which a link has IPv6, in bytes (RFC 8200, section 5).
+const MinMTUIPv6 = 1280
+
+// MTU returns the MTU of a family's device on an uplink of the given MTU, in bytes. That of IPv6 is at least MinMTUIPv6,
+// so the kernel fragments the outer packets on a small uplink.
 func (w *WireGuard) MTU(family, uplink int) int {
-	return cmp.Or(w.Devices[family].MTU, uplink-WireGuardTunnel(family).Overhead())
+	return max(cmp.Or(w.Devices[family].MTU, uplink-WireGuardTunnel(family).Overhead()), family*MinMTUIPv6)
+}
+
+// IsPodPool reports whether pods can have addresses of a pool. A disabled pool without blocks only exempts other machines
+// from natOutgoing.
+func (s *Snapshot) IsPodPool(p *Pool) bool {
+	return !p.Allows(UseLoadBalancer) && (!p.Disabled || slices.ContainsFunc(s.Blocks, func(b Block) bool { return p.CIDR.Overlaps(b.CIDR) }))
 }
 
 // WireGuardTunnel returns the Tunnel of a family (0 for IPv4, 1 for IPv6).
