@@ -163,6 +163,9 @@ func Check(obj metav1.Object, opt Options) *Object {
 		c.o.Key.Namespace = obj.GetNamespace()
 	}
 	c.metadata(obj)
+	if c.o.Key.Kind != v3.KindFelixConfiguration {
+		c.misplacedRequired(obj)
+	}
 	if !c.invalid {
 		c.o.value = value
 	} else if f, ok := value.(felixConfiguration); ok && f.wireGuardRequired && obj.GetName() == defaultConfiguration {

@@ -80,14 +80,17 @@ func (c *checker) wireGuardEnds(annotations map[string]string) (out wireGuardEnd
 // wireGuardRequired reads AnnotationWireGuardRequired.
 func (c *checker) wireGuardRequired(f *v3.FelixConfiguration, ofNode bool) bool {
 	field := annotation(AnnotationWireGuardRequired)
-	switch v := f.Annotations[AnnotationWireGuardRequired]; {
-	case v == "":
+	c.felixAnnotationTypos(f)
+	switch v, set := f.Annotations[AnnotationWireGuardRequired]; {
+	case !set:
 	case ofNode:
 		c.ignored(field, `applies to the whole cluster; set it on the FelixConfiguration "default"`)
 	case v == "true":
 		return true
+	case v == "":
+		c.ignored(field, `is empty and has no effect; must be "true" or "false"`)
 	case v != "false":
-		c.bad(field, `is %q; must be "true" or "false"`, v)
+		c.bad(field, `is %q; must be "true" or "false"%s`, v, suggestBool(v))
 	}
 	return false
 }
@@ -116,6 +119,13 @@ func parseKeepAlive(c *checker, path string, d *metav1.Duration) (time.Duration,
 	return d.Truncate(time.Second), true
 }
 
+// defaultKeepAlive is below the 30 s after which conntrack forgets a UDP flow without replies. A stateful firewall between
+// two nodes therefore keeps their tunnel open.
+const defaultKeepAlive = 25 * time.Second
+
+// wireGuardSwitches are the fields that enable each IP family.
+var wireGuardSwitches = [2]string{"wireguardEnabled", "wireguardEnabledV6"}
+
 // wireGuard completes this node's configuration, and reports conflicts between its fields. given has the object that
 // sets each field.
 func (b *builder) wireGuard(w *model.WireGuard, configs map[string]felixConfiguration, given map[string]Sourced) {
@@ -124,12 +134,16 @@ func (b *builder) wireGuard(w *model.WireGuard, configs map[string]felixConfigur
 	if !b.s.FelixDefault {
 		w.Required = slices.ContainsFunc(b.s.Problems, func(p model.Problem) bool { return p.Message == requiredAlthoughInvalid })
 	}
-	for family, field := range []string{"wireguardEnabled", "wireguardEnabledV6"} {
+	for family, field := range wireGuardSwitches {
 		if o, set := given[field]; set && w.Required && !w.Devices[family].Enabled {
 			b.problem(o, true, ".spec."+field, "is false, but the annotation %s keeps WireGuard enabled; remove one of them", AnnotationWireGuardRequired)
 		}
 		w.Devices[family].Enabled = w.Devices[family].Enabled || w.Required
 	}
+	if _, set := given["wireguardKeepAlive"]; !set && w.Enabled() {
+		w.KeepAlive = defaultKeepAlive
+	}
+	b.clearFamily(w, given)
 	v4, v6 := w.Device(0), w.Device(1)
 	if !v4.Enabled || !v6.Enabled {
 		return
@@ -143,6 +157,20 @@ func (b *builder) wireGuard(w *model.WireGuard, configs map[string]felixConfigur
 			o = given[field]
 		}
 		b.problem(o, true, ".spec."+field, "equals %sV6, so the WireGuard device of IPv6 cannot be created; change one of them", field)
+	}
+}
+
+// clearFamily reports an IP family that has pods and stays in clear text, while the other one is encrypted. The value
+// false is a decision, and is not reported.
+func (b *builder) clearFamily(w *model.WireGuard, given map[string]Sourced) {
+	for family, field := range wireGuardSwitches {
+		if _, set := given[field]; set || w.Devices[family].Enabled || !w.Devices[1-family].Enabled {
+			continue
+		}
+		if slices.ContainsFunc(b.s.Pools, func(p model.Pool) bool { return model.FamilyIndex(p.CIDR.Addr().Is6()) == family && b.s.IsPodPool(&p) }) {
+			b.problem(given[wireGuardSwitches[1-family]], true, ".spec."+field,
+				"is not set, so the pods' %s traffic is not encrypted; set it to true, or to false to accept that", [2]string{"IPv4", "IPv6"}[family])
+		}
 	}
 }
 

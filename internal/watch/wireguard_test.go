@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -25,6 +26,13 @@ func TestWireGuardConfiguration(t *testing.T) {
 		{[]string{"{name: default, " + required + "}", "{name: node.a}, spec: {wireguardEnabled: false}"}, "true true true false true", "keeps WireGuard enabled"},
 		{[]string{"{name: node.a, " + required + "}"}, "false false false false false", "applies to the whole cluster"},
 		{[]string{"{name: default, annotations: {" + AnnotationWireGuardRequired + ": Required}}"}, "false false false true false", `must be "true" or "false"`},
+		{[]string{"{name: default, annotations: {" + AnnotationWireGuardRequired + ": ture}}"}, "false false false true false", `did you mean "true"?`},
+		{[]string{"{name: default, annotations: {" + AnnotationWireGuardRequired + ": ''}}"}, "false false false false false", "is empty"},
+		{[]string{"{name: default, annotations: {causeway-net.github.io/wireguard-require: 'true'}}"}, "false false false false false", `did you mean "` + AnnotationWireGuardRequired},
+		{[]string{"{name: default, annotations: {causeway.io/WireguardRequired: 'true'}}"}, "false false false false false", `did you mean "` + AnnotationWireGuardRequired},
+		{[]string{"{name: default, annotations: {causeway-net.github.io/strict: 'true'}}"}, "false false false false false", "the only annotation"},
+		{[]string{"{name: default, labels: {" + AnnotationWireGuardRequired + ": 'true'}}"}, "false false false false false", "is a label"},
+		{[]string{"{name: default, annotations: {meta.helm.sh/release-name: causeway, example.com/required: 'true'}}"}, "false false false false false", ""},
 		{[]string{"{name: default}, spec: {wireguardEnabled: true, wireguardMTU: 9}"}, "false false false true false", "must be 576 to 65535"},
 		{[]string{"{name: default, " + required + "}, spec: {wireguardMTU: 9}"}, "true true true true false", "requires WireGuard also"},
 		{[]string{"{name: node.b}, spec: {wireguardKeepAlive: 10ms}"}, "false false false false false", "must be 1s to 65535s"},
@@ -46,6 +54,26 @@ func TestWireGuardConfiguration(t *testing.T) {
 		got := fmt.Sprint(w.Devices[0].Enabled, w.Devices[1].Enabled, w.Required, s.FelixUnknown, BlocksNeeded(in.Objects))
 		if got != c.want || !strings.Contains(problems, c.problem) || c.problem == "" && len(s.Problems) > 0 {
 			t.Errorf("%q: got %s, want %s; problems %s", c.objects, got, c.want, problems)
+		}
+	}
+}
+
+// TestWireGuardDefaults covers the keepalive, and the report of a family that stays in clear text.
+func TestWireGuardDefaults(t *testing.T) {
+	for _, c := range []struct{ spec, pool, keepAlive, problem string }{
+		{"wireguardEnabled: true", "spec: {cidr: 'fd00::/64'}", "25s", "IPv6 traffic is not encrypted"},
+		{"wireguardEnabledV6: true", "spec: {cidr: 10.0.0.0/16}", "25s", "IPv4 traffic is not encrypted"},
+		{"wireguardEnabled: true, wireguardEnabledV6: false", "spec: {cidr: 'fd00::/64'}", "25s", ""},
+		{"wireguardEnabled: true, wireguardKeepAlive: 0s", "spec: {cidr: 'fd00::/64', disabled: true}", "0s", ""},
+		{"", "spec: {cidr: 10.0.0.0/16}, metadata: {name: a, annotations: {" + AnnotationWireGuardRequired + ": 'true'}}", "0s", "has no effect here"},
+	} {
+		f, pool := v3.FelixConfiguration{}, v3.IPPool{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+		if err := errors.Join(yaml.Unmarshal([]byte("{metadata: {name: default}, spec: {"+c.spec+"}}"), &f), yaml.Unmarshal([]byte("{"+c.pool+"}"), &pool)); err != nil {
+			t.Fatal(err)
+		}
+		s := Build(Input{Objects: []Sourced{{Object: Check(&f, Options{})}, {Object: Check(&pool, Options{})}}}, Options{Node: "a"})
+		if got := s.Felix.WireGuard.KeepAlive.String(); got != c.keepAlive || !strings.Contains(fmt.Sprint(s.Problems), c.problem) || c.problem == "" && len(s.Problems) > 0 {
+			t.Errorf("%s with %s: keepalive %s, problems %v", c.spec, c.pool, got, s.Problems)
 		}
 	}
 }
