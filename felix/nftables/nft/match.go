@@ -62,6 +62,7 @@ var fields = map[string]*field{
 	"ct reply ip6 daddr":    {typ: typeIPv6, expr: "ct", key: unix.NFT_CT_DST_IP6, offset: 1},
 	"fib saddr type":        {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR},
 	"fib daddr type":        {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_DADDR},
+	"fib daddr oifname":     {typ: typeInterface, expr: "fib", key: unix.NFTA_FIB_F_DADDR},
 	"fib saddr . iif type":  {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR | unix.NFTA_FIB_F_IIF},
 	"ether daddr":           {typ: typeMAC, expr: "payload", key: unix.NFT_PAYLOAD_LL_HEADER},
 	"ip ttl":                networkField(typeTTL, 8, IP),
@@ -150,7 +151,11 @@ func (r *rule) load(f *field, to uint32, size int) {
 			}
 		case "fib":
 			e.Big32(unix.NFTA_FIB_DREG, to)
-			e.Big32(unix.NFTA_FIB_RESULT, unix.NFT_FIB_RESULT_ADDRTYPE)
+			result := uint32(unix.NFT_FIB_RESULT_ADDRTYPE)
+			if f.typ == typeInterface {
+				result = unix.NFT_FIB_RESULT_OIFNAME
+			}
+			e.Big32(unix.NFTA_FIB_RESULT, result)
 			e.Big32(unix.NFTA_FIB_FLAGS, f.key)
 		case "payload":
 			e.Big32(unix.NFTA_PAYLOAD_DREG, to)
