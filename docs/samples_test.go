@@ -151,6 +151,7 @@ var samples = map[string]map[string]sample{
 		".spec.vxlanEnabled":                         {set: `{spec: {vxlanEnabled: false}}`},
 		".spec.ipipMTU":                              {set: `{spec: {ipipMTU: 1400}}`},
 		".spec.vxlanMTU":                             {set: `{spec: {vxlanMTU: 1400}}`},
+		".spec.wireguardEnabledV6":                   {given: `{spec: {wireguardEnabled: true}}`, set: `{spec: {wireguardEnabledV6: true}}`},
 		".spec.wireguardMTU":                         {set: `{spec: {wireguardMTU: 1400}}`},
 		".spec.wireguardMTUV6":                       {set: `{spec: {wireguardMTUV6: 1400}}`},
 		".spec.prometheusWireGuardMetricsEnabled":    {set: `{spec: {prometheusWireGuardMetricsEnabled: false}}`},

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/causeway-net/causeway/felix/diag/hop"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/internal/model"
@@ -76,7 +78,7 @@ func routingWarnings(snap *model.Snapshot, self string, pods []model.Endpoint) (
 			}
 		}
 		fromPod := lookup.Flow{From: addr, In: pod.HostInterface}
-		out = append(out, bypassedWireGuard(k, snap, self, family, fromPod), bypassedEgress(k, rules, fromPod))
+		out = append(out, bypassedWireGuard(k, rules, snap, self, fromPod), bypassedEgress(k, rules, fromPod))
 	}
 	return slices.Compact(slices.DeleteFunc(out, func(text string) bool { return text == "" })), nil
 }
@@ -94,28 +96,35 @@ func samplePod(pods []model.Endpoint, family int) (*model.Endpoint, netip.Addr) 
 }
 
 // bypassedWireGuard describes a foreign rule that routes a pod's packets to another node before WireGuard's rule, or
-// returns "". wg-quick adds such a rule, because the kernel puts a rule without a priority first.
-func bypassedWireGuard(k *lookup.Kernel, snap *model.Snapshot, self string, family int, f lookup.Flow) string {
-	config := &snap.Felix.WireGuard
-	i := slices.IndexFunc(snap.Blocks, func(b model.Block) bool {
-		return b.Node != "" && b.Node != self && model.FamilyIndex(b.CIDR.Addr().Is6()) == family
-	})
-	if !config.Device(family).Enabled || i < 0 {
+// returns "". That needs a configured priority, or a foreign one below 2: otherwise felix/wireguard moves its rule ahead.
+func bypassedWireGuard(k *lookup.Kernel, rules []*lookup.Rule, snap *model.Snapshot, self string, f lookup.Flow) string {
+	earlier := hop.BeforeWireGuard(rules)
+	if !snap.Felix.WireGuard.Device(model.FamilyIndex(f.From.Is6())).Enabled || len(earlier) == 0 {
 		return ""
 	}
-	f.To = snap.Blocks[i].CIDR.Addr()
-	w, err := k.Lookup(f)
-	if err != nil || !w.Cause.Foreign() || w.Cause.Rule.Priority > cmp.Or(config.RulePriority, model.DefaultWireGuardRulePriority) { // the pod may be gone
-		return ""
+	for _, b := range snap.Blocks {
+		if b.Node == "" || b.Node == self || b.CIDR.Addr().Is6() != f.From.Is6() {
+			continue
+		}
+		f.To = b.CIDR.Addr()
+		w, err := k.Lookup(f)
+		if err != nil { // the pod may be gone
+			return ""
+		}
+		if w.Cause.Foreign() && slices.Contains(earlier, w.Cause.Rule.Priority) {
+			cause, remedy := hop.Precedes(w.Cause.Rule, "wireguardRoutingRulePriority")
+			return fmt.Sprintf("pod traffic to other nodes does not enter WireGuard, because %s; %s", cause, remedy)
+		}
 	}
-	cause, remedy := hop.Precedes(w.Cause.Rule, "wireguardRoutingRulePriority")
-	return fmt.Sprintf("pod traffic to other nodes does not enter WireGuard, because %s; %s", cause, remedy)
+	return ""
 }
 
 // bypassedEgress describes a foreign rule that takes a pod's packets to any outside address before the rules of egress
 // addresses, or returns "".
 func bypassedEgress(k *lookup.Kernel, rules []*lookup.Rule, f lookup.Flow) string {
-	i := slices.IndexFunc(rules, func(r *lookup.Rule) bool { return r.Own() && r.Mark != 0 && r.Table != model.WireGuardTable })
+	i := slices.IndexFunc(rules, func(r *lookup.Rule) bool {
+		return r.Own() && r.Mark != 0 && r.Table != model.WireGuardTable && r.Table != unix.RT_TABLE_MAIN
+	})
 	if i < 0 {
 		return ""
 	}

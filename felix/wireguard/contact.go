@@ -14,18 +14,27 @@ const (
 	// idleTime is the age of a peer's last handshake at which a probe tests the peer. The session has then expired, so
 	// the probe causes a handshake. WireGuard renews a session in use after 2 minutes.
 	idleTime = 3 * time.Minute
-	// graceTime is how long a key or a handshake may be missing before it is reported. WireGuard repeats a handshake
-	// every 5 s.
-	graceTime = 12 * time.Second
+	// graceTime is how long a key, a handshake or a reply may be missing before it is reported. WireGuard repeats a
+	// handshake after 5 s.
+	graceTime = 7 * time.Second
 )
 
 // contact tracks the probes to one peer.
 type contact struct {
-	seen     time.Time // of the last probe or handshake
-	awaiting time.Time // of the first query after seen; zero if there was none
+	seen     time.Time // of the last probe, handshake or packet
+	awaiting time.Time // of the first query or unanswered packet after seen; zero if there was none
 	due      time.Time // of the next query
-	queries  int       // since the last probe that arrived
-	checked  bool      // the kernel's handshakes were read after awaiting
+	queries  int       // since seen
+
+	// The results of the last poll.
+	counted        bool
+	sent, received int64     // bytes
+	active         time.Time // of the last poll at which received had grown
+}
+
+// reached records that the tunnel worked at a time.
+func (c *contact) reached(at time.Time) {
+	c.seen, c.awaiting, c.due, c.queries = at, time.Time{}, time.Time{}, 0
 }
 
 // exchangeProbes handles the probes that have arrived, and sends the queries that are due. The node must be ready to
@@ -47,20 +56,32 @@ func (t *tunnel) exchangeProbes() (confirmed map[string]bool, err error) {
 			c = &contact{}
 			t.contacts[q.key] = c
 		}
+		if q.standby {
+			c.awaiting = earliest(c.awaiting, now)
+			continue
+		}
 		if query, arrived := inbox[q.addr]; arrived {
 			if !t.sending[node] {
 				confirmed[node] = true
 			}
-			*c, t.sending[node] = contact{seen: now}, true
+			c.reached(now)
+			t.sending[node] = true
 			if query {
 				t.probes.send(p.addr, q.addr, probeReply)
 			}
 		}
-		// The kernel of a node completes handshakes also while its agent is down.
-		if at := t.device.peers[q.key].handshake; at.After(c.seen) && at.After(t.rotated) && t.sending[node] {
-			*c = contact{seen: at}
+		// The kernel of a node sends packets and completes handshakes also while its agent is down. It does so, too, while
+		// the node switches WireGuard off, so only probes count for a held key.
+		idle := pollInterval
+		if !q.held {
+			idle = idleTime
+			for _, at := range [...]time.Time{t.device.peers[q.key].handshake, c.active} {
+				if at.After(c.seen) && at.After(t.rotated) && at.After(c.awaiting) && t.sending[node] {
+					c.reached(at)
+				}
+			}
 		}
-		if t.sending[node] && now.Sub(c.seen) < idleTime {
+		if p.missing[node] || t.sending[node] && c.awaiting.IsZero() && now.Sub(c.seen) < idle {
 			continue
 		}
 		if !now.Before(c.due) {
@@ -69,11 +90,6 @@ func (t *tunnel) exchangeProbes() (confirmed map[string]bool, err error) {
 			c.awaiting, c.due = earliest(c.awaiting, now), now.Add(reconcile.Backoff(c.queries, time.Second, maxResync))
 		}
 		t.next = earliest(t.next, c.due)
-		// Read the handshakes before the peer is reported.
-		if !c.checked && now.Sub(c.awaiting) >= graceTime/4 {
-			c.checked = true
-			t.loop.PokeResync()
-		}
 	}
 	if len(t.contacts) > len(p.peers) {
 		maps.DeleteFunc(t.contacts, func(key wgtypes.Key, _ *contact) bool {

@@ -60,12 +60,20 @@ func configure(f func(*wgctrl.Client) error) error {
 	return f(c)
 }
 
+// mtu returns the MTU that the device should have. While that is unknown, it returns the link's, or 0.
+func (t *tunnel) mtu(in input) int {
+	if t.plan.enabled && (in.uplink > 0 || t.config.MTU > 0) {
+		return in.snap.Felix.WireGuard.MTU(t.family, in.uplink)
+	}
+	if l, err := netlink.LinkByName(t.config.Name); err == nil {
+		return l.Attrs().MTU
+	}
+	return 0
+}
+
 // ensureDevice creates or corrects the device, and reads it. It does so only at a resync or after a change.
 func (t *tunnel) ensureDevice(in input, resync bool) error {
-	want := deviceSpec{name: t.config.Name, port: t.config.Port, addr: in.addrs[t.family]}
-	if t.plan.enabled && (in.uplink > 0 || t.config.MTU > 0) {
-		want.mtu = in.snap.Felix.WireGuard.MTU(t.family, in.uplink)
-	}
+	want := deviceSpec{name: t.config.Name, port: t.config.Port, mtu: t.mtu(in), addr: in.addrs[t.family]}
 	old := t.device
 	if old != nil && !old.stale && !resync && old.name == want.name && old.port == want.port && (want.mtu == 0 || old.mtu == want.mtu) && (old.addr == want.addr || !in.addressed) {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// masqueradeMark is the default bit with which kube-proxy requests masquerading.
-const masqueradeMark = 0x4000
+// unconfirmed matches the first packet of a connection, which alone can get a NAT (IPS_CONFIRMED).
+const unconfirmed = "ct status & 0x8 == 0"
 
 // chain is an nftables chain. hook is empty for a regular chain.
 type chain struct {
@@ -22,20 +22,27 @@ type chain struct {
 	rules      []string
 }
 
-// filterChains returns the rules of one family. addr is the device's address, or the zero Addr.
+// filterChains returns the rules of one family. addr is the device's address, or the zero Addr. mtu is the
+// device's, or 0.
 //
-// A peer accepts only sources that belong to this node's blocks. The rules therefore mark each packet for a pod that
-// will have another source after NAT, and that packet follows the main table. If the rules are missing, all packets for
-// peers enter the tunnel.
-func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.Addr) []chain {
-	ip, pods, device := [2]string{"ip", "ip6"}[family], set(p.pods), `"`+config.Name+`"`
-	const pod = `"` + model.WorkloadPrefix + `*"`
-	bypass := fmt.Sprintf("meta mark set meta mark or %#x return", model.WireGuardMark)
-	unmarked := fmt.Sprintf("meta mark & %#x == 0", model.WireGuardMark)
+// A peer accepts only sources that belong to this node's blocks, and sends only its replies to those through the tunnel.
+// A connection of the host or through a Service therefore gets the device's address. The rules mark each packet for a pod
+// that will have another source, and that packet follows the main table. If the rules are missing, all packets for peers
+// enter the tunnel.
+func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.Addr, mtu int) []chain {
+	words := strings.NewReplacer(
+		"$ip", [2]string{"ip", "ip6"}[family], "$pods", set(p.pods), "$hosts", set(p.hosts), "$shared", set(p.shared), "$addr", addr.String(),
+		"$device", `"`+config.Name+`"`, "$pod", `"`+model.WorkloadPrefix+`*"`, "$egress", `"`+model.EgressDevice+`*"`,
+		"$bypass", fmt.Sprintf("meta mark set meta mark or %#x accept", model.WireGuardMark),
+		"$marked", fmt.Sprintf("meta mark & %#x != 0", model.WireGuardMark),
+		"$unmark", fmt.Sprintf("meta mark set meta mark and %#x", ^uint32(model.WireGuardMark)),
+	)
+	// A rule is omitted if one of its values does not exist.
+	absent := map[string]bool{"$pods": len(p.pods) == 0, "$hosts": len(p.hosts) == 0, "$shared": len(p.shared) == 0, "$addr": !addr.IsValid()}
 	rules := func(lines ...string) (out []string) {
 		for _, l := range lines {
-			if l != "" && len(p.pods) > 0 {
-				out = append(out, strings.NewReplacer("$ip", ip, "$pods", pods, "$device", device, "$pod", pod).Replace(l))
+			if l != "" && !slices.ContainsFunc(strings.Fields(l), func(word string) bool { return absent[word] }) {
+				out = append(out, words.Replace(l))
 			}
 		}
 		return out
@@ -47,29 +54,55 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 		return fmt.Sprintf(format, args...)
 	}
 	required := p.required && p.enabled
+	relay := "$unmark" + when(family == 0, " or %#x", relayMark)
 	return []chain{
 		// The probe socket has received the packet by now.
 		{"probes", "filter hook prerouting priority -310", rules(
 			when(p.addr.IsValid(), "iifname $device $ip daddr %s meta l4proto %d drop", p.addr, probeProtocol),
+			// A pod that is older than the tunnel offers a larger MSS. IPv6 cannot correct that for a masqueraded connection,
+			// because its Packet Too Big is not translated and names the backend.
+			when(mtu > 0, "iifname $device tcp flags 0x2 tcp option maxseg size set %d", mtu-[2]int{40, 60}[family]),
 		)},
-		// Priority -90 follows kube-proxy's DNAT and precedes routing.
-		{"prerouting", "filter hook prerouting priority -90", rules(
-			"iifname != $pod iifname != $device $ip saddr $pods "+bypass, // see checkReversePathByMark
-			"$ip daddr $pods goto select",
+		// Priority -95 follows kube-proxy's DNAT and the mangle table, and precedes the marks of egress addresses.
+		{"prerouting", "filter hook prerouting priority -95", rules(
+			"iifname != $pod iifname != $device $ip saddr $pods $bypass", // see checkReversePathByMark
+			"$ip daddr $pods goto forwarded",
 		)},
-		{"output", "route hook output priority -90", rules("$ip daddr $pods goto select")},
+		{"forwarded", "", rules(
+			"$marked iifname $pod $unmark", // another program uses the bit
+			"jump select",
+			when(required, "ct direction original ct status dnat accept"),
+			when(addr.IsValid(), "ct status dnat %s accept", unconfirmed),
+			"$bypass",
+		)},
+		{"output", "route hook output priority -90", rules("$ip daddr $pods goto from-host")},
+		{"from-host", "", rules(
+			"jump select",
+			when(required, "ct direction original accept"),
+			when(addr.IsValid(), "%s accept", unconfirmed),
+			"$bypass",
+		)},
+		// select returns for a packet that has no source of a pod so far.
 		{"select", "", rules(
 			// A reply gets the address to which its connection was opened, such as a node's or a NodePort's.
-			"ct direction reply ct original $ip daddr != $pods "+bypass,
-			"ct direction reply return",
-			when(required, "iifname $pod return"),
+			"ct direction reply ct original $ip daddr != $pods $bypass",
+			"ct direction reply ct original $ip daddr $hosts $bypass",
+			"ct direction reply accept",
+			when(required, "iifname $pod accept"),
 			// The kernel ends a masqueraded connection if its interface changes, so it keeps the path of its first packet.
-			when(addr.IsValid(), "ct status snat ct reply $ip daddr %s return", addr),
-			when(required, "ct status snat $ip saddr $pods return"),
-			"ct status snat "+bypass,
-			"$ip saddr $pods return",
-			when(addr.IsValid(), "meta mark & %#x != 0 return", masqueradeMark),
-			bypass,
+			"ct status snat ct reply $ip daddr $addr accept",
+			when(!required, "ct status snat $bypass"),
+			"$ip saddr $pods accept",
+		)},
+		// A remote pod's packet to a NodePort arrives in clear text, and its second leg enters the tunnel. Priority 1000
+		// follows the firewalls whose reverse path checks need the mark.
+		{"relays", "filter hook prerouting priority 1000", rules(
+			"ct status dnat $marked ct direction original iifname != $egress $ip saddr $pods fib daddr oifname $device goto relay",
+		)},
+		{"relay", "", rules(
+			when(required, "%s", relay),
+			when(!required, "ct status snat ct reply $ip daddr $addr %s", relay),
+			when(!required && addr.IsValid(), "%s %s", unconfirmed, relay),
 		)},
 		// A peer replies to the source of the last packet. It must be the node's address, and not an uplink's, which the
 		// fabric may not route and which fails with the link. The rewrite precedes conntrack.
@@ -77,13 +110,31 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 			when(p.addr.IsValid(), "meta mark %#x meta l4proto %d th sport %d $ip saddr != %[4]s $ip saddr set %[4]s",
 				model.WireGuardMark, unix.IPPROTO_UDP, config.Port, p.addr),
 		)},
+		// Priority 110 follows kube-proxy's masquerading, which chooses the same address.
+		{"translate", "nat hook postrouting priority 110", rules(
+			"oifname $device iifname != $pod $ip saddr != $pods snat $ip to $addr",
+			"oifname $device $ip saddr $shared $ip saddr != $addr fib saddr type local snat $ip to $addr",
+		)},
 		// Priority 90 precedes SNAT. This chain applies if the routing rule or the routes are missing.
 		{"required", "filter hook postrouting priority 90", rules(
 			when(required, "oifname $device return"),
-			when(required && len(p.hosts) > 0, "$ip daddr %s return", set(p.hosts)),
-			when(required, `$ip daddr $pods %s oifname != $pod oifname != "lo" goto clear`, unmarked),
+			when(required, "$ip daddr $hosts return"),
+			when(required, `$ip daddr $pods oifname != $pod oifname != "lo" oifname != $egress goto clear`),
 		)},
-		{"clear", "", rules(when(required, "$ip saddr $pods counter drop"), when(required, "iifname $pod counter drop"))},
+		{"clear", "", rules(
+			// The host reaches the other machines in a pool.
+			when(required && addr.IsValid(), "$ip daddr $shared $ip saddr != $addr fib saddr type local return"),
+			when(required && !addr.IsValid(), "$ip daddr $shared fib saddr type local return"),
+			when(required, "ct direction original ct status dnat counter drop"),
+			when(required, "ct direction original fib saddr type local counter drop"),
+			when(required, "$marked return"),
+			when(required, "counter drop"),
+		)},
+		// Priority 120 follows SNAT. The replies to another source would be sent in clear text.
+		{"untranslated", "filter hook postrouting priority 120", rules(
+			when(required, "oifname $device ct direction original $ip saddr != $pods counter drop"),
+			when(required, "oifname $device ct direction original $ip saddr $hosts counter drop"),
+		)},
 	}
 }
 
@@ -99,14 +150,13 @@ func set[T fmt.Stringer](values []T) string {
 }
 
 // writeFilter brings the nftables table to the plan.
-func (t *tunnel) writeFilter(ctx context.Context, addr netip.Addr, resync bool) error {
-	chains := filterChains(t.plan, t.family, t.config, addr)
-	earlier := owned.Digest(fmt.Sprint(chains)) // the comment of all rules in release d06be91
+func (t *tunnel) writeFilter(ctx context.Context, addr netip.Addr, mtu int, resync bool) error {
+	chains := filterChains(t.plan, t.family, t.config, addr, mtu)
 	objects := make([]owned.Object, len(chains))
 	for i, c := range chains {
-		objects[i] = owned.Chain(c.name, c.hook, c.rules...).Adopting(earlier)
+		objects[i] = owned.Chain(c.name, c.hook, c.rules...)
 	}
-	if t.snap.Saved { // the kernel may protect pools that the cache lacks
+	if !t.plan.complete { // the kernel may protect pools that the cache lacks, and omit those without pods
 		if have, err := t.filter.Read(); err != nil || hasRules(have, objects) {
 			return err
 		}

@@ -1,6 +1,7 @@
 package wireguard
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -19,7 +20,7 @@ type programmed struct {
 func (now programmed) growth(last programmed) *plan {
 	p, old := now.plan, last.plan
 	if old == nil || now.device != last.device || now.keepAlive != last.keepAlive || !slices.Equal(now.local, last.local) ||
-		!p.enabled || !old.enabled || !p.complete || p.required != old.required || len(p.hosts)+len(old.hosts) > 0 ||
+		!p.enabled || !old.enabled || !p.complete || p.required != old.required || len(p.hosts)+len(old.hosts)+len(p.subnets)+len(old.subnets) > 0 ||
 		!slices.Equal(p.pods, old.pods) || !slices.Equal(p.shared, old.shared) {
 		return nil
 	}
@@ -43,7 +44,7 @@ func (now programmed) growth(last programmed) *plan {
 			claims = append(claims, c)
 		}
 	}
-	if len(rest) > 0 || len(p.peers) != len(old.peers)+len(joined) {
+	if len(rest) > 0 || !maps.Equal(p.missing, old.missing) || len(p.peers) != len(old.peers)+len(joined) {
 		return nil
 	}
 	return p.part(joined, claims)

@@ -53,7 +53,11 @@ func (e *Encryption) apply(ctx context.Context, resync bool) error {
 
 func (e *Encryption) applyInput(ctx context.Context, in input, resync bool) error {
 	var taken error
+	rulesChanged := e.rulesChanged.Swap(false)
 	for _, t := range e.tunnels {
+		if rulesChanged {
+			t.rules = ruleSpec{}
+		}
 		previous := t.config.Name
 		t.prepare(in)
 		taken = errors.Join(taken, t.refuseTakenName(previous))

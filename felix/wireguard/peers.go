@@ -58,12 +58,12 @@ func (d *device) additions(p *plan, allowed map[netip.Prefix]wgtypes.Key, keepAl
 
 // prunePeers removes the peers and prefixes that the plan lacks. addPeers must have succeeded.
 func (d *device) prunePeers(p *plan, allowed map[netip.Prefix]wgtypes.Key) error {
-	if len(d.peers) == len(p.peers) && len(d.allowed) == len(allowed) {
-		return nil
-	}
 	wanted := make(map[wgtypes.Key]bool, len(p.peers))
 	for _, q := range p.peers {
 		wanted[q.key] = true
+	}
+	if len(d.peers) == len(wanted) && len(d.allowed) == len(allowed) {
+		return nil
 	}
 	var changes []wgtypes.PeerConfig
 	for key := range d.peers {

@@ -18,18 +18,18 @@ type plan struct {
 	addr              netip.Addr // this node's address
 
 	pods     []netip.Prefix // the pools of pods, and the blocks outside them
-	shared   []netip.Prefix // those of pods that may contain other hosts: they overlap a subnet of nodes, or are disabled and empty
+	shared   []netip.Prefix // those of pods that may contain other machines
+	overlaps []string       // the names of the pools in pods that overlap a subnet of nodes
 	hosts    []netip.Addr   // addresses of nodes within pods
-	peers    map[string]peer
-	keyless  []string // other nodes that have an address of the family and no usable key
+	subnets  []netip.Prefix // subnets of nodes within a block
 	claims   []claim
 	unrouted int // blocks that lie inside a subnet of nodes
-}
 
-// peer is another node with a key.
-type peer struct {
-	key  wgtypes.Key
-	addr netip.Addr
+	nodes     int // other nodes that have an address or pods of the family
+	peers     map[string]peer
+	keyless   []string        // those of the nodes that have no usable key in the datastore
+	missing   map[string]bool // the owners of claims that have no Node
+	unsettled bool            // the peers depend on handshakes or probes, so each poll needs a new plan
 }
 
 // claim is a block, or a single address that does not belong to the owner of its block.
@@ -40,83 +40,75 @@ type claim struct {
 
 func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
 
-// newPlan needs a snapshot that has the node self. configured returns the key of the peer that has a node's address now.
-func newPlan(snap *model.Snapshot, self string, family int, configured func(netip.Addr) wgtypes.Key) *plan {
+// newPlan needs a snapshot that has the node self.
+func newPlan(snap *model.Snapshot, self string, family int, h history) *plan {
 	w, v6 := &snap.Felix.WireGuard, family == 1
 	p := &plan{required: w.Required, complete: snap.BlocksKnown && !snap.Saved, self: self, addr: snap.Node(self).Address(v6)}
+	subnets, pooled := snap.Subnets(), false
 	for i := range snap.Pools {
 		if pool := &snap.Pools[i]; pool.CIDR.Addr().Is6() == v6 && !pool.Allows(model.UseLoadBalancer) {
-			p.pods = append(p.pods, pool.CIDR)
+			pooled = true
+			p.addPool(snap, pool, subnets)
 		}
 	}
-	p.addBlocks(snap, v6)
-	p.addPeers(snap, family, configured)
-	p.enabled = w.Devices[family].Enabled && len(p.pods) > 0
+	p.addBlocks(snap, v6, subnets)
+	p.enabled = w.Devices[family].Enabled && (pooled || len(p.pods) > 0)
+	p.addPeers(snap, family, h)
 	return p
+}
+
+// addPool adds a pool that has pods, or may have some in blocks that were not read.
+func (p *plan) addPool(snap *model.Snapshot, pool *model.Pool, subnets []netip.Prefix) {
+	if p.complete && !snap.IsPodPool(pool) {
+		return
+	}
+	p.pods = append(p.pods, pool.CIDR)
+	overlaps := slices.ContainsFunc(subnets, pool.CIDR.Overlaps)
+	if overlaps && p.complete {
+		p.overlaps = append(p.overlaps, pool.Name)
+	}
+	// The reservations include the addresses of nodes.
+	if overlaps || pool.Disabled || slices.ContainsFunc(snap.Reservations, pool.CIDR.Overlaps) {
+		p.shared = append(p.shared, pool.CIDR)
+	}
 }
 
 func (p *plan) inPods(a netip.Addr) bool {
 	return slices.ContainsFunc(p.pods, func(q netip.Prefix) bool { return q.Contains(a) })
 }
 
-func (p *plan) addBlocks(snap *model.Snapshot, v6 bool) {
+func (p *plan) addBlocks(snap *model.Snapshot, v6 bool, subnets []netip.Prefix) {
 	p.claims = make([]claim, 0, len(snap.Blocks))
 	for i := range snap.Blocks {
 		b := &snap.Blocks[i]
 		if b.CIDR.Addr().Is6() == v6 && (b.Node != "" || len(b.Lent) > 0) && !p.inPods(b.CIDR.Addr()) { // its pool was deleted
 			p.pods = append(p.pods, b.CIDR)
+			if slices.ContainsFunc(subnets, b.CIDR.Overlaps) {
+				p.shared = append(p.shared, b.CIDR)
+			}
 		}
 	}
 	slices.SortFunc(p.pods, dataplane.ComparePrefix)
-	subnets := slices.DeleteFunc(snap.Subnets(), func(s netip.Prefix) bool { return !slices.ContainsFunc(p.pods, s.Overlaps) })
-	p.shared = slices.DeleteFunc(slices.Clone(p.pods), func(q netip.Prefix) bool { return !slices.ContainsFunc(subnets, q.Overlaps) && !unused(snap, q) })
+	slices.SortFunc(p.shared, dataplane.ComparePrefix)
+	subnets = slices.DeleteFunc(subnets, func(s netip.Prefix) bool { return !slices.ContainsFunc(p.pods, s.Overlaps) })
 	for i := range snap.Blocks {
 		b := &snap.Blocks[i]
 		switch {
 		case !p.inPods(b.CIDR.Addr()):
 			continue
-		case model.Inside(b.CIDR, subnets): // a route would divert the gateway or other hosts of the subnet
+		case model.Inside(b.CIDR, subnets) || slices.Contains(subnets, b.CIDR): // a route would divert the gateway or other hosts of the subnet
 			p.unrouted++
 		case b.Node != "" && (!b.CIDR.IsSingleIP() || len(b.Lent) == 0):
 			p.claims = append(p.claims, claim{b.CIDR, b.Node})
+			for _, s := range subnets {
+				if b.CIDR.Overlaps(s) {
+					p.subnets = append(p.subnets, s)
+				}
+			}
 		}
 		for _, l := range b.Lent {
 			p.claims = append(p.claims, claim{hostPrefix(l.Addr), l.Node})
 		}
-	}
-}
-
-// unused reports whether a prefix is a disabled pool without blocks. Such a pool exempts other hosts from natOutgoing.
-func unused(snap *model.Snapshot, cidr netip.Prefix) bool {
-	return slices.ContainsFunc(snap.Pools, func(p model.Pool) bool { return p.CIDR == cidr && p.Disabled }) &&
-		!slices.ContainsFunc(snap.Blocks, func(b model.Block) bool { return cidr.Overlaps(b.CIDR) })
-}
-
-// addPeers decides which nodes are peers. If several nodes publish one key, the node that is configured with it keeps
-// it, so that copying a key cannot end the encryption to its owner. Of several nodes with one address the first counts.
-func (p *plan) addPeers(snap *model.Snapshot, family int, configured func(netip.Addr) wgtypes.Key) {
-	owners := make(map[string]int, len(snap.Nodes))
-	for i := range snap.Nodes {
-		owners[snap.Nodes[i].WireGuard[family].Key]++
-	}
-	p.peers = make(map[string]peer, len(snap.Nodes))
-	taken := make(map[netip.Addr]bool, len(snap.Nodes))
-	taken[p.addr] = true
-	for i := range snap.Nodes {
-		n := &snap.Nodes[i]
-		addr, text := n.Address(family == 1), n.WireGuard[family].Key
-		if p.inPods(addr) {
-			p.hosts = append(p.hosts, addr)
-		}
-		if n.Name == p.self || !addr.IsValid() {
-			continue
-		}
-		key, err := wgtypes.ParseKey(text)
-		if err != nil || taken[addr] || owners[text] > 1 && configured(addr) != key {
-			p.keyless = append(p.keyless, n.Name)
-			continue
-		}
-		p.peers[n.Name], taken[addr] = peer{key, addr}, true
 	}
 }
 
@@ -130,7 +122,9 @@ func (p *plan) allowed() map[netip.Prefix]wgtypes.Key {
 		}
 	}
 	for _, q := range p.peers {
-		out[hostPrefix(q.addr)] = q.key
+		if !q.standby {
+			out[hostPrefix(q.addr)] = q.key
+		}
 	}
 	return out
 }
@@ -152,9 +146,15 @@ func (p *plan) routes(sending map[string]bool, local []netip.Addr) map[routeKey]
 		switch {
 		case c.node != p.self && (p.required || sending[c.node]):
 			out[routeKey{c.prefix, metricNormal}] = toDevice
+			if !p.required || slices.ContainsFunc(p.shared, c.prefix.Overlaps) { // no pool's route applies if the device is missing
+				out[routeKey{c.prefix, metricFallback}] = unreachable
+			}
 		case p.required || c.prefix.IsSingleIP(): // a wider route may lead to the device
 			out[routeKey{c.prefix, metricNormal}] = throw
 		}
+	}
+	for _, s := range p.subnets {
+		out[routeKey{s, metricNormal}] = throw
 	}
 	for _, a := range slices.Concat(p.hosts, local) {
 		if p.inPods(a) {

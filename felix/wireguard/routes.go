@@ -35,53 +35,6 @@ const (
 	damaged               // a route of ours that leads elsewhere
 )
 
-// ownRules returns the routing rules of a family that Causeway has added.
-func ownRules(family int) ([]netlink.Rule, error) {
-	rules, err := nlmsg.RetryDump(func() ([]netlink.Rule, error) { return netlink.RuleList(addressFamily(family)) })
-	if errors.Is(err, unix.EAFNOSUPPORT) || errors.Is(err, unix.EOPNOTSUPP) {
-		return nil, nil
-	} else if err != nil {
-		return nil, fmt.Errorf("list routing rules: %w", err)
-	}
-	return slices.DeleteFunc(rules, func(r netlink.Rule) bool { return r.Table != routeTable || r.Protocol != route.DefaultProtocol }), nil
-}
-
-// writeRule adds "not fwmark WireGuardMark lookup routeTable", and then removes that rule at other priorities.
-func (t *tunnel) writeRule(priority int) error {
-	if priority = cmp.Or(priority, model.DefaultWireGuardRulePriority); priority == t.priority {
-		return nil
-	}
-	rules, err := ownRules(t.family)
-	if err != nil {
-		return err
-	}
-	mask := uint32(model.WireGuardMark)
-	want := netlink.NewRule()
-	want.Family, want.Priority, want.Table, want.Protocol = addressFamily(t.family), priority, routeTable, route.DefaultProtocol
-	want.Mark, want.Mask, want.Invert = mask, &mask, true
-	others := slices.DeleteFunc(slices.Clone(rules), func(r netlink.Rule) bool { return r.Priority == priority && r.Invert && r.Mark == mask })
-	if len(others) == len(rules) {
-		if err := netlink.RuleAdd(want); err != nil {
-			return fmt.Errorf("add the routing rule: %w", err)
-		}
-	}
-	if err := deleteRules(others, t.family); err != nil {
-		return err
-	}
-	t.priority = priority
-	return nil
-}
-
-func deleteRules(rules []netlink.Rule, family int) error {
-	for _, r := range rules {
-		r.Family = addressFamily(family)
-		if err := netlink.RuleDel(&r); err != nil && !errors.Is(err, unix.ENOENT) {
-			return fmt.Errorf("remove the routing rule at priority %d: %w", r.Priority, err)
-		}
-	}
-	return nil
-}
-
 // listRoutes reads Causeway's routes in routeTable. index is the device's, or 0.
 func listRoutes(family, index int) (map[routeKey]routeType, error) {
 	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)

@@ -8,7 +8,9 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl"
 
+	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -19,6 +21,9 @@ const maxProblems = 20
 type report struct {
 	status.WireGuardDevice // Name is empty if the family is not in use
 	plan                   *plan
+	suffix                 string // of the family's fields
+	old                    oldConnections
+	fragmented             int
 	keyless, silent        map[string]time.Time // since when each node has lacked a key, or a handshake
 }
 
@@ -26,7 +31,7 @@ func (t *tunnel) report() report {
 	if !t.inUse() || t.plan == nil {
 		return report{}
 	}
-	r := report{WireGuardDevice: status.WireGuardDevice{Name: t.config.Name, Family: t.String()}, plan: t.plan}
+	r := report{WireGuardDevice: status.WireGuardDevice{Name: t.config.Name, Family: t.String()}, plan: t.plan, suffix: t.suffix()}
 	if d := t.device; d != nil {
 		r.Up, r.PublicKey, r.Port, r.MTU, r.Address, r.Peers = true, d.key.String(), d.port, d.mtu, d.addr, len(d.peers)
 	}
@@ -34,13 +39,17 @@ func (t *tunnel) report() report {
 		r.Draining, r.WaitingFor = true, slices.Sorted(maps.Keys(t.plan.peers))
 		return r
 	}
-	r.Nodes, r.keyless, r.silent = len(t.plan.peers)+len(t.plan.keyless), t.keyless, map[string]time.Time{}
+	r.Nodes, r.keyless, r.silent = t.plan.nodes, t.keyless, map[string]time.Time{}
+	r.old, r.fragmented = t.old, t.fragmented
 	for node, q := range t.plan.peers {
+		if q.held { // its Node is missing, or is reported for its key
+			continue
+		}
 		c := t.contacts[q.key]
 		if c != nil && !c.awaiting.IsZero() {
 			r.silent[node] = c.awaiting
 		}
-		if r.Up && t.sending[node] && t.routed {
+		if r.Up && t.sending[node] && t.routed && !q.standby {
 			r.Encrypted++
 		}
 	}
@@ -70,6 +79,7 @@ func (e *Encryption) AddStatus(st *status.Status, detailed bool) {
 	e.mu.Lock()
 	reports, snap, enforced := e.reports, e.in.snap, e.unguarded == nil
 	e.mu.Unlock()
+	var problems []model.Problem
 	for _, r := range reports {
 		if r.Name == "" {
 			continue
@@ -82,7 +92,15 @@ func (e *Encryption) AddStatus(st *status.Status, detailed bool) {
 			r.Counters = r.counters()
 		}
 		st.WireGuard.Devices = append(st.WireGuard.Devices, r.WireGuardDevice)
-		st.AddProblems(r.problems())
+		problems = append(problems, r.problems()...)
+	}
+	st.AddProblems(problems) // a second call would skip the nodes that the first family names
+	for family, r := range reports {
+		if st.WireGuard != nil && r.Name == "" && !snap.Felix.WireGuard.Devices[family].Enabled && slices.ContainsFunc(snap.Pools, func(p model.Pool) bool {
+			return model.FamilyIndex(p.CIDR.Addr().Is6()) == family && snap.IsPodPool(&p)
+		}) {
+			st.WireGuard.Clear = append(st.WireGuard.Clear, familyNames[family])
+		}
 	}
 }
 
@@ -116,11 +134,28 @@ func (r *report) problems() (out []model.Problem) {
 			out = append(out, model.Problem{Object: model.Object{Kind: "Node", Name: node}, Message: text, Ignored: true})
 		}
 	}
-	add(r.NoKey, "has published no WireGuard key for %s, or the key of another node, so its pods' traffic %s; run causewayctl status on it", r.Family, effect)
-	add(r.NoHandshake, "has no WireGuard handshake for %s with this node; check that it runs, that its address is routed, and that UDP port %d is open in both directions", r.Family, r.Port)
+	add(r.NoKey, "has published no WireGuard key for %s, no address, or those of another node, so its pods' traffic %s; run causewayctl status on it", r.Family, effect)
+	add(r.NoHandshake, "has no WireGuard handshake for %s with this node, or has stopped replying; check that it runs, that its address is routed, and that UDP port %d is open in both directions", r.Family, r.Port)
 	if r.plan.unrouted > 0 && !r.Draining {
 		out = append(out, model.Problem{Object: model.Object{Kind: "IPAMBlock", Name: "*"}, Ignored: true, Message: fmt.Sprintf(
 			"%d %s blocks lie inside a subnet of the nodes, so their pods' traffic %s; use a pool outside that subnet for WireGuard", r.plan.unrouted, r.Family, effect)})
+	}
+	if r.plan.required {
+		for _, pool := range r.plan.overlaps {
+			out = append(out, model.Problem{Object: model.Object{Kind: v3.KindIPPool, Name: pool}, Field: ".spec.cidr", Ignored: true,
+				Message: "overlaps a subnet of the nodes, so WireGuard's required mode drops the pods' packets to other machines in the pool; use a pool outside that subnet"})
+		}
+	}
+	config := model.Object{Kind: v3.KindFelixConfiguration, Name: "default"}
+	if r.old.count > 0 {
+		out = append(out, model.Problem{Object: config, Field: ".spec.wireguardEnabled" + r.suffix, Ignored: true, Message: fmt.Sprintf(
+			"the traffic of %s to pods of other nodes, such as %s, began before the tunnel and %s; restart the clients",
+			plural.Count(r.old.count, "connection", "connections"), r.old.example, effect)})
+	}
+	if r.fragmented > 0 {
+		out = append(out, model.Problem{Object: config, Field: ".spec.wireguardMTUV6", Ignored: true, Message: fmt.Sprintf(
+			"the uplink's MTU of %d is too small for IPv6 in WireGuard, so large packets are sent in fragments; raise it to %d",
+			r.fragmented, model.MinMTUIPv6+model.TunnelWireGuard6.Overhead())})
 	}
 	return out
 }

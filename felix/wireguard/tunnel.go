@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/netip"
 	"time"
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
@@ -40,11 +39,11 @@ type tunnel struct {
 	clean  bool                  // the kernel has nothing of this family
 
 	// The state of the kernel. A nil or empty value is read again.
-	priority int
-	routes   map[routeKey]routeType
-	device   *device
-	routed   bool // the nftables table, the routing rule and the routes are programmed
-	last     programmed
+	rules  ruleSpec
+	routes map[routeKey]routeType
+	device *device
+	routed bool // the nftables table, the routing rule and the routes are programmed
+	last   programmed
 
 	end      model.WireGuardEnd // to be published
 	endKnown bool
@@ -54,6 +53,12 @@ type tunnel struct {
 	contacts map[wgtypes.Key]*contact
 	rotated  time.Time            // handshakes before this time used another private key
 	keyless  map[string]time.Time // since when each node has had no key
+
+	polled, pollDue time.Time
+	scanDue         time.Time // the zero time: no search for old connections is needed
+	scanned         *plan     // the plan of the last call of scheduleScan
+	old             oldConnections
+	fragmented      int // the uplink's MTU, if it is too small for the device's
 
 	stopped time.Time // when the routes were removed
 	alone   time.Time // when the last peer was removed
@@ -67,7 +72,9 @@ func newTunnel(family int, cfg *Config, loop *reconcile.Loop, w *watcher) *tunne
 	return t
 }
 
-func (t *tunnel) String() string { return [2]string{"IPv4", "IPv6"}[t.family] }
+var familyNames = [2]string{"IPv4", "IPv6"}
+
+func (t *tunnel) String() string { return familyNames[t.family] }
 
 // inUse reports whether the family is enabled, or is still being switched off.
 func (t *tunnel) inUse() bool { return t.config.Port != 0 }
@@ -75,7 +82,7 @@ func (t *tunnel) inUse() bool { return t.config.Port != 0 }
 // prepare computes the plan, without I/O.
 func (t *tunnel) prepare(in input) {
 	if unused := t.clean && !in.snap.Felix.WireGuard.Devices[t.family].Enabled; t.snap != in.snap && !unused {
-		t.snap, t.plan = in.snap, newPlan(in.snap, t.cfg.Node, t.family, t.keyOf)
+		t.snap, t.plan = in.snap, newPlan(in.snap, t.cfg.Node, t.family, t.history())
 		t.blind = t.device == nil
 	}
 	if !t.endKnown { // the previous agent's key stays published until the device was read
@@ -83,15 +90,23 @@ func (t *tunnel) prepare(in input) {
 	}
 	if t.plan.enabled {
 		t.config, t.clean = in.snap.Felix.WireGuard.Device(t.family), false
-		t.stopped, t.alone = time.Time{}, time.Time{}
+		t.stopped, t.alone, t.fragmented = time.Time{}, time.Time{}, 0
+		if t.family == 1 && t.config.MTU == 0 && in.uplink > 0 && in.uplink-model.TunnelWireGuard6.Overhead() < model.MinMTUIPv6 {
+			t.fragmented = in.uplink
+		}
 	}
 }
 
-func (t *tunnel) keyOf(node netip.Addr) wgtypes.Key {
+func (t *tunnel) history() history {
 	if t.device == nil {
-		return wgtypes.Key{}
+		return history{}
 	}
-	return t.device.allowed[hostPrefix(node)]
+	h := history{t.device.peers, t.device.allowed, map[string]bool{}}
+	for node, since := range t.keyless {
+		c := t.contacts[t.plan.peers[node].key]
+		h.expired[node] = time.Since(since) > graceTime && (c == nil || time.Since(c.seen) > graceTime)
+	}
+	return h
 }
 
 func (t *tunnel) apply(ctx context.Context, in input, resync bool) error {
@@ -127,19 +142,22 @@ func (t *tunnel) apply(ctx context.Context, in input, resync bool) error {
 
 // program brings the kernel to the plan. It adds in the order rules, device, peers, routes, and then removes peers.
 func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
+	if !resync && t.poll() && t.plan.unsettled {
+		t.plan = newPlan(t.snap, t.cfg.Node, t.family, t.history())
+	}
 	p, w := t.plan, &in.snap.Felix.WireGuard
 	if resync {
-		t.priority, t.routes = 0, nil
+		t.rules, t.routes = ruleSpec{}, nil
 	}
 	addr := in.addrs[t.family]
 	if !in.addressed {
 		addr = t.end.Addr
 	}
-	rulesErr := errors.Join(t.writeFilter(ctx, addr, resync), t.writeRule(w.RulePriority))
+	rulesErr := errors.Join(t.writeFilter(ctx, addr, t.mtu(in), resync), t.writeRules(ruleSpec{w.RulePriority, t.config.Name}))
 	t.routed = false
 	deviceErr := t.ensureDevice(in, resync)
-	if t.blind && t.device != nil { // the peers show the owner of a key that several nodes publish
-		p = newPlan(t.snap, t.cfg.Node, t.family, t.keyOf)
+	if t.blind && t.device != nil { // the plan depends on the device's peers
+		p = newPlan(t.snap, t.cfg.Node, t.family, t.history())
 		t.plan, t.blind = p, false
 	}
 	if t.routes == nil {
@@ -187,16 +205,25 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 	if deviceErr != nil && t.device != nil {
 		t.device.stale = true
 	}
-	return errors.Join(rulesErr, deviceErr, probeErr, routesErr)
+	var scanErr error
+	if t.routed && t.device != nil && p.enabled {
+		t.scheduleScan(len(confirmed) > 0)
+		scanErr = t.scan(ctx, addr)
+		t.next = earliest(t.next, t.scanDue)
+		if len(t.device.peers) > 0 {
+			t.next = earliest(t.next, t.pollDue)
+		}
+	}
+	return errors.Join(rulesErr, deviceErr, probeErr, routesErr, scanErr)
 }
 
 // trackPeers updates sending and keyless. A peer that changes its key or stops replying remains in sending, so traffic
-// returns to clear text only when a node withdraws its key.
+// returns to clear text only when a node withdraws its key and no longer replies to probes.
 func (t *tunnel) trackPeers() {
 	p := t.plan
 	if !t.adopted {
 		for _, c := range p.claims {
-			if t.routes[routeKey{c.prefix, metricNormal}] == toDevice {
+			if t.routes[routeKey{c.prefix, metricNormal}] == toDevice || !p.required && t.routes[routeKey{c.prefix, metricFallback}] == unreachable && c.node != p.self {
 				t.sending[c.node] = true
 			}
 		}
@@ -208,7 +235,7 @@ func (t *tunnel) trackPeers() {
 		}
 	}
 	for node := range t.sending {
-		if _, ok := p.peers[node]; !ok && p.complete || !p.enabled {
+		if _, ok := p.peers[node]; !ok && p.complete && !p.missing[node] || !p.enabled {
 			delete(t.sending, node)
 		}
 	}
@@ -223,6 +250,7 @@ func (t *tunnel) trackPeers() {
 func (t *tunnel) drain(ctx context.Context, in input, resync bool) (bool, error) {
 	t.closeProbes()
 	clear(t.contacts)
+	t.scanned, t.old = nil, oldConnections{}
 	err := t.program(ctx, in, resync)
 	if t.routes == nil || len(t.routes) > 0 {
 		return false, err

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/internal/drift"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
@@ -14,7 +15,9 @@ import (
 type watcher struct {
 	drift.Watcher
 	devices [2]string
-	socket  *nlmsg.Socket // writes the routes, so that its port identifies their notifications; nil while stopped
+	// foreignRule is called when another program adds or removes a routing rule. It must not block.
+	foreignRule func()
+	socket      *nlmsg.Socket // writes the routes, so that its port identifies their notifications; nil while stopped
 }
 
 // start subscribes, unless it has done so for these devices.
@@ -42,7 +45,11 @@ func (w *watcher) concerns(c drift.Change) bool {
 	case c.Kind == drift.Route:
 		return c.Table == routeTable && c.Port != w.socket.Port
 	case c.Kind == drift.Rule:
-		return c.Table == routeTable && c.Deleted
+		if c.Protocol != route.DefaultProtocol {
+			w.foreignRule()
+			return false
+		}
+		return c.Deleted && (c.Table == routeTable || c.Table == unix.RT_TABLE_MAIN)
 	case c.Link == "" || c.OfPod():
 		return c.Kind == drift.Lost
 	}

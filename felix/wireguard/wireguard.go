@@ -1,7 +1,7 @@
 // Package wireguard encrypts the traffic between the pods of different nodes.
 //
-// Each IP family has a device, a routing table with the other nodes' blocks, one routing rule, and an nftables table.
-// The rule sends every packet without model.WireGuardMark to the table. The device sets that mark on its outer packets,
+// Each IP family has a device, a routing table with the other nodes' blocks, routing rules, and an nftables table.
+// One rule sends every packet without model.WireGuardMark to the table. The device sets that mark on its outer packets,
 // which therefore follow the main table with its BGP routes.
 //
 // Switching on: a node configures its peers and then publishes its key. It routes a peer's blocks into the tunnel only
@@ -20,6 +20,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/drift"
@@ -28,7 +29,7 @@ import (
 	"github.com/causeway-net/causeway/internal/task"
 )
 
-// maxResync is the longest interval between two full reads of the kernel, which also detect missing handshakes.
+// maxResync is the longest interval between two full reads of the kernel.
 const maxResync = 30 * time.Second
 
 // Config holds the dependencies of an Encryption. A field is required unless it is marked optional.
@@ -65,6 +66,8 @@ type Encryption struct {
 	loop  *reconcile.Loop
 	start task.OnDemand
 
+	rulesChanged atomic.Bool // another program has changed the routing rules
+
 	mu        sync.Mutex // guards the fields below
 	in        input
 	saved     *model.WireGuard // the last configuration, as in the state file; nil if there is none
@@ -96,6 +99,7 @@ func New(cfg Config) *Encryption {
 	e.watcher.Watcher = drift.Watcher{
 		Log: cfg.Log, Kinds: drift.Link | drift.Address | drift.Sysctl | drift.Route | drift.Rule, Concerns: e.watcher.concerns, Repair: e.loop.PokeResync,
 	}
+	e.watcher.foreignRule = func() { e.rulesChanged.Store(true); e.loop.Poke() }
 	e.saved = load(cfg.StateDir, cfg.Log)
 	for family := range e.tunnels {
 		t := newTunnel(family, &e.cfg, e.loop, &e.watcher)

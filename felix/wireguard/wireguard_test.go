@@ -2,7 +2,6 @@ package wireguard
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -210,6 +208,34 @@ func TestRepair(t *testing.T) {
 	}
 }
 
+// TestPollFindsDrift removes a peer, which the kernel does not report.
+func TestPollFindsDrift(t *testing.T) {
+	provideDevice(t)
+	startAgent(t, Config{StateDir: t.TempDir()}).apply(t, cluster(3, true))
+	want := kernelState(t)
+	sandbox.Run(t, "wg", "set", deviceName, "peer", testKey(1).String(), "remove")
+	sandbox.Wait{Timeout: maxResync / 3}.Until(t, "the peer is back", func() bool { return kernelState(t) == want })
+}
+
+// TestSmallUplink checks that the device of IPv6 keeps that protocol, and that the fragments are reported.
+func TestSmallUplink(t *testing.T) {
+	provideDevice(t)
+	a, s := startAgent(t, Config{StateDir: t.TempDir()}), cluster(1, true)
+	s.Nodes[0].IPv6, s.Pools = prefix("fd00::1/64"), append(s.Pools, model.Pool{CIDR: prefix("fd01::/64")})
+	s.Felix.WireGuard.Devices = [2]model.WireGuardDevice{1: {Enabled: true, Name: deviceName}}
+	a.SetMTU(1340)
+	a.SetAddrs([2]netip.Addr{1: addr("fd01::1")})
+	a.apply(t, s)
+	var st status.Status
+	a.AddStatus(&st, false)
+	if d := st.WireGuard.Devices[0]; a.Err() != nil || d.MTU != 1280 || d.Address != addr("fd01::1") || !strings.Contains(fmt.Sprint(st.Problems), "MTU of 1340") {
+		t.Errorf("%v; %+v; %v", a.Err(), d, st.Problems)
+	}
+	if !slices.Equal(st.WireGuard.Clear, []string{"IPv4"}) {
+		t.Errorf("families in clear text: %q", st.WireGuard.Clear)
+	}
+}
+
 // TestNewStrictLink gives a new link rp_filter=1, as udev does on RHEL.
 func TestNewStrictLink(t *testing.T) {
 	provideDevice(t)
@@ -332,22 +358,6 @@ func TestFlushedTableWithCache(t *testing.T) {
 	s.Saved, s.FelixUnknown = true, true
 	if startAgent(t, Config{StateDir: dir}).apply(t, s); kernelState(t) != want {
 		t.Errorf("%s\nwant:\n%s", kernelState(t), want)
-	}
-}
-
-// TestUpgrade checks that the rules of release d06be91 keep their counters. All of them had one digest as their comment.
-func TestUpgrade(t *testing.T) {
-	provideDevice(t)
-	dir := t.TempDir()
-	a := startAgent(t, Config{StateDir: dir})
-	a.apply(t, cluster(3, true))
-	a.stop()
-	sum := sha256.Sum256(fmt.Append(nil, filterChains(a.tunnels[0].plan, 0, a.tunnels[0].config, addr("10.0.0.1"))))
-	old := regexp.MustCompile(`comment ".*"`).ReplaceAllString(sandbox.Run(t, "nft", "list", "ruleset"), fmt.Sprintf(`comment "%x"`, sum[:8]))
-	sandbox.Run(t, "nft", "flush ruleset;"+strings.ReplaceAll(old, "packets 0", "packets 7"))
-	startAgent(t, Config{StateDir: dir}).apply(t, cluster(3, true))
-	if got := sandbox.Run(t, "nft", "list", "ruleset"); strings.Count(got, "packets 7") != 2 {
-		t.Errorf("the counters were reset:\n%s", got)
 	}
 }
 

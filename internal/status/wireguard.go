@@ -14,7 +14,8 @@ import (
 type WireGuard struct {
 	Required  bool              `json:"required,omitempty"` // clear packets between pods are dropped
 	Devices   []WireGuardDevice `json:"devices"`
-	NoMetrics bool              `json:"-"` // prometheusWireGuardMetricsEnabled is false
+	Clear     []string          `json:"clear,omitempty"` // the IP families that have pods, and are not enabled
+	NoMetrics bool              `json:"-"`               // prometheusWireGuardMetricsEnabled is false
 }
 
 // WireGuardDevice is the device of one IP family.
@@ -74,6 +75,9 @@ func formatEncryption(st *Status) (rows []string) {
 			text += "; no handshake: " + someNodes(d.NoHandshake)
 		}
 		rows = append(rows, text)
+	}
+	for _, family := range st.WireGuard.Clear {
+		rows = append(rows, family+" is not encrypted")
 	}
 	return rows
 }

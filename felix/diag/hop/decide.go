@@ -256,7 +256,7 @@ func (p *packet) accept() string {
 	return text
 }
 
-// source returns the source address after SNAT by kube-proxy or natOutgoing. It is invalid without SNAT.
+// source returns the source address after SNAT by kube-proxy, WireGuard or natOutgoing. It is invalid without SNAT.
 func (p *packet) source() (none netip.Addr) {
 	if p.Untracked {
 		p.checkUntranslatedSource()
@@ -269,6 +269,10 @@ func (p *packet) source() (none netip.Addr) {
 	if p.masquerade && p.fib.Source != p.q.From {
 		p.reportMasquerade()
 		return p.fib.Source
+	}
+	if to := p.wireGuardSource(); to.IsValid() {
+		p.Pass(placeEncryption, "the source is translated to %s, the address of %s", to, p.fib.Name)
+		return to
 	}
 	to := p.natOutgoing()
 	if to.IsValid() {

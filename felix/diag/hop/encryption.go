@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
@@ -32,7 +33,7 @@ func (p *packet) wireGuard() model.WireGuardDevice {
 // inPodPool reports whether felix/wireguard treats the address as a pod's. That includes the blocks of deleted pools.
 func (p *packet) inPodPool(a netip.Addr) bool {
 	snap := p.cfg.Snapshot()
-	return slices.ContainsFunc(snap.Pools, func(pool model.Pool) bool { return pool.CIDR.Contains(a) && !pool.Allows(model.UseLoadBalancer) }) ||
+	return slices.ContainsFunc(snap.Pools, func(pool model.Pool) bool { return pool.CIDR.Contains(a) && snap.IsPodPool(&pool) }) ||
 		slices.ContainsFunc(snap.Blocks, func(b model.Block) bool { return b.Node != "" && b.CIDR.Contains(a) })
 }
 
@@ -48,19 +49,40 @@ func (p *packet) wireGuardAddr(node string) netip.Addr {
 // order of those rules.
 func (p *packet) bypassesWireGuard() bool {
 	d, fromPod := p.wireGuard(), strings.HasPrefix(p.In, model.WorkloadPrefix)
+	required, translated := p.cfg.Snapshot().Felix.WireGuard.Required, !p.q.Reply && (p.masquerade || p.q.First.IsValid())
 	switch {
 	case !d.Enabled:
 		return false
 	case p.In != "" && !fromPod && p.In != d.Name && p.inPodPool(p.q.From):
-		return true
+		return !translated || p.to != nil || !p.inPodPool(p.q.To)
 	case !p.inPodPool(p.q.To):
 		return false
 	case p.q.Reply && p.q.Service.IsValid():
 		return !p.inPodPool(p.q.Service)
-	case p.inPodPool(p.q.From), !p.q.Reply && fromPod && p.cfg.Snapshot().Felix.WireGuard.Required:
+	case p.inPodPool(p.q.From), !p.q.Reply && fromPod && required:
 		return false
 	}
-	return !p.masquerade || !p.wireGuardAddr(p.cfg.Name).IsValid()
+	getsAddress := translated || p.In == "" && !p.q.Reply && !p.Untracked
+	return !getsAddress || !required && !p.wireGuardAddr(p.cfg.Name).IsValid()
+}
+
+// wireGuardSource returns the address of this node's device if the packet gets it as its source, or the zero Addr.
+func (p *packet) wireGuardSource() netip.Addr {
+	if d := p.wireGuard(); !d.Enabled || p.fib.Name != d.Name || p.q.Reply || strings.HasPrefix(p.In, model.WorkloadPrefix) || p.inPodPool(p.q.From) {
+		return netip.Addr{}
+	}
+	return p.wireGuardAddr(p.cfg.Name)
+}
+
+// BeforeWireGuard returns the priorities of the foreign rules that precede WireGuard's.
+func BeforeWireGuard(rules []*lookup.Rule) (priorities []int) {
+	own := slices.IndexFunc(rules, func(r *lookup.Rule) bool { return r.Own() && r.Table == model.WireGuardTable })
+	for _, r := range rules[:max(own, 0)] {
+		if r.Foreign() {
+			priorities = append(priorities, r.Priority)
+		}
+	}
+	return priorities
 }
 
 // decrypt checks that the WireGuard device accepts the source of a packet that arrives on it.
@@ -82,6 +104,13 @@ func (p *packet) decrypt(context.Context) error {
 // encrypt reports whether a packet for another node's pod is encrypted. If so, it sets the tunnel and returns true.
 func (p *packet) encrypt() (bool, error) {
 	snap, d := p.cfg.Snapshot(), p.wireGuard()
+	var rules []*lookup.Rule
+	if d.Enabled && p.fib.Cause.Foreign() {
+		var err error
+		if rules, err = p.kernel.Rules(p.q.To); err != nil {
+			return true, err
+		}
+	}
 	switch {
 	case !d.Enabled || !p.inPodPool(p.q.To) || p.fib.Name == d.Name:
 	case p.nodeAt(p.q.To) != "":
@@ -89,8 +118,8 @@ func (p *packet) encrypt() (bool, error) {
 	case p.bypassesWireGuard() && p.q.Service.IsValid():
 		p.Pass(placeEncryption, "not encrypted, because the reply has the source %s, which is not a pod's address", p.q.Service)
 	case p.bypassesWireGuard():
-		p.Pass(placeEncryption, "not encrypted, because the packet is not from a pod or the WireGuard address of this node")
-	case p.fib.Cause.Foreign() && p.fib.Cause.Rule.Priority <= cmp.Or(snap.Felix.WireGuard.RulePriority, model.DefaultWireGuardRulePriority):
+		p.Pass(placeEncryption, "not encrypted, because the packet is not from a pod, this node or a Service")
+	case p.fib.Cause.Foreign() && slices.Contains(BeforeWireGuard(rules), p.fib.Cause.Rule.Priority):
 		cause, remedy := Precedes(p.fib.Cause.Rule, "wireguardRoutingRulePriority")
 		if !snap.Felix.WireGuard.Required {
 			p.Note(placeEncryption, remedy, "the packet is not encrypted, because %s", cause)

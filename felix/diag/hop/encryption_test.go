@@ -16,6 +16,8 @@ func TestBypassesWireGuard(t *testing.T) {
 		{name: "between pods", in: "cali1", from: pod, to: remote},
 		{name: "from a pod of a deleted pool", in: "cali1", from: "10.9.0.1", to: remote},
 		{name: "a pod's address from the uplink", in: "eth0", from: remote, to: remote, want: true},
+		{name: "a remote pod through a NodePort", in: "eth0", from: "10.1.2.1", to: remote, masquerade: true},
+		{name: "from the node's address", from: outside, to: remote},
 		{name: "from outside", in: "eth0", from: outside, to: remote, want: true},
 		{name: "masqueraded", in: "eth0", from: outside, to: remote, masquerade: true},
 		{name: "masqueraded without a device address", in: "eth0", from: outside, to: remote, masquerade: true, noAddress: true, want: true},

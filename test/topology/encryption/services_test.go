@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,44 +71,83 @@ func exchange(from traffic.Space, bind netip.Addr, to netip.AddrPort) (netip.Add
 	return netip.ParseAddr(string(bytes.TrimPrefix(reply, data)))
 }
 
-// proxyRules are kube-proxy's rules for one backend, reduced to their effect. Port 80 of the cluster IP and the NodePort
-// 30080 have the policy Cluster, and the NodePort 30081 has externalTrafficPolicy Local.
-const proxyRules = `
-%[1]s -t nat -N SERVICES
-%[1]s -t nat -A PREROUTING -j SERVICES
-%[1]s -t nat -A OUTPUT -j SERVICES
-%[1]s -t nat -A SERVICES -d %[2]s ! -s %[3]s -j MARK --or-mark 0x4000
-%[1]s -t nat -A SERVICES -p tcp --dport 30080 -m addrtype --dst-type LOCAL -j MARK --or-mark 0x4000
-%[1]s -t nat -A SERVICES -d %[2]s -p tcp --dport 80 -j DNAT --to %[4]s
-%[1]s -t nat -A SERVICES -p tcp -m multiport --dports 30080,30081 -m addrtype --dst-type LOCAL -j DNAT --to %[4]s
-%[1]s -t nat -A POSTROUTING -m mark --mark 0x4000/0x4000 -j MASQUERADE --random-fully
-`
+// proxy has kube-proxy's rules for one backend, reduced to their effect. Port 80 of the cluster IP and the NodePort 30080
+// have the policy Cluster, and the NodePort 30081 has externalTrafficPolicy Local.
+type proxy struct{ add, remove string }
 
-// hostsAndServices runs on one-subnet. The backend is n2's pod, and the switch is a client outside the cluster.
+var iptablesProxy = proxy{`
+$iptables -t nat -N SERVICES
+$iptables -t nat -A PREROUTING -j SERVICES
+$iptables -t nat -A OUTPUT -j SERVICES
+$iptables -t nat -A SERVICES -d $service ! -s $pool -j MARK --or-mark 0x4000
+$iptables -t nat -A SERVICES -p tcp --dport 30080 -m addrtype --dst-type LOCAL -j MARK --or-mark 0x4000
+$iptables -t nat -A SERVICES -d $service -p tcp --dport 80 -j DNAT --to $backend
+$iptables -t nat -A SERVICES -p tcp -m multiport --dports 30080,30081 -m addrtype --dst-type LOCAL -j DNAT --to $backend
+$iptables -t nat -A POSTROUTING -m mark --mark 0x4000/0x4000 -j MASQUERADE --random-fully
+`, `
+for chain in PREROUTING OUTPUT; do $iptables -t nat -D $chain -j SERVICES; done
+$iptables -t nat -F SERVICES; $iptables -t nat -X SERVICES
+$iptables -t nat -D POSTROUTING -m mark --mark 0x4000/0x4000 -j MASQUERADE --random-fully
+`}
+
+// nftablesProxy has no clusterCIDR, so it masquerades nothing for the cluster IP. It also has another masqueradeBit.
+var nftablesProxy = proxy{`nft 'table $ip proxy {
+	chain services {
+		tcp dport 30080 fib daddr type local meta mark set meta mark or 0x100
+		$ip daddr $service tcp dport 80 dnat to $backend
+		tcp dport { 30080, 30081 } fib daddr type local dnat to $backend
+	}
+	chain prerouting { type nat hook prerouting priority -100; jump services; }
+	chain output { type nat hook output priority -100; jump services; }
+	chain postrouting { type nat hook postrouting priority 100; meta mark and 0x100 != 0 meta mark set meta mark xor 0x100 masquerade fully-random; }
+}'`, "nft delete table $ip proxy"}
+
+// service is a Service of one family.
+type service struct {
+	family             int
+	clusterIP, backend netip.AddrPort
+}
+
+func serviceOf(family int, backend *lab.Pod) service {
+	return service{family, netip.MustParseAddrPort([]string{"10.96.0.10:80", "[fd00:96::10]:80"}[family]), netip.AddrPortFrom(backend.Address(family == 1), 8080)}
+}
+
+// install writes the rules on a node, until the test ends.
+func (s service) install(t *testing.T, n *lab.Node, p proxy) {
+	words := strings.NewReplacer("$iptables", []string{"iptables", "ip6tables"}[s.family], "$ip", []string{"ip", "ip6"}[s.family],
+		"$service", s.clusterIP.Addr().String(), "$pool", pools[s.family].String(), "$backend", s.backend.String())
+	sh(t, n, "%s\nip route replace %s via %s", words.Replace(p.add), s.clusterIP.Addr(), host(s.family, 1))
+	t.Cleanup(func() {
+		if out, err := n.Exec(context.Background(), "sh", "-ec", words.Replace(p.remove)); err != nil {
+			t.Error(out, err)
+		}
+	})
+}
+
+// host returns an address of the subnet of one-subnet.
+func host(family, n int) netip.Addr {
+	return netip.MustParseAddr(fmt.Sprintf([]string{"10.10.0.%d", "fd00:10:10::%d"}[family], n))
+}
+
 func hostsAndServices(t *testing.T, f *fabric) {
+	t.Run("iptables", func(t *testing.T) { servicesWith(t, f, iptablesProxy) })
+	t.Run("nftables", func(t *testing.T) { servicesWith(t, f, nftablesProxy) })
+}
+
+// servicesWith runs on one-subnet. The backend is n2's pod, and the switch is a client outside the cluster.
+func servicesWith(t *testing.T, f *fabric, p proxy) {
 	n1, n2, sw := f.Node("n1"), f.Node("n2"), f.Node("sw")
 	client, backend := f.pod("n1"), f.pod("n2")
 	serve(t, backend, 8080)
 	serve(t, n2, 6443)
 	sh(t, sw, "ip address replace 10.10.0.1/24 dev br0; ip address replace fd00:10:10::1/64 dev br0")
-	t.Cleanup(func() {
-		for _, n := range f.Agents() {
-			const remove = "for c in iptables ip6tables; do for chain in PREROUTING OUTPUT; do $c -t nat -D $chain -j SERVICES; done; $c -t nat -F SERVICES; $c -t nat -X SERVICES; done"
-			if out, err := n.Exec(context.Background(), "sh", "-ec", remove); err != nil {
-				t.Error(out, err)
-			}
-		}
-	})
 	for family, v6 := range []bool{false, true} {
-		host := func(n int) netip.Addr {
-			return netip.MustParseAddr(fmt.Sprintf([]string{"10.10.0.%d", "fd00:10:10::%d"}[family], n))
-		}
-		at, none := netip.AddrPortFrom, netip.Addr{}
-		clusterIP := at(netip.MustParseAddr([]string{"10.96.0.10", "fd00:96::10"}[family]), 80)
-		target, tunnel := at(backend.Address(v6), 8080), operator.Status(t, n1).WireGuard.Devices[family].Address
+		host := func(n int) netip.Addr { return host(family, n) }
+		at, none, s := netip.AddrPortFrom, netip.Addr{}, serviceOf(family, backend)
+		clusterIP, target := s.clusterIP, s.backend
+		tunnel, third := operator.Status(t, n1).WireGuard.Devices[family].Address, operator.Status(t, f.Node("n3")).WireGuard.Devices[family].Address
 		for _, n := range f.Agents() {
-			sh(t, n, proxyRules, []string{"iptables", "ip6tables"}[family], clusterIP.Addr(), pools[family], target)
-			sh(t, n, "ip route replace %s via %s", clusterIP.Addr(), host(1))
+			s.install(t, n, p)
 		}
 		sh(t, n2, "ip address replace %s dev eth1 preferred_lft 0", host(112))
 		scenario.Reach(t, time.Minute, []traffic.Endpoint{{Space: sw}}, []traffic.Endpoint{{Space: n1, Addrs: []netip.Addr{host(11)}}})
@@ -123,14 +163,16 @@ func hostsAndServices(t *testing.T, f *fabric) {
 			{"pod to another address of that host", client, none, client.Address(v6), at(host(112), 6443)},
 			{"pod to its own node", backend, none, backend.Address(v6), at(host(12), 6443)},
 			{"host to pod", n1, none, tunnel, target},
-			{"host with its node address to pod", n1, host(11), host(11), target},
+			{"host with its node address to pod", n1, host(11), tunnel, target},
 			{"pod to cluster IP", client, none, client.Address(v6), clusterIP},
 			{"host to cluster IP", n1, none, tunnel, clusterIP},
 			{"pod to its own node's NodePort", client, none, tunnel, at(host(11), 30080)},
 			{"outside to NodePort", sw, none, tunnel, at(host(11), 30080)},
 			{"outside to local NodePort", sw, none, host(1), at(host(12), 30081)},
 			{"pod to another node's local NodePort", client, none, client.Address(v6), at(host(12), 30081)},
-			{"pod to a third node's NodePort", client, none, none, at(host(13), 30080)},
+			{"pod to a third node's NodePort", client, none, third, at(host(13), 30080)},
+			{"host to a third node's NodePort", n1, none, third, at(host(13), 30080)},
+			{"pod to the NodePort of the backend's node", client, none, none, at(host(12), 30080)},
 		} {
 			if seen, err := exchange(c.from, c.bind, c.to); err != nil || c.seen.IsValid() && seen != c.seen {
 				t.Errorf("%s, %s: the server saw %s, want %s; %v", c.name, c.to, seen, c.seen, err)
