@@ -244,5 +244,5 @@ func (d *Dataplane) Connect(to Consumers) { d.to = to }
 
 // Tasks returns the dataplane's long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
-	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.offload, d.guard, d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener())
+	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.offload, d.guard, d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
 }

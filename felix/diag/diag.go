@@ -53,12 +53,14 @@ type Diagnostics struct {
 	denied   *denied.Log
 	listener *denied.Listener
 	firewall firewall.Checker
+	drops    reversePathDrops
 }
 
 // New returns the diagnostics of a dataplane.
 func New(cfg Config) *Diagnostics {
 	d := &Diagnostics{cfg: cfg, denied: denied.NewLog(cfg.Policy.Rules), firewall: firewall.Checker{IgnoredTables: ignoredTables}}
 	d.listener = denied.NewListener(cfg.Log, d.denied, nil)
+	d.drops.uplinks = cfg.Uplinks
 	return d
 }
 
@@ -67,6 +69,9 @@ func (d *Diagnostics) HasNFLOG() bool { return d.listener.Supported() }
 
 // Listener returns the task that receives denied packets.
 func (d *Diagnostics) Listener() task.Task { return d.listener }
+
+// DropWatcher returns the task that watches the drops of a strict rp_filter.
+func (d *Diagnostics) DropWatcher() task.Task { return &d.drops }
 
 // AddHandlers sets the status server's handlers of /policy, /trace, /denied, /hop and /find.
 func (d *Diagnostics) AddHandlers(to *status.Config) {

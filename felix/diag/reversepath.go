@@ -3,18 +3,16 @@ package diag
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
-	"github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // reversePathWarnings reports the pod traffic that a strict rp_filter drops on an uplink, because the route to its source
 // uses a tunnel. The agent does not loosen the filter, because that is the host's protection against spoofed sources.
 func (d *Diagnostics) reversePathWarnings() (out []string) {
-	strict := slices.DeleteFunc(slices.Clone(d.cfg.Uplinks()), func(link string) bool { return !(sysctl.Dir{}).StrictReversePath(link) })
+	strict := strictLinks(d.cfg.Uplinks())
 	if len(strict) == 0 {
 		return nil
 	}
