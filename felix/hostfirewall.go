@@ -97,11 +97,15 @@ func (v firewallView) featureProbes() (out []firewallProbe) {
 	client := cmp.Or(v.podAddress(false), v.podAddress(true))
 	if client.IsValid() && slices.ContainsFunc(v.snap.Egress, func(a model.EgressAddress) bool { return inFamily(a) && slices.Contains(a.Holders, v.self) }) {
 		anywhere := [2]netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}[v.family]
-		out = append(out, firewallProbe{
-			Packet:     trace.Packet{Src: client, Dst: anywhere, In: model.EgressDevice, Out: v.uplink, Protocol: model.ProtocolTCP, DstPort: samplePort},
-			what:       "the packets of egress clients; allow them from egress.cali*, without a reverse path check (firewalld: IPv6_rpfilter=no)",
-			returnLink: v.uplink,
-		})
+		aliases := model.EgressAliases[v.family]
+		for _, source := range []netip.Addr{client, aliases.Addr().Next()} { // protocols without ports keep the pod's address
+			out = append(out, firewallProbe{
+				Packet: trace.Packet{Src: source, Dst: anywhere, In: model.EgressDevice, Out: v.uplink, Protocol: model.ProtocolTCP, DstPort: samplePort},
+				what: fmt.Sprintf("the packets of egress clients; allow them from egress.cali*, or from the pools and %s, "+
+					"without a reverse path check (firewalld: IPv6_rpfilter=no)", aliases),
+				returnLink: v.uplink,
+			})
+		}
 	}
 	return out
 }
@@ -151,7 +155,7 @@ func droppedProbes(probes []firewallProbe, v6 bool) (out []string) {
 		rules.ReturnInterface, rules.EgressTunnel = p.returnLink, p.egressMark
 		for _, found := range rules.Evaluate(p.Packet) {
 			if found.Drops {
-				out = append(out, "the host's firewall: "+found.Where+" drops "+p.what)
+				out = union(out, []string{"the host's firewall: " + found.Where + " drops " + p.what})
 			}
 		}
 	}

@@ -43,6 +43,8 @@ func TestHostFirewall(t *testing.T) {
 	snap.Egress = []model.EgressAddress{{Addr: netip.MustParseAddr("fd02::1"), Holders: []string{"a"}}}
 	want("chain in drops WireGuard", "chain in drops the egress tunnel", "chain pre drops the packets of egress", "chain through drops the packets of egress")
 	sandbox.Run(t, "nft", "insert rule inet firewalld in udp dport { 4790, 51820 } accept; insert rule inet firewalld through ip6 saddr fd00::/64 accept")
+	want("chain pre drops the packets of egress", "chain through drops the packets of egress") // those from the aliases
+	sandbox.Run(t, "nft", "insert rule inet firewalld through ip6 saddr 100::7200:0/118 accept")
 	want("IPv6_rpfilter=no")
 	snap.Egress[0].Holders = []string{"b"}
 	want()
