@@ -24,6 +24,7 @@ type Capture struct {
 
 	mu   sync.Mutex
 	seen Captured
+	port uint16 // see CountServerPort
 }
 
 // Captured is the result of a Capture.
@@ -90,6 +91,13 @@ func StartCapture(at Space, pools ...netip.Prefix) (*Capture, error) {
 	return c, nil
 }
 
+// CountServerPort also counts a packet as clear if it is to or from this UDP port of a pod, whichever its other address is.
+func (c *Capture) CountServerPort(port uint16) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.port = port
+}
+
 // examine counts one IP packet.
 func (c *Capture) examine(b []byte) {
 	var from, to netip.Addr
@@ -107,15 +115,19 @@ func (c *Capture) examine(b []byte) {
 		return slices.ContainsFunc(c.pools, func(p netip.Prefix) bool { return p.Contains(a) })
 	}
 	const udpHeader, vxlanAndEthernet, vxlanPort, egressPort, wireGuardData = 8, 8 + 14, 4789, 4790, 4
+	var fromPort, toPort uint16
+	if protocol == unix.IPPROTO_UDP && len(b) >= udpHeader {
+		fromPort, toPort = binary.BigEndian.Uint16(b), binary.BigEndian.Uint16(b[2:])
+	}
 	switch {
-	case pooled(from) && pooled(to), protocol == unix.IPPROTO_UDP && len(b) >= udpHeader && binary.BigEndian.Uint16(b[2:]) == egressPort:
+	case pooled(from) && pooled(to), toPort == egressPort, c.port != 0 && (pooled(to) && toPort == c.port || pooled(from) && fromPort == c.port):
 		if c.seen.Clear++; c.seen.Clear == 1 {
 			c.seen.First = fmt.Sprintf("%s > %s, protocol %d, on %s at %s", from, to, protocol, c.where, time.Now().Format("15:04:05.000"))
 		}
 	case protocol == unix.IPPROTO_IPIP:
 		c.examine(b)
 	case protocol != unix.IPPROTO_UDP || len(b) < udpHeader+vxlanAndEthernet:
-	case binary.BigEndian.Uint16(b[2:]) == vxlanPort:
+	case toPort == vxlanPort:
 		c.examine(b[udpHeader+vxlanAndEthernet:])
 	case binary.LittleEndian.Uint32(b[udpHeader:]) == wireGuardData:
 		c.seen.WireGuard++

@@ -24,12 +24,14 @@ const (
 
 // Probe is a series of numbered packets to a server of the same Prober. Mode, From, Target and Interval are required.
 type Probe struct {
-	Mode     Mode
-	From     Space
-	Source   netip.Addr // default: the kernel selects it
-	To       string     // names the receiver in messages
-	Target   netip.AddrPort
-	Interval time.Duration
+	Mode   Mode
+	From   Space
+	Source netip.Addr // default: the kernel selects it
+	// SourcePort is the local port of a UDPFlow. By default the kernel selects it.
+	SourcePort uint16
+	To         string // names the receiver in messages
+	Target     netip.AddrPort
+	Interval   time.Duration
 	// OneWay makes a UDP server send no reply.
 	OneWay bool
 	// ReplyWait is the longest time by which a missing reply delays the next packet.
@@ -52,6 +54,8 @@ type Packet struct {
 	Sent, Last        time.Time
 	Err               error // of sending
 	Arrived, Answered bool
+	// MisdeliveredTo is the probe whose UDP socket has received the reply, if that is another probe.
+	MisdeliveredTo *Probe
 	// Server and Source are set when a UDP packet arrives: the server's name, and the source address at the server.
 	Server string
 	Source netip.Addr

@@ -103,10 +103,10 @@ func (r *Prober) addTCP(conn net.Conn) {
 // openFlow must be called in the probe's namespace.
 func (r *Prober) openFlow(p *Probe) error {
 	if p.Mode == UDPFlow {
-		conn, err := dialUDP(p, 0, enlargeBuffers)
+		conn, err := dialUDP(p, int(p.SourcePort), enlargeBuffers)
 		if err == nil {
 			p.conns = []net.Conn{conn}
-			r.receive(&receiver{conn: conn, buffer: make([]byte, messageSize), handle: r.recordReply})
+			r.receive(&receiver{conn: conn, buffer: make([]byte, messageSize), handle: r.replyHandler(p)})
 		}
 		return err
 	}
@@ -118,7 +118,7 @@ func (r *Prober) openFlow(p *Probe) error {
 	p.conns = []net.Conn{conn}
 	r.addTCP(conn)
 	go func() {
-		for message := make([]byte, messageSize); ; r.recordReply(message, nil) {
+		for message := make([]byte, messageSize); ; r.recordReply(p, message) {
 			if _, err := io.ReadFull(conn, message); err != nil {
 				return // all later packets stay without a reply
 			}
@@ -219,7 +219,7 @@ func (r *Prober) sendOnce(p *Probe, sourcePort int, message []byte) error {
 		conn.Close()
 		return err
 	}
-	r.receive(&receiver{conn: conn, buffer: make([]byte, messageSize), once: true, handle: r.recordReply})
+	r.receive(&receiver{conn: conn, buffer: make([]byte, messageSize), once: true, handle: r.replyHandler(p)})
 	if p.conns = append(p.conns, conn); len(p.conns) > 1+int(sandbox.Slow(replyWindow)/p.Interval) {
 		go p.conns[0].Close() // Close waits for the receiver, which may wait for the probe's lock
 		p.conns = p.conns[1:]
@@ -248,12 +248,22 @@ func (r *Prober) parse(data []byte) (*Probe, int) {
 	return nil, 0
 }
 
-func (r *Prober) recordReply(data []byte, _ unix.Sockaddr) (reply bool) {
+func (r *Prober) replyHandler(receiver *Probe) handler {
+	return func(data []byte, _ unix.Sockaddr) unix.Sockaddr {
+		r.recordReply(receiver, data)
+		return nil
+	}
+}
+
+func (r *Prober) recordReply(receiver *Probe, data []byte) {
 	if p, number := r.parse(data); p != nil {
 		p.update(number, func(k *Packet) {
-			k.Arrived, k.Answered = true, true
+			if k.Arrived = true; p != receiver {
+				k.MisdeliveredTo = receiver
+				return
+			}
+			k.Answered = true
 			p.lastReply = *k
 		})
 	}
-	return false
 }

@@ -143,3 +143,30 @@ func TestProberLosesNothingInAStall(t *testing.T) {
 		}
 	}
 }
+
+// A NAT gives each of two flows the other's port, as a holder without the first one's state may do.
+func TestMisdelivery(t *testing.T) {
+	l := newLink(t, nil)
+	l.must(l.prober.ServeUDP(t.Context(), traffic.Server{At: l.server, Port: port + 1, Subscriptions: true}))
+	var probes []*traffic.Probe
+	for _, source := range []uint16{5060, 5061} {
+		probes = append(probes, &traffic.Probe{
+			Mode: traffic.UDPFlow, From: l.client, SourcePort: source, Target: netip.AddrPortFrom(targets[0], port+1), Interval: 2 * time.Millisecond,
+		})
+	}
+	l.must(l.prober.Start(t.Context(), probes...))
+	l.must(traffic.AwaitReplies(t.Context(), probes...))
+	misdelivered := func(k traffic.Packet) bool { return k.MisdeliveredTo == probes[1] && !k.Answered }
+	if slices.ContainsFunc(probes[0].Take(time.Now()), misdelivered) {
+		t.Fatal("a reply is misdelivered without the NAT")
+	}
+	l.sh(l.client, `nft 'table ip swap {
+chain out { type filter hook output priority 0; udp sport set udp sport map { 5060 : 5061, 5061 : 5060 }; }
+chain in { type filter hook prerouting priority 0; udp dport set udp dport map { 5060 : 5061, 5061 : 5060 }; }; }'`)
+	l.must(sandbox.Wait{}.Poll(t.Context(), func() error {
+		if !slices.ContainsFunc(probes[0].Packets(time.Now()), misdelivered) {
+			return fmt.Errorf("%s: no reply has reached the other socket", probes[0])
+		}
+		return nil
+	}))
+}

@@ -21,6 +21,9 @@ type Server struct {
 	Address netip.Addr // default: all addresses of both families
 	Port    uint16
 	Name    string // for Packet.Server
+	// Subscriptions sends all replies of a probe to the source of its first packet, as a feed or a SIP server does. They
+	// reach another socket if a NAT reassigns that port.
+	Subscriptions bool
 	// OnPacket is called for each packet, also for one that belongs to no probe.
 	OnPacket func(source netip.Addr)
 }
@@ -37,16 +40,26 @@ func (r *Prober) ServeUDP(ctx context.Context, s Server) error {
 	}); err != nil {
 		return fmt.Errorf("server on %s: %w", s.At, err)
 	}
-	server := &receiver{conn: conn, buffer: make([]byte, 1<<16), server: true, handle: func(data []byte, from unix.Sockaddr) bool {
+	subscribers := map[*Probe]unix.Sockaddr{} // guarded by server.mu
+	server := &receiver{conn: conn, buffer: make([]byte, 1<<16), server: true, handle: func(data []byte, from unix.Sockaddr) unix.Sockaddr {
 		source := addressOf(from)
 		if s.OnPacket != nil {
 			s.OnPacket(source)
 		}
 		p, number := r.parse(data)
-		if p != nil {
-			p.update(number, func(k *Packet) { k.Arrived, k.Server, k.Source = true, s.Name, source })
+		if p == nil {
+			return from
 		}
-		return p == nil || !p.OneWay
+		p.update(number, func(k *Packet) { k.Arrived, k.Server, k.Source = true, s.Name, source })
+		switch {
+		case p.OneWay:
+			return nil
+		case !s.Subscriptions:
+			return from
+		case subscribers[p] == nil:
+			subscribers[p] = from
+		}
+		return subscribers[p]
 	}}
 	r.receive(server)
 	context.AfterFunc(ctx, func() {
@@ -78,12 +91,15 @@ func (r *Prober) ServeTCP(ctx context.Context, at Space, port uint16) error {
 	})
 }
 
+// handler records a packet. It returns the address to which the packet is returned, or nil.
+type handler func(data []byte, from unix.Sockaddr) (replyTo unix.Sockaddr)
+
 // receiver reads a UDP socket. Its goroutine and Settle both read it, so a verdict does not depend on the scheduler.
 type receiver struct {
 	conn   *net.UDPConn
 	server bool // it is drained before the clients
 	once   bool // the socket is closed after its first packet
-	handle func(data []byte, from unix.Sockaddr) (reply bool)
+	handle handler
 
 	mu     sync.Mutex // held from the read of a packet until it is recorded
 	buffer []byte
@@ -114,8 +130,9 @@ func (s *receiver) read(fd int) (done bool) {
 		if err != nil {
 			continue // the ICMP error of an earlier packet
 		}
-		if s.used = true; s.handle(s.buffer[:n], from) {
-			_ = unix.Sendto(fd, s.buffer[:n], 0, from) // a failure counts as a lost reply
+		s.used = true
+		if to := s.handle(s.buffer[:n], from); to != nil {
+			_ = unix.Sendto(fd, s.buffer[:n], 0, to) // a failure counts as a lost reply
 		}
 	}
 }
