@@ -50,7 +50,11 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 			return totals, fmt.Errorf("kind %q to omit: choose from %q", name, Kinds())
 		}
 	}
-	if kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return slices.Contains(cfg.Except, k.name) }); len(kinds) == 0 {
+	except := slices.Clone(cfg.Except)
+	for _, s := range cfg.surroundings() {
+		except = append(except, s.omits...)
+	}
+	if kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return slices.Contains(except, k.name) }); len(kinds) == 0 {
 		return totals, errors.New("all kinds of fault are omitted")
 	}
 	err = withTestbed(ctx, cfg.Setup, true, func(ctx context.Context, b *testbed) error {
@@ -58,6 +62,7 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 		if err := b.checkOffload(ctx); err != nil {
 			return err
 		}
+		b.noteStandingProblems()
 		var failures []error
 		for round := 1; totals.Faults < cfg.Faults; round++ {
 			began := time.Now()
@@ -133,10 +138,12 @@ func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) er
 		b.checkAddresses,
 		b.checkConnections,
 		b.checkOffload,
+		b.checkUnusualRoutes,
 		b.checkGrowth,
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
 		func(ctx context.Context) error { return b.checkFreshAgent(ctx, fresh) },
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
+		b.checkCaptures,
 		b.checkSources,
 		func(context.Context) error { return b.failed.err() },
 	} {

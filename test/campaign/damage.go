@@ -29,11 +29,13 @@ func flushSets(ctx context.Context, f *fault) error {
 }
 
 func removeRoutes(ctx context.Context, f *fault) error {
+	f.family = []family{ipv4, ipv6, ipv4, bothFamilies}[f.variant%4]
 	return f.damage(ctx, "ip route flush proto 82", "ip -6 route flush proto 82", "ip route flush proto 82 scope link",
 		"ip link delete vxlan.calico; ip link delete vxlan-v6.calico; ip route flush proto 82 type blackhole")
 }
 
 func resetSysctl(ctx context.Context, f *fault) error {
+	f.family = []family{ipv4, ipv6, ipv4, ipv4}[f.variant%4]
 	return f.damage(ctx, "sysctl -w net.ipv4.ip_forward=0", "sysctl -w net.ipv6.conf.all.forwarding=0",
 		"for f in /proc/sys/net/ipv4/conf/cali*/forwarding; do echo 0 >$f; done",
 		"for f in /proc/sys/net/ipv4/conf/cali*/proxy_arp; do echo 0 >$f; done")

@@ -12,6 +12,7 @@ import (
 
 	egressapi "github.com/causeway-net/causeway/api/egress"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
@@ -85,7 +86,7 @@ func (b *testbed) startEgress(ctx context.Context) error {
 	return nil
 }
 
-// connectOutside waits until each client reaches the outside host, and adds the probes to it.
+// connectOutside adds the probes to the outside host.
 func (ps *probes) connectOutside(ctx context.Context, b *testbed) error {
 	if !b.Egress {
 		return nil
@@ -96,14 +97,31 @@ func (ps *probes) connectOutside(ctx context.Context, b *testbed) error {
 		if err := ps.prober.ServeUDP(ctx, server); err != nil {
 			return err
 		}
+		shared := server
+		shared.Port, shared.Subscriptions = portShared, true
+		if err := ps.prober.ServeUDP(ctx, shared); err != nil {
+			return err
+		}
 		for _, from := range b.hosts {
-			if err := reachAddress(ctx, from.client, address); err != nil {
-				return err
-			}
 			ps.addProbes(from, nil, outside.Name(), netip.AddrPortFrom(address, portAllowed))
+			ps.addSharedPorts(from, netip.AddrPortFrom(address, portShared))
 		}
 	}
 	return nil
+}
+
+// sharedSourcePorts are used by two pods of each node, so all holders must map six flows of each port alike.
+var sharedSourcePorts = []uint16{5060, 61000}
+
+func (ps *probes) addSharedPorts(from *host, target netip.AddrPort) {
+	for _, pod := range []*lab.Pod{from.client, from.server} {
+		for _, port := range sharedSourcePorts {
+			port += choose[uint16](target.Addr().Is4(), 0, 1) // a socket takes its port in both families
+			p := newProbe(traffic.UDPFlow, from, nil, fmt.Sprint("outside, from port ", port, ","), target)
+			p.From, p.SourcePort, p.Interval = pod, port, 2*p.Interval
+			ps.all = append(ps.all, p)
+		}
+	}
 }
 
 // checkSource records a packet that the outside host has received from another source than the egress address.
@@ -129,7 +147,7 @@ func (b *testbed) checkSources(context.Context) error {
 
 // passesHolder reports whether the probe's packets may pass the host as the holder of their egress address.
 func (p *probe) passesHolder(h *host) bool {
-	return p.to == nil && slices.Contains(holders, h.String())
+	return p.steered && slices.Contains(holders, h.String())
 }
 
 // holdersKnown returns an error unless the node uses the holder that its probes observe.

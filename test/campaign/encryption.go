@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/status"
@@ -51,11 +52,19 @@ func (b *testbed) startEncryption(ctx context.Context) error {
 			return err
 		}
 	}
+	if b.has(optionalEncryption) {
+		return nil // the traffic is clear until the tunnels are up
+	}
+	return b.startCaptures()
+}
+
+func (b *testbed) startCaptures() error {
 	for _, tor := range []string{"tor1", "tor2"} {
 		c, err := traffic.StartCapture(b.lab.Node(tor), podRanges...)
 		if err != nil {
 			return err
 		}
+		c.CountServerPort(portAllowed)
 		b.captures = append(b.captures, c)
 	}
 	return nil
@@ -91,7 +100,7 @@ func tunnelsUp(w *status.WireGuard) error {
 	}
 	var errs []error
 	for _, d := range w.Devices {
-		if d.Encrypted < d.Nodes || len(d.NoHandshake) > 0 {
+		if d.Encrypted < len(nodeNumbers)-1 || slices.ContainsFunc(d.NoHandshake, func(node string) bool { return node != staleNodeName }) {
 			errs = append(errs, fmt.Errorf("%s has %d of %d tunnels, and no handshake with %q", d.Name, d.Encrypted, d.Nodes, d.NoHandshake))
 		}
 	}

@@ -13,14 +13,17 @@ import (
 // state directory and an unavailable datastore must not cost one packet. The holders of the egress addresses are on
 // the path of every packet to the outside host.
 
-// excuse is a period in which some probes may have a wrong result. It starts with the fault. It ends when, after the
-// fault, the nodes have had the level until for grace without interruption: a dead agent cannot repair anything.
+// excuse is a period in which some probes may have a wrong result. It starts with the fault. It ends at the latest when,
+// after the fault, the nodes have had the level until for grace without interruption: a dead agent cannot repair anything.
+// It ends earlier when they have had that level for quiet, and none of its packets was wrong in that time.
 type excuse struct {
 	loss      bool // allowed packets may be lost
 	forbidden bool // forbidden packets may pass
 	scope     scope
+	hosts     bool // it also applies to packets between hosts
 	until     level
 	grace     time.Duration
+	quiet     time.Duration // 0: it never ends earlier
 }
 
 type scope int
@@ -29,12 +32,18 @@ const (
 	nodeScope     scope = iota // packets from or to the pods of the fault's node; the excuse waits for that node
 	fabricScope                // packets between nodes, from or to the fault's node if it has one; it waits for all nodes
 	switchedScope              // packets to portSwitched; it waits for all nodes
-	egressScope                // packets to the outside host that pass the fault's node; it waits for all nodes
+	// policyScope is nodeScope, but a forbidden packet is excused only if its policy is enforced on the fault's node.
+	policyScope
+	egressScope // packets from an egress address that pass the fault's node; it waits for all nodes
 )
 
 const (
 	// repairTime is the time that a healthy agent has to act on a notification.
 	repairTime = 2 * time.Second
+	// nodeQuiet and fabricQuiet are the times without a wrong packet after which a node's or the fabric's repair is complete.
+	nodeQuiet, fabricQuiet = time.Second / 2, time.Second
+	// setPollInterval is the interval at which the agent looks for flushed ipsets.
+	setPollInterval = 2 * time.Second
 	// bfdTolerance is the absence of the BFD process that no peer may notice: the detection time of 3 s, minus one
 	// interval before and one after it.
 	bfdTolerance = time.Second
@@ -47,7 +56,7 @@ const (
 
 // excuseFor returns the excuse of a fault, if it has one. others are the faults from its beginning until the fabric has converged again.
 func excuseFor(e event, others []event) (excuse, bool) {
-	convergence := excuse{loss: true, scope: fabricScope, until: converged, grace: repairTime}
+	convergence := excuse{loss: true, scope: fabricScope, hosts: true, until: converged, grace: repairTime, quiet: fabricQuiet}
 	if e.silent > 0 {
 		// A peer deletes its stale routes if a session ends again before they were refreshed (RFC 4724, section 4.2).
 		// No speaker can close that window. It must be short, unless a stall kept it open.
@@ -59,15 +68,15 @@ func excuseFor(e event, others []event) (excuse, bool) {
 	switch e.kind {
 	case rulesRemoved:
 		// Without rules nothing filters. With half of the rules, packets are dropped.
-		return excuse{loss: true, forbidden: true, scope: nodeScope, until: ready, grace: repairTime}, true
+		return excuse{loss: true, forbidden: true, scope: policyScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
 	case setsFlushed:
-		// The kernel has no notification for ipsets; the next resync repairs them.
-		return excuse{loss: true, forbidden: true, scope: nodeScope, until: ready, grace: resync + repairTime}, true
+		// The kernel has no notification for ipsets.
+		return excuse{loss: true, forbidden: true, scope: policyScope, until: ready, grace: setPollInterval + repairTime, quiet: nodeQuiet}, true
 	case routesRemoved:
 		// An agent that starts meanwhile has to receive the routes from its peers first.
-		return excuse{loss: true, scope: nodeScope, until: converged, grace: repairTime}, true
+		return excuse{loss: true, scope: nodeScope, hosts: true, until: converged, grace: repairTime, quiet: nodeQuiet}, true
 	case sysctlReset:
-		return excuse{loss: true, scope: nodeScope, until: ready, grace: repairTime}, true
+		return excuse{loss: true, scope: nodeScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
 	case linkFlap:
 		// The other nodes send to the ToR until its withdrawal reaches their kernels.
 		return convergence, true
@@ -80,10 +89,10 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return convergence, slices.ContainsFunc(others, func(o event) bool { return o != e && interruptsBGP(o) })
 	case keyRotation, deviceRemoved:
 		// The other nodes drop the node's packets until they have read its new key.
-		convergence.grace += handshakeRetry
+		convergence.grace, convergence.hosts = convergence.grace+handshakeRetry, false
 		return convergence, true
 	case egressRemoved:
-		return excuse{loss: true, scope: egressScope, until: converged, grace: repairTime}, true
+		return excuse{loss: true, scope: egressScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
 	case drain:
 		// The agent of a drained node withdraws its routes when it stops (docs/bgp.md).
 		return convergence, slices.ContainsFunc(others, func(o event) bool { return o.host == e.host && o.terminates && o.overlaps(e.begin, e.end) })
@@ -95,7 +104,7 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return excuse{forbidden: true, scope: nodeScope, until: converged, grace: repairTime}, true
 	case freshAgent:
 		// The check removes all of the agent's objects from the kernel.
-		return excuse{loss: true, forbidden: true, scope: nodeScope, until: converged, grace: time.Second / 2}, true
+		return excuse{loss: true, forbidden: true, scope: policyScope, hosts: true, until: converged, grace: time.Second / 2, quiet: nodeQuiet}, true
 	}
 	return excuse{}, false
 }
@@ -104,12 +113,15 @@ func excuseFor(e event, others []event) (excuse, bool) {
 // has moved. The kernel's module follows the route.
 const pinnedInterfaceTime = 15 * time.Second
 
-// withWireGuardGo extends the excuses of faults that move routes.
-func (x excuse) withWireGuardGo() excuse {
+// parts divides an excuse that waits for BGP. Policies and the routes of local pods do not need BGP, so their part ends
+// with the level ready. With wireguard-go the other part is longer.
+func (x excuse) parts(wireGuardGo bool) (local, remote excuse) {
+	local, remote = x, x
 	if x.loss && x.until == converged {
-		x.grace += pinnedInterfaceTime
+		local.until, local.grace = ready, max(x.grace, repairTime)
+		remote.forbidden, remote.grace = false, x.grace+choose(wireGuardGo, pinnedInterfaceTime, 0)
 	}
-	return x
+	return local, remote
 }
 
 func interruptsBGP(e event) bool {
@@ -127,6 +139,9 @@ func bfdAbsence(e event, others []event) time.Duration {
 	}
 	return end.Sub(e.begin)
 }
+
+// secondRestart names the rule for a speaker that was killed before it had sent its routes.
+const secondRestart = "second-restart"
 
 // processExit is the kind of an exit that no fault requested.
 const processExit = "exit"

@@ -80,6 +80,7 @@ type fault struct {
 
 	cni        *sync.WaitGroup // the round's ADDs and DELs
 	silent     time.Duration   // for event.silent
+	family     family          // for event.family
 	terminates bool            // for event.terminates
 }
 
@@ -92,7 +93,8 @@ func (f *fault) length(limit time.Duration) time.Duration {
 func (f *fault) begin(ctx context.Context, on *host, format string, args ...any) (end func()) {
 	f.cni.Go(func() { f.failed.add(f.replacePod(ctx, f.host)) })
 	return f.history.record(event{
-		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent, readvertises: f.readvertises.Load(), terminates: f.terminates,
+		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent, readvertises: f.readvertises.Load(),
+		terminates: f.terminates, family: f.family,
 	})
 }
 

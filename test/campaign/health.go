@@ -42,10 +42,11 @@ type health struct {
 
 	mu        sync.Mutex
 	changes   []change
-	sampled   time.Time // start of the last query
-	reason    error     // why the node is not converged
-	disturbed int       // faults that disable the agent right now
-	epoch     int       // counts the beginnings of such faults
+	reports   []problemReport // of the current round
+	sampled   time.Time       // start of the last query
+	reason    error           // why the node is not converged
+	disturbed int             // faults that disable the agent right now
+	epoch     int             // counts the beginnings of such faults
 }
 
 // monitor polls the agent's status until ctx is canceled.
@@ -57,6 +58,7 @@ func (h *health) monitor(ctx context.Context) {
 		query, cancel := context.WithTimeout(ctx, lab.Slow(time.Second))
 		st, err := fabric.Status(query, h.node)
 		cancel()
+		reported := problemReport{time.Now(), problemsOf(st, err)}
 		now := down
 		if err == nil {
 			now, err = levelOf(st, h.bfd)
@@ -70,7 +72,7 @@ func (h *health) monitor(ctx context.Context) {
 		if h.disturbed == 0 && h.epoch == epoch {
 			h.set(now)
 		}
-		h.sampled, h.reason = began, err
+		h.sampled, h.reason, h.reports = began, err, append(h.reports, reported)
 		h.mu.Unlock()
 		sleep(ctx, lab.Slow(250*time.Millisecond))
 	}

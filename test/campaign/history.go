@@ -20,9 +20,19 @@ type event struct {
 	silent time.Duration
 	// readvertises is set if the BGPFilter had an export rule with Accept at some time in the round.
 	readvertises bool
+	// family is set if the fault damages only one address family.
+	family family
 	// terminates is set if the fault sent SIGTERM to the agent.
 	terminates bool
 }
+
+type family int
+
+const (
+	bothFamilies family = iota
+	ipv4
+	ipv6
+)
 
 const clock = "15:04:05.000"
 

@@ -50,6 +50,9 @@ func (k *kubernetes) resource(kind string) dynamic.ResourceInterface {
 	if kind == egressapi.Kind {
 		return k.Dynamic.Resource(egressapi.SchemeGroupVersion.WithResource(egressapi.Resource)).Namespace("default")
 	}
+	if kind == "Node" {
+		return k.Dynamic.Resource(corev1.SchemeGroupVersion.WithResource("nodes"))
+	}
 	plural, _ := meta.UnsafeGuessKindToResource(schema.GroupVersionKind{Group: "projectcalico.org", Version: "v3", Kind: kind})
 	return k.Dynamic.Resource(plural)
 }

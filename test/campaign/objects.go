@@ -11,7 +11,7 @@ import (
 type object struct{ kind, name, body string }
 
 func (o object) yaml() string {
-	version := choose(o.kind == egressapi.Kind, egressapi.SchemeGroupVersion.String(), "projectcalico.org/v3")
+	version := choose(o.kind == egressapi.Kind, egressapi.SchemeGroupVersion.String(), choose(o.kind == "Node", "v1", "projectcalico.org/v3"))
 	return fmt.Sprintf("{apiVersion: %s, kind: %s, metadata: {name: %s, %s}\n", version, o.kind, o.name, o.body)
 }
 
@@ -28,6 +28,7 @@ type settings struct {
 	nftables     bool
 	flowOffload  bool
 	wireGuard    bool
+	optional     bool // WireGuard is enabled, and not required
 	egress       bool
 	switchedOpen bool // the policy allows portSwitched
 	policy       int  // variant of the servers' policy
@@ -85,8 +86,9 @@ func (s settings) secondPool() object {
 }
 
 func (s settings) felix() object {
-	return newObject("FelixConfiguration", "default", choose(s.wireGuard, `annotations: {causeway-net.github.io/wireguard-required: "true"}`, ""),
-		"nftablesMode: %s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
+	return newObject("FelixConfiguration", "default", choose(s.wireGuard && !s.optional, `annotations: {causeway-net.github.io/wireguard-required: "true"}`, ""),
+		"nftablesMode: %s%s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
+		choose(s.optional, ", wireguardEnabled: true, wireguardEnabledV6: true", ""),
 		choose(s.flowOffload, ", nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth", ""))
 }
 

@@ -20,6 +20,8 @@ const (
 	portDenied       = 7002 // by the server's ingress policy
 	portEgressDenied = 7003 // by the client's egress policy
 	portSwitched     = 7004 // faults allow and deny it in turn
+	portShared       = 7005 // of the outside host; several pods send to it from the same source ports
+	firstNodePort    = 30000
 )
 
 const (
@@ -30,13 +32,27 @@ const (
 // probe is a series of UDP packets from a client to one address and port. Only a long flow gets replies.
 type probe struct {
 	*traffic.Probe
-	from, to *host // to is nil for the outside host
+	from, to *host // nil: the outside host
+	via      *host // the node whose NodePort forwards the packets, or nil
+	steered  bool  // the packets pass a holder of the egress address
+	noPods   bool  // both ends are hosts
 }
 
 func newProbe(mode traffic.Mode, from, to *host, receiver string, target netip.AddrPort) *probe {
-	return &probe{from: from, to: to, Probe: &traffic.Probe{
+	return &probe{from: from, to: to, steered: to == nil, Probe: &traffic.Probe{
 		Mode: mode, From: from.client, To: receiver, Target: target, Interval: lab.Slow(probeInterval), OneWay: mode == traffic.NewConnections,
 	}}
+}
+
+// local reports whether the packets stay on one node.
+func (p *probe) local() bool { return p.from == p.to && p.via == nil && !p.steered }
+
+// enforcer returns the node whose rules drop the probe's forbidden packets.
+func (p *probe) enforcer() *host { return choose(p.Target.Port() == portEgressDenied, p.from, p.to) }
+
+// alwaysAllowed reports whether no policy ever denies the probe.
+func (p *probe) alwaysAllowed() bool {
+	return !slices.Contains([]uint16{portDenied, portEgressDenied, portSwitched}, p.Target.Port())
 }
 
 // packet is the record of one packet, with its probe.
@@ -47,6 +63,9 @@ type packet struct {
 
 // delivered reports whether an allowed packet completed its path.
 func (p *packet) delivered() bool { return choose(p.probe.OneWay, p.Arrived, p.Answered) }
+
+// wrong reports whether the packet was lost although it is allowed, or has arrived although it is forbidden.
+func (p *packet) wrong(allowed bool) bool { return choose(allowed, !p.delivered(), p.Arrived) }
 
 // probes sends packets from each node's client to the servers of that node and of the next node.
 type probes struct {
@@ -78,15 +97,40 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 			}
 		}
 	}
+	connected := len(ps.all)
 	if err := ps.connectOutside(ctx, b); err != nil {
 		return nil, err
+	}
+	for _, s := range b.surroundings() {
+		if s.probes == nil {
+			continue
+		}
+		if err := s.probes(ctx, b, ps); err != nil {
+			return nil, fmt.Errorf("probes of %s: %w", s.name, err)
+		}
 	}
 	for _, p := range ps.all {
 		if err := ps.prober.Start(ctx, p.Probe); err != nil {
 			return nil, err
 		}
 	}
-	return ps, nil
+	return ps, awaitFirstReplies(ctx, ps.all[connected:])
+}
+
+// awaitFirstReplies waits until each allowed probe with replies works, and discards the earlier packets of all.
+func awaitFirstReplies(ctx context.Context, all []*probe) error {
+	wait, cancel := context.WithTimeout(ctx, lab.Slow(30*time.Second))
+	defer cancel()
+	var errs []error
+	for _, p := range all {
+		if p.alwaysAllowed() && !p.OneWay && traffic.AwaitReplies(wait, p.Probe) != nil && time.Since(p.LastReply().Sent) > lab.Slow(time.Second) {
+			errs = append(errs, fmt.Errorf("%s: no reply before the first fault", p))
+		}
+	}
+	for _, p := range all {
+		p.Take(time.Now())
+	}
+	return errors.Join(errs...)
 }
 
 // senders returns the hosts whose clients send to the pods of a host: that host and the previous one.
@@ -117,6 +161,14 @@ func (ps *probes) connect(ctx context.Context, from, to *host) error {
 // addProbes adds a long flow and a series of new connections from a host's client. It is called before the probes start.
 func (ps *probes) addProbes(from, to *host, receiver string, target netip.AddrPort) {
 	ps.all = append(ps.all, newProbe(traffic.NewConnections, from, to, receiver, target), newProbe(traffic.UDPFlow, from, to, receiver, target))
+}
+
+// addExchanges adds a series of new connections with replies, at half the usual rate. path gives the nodes on the way.
+// It is called before the probes start. A long flow would not do: the kernel ends a masqueraded one when its route moves.
+func (ps *probes) addExchanges(path probe, sender traffic.Space, receiver string, target netip.AddrPort) *probe {
+	path.Probe = &traffic.Probe{Mode: traffic.NewConnections, From: sender, To: receiver, Target: target, Interval: lab.Slow(2 * probeInterval)}
+	ps.all = append(ps.all, &path)
+	return &path
 }
 
 // addTarget sends forbidden packets to a short-lived pod until forget is called.
@@ -172,7 +224,7 @@ func (ps *probes) take(ctx context.Context, before time.Time) (packets []packet,
 	ps.mu.Unlock()
 	var open []*traffic.Probe
 	for _, p := range all {
-		if p.Target.Port() == portAllowed {
+		if p.alwaysAllowed() {
 			open = append(open, p.Probe)
 		}
 	}

@@ -45,8 +45,10 @@ type Setup struct {
 	WireGuard bool
 	// Egress gives the pods egress addresses, and checks the source of the packets that reach a host outside.
 	Egress bool
-	LogDir string // optional: receives the logs of all daemons after a failure
-	Out    io.Writer
+	// Surroundings are the names of the surroundings of the lab; see ChooseSurroundings.
+	Surroundings []string
+	LogDir       string // optional: receives the logs of all daemons after a failure
+	Out          io.Writer
 }
 
 // testbed is a running lab with its pods, its probes and the history of its faults.
@@ -62,6 +64,8 @@ type testbed struct {
 
 	captures    []*traffic.Capture // on the ToRs, with Setup.WireGuard
 	wireGuardGo bool               // the nodes use wireguard-go
+
+	standing map[string]bool // the lines of `problems` that the lab has without an outage
 
 	kubernetes *kubernetes // nil with a directory
 
@@ -81,6 +85,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 	}
 	defer os.RemoveAll(dir)
 	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables, flowOffload: s.FlowOffload, wireGuard: s.WireGuard, egress: s.Egress}}
+	b.settings.optional = b.has(optionalEncryption)
 	topology, err := b.writeTopology(dir)
 	if err != nil {
 		return err
@@ -111,8 +116,10 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Resync": lab.Slow(resync), "Egress": b.Egress}
-	values["Hosts"] = slices.Concat(nodeNumbers, choose(b.Egress, []int{outsideNumber}, nil))
+	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Resync": lab.Slow(resync), "UnusualRoutes": b.has(unusualRoutes)}
+	surrounded := len(b.Surroundings) > 0
+	values["Outside"], values["Summaries"], values["Routes"] = b.Egress || surrounded, surrounded, choose(surrounded, extraRoutes(), nil)
+	values["Hosts"] = slices.Concat(nodeNumbers, choose(b.Egress || surrounded, []int{outsideNumber}, nil))
 	for _, t := range templates.Templates() {
 		var text strings.Builder
 		if err := t.Execute(&text, values); err != nil {
@@ -169,8 +176,11 @@ func (b *testbed) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if b.probes, err = startProbes(ctx, b); err != nil {
+	if err := b.installSurroundings(ctx); err != nil {
 		return err
+	}
+	if b.probes, err = startProbes(ctx, b); err != nil {
+		return errors.Join(err, b.describeProblems())
 	}
 	for _, h := range b.hosts {
 		for range transientPods {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,24 +14,68 @@ import (
 // window is an excuse with its times.
 type window struct {
 	excuse
-	host       *host
+	fault      event
+	remote     bool    // it is the part for packets that leave their node
+	waitsFor   []*host // the nodes whose level ends it
 	begin, end time.Time
 }
 
-func (w window) covers(p packet) bool {
-	if p.Last.Before(w.begin) || p.Sent.After(w.end) {
+// rule names the rule of excuses.go.
+func (w *window) rule() string { return choose(w.fault.silent > 0, secondRestart, w.fault.kind) }
+
+// covers reports whether the window excuses a wrong result of a packet, which the policy allows or forbids.
+func (w *window) covers(p packet, allowed bool) bool {
+	if p.Last.Before(w.begin) || p.Sent.After(w.end) || !choose(allowed, w.loss, w.forbidden) {
 		return false
 	}
-	onPath := w.host == nil || w.host == p.probe.from || w.host == p.probe.to || p.probe.passesHolder(w.host)
+	h, path := w.fault.host, p.probe
+	// The tunnel to a holder may use the other family.
+	otherFamily := w.fault.family == choose(path.Target.Addr().Is4(), ipv6, ipv4) && !path.steered
+	if otherFamily || path.noPods && !w.hosts || w.remote && path.local() {
+		return false
+	}
+	onPath := h == nil || h == path.from || h == path.to || h == path.via || path.passesHolder(h)
 	switch w.scope {
 	case switchedScope:
-		return p.probe.Target.Port() == portSwitched
+		return path.Target.Port() == portSwitched
 	case egressScope:
-		return onPath && p.probe.to == nil
+		return onPath && path.steered
 	case fabricScope:
-		return onPath && p.probe.from != p.probe.to
+		return onPath && !path.local()
+	case policyScope:
+		return choose(allowed, onPath, h == path.enforcer())
 	default:
 		return onPath
+	}
+}
+
+// shorten ends the window after its first quiet period. packets are in the order of sending.
+func (w *window) shorten(packets []packet, switches []event) {
+	if w.quiet == 0 {
+		return
+	}
+	// Only the time in which probes were sent counts, so a stall of this process ends no window.
+	quiet, observed, since, previous := lab.Slow(w.quiet), time.Duration(0), w.fault.end, w.fault.end
+	first, _ := slices.BinarySearchFunc(packets, w.fault.end, func(p packet, t time.Time) int { return p.Sent.Compare(t) })
+	for _, p := range packets[first:] {
+		if p.Sent.After(w.end) {
+			return
+		}
+		allow := allowed(p, switches)
+		if !w.covers(p, allow) {
+			continue
+		}
+		observed, previous = observed+min(p.Sent.Sub(previous), lab.Slow(probeInterval/2)), p.Sent
+		if p.wrong(allow) {
+			observed, since = 0, p.Sent
+		}
+		if observed < quiet {
+			continue
+		}
+		if stable, ok := stableAt(w.waitsFor, since, w.until, quiet); ok && !stable.After(p.Sent) {
+			w.end = p.Sent
+			return
+		}
 	}
 }
 
@@ -47,10 +92,17 @@ func (b *testbed) windows(since time.Time) (out []window, err error) {
 		}
 		// A node that is still recovering from an earlier fault counts as well.
 		others := b.history.between(b.lastConverged(since, e.begin), recovered(b.hosts, converged, time.Second/2))
-		if x, excused := excuseFor(e, others); excused {
-			x = choose(b.wireGuardGo, x.withWireGuardGo(), x)
-			out = append(out, window{x, e.host, e.begin, recovered(choose(x.scope == nodeScope, []*host{e.host}, b.hosts), x.until, x.grace)})
+		x, excused := excuseFor(e, others)
+		if !excused {
+			continue
 		}
+		oneNode := x.scope == nodeScope || x.scope == policyScope
+		hosts := choose(oneNode, []*host{e.host}, b.hosts)
+		local, remote := x.parts(b.wireGuardGo)
+		if oneNode && local != remote {
+			out = append(out, window{local, e, false, hosts, e.begin, recovered(hosts, local.until, local.grace)})
+		}
+		out = append(out, window{remote, e, local != remote, hosts, e.begin, recovered(hosts, remote.until, remote.grace)})
 	}
 	return out, err
 }
@@ -65,27 +117,10 @@ func (b *testbed) lastConverged(since, before time.Time) time.Time {
 	return since
 }
 
-// Totals are the counts of a run.
-type Totals struct {
-	Faults  int
-	Packets int // of all probes
-	Excused int // of Packets, sent while an excuse applied to them
-	Wrong   int // of Excused, lost or passed against the policy
-}
-
-// Add adds the counts of another run.
-func (t *Totals) Add(o Totals) {
-	t.Faults, t.Packets, t.Excused, t.Wrong = t.Faults+o.Faults, t.Packets+o.Packets, t.Excused+o.Excused, t.Wrong+o.Wrong
-}
-
-func (t Totals) String() string {
-	return fmt.Sprintf("%d faults, %d packets, %d under an excuse (%d of those lost or passed)", t.Faults, t.Packets, t.Excused, t.Wrong)
-}
-
 // allowed returns the policy's verdict for a packet. switches are all faults of the kind policySwitch.
 func allowed(p packet, switches []event) bool {
 	if p.probe.Target.Port() != portSwitched {
-		return p.probe.Target.Port() == portAllowed
+		return p.probe.alwaysAllowed()
 	}
 	open := false
 	for _, e := range switches {
@@ -121,8 +156,12 @@ func (b *testbed) checkPackets(ctx context.Context, since time.Time) (Totals, er
 		}
 	}
 	packets, err := b.probes.take(ctx, end)
+	for i := range windows {
+		windows[i].shorten(packets, switches)
+	}
 	totals, wrong := evaluate(packets, windows, switches)
-	return totals, errors.Join(err, report(wrong))
+	silent := b.checkSilence(outages(packets, switches), end, &totals)
+	return totals, errors.Join(err, report(wrong), misdelivered(packets), silent)
 }
 
 // streak is the wrong packets of one probe in one round.
@@ -140,15 +179,11 @@ func evaluate(packets []packet, windows []window, switches []event) (Totals, []*
 	byProbe := map[*probe]*streak{}
 	for _, p := range packets {
 		allow := allowed(p, switches)
-		excused := false
-		for _, w := range windows {
-			excused = excused || choose(allow, w.loss, w.forbidden) && w.covers(p)
-		}
-		wrong := choose(allow, !p.delivered(), p.Arrived)
+		excuse := slices.IndexFunc(windows, func(w window) bool { return w.covers(p, allow) })
+		wrong := p.wrong(allow)
 		switch {
-		case excused:
-			totals.Excused++
-			totals.Wrong += choose(wrong, 1, 0)
+		case excuse >= 0:
+			totals.addExcused(windows[excuse].rule(), Share{1, choose(wrong, 1, 0)})
 		case wrong:
 			s := byProbe[p.probe]
 			if s == nil {
@@ -159,6 +194,16 @@ func evaluate(packets []packet, windows []window, switches []event) (Totals, []*
 		}
 	}
 	return totals, streaks
+}
+
+// misdelivered returns an error if a pod has received the reply to another socket's packet. No fault excuses that.
+func misdelivered(packets []packet) error {
+	wrong := slices.DeleteFunc(slices.Clone(packets), func(p packet) bool { return p.MisdeliveredTo == nil })
+	if len(wrong) == 0 {
+		return nil
+	}
+	first := wrong[0]
+	return fmt.Errorf("%d replies were MISDELIVERED, the first at %s: that of %s reached %s", len(wrong), first.Last.Format(clock), first.probe, first.MisdeliveredTo.From)
 }
 
 // report describes the first wrong results.

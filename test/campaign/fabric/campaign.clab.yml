@@ -37,7 +37,7 @@ topology:
         - ip address add 10.2.{{.}}.1/31 dev eth2
         - ip address add fd00:2:{{.}}::2/64 dev eth2
 {{- end}}
-{{- if .Egress}}
+{{- if .Outside}}
     outside:
       image: host
       exec:
@@ -49,9 +49,13 @@ topology:
         - ip address add fd00:2:9::2/64 dev eth2
         - ip route add default nexthop via 10.1.9.0 nexthop via 10.2.9.0
         - ip -6 route add default nexthop via fd00:1:9::1 nexthop via fd00:2:9::1
+        - ip route add 10.1.0.0/16 via 10.1.9.0
+        - ip route add 10.2.0.0/16 via 10.2.9.0
+        - ip route add fd00:1::/32 via fd00:1:9::1
+        - ip route add fd00:2::/32 via fd00:2:9::1
 {{- end}}
   links:
-{{- if .Egress}}
+{{- if .Outside}}
     - {endpoints: ["tor1:eth9", "outside:eth1"], mtu: 1500}
     - {endpoints: ["tor2:eth9", "outside:eth2"], mtu: 1500}
 {{- end}}

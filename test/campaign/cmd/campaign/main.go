@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,6 +37,7 @@ var (
 	offload   = flag.Bool("flow-offload", false, "enable nftablesFlowTableOffload; needs a kernel with a flowtable")
 	wireGuard = flag.Bool("wireguard", false, "require WireGuard, add its faults, and fail if a ToR sees a clear packet between pods")
 	egress    = flag.Bool("egress", false, "use egress addresses, add their faults, and fail if a packet leaves with another source")
+	surround  = flag.String("surroundings", "random", "random (from the seed), all, none, or some of: "+strings.Join(campaign.Surroundings(), ","))
 	bin       = flag.String("bin", "bin", "directory of the binaries")
 	logs      = flag.String("logs", filepath.Join(os.TempDir(), "causeway-campaign-logs"), "directory for the logs of a failed lab")
 	child     = flag.String("child", "", "internal: run this lab in this process")
@@ -64,7 +66,7 @@ func main() {
 }
 
 // labFlags are the flags that one lab can set for itself.
-var labFlags = []string{"wireguard", "egress", "flow-offload", "kinds", "except"}
+var labFlags = []string{"wireguard", "egress", "flow-offload", "kinds", "except", "surroundings"}
 
 // parseLab splits NAME+FLAG+FLAG=VALUE into the name and the flags, which replace those of the command line.
 func parseLab(spec string) (name string, flags []string, err error) {
@@ -77,8 +79,8 @@ func parseLab(spec string) (name string, flags []string, err error) {
 		if !slices.Contains(labFlags, key) {
 			return "", nil, fmt.Errorf("lab %s: unknown flag %q; choose from %s", spec, key, strings.Join(labFlags, ","))
 		}
-		if !hasValue && (key == "kinds" || key == "except") {
-			return "", nil, fmt.Errorf("lab %s: write %s=KIND,KIND", spec, key)
+		if !hasValue && (key == "kinds" || key == "except" || key == "surroundings") {
+			return "", nil, fmt.Errorf("lab %s: write %s=NAME,NAME", spec, key)
 		}
 		flags = append(flags, "-"+part)
 	}
@@ -117,6 +119,7 @@ func runAll(ctx context.Context, names []string) error {
 		sum.Add(t)
 	}
 	fmt.Println("total:", sum)
+	fmt.Print(sum.ExcuseTable())
 	return errors.Join(errs...)
 }
 
@@ -168,6 +171,10 @@ func runOne(ctx context.Context) error {
 		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, KeepGoing: *keepGoing,
 		Kinds: splitList(*kinds), Except: splitList(*except),
 	}
+	if cfg.Surroundings, err = campaign.ChooseSurroundings(*surround, cfg); err != nil {
+		return err
+	}
+	fmt.Println("surroundings:", cmp.Or(strings.Join(cfg.Surroundings, ","), "none"))
 	if datastore == "kubernetes" {
 		dir, err := os.MkdirTemp("", "causeway-apiserver-")
 		if err != nil {
