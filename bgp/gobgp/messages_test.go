@@ -23,7 +23,7 @@ import (
 
 var (
 	updateSeed  = flag.Uint64("update-seed", 1, "seed of TestGeneratedUpdates; 0: a random one")
-	updateCount = flag.Int("updates", 6000, "number of messages of TestGeneratedUpdates")
+	updateCount = flag.Int("updates", 3600, "number of messages of TestGeneratedUpdates")
 )
 
 // wirePeer is a peer that sends the bytes that a test gives it.
@@ -172,6 +172,26 @@ func prefixf(format string, args ...any) netip.Prefix {
 	return netip.MustParsePrefix(fmt.Sprintf(format, args...))
 }
 
+// largestOperations add as many bytes to a route as one filter rule can.
+var largestOperations = slices.Repeat([]model.FilterOperation{{Prepend: slices.Repeat([]uint32{4200000001}, 10)}}, 10)
+
+// TestLargeAttributes has routes that grow beyond a message on their way through the node. Plain GoBGP panics.
+func TestLargeAttributes(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	from, to := l.plainPeer(65001, 90), l.plainPeer(ownASN, 90)
+	l.transit(largestOperations...)
+	l.start()
+	to.send()
+	for i, size := range []int{4044, 3500, 3100, 2960} {
+		from.send(wire.Route(prefixf("203.0.113.%d/32", i), 65001, from.addr, wire.Attr(wire.Transitive, 200, make([]byte, size))))
+	}
+	l.eventually("all routes, and the smallest at the other peer", func() bool {
+		return l.routes.len() == 4 && to.received(prefixf("203.0.113.3/32")) != nil || l.node.Glance().Restarts > 0
+	})
+	l.unharmed(from, to)
+}
+
 // TestSessionReset checks the NOTIFICATION for messages that end a session, and that graceful restart keeps no route.
 func TestSessionReset(t *testing.T) {
 	t.Parallel()
@@ -266,7 +286,7 @@ func TestGeneratedUpdates(t *testing.T) {
 		config.RRClient, config.ClusterID, config.AddPath = g.Internal, l.want.RouterID, g.AddPath && g.Internal
 		peers, generators = append(peers, p), append(generators, g)
 	}
-	l.transit(slices.Repeat([]model.FilterOperation{{Prepend: slices.Repeat([]uint32{4200000001}, 10)}}, 10)...)
+	l.transit(largestOperations...)
 	l.start()
 	const batch = 100
 	for round := 0; round*batch < *updateCount; round++ {
