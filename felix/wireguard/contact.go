@@ -16,7 +16,7 @@ const (
 	idleTime = 3 * time.Minute
 	// graceTime is how long a key, a handshake or a reply may be missing before it is reported. WireGuard repeats a
 	// handshake after 5 s.
-	graceTime = 7 * time.Second
+	graceTime = 6 * time.Second
 )
 
 // contact tracks the probes to one peer.
@@ -24,7 +24,9 @@ type contact struct {
 	seen     time.Time // of the last probe, handshake or packet
 	awaiting time.Time // of the first query or unanswered packet after seen; zero if there was none
 	due      time.Time // of the next query
-	queries  int       // since seen
+	queried  time.Time // of the last query, unless that belonged to size
+	size     sizeTest
+	queries  int // since seen
 
 	// The results of the last poll.
 	counted        bool
@@ -60,14 +62,17 @@ func (t *tunnel) exchangeProbes() (confirmed map[string]bool, err error) {
 			c.awaiting = earliest(c.awaiting, now)
 			continue
 		}
-		if query, arrived := inbox[q.addr]; arrived {
+		if kinds := inbox[q.addr]; kinds != 0 {
 			if !t.sending[node] {
 				confirmed[node] = true
 			}
 			c.reached(now)
 			t.sending[node] = true
-			if query {
-				t.probes.send(p.addr, q.addr, probeReply)
+			if kinds&probeQuery != 0 {
+				t.probes.send(p.addr, q.addr, probeReply, smallProbe)
+			}
+			if kinds&probeReply != 0 {
+				c.size.replied(now)
 			}
 		}
 		// The kernel of a node sends packets and completes handshakes also while its agent is down. It does so, too, while
@@ -81,12 +86,22 @@ func (t *tunnel) exchangeProbes() (confirmed map[string]bool, err error) {
 				}
 			}
 		}
-		if p.missing[node] || t.sending[node] && c.awaiting.IsZero() && now.Sub(c.seen) < idle {
+		if p.missing[node] {
+			continue
+		}
+		if t.sending[node] && c.awaiting.IsZero() && now.Sub(c.seen) < idle {
+			// The wait lets the replies to earlier queries arrive.
+			if now.Sub(c.queried) >= sizeStep && !q.held {
+				if size := c.size.next(now, t.device.mtu, c.sent, len(p.peers)); size > 0 {
+					t.probes.send(p.addr, q.addr, probeQuery, size)
+				}
+				t.next = earliest(t.next, c.size.due)
+			}
 			continue
 		}
 		if !now.Before(c.due) {
-			t.probes.send(p.addr, q.addr, probeQuery)
-			c.queries++
+			t.probes.send(p.addr, q.addr, probeQuery, smallProbe)
+			c.queries, c.queried, c.size.sent = c.queries+1, now, 0
 			c.awaiting, c.due = earliest(c.awaiting, now), now.Add(reconcile.Backoff(c.queries, time.Second, maxResync))
 		}
 		t.next = earliest(t.next, c.due)

@@ -13,12 +13,13 @@ import (
 )
 
 // A probe is an IP packet from one node's address to another's that is sent through the tunnel. Its payload is one
-// byte. It needs a handshake, so its arrival proves that the sender has this node as a peer and that UDP passes in both
+// byte, and optional padding. It needs a handshake, so its arrival proves that the sender has this node as a peer and that UDP passes in both
 // directions. A packet socket on the device bypasses routing and the host's firewall, and is reachable by peers only (I7).
 const (
 	probeProtocol = 253 // RFC 3692
 	probeQuery    = 1
 	probeReply    = 2
+	smallProbe    = 1 // a size that needs no padding
 )
 
 // maxInbox bounds the senders that wait for the loop. Queries are repeated.
@@ -32,7 +33,7 @@ type probes struct {
 	done   chan struct{} // closed when the receiver has ended
 
 	mu    sync.Mutex
-	inbox map[netip.Addr]bool // by sender: whether it waits for a reply
+	inbox map[netip.Addr]byte // by sender: the bits probeQuery and probeReply
 }
 
 func networkOrder(n uint16) uint16 {
@@ -60,7 +61,7 @@ func openProbes(family, index int, arrived, failed func()) (*probes, error) {
 		unix.Close(fd)
 		return nil, fmt.Errorf("configure the probe socket: %w", err)
 	}
-	p := &probes{file: os.NewFile(uintptr(fd), "probes"), index: index, family: family, done: make(chan struct{}), inbox: map[netip.Addr]bool{}}
+	p := &probes{file: os.NewFile(uintptr(fd), "probes"), index: index, family: family, done: make(chan struct{}), inbox: map[netip.Addr]byte{}}
 	go p.receive(arrived, failed)
 	return p, nil
 }
@@ -79,7 +80,7 @@ func (p *probes) receive(arrived, failed func()) {
 		if from, kind, ok := parseProbe(buf[:n], p.family); ok {
 			p.mu.Lock()
 			if len(p.inbox) < maxInbox {
-				p.inbox[from] = p.inbox[from] || kind == probeQuery
+				p.inbox[from] |= kind
 			}
 			p.mu.Unlock()
 			arrived()
@@ -88,7 +89,7 @@ func (p *probes) receive(arrived, failed func()) {
 }
 
 // take returns the senders of the probes that have arrived since the last call.
-func (p *probes) take() map[netip.Addr]bool {
+func (p *probes) take() map[netip.Addr]byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out := maps.Clone(p.inbox)
@@ -97,13 +98,13 @@ func (p *probes) take() map[netip.Addr]bool {
 }
 
 // send ignores errors, because queries are repeated and a missing handshake is reported.
-func (p *probes) send(from, to netip.Addr, kind byte) {
+func (p *probes) send(from, to netip.Addr, kind byte, size int) {
 	conn, err := p.file.SyscallConn()
 	if err != nil {
 		return
 	}
 	link := &unix.SockaddrLinklayer{Protocol: networkOrder([2]uint16{unix.ETH_P_IP, unix.ETH_P_IPV6}[p.family]), Ifindex: p.index}
-	_ = conn.Control(func(fd uintptr) { _ = unix.Sendto(int(fd), probePacket(from, to, kind), 0, link) })
+	_ = conn.Control(func(fd uintptr) { _ = unix.Sendto(int(fd), probePacket(from, to, kind, size), 0, link) })
 }
 
 func (t *tunnel) closeProbes() {
@@ -114,11 +115,15 @@ func (t *tunnel) closeProbes() {
 	}
 }
 
-func probePacket(from, to netip.Addr, kind byte) []byte {
-	b := []byte{0x60, 0, 0, 0, 0, 1, probeProtocol, 1}
+// probePacket returns a probe of at least size bytes.
+func probePacket(from, to netip.Addr, kind byte, size int) []byte {
+	payload := make([]byte, max(size-40, 1))
+	b := []byte{0x60, 0, 0, 0, byte(len(payload) >> 8), byte(len(payload)), probeProtocol, 1}
 	if from.Is4() {
-		b = []byte{0x45, 0, 0, 21, 0, 0, 0x40, 0, 1, probeProtocol, 0, 0}
+		payload = make([]byte, max(size-20, 1))
+		b = []byte{0x45, 0, byte((20 + len(payload)) >> 8), byte(20 + len(payload)), 0, 0, 0x40, 0, 1, probeProtocol, 0, 0}
 	}
+	payload[0] = kind
 	b = append(append(b, from.AsSlice()...), to.AsSlice()...)
 	if from.Is4() {
 		sum := uint32(0)
@@ -128,7 +133,7 @@ func probePacket(from, to netip.Addr, kind byte) []byte {
 		sum = sum&0xffff + sum>>16
 		binary.BigEndian.PutUint16(b[10:], ^uint16(sum+sum>>16))
 	}
-	return append(b, kind)
+	return append(b, payload...)
 }
 
 func parseProbe(b []byte, family int) (from netip.Addr, kind byte, ok bool) {

@@ -13,9 +13,7 @@ import (
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
-// relayMark replaces model.WireGuardMark on an IPv4 packet of a remote pod that arrives in clear text and continues
-// through the tunnel. Egress addresses use the bit for their own packets, which are never forwarded to the device.
-const relayMark = 0x400000
+const relayMark = model.WireGuardRelayMark
 
 // ruleSpec is the input of the routing rules.
 type ruleSpec struct {

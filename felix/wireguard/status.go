@@ -23,6 +23,7 @@ type report struct {
 	plan                   *plan
 	suffix                 string // of the family's fields
 	old                    oldConnections
+	narrow                 []string // the nodes that packets of the device's MTU do not reach
 	fragmented             int
 	keyless, silent        map[string]time.Time // since when each node has lacked a key, or a handshake
 }
@@ -49,10 +50,14 @@ func (t *tunnel) report() report {
 		if c != nil && !c.awaiting.IsZero() {
 			r.silent[node] = c.awaiting
 		}
+		if c != nil && c.size.failed() {
+			r.narrow = append(r.narrow, node)
+		}
 		if r.Up && t.sending[node] && t.routed && !q.standby {
 			r.Encrypted++
 		}
 	}
+	slices.Sort(r.narrow)
 	return r
 }
 
@@ -136,6 +141,7 @@ func (r *report) problems() (out []model.Problem) {
 	}
 	add(r.NoKey, "has published no WireGuard key for %s, no address, or those of another node, so its pods' traffic %s; run causewayctl status on it", r.Family, effect)
 	add(r.NoHandshake, "has no WireGuard handshake for %s with this node, or has stopped replying; check that it runs, that its address is routed, and that UDP port %d is open in both directions", r.Family, r.Port)
+	add(r.narrow, "gets small packets through WireGuard for %s, but none of %d bytes; raise the MTU of the path, or lower wireguardMTU%s", r.Family, r.MTU, r.suffix)
 	if r.plan.unrouted > 0 && !r.Draining {
 		out = append(out, model.Problem{Object: model.Object{Kind: "IPAMBlock", Name: "*"}, Ignored: true, Message: fmt.Sprintf(
 			"%d %s blocks lie inside a subnet of the nodes, so their pods' traffic %s; use a pool outside that subnet for WireGuard", r.plan.unrouted, r.Family, effect)})

@@ -33,6 +33,10 @@ const DefaultWireGuardRulePriority = 99
 // iptablesMarkMask, of which policy uses five.
 const WireGuardMark = 0x200000
 
+// WireGuardRelayMark replaces WireGuardMark on an IPv4 packet of a remote pod that arrives in clear text and continues
+// through the tunnel. Egress addresses use the bit for their own packets, which are never forwarded to the device.
+const WireGuardRelayMark = 0x400000
+
 // WireGuardTable is the routing table of both families. Calico uses 1 and 2, which hosts often use themselves.
 const WireGuardTable = 7179
 

@@ -53,7 +53,7 @@ func (p *packet) bypassesWireGuard() bool {
 	switch {
 	case !d.Enabled:
 		return false
-	case p.In != "" && !fromPod && p.In != d.Name && p.inPodPool(p.q.From):
+	case p.arrivedClear():
 		return !translated || p.to != nil || !p.inPodPool(p.q.To)
 	case !p.inPodPool(p.q.To):
 		return false
@@ -64,6 +64,29 @@ func (p *packet) bypassesWireGuard() bool {
 	}
 	getsAddress := translated || p.In == "" && !p.q.Reply && !p.Untracked
 	return !getsAddress || !required && !p.wireGuardAddr(p.cfg.Name).IsValid()
+}
+
+// arrivedClear reports whether the packet has a pod's source, and came from neither a local pod nor the tunnel.
+func (p *packet) arrivedClear() bool {
+	return p.In != "" && !strings.HasPrefix(p.In, model.WorkloadPrefix) && p.In != p.wireGuard().Name && p.inPodPool(p.q.From)
+}
+
+// wireGuardMark returns the bits that the rules of felix/wireguard set before the packet is routed.
+func (p *packet) wireGuardMark() (uint32, error) {
+	switch {
+	case p.bypassesWireGuard():
+		return model.WireGuardMark, nil
+	case !p.wireGuard().Enabled || !p.arrivedClear():
+		return 0, nil
+	}
+	route, err := p.kernel.Route(netip.Addr{}, p.q.To, "") // the second leg of a NodePort
+	switch {
+	case err != nil || route.Name != p.wireGuard().Name:
+		return model.WireGuardMark, err
+	case p.q.To.Is4():
+		return model.WireGuardRelayMark, nil
+	}
+	return 0, nil
 }
 
 // wireGuardSource returns the address of this node's device if the packet gets it as its source, or the zero Addr.

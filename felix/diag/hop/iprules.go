@@ -9,7 +9,6 @@ import (
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/felix/egress"
-	"github.com/causeway-net/causeway/internal/model"
 )
 
 // flow returns the packet for a route lookup, without a mark. The owner of the sending socket is known only for a reply.
@@ -34,8 +33,8 @@ func (p *packet) marks(ctx context.Context) (state firewall.State, own uint32, e
 	if err != nil {
 		return state, 0, err
 	}
-	if p.bypassesWireGuard() {
-		own = model.WireGuardMark
+	if own, err = p.wireGuardMark(); err != nil {
+		return state, 0, err
 	}
 	// A steered pod has a routing rule that drops its packets unless they have a mark.
 	if p.In != "" && slices.ContainsFunc(rules, func(r *lookup.Rule) bool {

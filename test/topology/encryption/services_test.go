@@ -179,5 +179,9 @@ func servicesWith(t *testing.T, f *fabric, p proxy) {
 			}
 		}
 		must(t, stop().Err())
+		if p == iptablesProxy { // explain needs kube-proxy's chain names in nftables
+			contains(t, sh(t, f.Node("n1"), "causewayctl explain %s %s || true", host(11), target), "the source is translated to "+tunnel.String(), "encrypted by WireGuard for n2")
+			contains(t, sh(t, f.Node("n3"), "causewayctl explain %s %s || true", client.Address(v6), at(host(13), 30080)), "encrypted by WireGuard for n2")
+		}
 	}
 }

@@ -31,6 +31,7 @@ func TestLongSurroundings(t *testing.T) {
 		step{"a deleted Node keeps its tunnel", deletedNode},
 		step{"a stale Node does not take a tunnel, also after a reboot", staleNode},
 		step{"a blocked port is reported", blockedPort},
+		step{"a path that drops large packets is reported", narrowPath},
 		step{"one node switches off", oneNodeOff},
 		step{"pools over the nodes' network cut no host off", poolsOverHosts},
 	)
@@ -185,6 +186,23 @@ func blockedPort(t *testing.T, f *fabric) {
 	sh(t, n2, "for a in 10.10.0.11/32 fd00:10:10::11/128; do ip route delete blackhole $a; done")
 	f.PodsTalk(t, time.Minute)
 	f.awaitNoProblems(t)
+}
+
+// narrowPath lowers the MTU of the switch's port to n2.
+func narrowPath(t *testing.T, f *fabric) {
+	n1, sw := f.Node("n1"), f.Node("sw")
+	f.streams(t, "n2")
+	sh(t, sw, "ip link set eth2 mtu 1400")
+	for _, family := range []string{"IPv4", "IPv6"} {
+		awaitProblem(t, n1, "Node n2", family, "small packets", "lower wireguardMTU")
+	}
+	if err := operator.Problem(operator.Status(t, n1), "Node n3"); err == nil {
+		t.Error("n3 is reported, too")
+	}
+	f.manifests.Write(t, "felix.yaml", strings.Replace(enabled, "spec: {", "spec: {wireguardMTU: 1300, wireguardMTUV6: 1300, ", 1))
+	f.awaitNoProblems(t)
+	sh(t, sw, "ip link set eth2 mtu 1500")
+	f.manifests.Write(t, "felix.yaml", enabled)
 }
 
 // oneNodeOff shows that a held key ends, and that nothing is lost meanwhile.
