@@ -144,7 +144,7 @@ func (b *testbed) checkSilence(all []*outage, end time.Time, totals *Totals) err
 		}
 	}
 	slices.SortFunc(reported, time.Time.Compare)
-	var worst outage
+	var worst, longest outage
 	count := 0
 	for _, o := range all {
 		s := o.silence(reported)
@@ -152,7 +152,10 @@ func (b *testbed) checkSilence(all []*outage, end time.Time, totals *Totals) err
 			worst = s
 		}
 		count += choose(s.length() >= lab.Slow(maxSilence), 1, 0)
-		totals.LongestOutage = max(totals.LongestOutage, o.length())
+		longest = choose(o.length() > longest.length(), *o, longest)
+	}
+	if totals.LongestOutage = longest.length(); longest.length() >= lab.Slow(maxSilence) {
+		fmt.Fprintf(b.Out, "the longest outage was from %s to %s: %s\n", longest.begin.Format(clock), longest.end.Format(clock), longest.probe)
 	}
 	if totals.LongestSilence = worst.length(); count == 0 {
 		return nil

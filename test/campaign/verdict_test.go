@@ -122,7 +122,7 @@ func TestSilence(t *testing.T) {
 		for s := 0.0; s < 30; s += 0.25 {
 			h.health.reports = append(h.health.reports, problemReport{at(s), choose(s >= c.from && s < c.to, []string{c.line}, nil)})
 		}
-		b := &testbed{hosts: []*host{h}, standing: map[string]bool{"stale Node": true}}
+		b := &testbed{Setup: Setup{Out: t.Output()}, hosts: []*host{h}, standing: map[string]bool{"stale Node": true}}
 		if err := b.checkSilence(outages(series(allowedProbe(h, h), 30, c.lost), nil), at(30), &Totals{}); (err != nil) != c.silent {
 			t.Errorf("%s: got %v; want a silent outage: %t", name, err, c.silent)
 		}
