@@ -98,6 +98,8 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 		// follows the firewalls whose reverse path checks need the mark.
 		{"relays", "filter hook prerouting priority 1000", rules(
 			"ct status dnat $marked ct direction original iifname != $egress $ip saddr $pods fib daddr oifname $device goto relay",
+			// Without the device the peer's prefixes are unreachable, which the lookup returns as the index 0.
+			"ct status dnat $marked ct direction original iifname != $egress $ip saddr $pods $ip daddr $pods fib daddr oif 0 goto relay",
 		)},
 		{"relay", "", rules(
 			when(required, "%s", relay),

@@ -62,6 +62,7 @@ var fields = map[string]*field{
 	"ct reply ip6 daddr":    {typ: typeIPv6, expr: "ct", key: unix.NFT_CT_DST_IP6, offset: 1},
 	"fib saddr type":        {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR},
 	"fib daddr type":        {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_DADDR},
+	"fib daddr oif":         {typ: typeIndex, expr: "fib", key: unix.NFTA_FIB_F_DADDR},
 	"fib daddr oifname":     {typ: typeInterface, expr: "fib", key: unix.NFTA_FIB_F_DADDR},
 	"fib saddr . iif type":  {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR | unix.NFTA_FIB_F_IIF},
 	"ether daddr":           {typ: typeMAC, expr: "payload", key: unix.NFT_PAYLOAD_LL_HEADER},
@@ -152,7 +153,10 @@ func (r *rule) load(f *field, to uint32, size int) {
 		case "fib":
 			e.Big32(unix.NFTA_FIB_DREG, to)
 			result := uint32(unix.NFT_FIB_RESULT_ADDRTYPE)
-			if f.typ == typeInterface {
+			switch f.typ {
+			case typeIndex:
+				result = unix.NFT_FIB_RESULT_OIF
+			case typeInterface:
 				result = unix.NFT_FIB_RESULT_OIFNAME
 			}
 			e.Big32(unix.NFTA_FIB_RESULT, result)

@@ -42,6 +42,7 @@ var (
 	typeICMPCode   = &datatype{id: 32, size: 1}
 	typeICMPv6Code = &datatype{id: 33, size: 1}
 	typeRoute      = &datatype{id: 38, size: 4, hostOrder: true, names: map[string]uint64{"local": unix.RTN_LOCAL}}
+	typeIndex      = &datatype{id: 20, size: 4, hostOrder: true} // of an interface
 	typeInterface  = &datatype{id: 41, size: unix.IFNAMSIZ, hostOrder: true}
 )
 
