@@ -119,15 +119,18 @@ func (c *Capture) examine(b []byte) {
 	if protocol == unix.IPPROTO_UDP && len(b) >= udpHeader {
 		fromPort, toPort = binary.BigEndian.Uint16(b), binary.BigEndian.Uint16(b[2:])
 	}
+	// A NAT may give any connection the port of a tunnel.
+	const vxlanFlags = 0x08
+	vxlan := len(b) > udpHeader && b[udpHeader] == vxlanFlags
 	switch {
-	case pooled(from) && pooled(to), toPort == egressPort, c.port != 0 && (pooled(to) && toPort == c.port || pooled(from) && fromPort == c.port):
+	case pooled(from) && pooled(to), toPort == egressPort && vxlan, c.port != 0 && (pooled(to) && toPort == c.port || pooled(from) && fromPort == c.port):
 		if c.seen.Clear++; c.seen.Clear == 1 {
 			c.seen.First = fmt.Sprintf("%s > %s, protocol %d, on %s at %s", from, to, protocol, c.where, time.Now().Format("15:04:05.000"))
 		}
 	case protocol == unix.IPPROTO_IPIP:
 		c.examine(b)
 	case protocol != unix.IPPROTO_UDP || len(b) < udpHeader+vxlanAndEthernet:
-	case toPort == vxlanPort:
+	case toPort == vxlanPort && vxlan:
 		c.examine(b[udpHeader+vxlanAndEthernet:])
 	case binary.LittleEndian.Uint32(b[udpHeader:]) == wireGuardData:
 		c.seen.WireGuard++
