@@ -86,6 +86,7 @@ func Desired(in Input) (*Speaker, []model.Problem) {
 	s.Direct = b.direct()
 	s.Exchange = b.exchange()
 	b.filter(s)
+	b.checkEgress(s)
 	return s, b.problems
 }
 

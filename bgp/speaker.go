@@ -44,6 +44,8 @@ type Speaker struct {
 	Adverts     []Advert // by Prefix, which is unique
 	// Egress are the prefixes of the Adverts that are egress addresses, sorted. The kernel gets their learned routes.
 	Egress []netip.Prefix
+	// Unadvertised has the cause for each held egress address that no router receives.
+	Unadvertised map[netip.Addr]model.Problem
 	// Own are this node's addresses: a route to one of them is taken from nobody.
 	Own []netip.Addr
 	// Near are the addresses of other nodes on the subnets that this node's addresses

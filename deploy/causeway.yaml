@@ -589,6 +589,10 @@ spec:
                     type: object
                   type: array
                   x-kubernetes-list-type: atomic
+                clientNamespaceSelector:
+                  description: ClientNamespaceSelector is the last valid value of that field of the spec. It applies while the spec has an invalid one.
+                  maxLength: 1024
+                  type: string
                 conditions:
                   description: Conditions has the condition Ready.
                   items:
@@ -9409,6 +9413,8 @@ spec:
   validations:
     - expression: dyn(object).?status.?addresses == dyn(oldObject).?status.?addresses
       message: only Causeway's controller may write .status.addresses of an EgressGateway; request an address in .spec.addresses
+    - expression: dyn(object).?status.?clientNamespaceSelector == dyn(oldObject).?status.?clientNamespaceSelector
+      message: only Causeway's controller may write .status.clientNamespaceSelector of an EgressGateway; set it in the spec
 ---
 # Implements Calico's "Configure RBAC for tiered policies". In addition to access to the policy's kind,
 # a user needs `get` on the Tier, and the verb (create, update, delete) on tier.KIND of projectcalico.org,

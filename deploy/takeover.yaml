@@ -589,6 +589,10 @@ spec:
                     type: object
                   type: array
                   x-kubernetes-list-type: atomic
+                clientNamespaceSelector:
+                  description: ClientNamespaceSelector is the last valid value of that field of the spec. It applies while the spec has an invalid one.
+                  maxLength: 1024
+                  type: string
                 conditions:
                   description: Conditions has the condition Ready.
                   items:
@@ -1734,6 +1738,8 @@ spec:
   validations:
     - expression: dyn(object).?status.?addresses == dyn(oldObject).?status.?addresses
       message: only Causeway's controller may write .status.addresses of an EgressGateway; request an address in .spec.addresses
+    - expression: dyn(object).?status.?clientNamespaceSelector == dyn(oldObject).?status.?clientNamespaceSelector
+      message: only Causeway's controller may write .status.clientNamespaceSelector of an EgressGateway; set it in the spec
 ---
 # Blocks. An address is free, or rests after its release (an attribute without a handle that
 # says since when), or is its attribute's. Writers may number attributes as they like, so

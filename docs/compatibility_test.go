@@ -391,6 +391,7 @@ func TestNodeAnnotations(t *testing.T) {
 		watch.AnnotationIPv4IPIPTunnelAddr, watch.AnnotationIPv4VXLANTunnelAddr, watch.AnnotationIPv6VXLANTunnelAddr,
 		watch.AnnotationVXLANTunnelMACAddr, watch.AnnotationVXLANTunnelMACAddrV6, watch.AnnotationDrain, "projectcalico.org/Interfaces",
 		watch.AnnotationWireGuardKey, watch.AnnotationWireGuardKeyV6, watch.AnnotationWireGuardAddr, watch.AnnotationWireGuardAddrV6,
+		watch.AnnotationEgressPorts,
 	}
 	slices.Sort(want)
 	var got []string

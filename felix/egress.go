@@ -14,6 +14,12 @@ func (d *Dataplane) buildEgress() {
 		Log: cfg.Log, Node: cfg.Node, HasPods: cfg.Datastore.HasPods(), Takeover: cfg.Takeover, ProcSys: cfg.ProcSys, Resync: cfg.Resync,
 		Holds: func(holds []model.EgressHold) { d.to.BGP.SetEgress(holds) }, Reselected: d.offload.Flush,
 		PublishPorts: func(claim string) error { return d.to.EgressPorts(claim) },
+		Unadvertised: func(addr netip.Addr) string {
+			if d.to.Unadvertised == nil {
+				return ""
+			}
+			return d.to.Unadvertised(addr)
+		},
 		Exempt: func(mark uint32) {
 			d.filter.SetExemptMark(mark)
 			d.policy.SetExemptMark(mark)

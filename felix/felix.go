@@ -109,6 +109,8 @@ type Consumers struct {
 	Keys func([2]model.WireGuardEnd) error
 	// EgressPorts publishes this node's claim of source ports. It is required if egress addresses can be enabled.
 	EgressPorts func(claim string) error
+	// Unadvertised returns why no router receives the route of a held egress address, or "". Optional.
+	Unadvertised func(netip.Addr) string
 	// Attached is called when a pod's routes and policy are in the kernel. Optional.
 	Attached func(model.Endpoint)
 }

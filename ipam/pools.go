@@ -97,6 +97,8 @@ func closed(p *model.Pool, use model.Use, left choice, node *model.Node, private
 	switch {
 	case p.Disabled:
 		return fmt.Errorf("pool %s: .spec.disabled is true", p.Name)
+	case p.Gateway != "":
+		return fmt.Errorf("pool %s: it has the addresses of EgressGateway %s; use another pool", p.Name, p.Gateway)
 	case left < thisAddr && !p.Allows(use):
 		return fmt.Errorf("pool %s: .spec.allowedUses lacks %s", p.Name, use)
 	case left < thisPool && p.NodeSelector != nil && !p.NodeSelector.Matches(node.Labels):

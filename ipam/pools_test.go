@@ -14,6 +14,7 @@ import (
 
 func TestPoolChoice(t *testing.T) {
 	off := func(p *model.Pool) { p.Disabled = true }
+	egress := func(p *model.Pool) { p.Gateway = "shop/partner" }
 	manual := func(p *model.Pool) { p.Manual = true }
 	on := func(s string) func(*model.Pool) { return func(p *model.Pool) { p.NodeSelector = sel(t, s) } }
 	ns := func(s string) func(*model.Pool) { return func(p *model.Pool) { p.NamespaceSelector = sel(t, s) } }
@@ -64,6 +65,10 @@ func TestPoolChoice(t *testing.T) {
 			func(r *model.AddressRequest) { r.IPv4Pools = []string{"a"} }, "10.1.", nil, ""},
 		"no workloads by name": {[]model.Pool{pool(t, "a", "10.1.0.0/24", 26, tunnel)},
 			func(r *model.AddressRequest) { r.IPv4Pools = []string{"a"} }, "", ipam.ErrNoPool, "allowedUses"},
+		"egress pool by name": {[]model.Pool{pool(t, "a", "10.1.0.0/24", 26, on("!all()"), egress)},
+			func(r *model.AddressRequest) { r.IPv4Pools = []string{"a"} }, "", ipam.ErrNoPool, "EgressGateway shop/partner"},
+		"static in an egress pool": {[]model.Pool{pool(t, "a", "10.1.0.0/24", 26, on("!all()"), egress)},
+			func(r *model.AddressRequest) { r.Addresses = []netip.Addr{netip.MustParseAddr("10.1.0.77")} }, "", ipam.ErrNotInPool, "EgressGateway shop/partner"},
 		"disabled by name": {[]model.Pool{pool(t, "a", "10.1.0.0/24", 26, off)},
 			func(r *model.AddressRequest) { r.IPv4Pools = []string{"a"} }, "", ipam.ErrNoPool, "disabled"},
 	} {

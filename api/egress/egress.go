@@ -155,6 +155,9 @@ type Status struct {
 	// Addresses are the allocated addresses, sorted.
 	// +listType=atomic
 	Addresses []Address `json:"addresses,omitempty"`
+	// ClientNamespaceSelector is the last valid value of that field of the spec. It applies while the spec has an invalid one.
+	// +kubebuilder:validation:MaxLength=1024
+	ClientNamespaceSelector *string `json:"clientNamespaceSelector,omitempty"`
 	// Conditions has the condition Ready.
 	// +listType=map
 	// +listMapKey=type

@@ -108,6 +108,7 @@ func New(cfg Config) (*ControlPlane, error) {
 	c.snap.Store(&model.Snapshot{})
 	c.bfdPeers.Store(&map[netip.Addr]bool{})
 	c.plan = newPlan(cfg.Log, cfg.Node, cfg.RunDir, cfg.Host, planParts{c})
+	c.plan.cold = !cfg.RunDir.Restarted()
 	c.routers = unnumbered.New(cfg.Log, c.plan.recompute)
 	c.speaker = gobgp.New(gobgp.Config{
 		Log: cfg.Log, Restarting: cfg.RunDir.Restarted(), AbsentFile: cfg.RunDir.Path("absent-peers"),
@@ -201,6 +202,7 @@ func (c *ControlPlane) speakerSynced() {
 	if c.plan.markSynced() {
 		c.cfg.FIB.InSync(model.OwnerBGP)
 	}
+	time.AfterFunc(egressWarmUp, c.plan.warmedUp)
 }
 
 // expireLabelsWait configures the speaker after labelsTimeout, without the pods whose labels are still unknown.

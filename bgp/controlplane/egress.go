@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
@@ -17,6 +18,30 @@ const egressFile = "egress-holds"
 
 // SetEgress sets the egress addresses for which this node is ready to translate.
 func (c *ControlPlane) SetEgress(holds []model.EgressHold) { c.plan.setEgress(holds) }
+
+// UnadvertisedEgress returns why no router receives a held egress address, or "".
+func (c *ControlPlane) UnadvertisedEgress(addr netip.Addr) string {
+	c.plan.mu.Lock()
+	defer c.plan.mu.Unlock()
+	if s := c.plan.speaker; s != nil && s.Unadvertised[addr] != (model.Problem{}) {
+		return s.Unadvertised[addr].String()
+	}
+	return ""
+}
+
+// egressWarmUp is the time from the first sync after a boot until the node may become the active holder. Its learned
+// routes reach the kernel meanwhile, and the fabric learns the route to the node.
+const egressWarmUp = time.Second
+
+// warmedUp ends the demotion of a node that has booted.
+func (p *plan) warmedUp() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	was := p.cold
+	if p.cold = false; was && p.speaker != nil && len(p.speaker.Egress) > 0 {
+		p.apply()
+	}
+}
 
 // savedHold is one line of egressFile.
 type savedHold model.EgressHold

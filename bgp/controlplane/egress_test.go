@@ -97,3 +97,13 @@ func TestEgressWithoutUplinks(t *testing.T) {
 		r.wantPadding(t, step.name, map[netip.Addr]int{egress4: step.padding})
 	}
 }
+
+func TestEgressAfterBoot(t *testing.T) {
+	r := newRig(t, t.TempDir())
+	r.cold = true
+	r.set(egressSnapshot())
+	r.setEgress([]model.EgressHold{{Addr: egress4}})
+	r.wantPadding(t, "without learned routes", map[netip.Addr]int{egress4: 32})
+	r.warmedUp()
+	r.wantPadding(t, "with them", map[netip.Addr]int{egress4: 0})
+}

@@ -50,6 +50,7 @@ type plan struct {
 	applied    bool         // parts.apply was called
 	awaited    []string     // unnumbered links on which no router was found yet
 	synced     bool
+	cold       bool // the node has booted, and may lack the routes that a holder needs
 }
 
 // newPlan returns a plan that applies nothing before the first snapshot.
@@ -160,7 +161,7 @@ func (p *plan) update() {
 // apply adds the current Service routes to the desired state and applies it.
 func (p *plan) apply() {
 	s := *p.speaker
-	if s.GracefulShutdown || p.isolated() {
+	if s.GracefulShutdown || p.cold || p.isolated() {
 		s.DemoteEgress()
 	}
 	s.Adverts = bgp.WithServices(p.snap, s.Adverts, p.parts.serviceRoutes())
@@ -208,7 +209,9 @@ func (p *plan) status() planStatus {
 		st.egress = p.speaker.Egress
 	}
 	for _, a := range p.adverts {
-		st.adverts = append(st.adverts, a.Prefix)
+		if !a.Prefix.IsSingleIP() || p.speaker == nil || p.speaker.Unadvertised[a.Prefix.Addr()] == (model.Problem{}) {
+			st.adverts = append(st.adverts, a.Prefix)
+		}
 	}
 	return st
 }

@@ -60,7 +60,7 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 			return nil, err
 		}
 	}
-	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts}
+	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress}
 	subscriber := source.Subscriber{Dataplane: a.felix, Services: a.bgp}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)

@@ -587,6 +587,10 @@ spec:
                     type: object
                   type: array
                   x-kubernetes-list-type: atomic
+                clientNamespaceSelector:
+                  description: ClientNamespaceSelector is the last valid value of that field of the spec. It applies while the spec has an invalid one.
+                  maxLength: 1024
+                  type: string
                 conditions:
                   description: Conditions has the condition Ready.
                   items:

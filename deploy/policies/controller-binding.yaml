@@ -167,6 +167,8 @@ spec:
   validations:
     - expression: dyn(object).?status.?addresses == dyn(oldObject).?status.?addresses
       message: only Causeway's controller may write .status.addresses of an EgressGateway; request an address in .spec.addresses
+    - expression: dyn(object).?status.?clientNamespaceSelector == dyn(oldObject).?status.?clientNamespaceSelector
+      message: only Causeway's controller may write .status.clientNamespaceSelector of an EgressGateway; set it in the spec
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

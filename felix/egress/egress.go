@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -55,6 +56,8 @@ type Config struct {
 	Reselected func()
 	// PublishPorts publishes this node's ports.Claim, which later snapshots have. The empty text withdraws it.
 	PublishPorts func(claim string) error
+	// Unadvertised returns why no router receives the route of a held address, or "". Optional.
+	Unadvertised func(netip.Addr) string
 
 	check func(nft.Feature, nft.Family) error // tests replace nft.Feature.Check
 }
@@ -74,7 +77,9 @@ type Egress struct {
 	applied   uint64         // requested, at the start of the last finished pass
 	passed    reconcile.Cond // broadcast after each pass
 	report    report
-	usage     ports.Usage // the last count
+	usage     ports.Usage           // the last count
+	outages   map[netip.Addr]string // why an address does not work for the local pods
+	warnings  []string              // of the monitor
 
 	session *session // belongs to the loop; nil while egress addresses are disabled
 }
@@ -83,6 +88,9 @@ type Egress struct {
 func New(cfg Config) *Egress {
 	if cfg.Within == nil {
 		cfg.Within = func(f func() error) error { return f() }
+	}
+	if cfg.Unadvertised == nil {
+		cfg.Unadvertised = func(netip.Addr) string { return "" }
 	}
 	if cfg.check == nil {
 		cfg.check = nft.Feature.Check

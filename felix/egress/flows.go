@@ -124,10 +124,6 @@ func (f *flows) refresh(ctx context.Context, due map[familySlot]bool) error {
 	if len(due) == 0 {
 		return nil
 	}
-	type packet struct {
-		to   netip.Addr
-		data []byte
-	}
 	packets := map[familySlot][]packet{}
 	err := f.table.Flows(ctx, nil, func(c *conntrack.Flow) {
 		s := familySlot{familyOf(c.Source.Addr()), slotOf(c)}
@@ -136,32 +132,12 @@ func (f *flows) refresh(ctx context.Context, due map[familySlot]bool) error {
 		}
 	})
 	for s, some := range packets {
-		err = errors.Join(err, f.cfg.Within(func() error {
-			fd, err := unix.Socket(s.family.number(), unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
-			if err != nil {
-				return err
-			}
-			defer unix.Close(fd)
-			if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(int32(s.slot.mark()|markOwn|model.WireGuardMark))); err != nil {
-				return err
-			}
-			for _, p := range some {
-				_ = unix.Sendto(fd, p.data, 0, socketAddress(p.to)) // a failure equals a lost packet
-			}
-			return nil
-		}))
+		err = errors.Join(err, f.cfg.Within(func() error { return sendThrough(s, some) }))
 	}
 	if err != nil {
 		return fmt.Errorf("refresh the connections on the holder: %w", err)
 	}
 	return nil
-}
-
-func socketAddress(a netip.Addr) unix.Sockaddr {
-	if a.Is4() {
-		return &unix.SockaddrInet4{Addr: a.As4()}
-	}
-	return &unix.SockaddrInet6{Addr: a.As16()}
 }
 
 // staleFlows returns a test for the connections whose NAT contradicts their pod's selection: masqueraded ones that are
@@ -192,10 +168,11 @@ func (e *Egress) staleFlows() func(*conntrack.Flow) bool {
 			return allClaims && c.Zone != 0 && !claimed[from]
 		}
 		own, known := rules[from]
-		if !known || c.Zone != 0 {
+		v := views[familyOf(to)]
+		if !known || c.Zone != 0 || contains(v.undecided, to) {
 			return false
 		}
-		if match(own, to).Via.IsValid() && !views[familyOf(to)].isInternal(to) {
+		if r := match(own, to); r.Via.IsValid() && !v.isInternal(to) && !r.Exempts(c.First.Addr(), v.apiService) {
 			return c.ReplyTo.Addr() != from && !model.IsEgressAlias(c.ReplyTo.Addr())
 		}
 		return slotOf(c) != 0

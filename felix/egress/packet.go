@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 // checksum returns the Internet checksum (RFC 1071) of an even number of bytes.
@@ -31,15 +33,53 @@ func refreshPacket(protocol uint8, from, to netip.AddrPort) []byte {
 	} else {
 		l4 = append(l4, 0, 8, 0, 0)
 	}
-	addresses, length := slices.Concat(from.Addr().AsSlice(), to.Addr().AsSlice()), byte(len(l4))
-	sum := checksum(slices.Concat(addresses, []byte{0, protocol, 0, length}, l4))
+	sum := checksum(slices.Concat(pseudoHeader(protocol, from.Addr(), to.Addr(), l4), l4))
 	if sum == 0 { // RFC 768
 		sum = 0xffff
 	}
 	binary.BigEndian.PutUint16(l4[sumAt:], sum)
-	if from.Addr().Is6() {
-		return slices.Concat([]byte{0x60, 0, 0, 0, 0, length, protocol, refreshTTL}, addresses, l4)
-	}
+	return ipPacket(protocol, refreshTTL, from.Addr(), to.Addr(), l4)
+}
+
+// pseudoHeader returns bytes with the sum of the pseudo-header. payload has at most 235 bytes, here and in ipPacket.
+func pseudoHeader(protocol uint8, from, to netip.Addr, payload []byte) []byte {
+	return slices.Concat(from.AsSlice(), to.AsSlice(), []byte{0, protocol, 0, byte(len(payload))})
+}
+
+func ipPacket(protocol, ttl uint8, from, to netip.Addr, payload []byte) []byte {
 	// The kernel fills in the identification and the header checksum (raw(7)).
-	return slices.Concat([]byte{0x45, 0, 0, 20 + length, 0, 0, 0, 0, refreshTTL, protocol, 0, 0}, addresses, l4)
+	header := []byte{0x45, 0, 0, 20 + byte(len(payload)), 0, 0, 0, 0, ttl, protocol, 0, 0}
+	if from.Is6() {
+		header = []byte{0x60, 0, 0, 0, 0, byte(len(payload)), protocol, ttl}
+	}
+	return slices.Concat(header, from.AsSlice(), to.AsSlice(), payload)
+}
+
+// packet is an IP packet with its destination.
+type packet struct {
+	to   netip.Addr
+	data []byte
+}
+
+// sendThrough sends packets through the tunnel of a slot. It must be called in the node's network namespace.
+func sendThrough(s familySlot, packets []packet) error {
+	fd, err := unix.Socket(s.family.number(), unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(int32(s.slot.mark()|markOwn|model.WireGuardMark))); err != nil {
+		return err
+	}
+	for _, p := range packets {
+		_ = unix.Sendto(fd, p.data, 0, socketAddress(p.to)) // a failure equals a lost packet
+	}
+	return nil
+}
+
+func socketAddress(a netip.Addr) unix.Sockaddr {
+	if a.Is4() {
+		return &unix.SockaddrInet4{Addr: a.As4()}
+	}
+	return &unix.SockaddrInet6{Addr: a.As16()}
 }

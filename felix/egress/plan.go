@@ -45,7 +45,7 @@ func (p *planner) base(mtu int) []object {
 		out = append(out, c, element(mapInbound, a.String(), "goto "+c.Name), element(setHeld, a.String(), ""))
 	}
 	if len(held) > 0 {
-		out = append(append(out, p.slotObjects(slotReturn, returnMAC)...), aliasRule{p.config.RulePriority})
+		out = append(append(out, p.slotObjects(slotReturn, returnMAC)...), aliasRule{p.config.RulePriority}, p.inputChain(held))
 	}
 	if len(held) > 0 || len(p.claims.own.Confirmed()) > 0 {
 		out = slices.Concat(out, p.slotObjects(slotDiscard, discardMAC), p.routeTo(p.self, slotDiscard, p.family.everything()))
@@ -124,7 +124,7 @@ func (p *planner) selectionChains(rules []model.EgressRule) []object {
 			c := p.viaChain(p.slots.of[r.Via], r.Via)
 			targets, verdict = append(targets, c), "goto "+c.Name
 		}
-		lines = append(lines, within("daddr", r.To)+verdict)
+		lines = append(lines, when(r.To.Bits() == 0, "jump "+chainExempt), within("daddr", r.To)+verdict)
 	}
 	return append([]object{p.sharedChain("pod", append(lines, "accept"))}, targets...)
 }
@@ -135,7 +135,7 @@ func (p *planner) clientChains(c *model.EgressClient) []object {
 	var lines []string
 	for _, a := range c.Addresses {
 		if familyOf(a) == p.family && p.lacks.zones == nil && p.slots.get(a) != 0 {
-			request := p.requestChain(p.slots.of[a], a)
+			request := p.requestChain(p.slots.of[a], a, p.addr)
 			targets, lines = append(targets, request), append(lines, fmt.Sprintf("ether daddr %s goto %s", requestMAC(a), request.Name))
 		}
 	}

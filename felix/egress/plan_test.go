@@ -68,7 +68,7 @@ func TestSlotsExhausted(t *testing.T) {
 			t.Fatalf("address %d has the slot %d", i, s)
 		}
 	}
-	if chains := p.selectionChains(via(first)[:1]); !p.slots.exhausted || chains[0] != p.sharedChain("pod", []string{"jump internal", "goto drop-blocked", "accept"}) {
+	if chains := p.selectionChains(via(first)[:1]); !p.slots.exhausted || chains[0] != p.sharedChain("pod", []string{"jump internal", "jump exempt", "goto drop-blocked", "accept"}) {
 		t.Errorf("chains %v", chains)
 	}
 	p.slots.release(numbered(3, 0, 6)[ipv4])

@@ -11,20 +11,17 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/internal/egress/ports"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // setClaims delivers a snapshot with other claims, by node.
 func (l *lab) setClaims(claims map[*node]string) {
-	snap := *l.snap
-	snap.Nodes = slices.Clone(snap.Nodes)
-	for n, claim := range claims {
-		snap.Node(n.name).EgressPorts = claim
-	}
-	l.snap = &snap
-	for _, n := range l.nodes() {
-		n.sync(l.snap, false)
-	}
+	l.change(func(s *model.Snapshot) {
+		for n, claim := range claims {
+			s.Node(n.name).EgressPorts = claim
+		}
+	})
 }
 
 // relayClaims is the datastore for the claims of a node, until done returns true for one that all nodes have read.

@@ -1,7 +1,6 @@
 package egress
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -25,7 +24,9 @@ type prober struct {
 	self    string
 	changed func() // called when an outcome changes
 	nonce   [8]byte
-	running sync.WaitGroup
+	// tunnelNonce identifies the probes through the tunnel.
+	tunnelNonce [8]byte
+	running     sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
 	targets map[netip.Addr]*target
@@ -36,12 +37,14 @@ type prober struct {
 // target is an address that is probed.
 type target struct {
 	choice
-	responders map[netip.Addr]string
+	responders    map[netip.Addr]string
+	tunnelReplied bool // since the last probe through the tunnel
 }
 
 func newProber(f family, self string, changed func()) *prober {
 	p := &prober{family: f, self: self, changed: changed, targets: map[netip.Addr]*target{}}
 	_, _ = rand.Read(p.nonce[:]) // it never fails
+	_, _ = rand.Read(p.tunnelNonce[:])
 	return p
 }
 
@@ -145,7 +148,7 @@ func (p *prober) sendDue(socket net.PacketConn, now time.Time) time.Time {
 		if !now.Before(t.next()) && len(t.holders) > 0 {
 			before, sequence := t.outcome(), t.send(now)
 			_ = socket.SetWriteDeadline(now.Add(replyTimeout)) // the write reports a closed socket
-			if _, err := socket.WriteTo(p.message(addr, sequence), &net.IPAddr{IP: addr.AsSlice()}); t.holding && noRoute(err) {
+			if _, err := socket.WriteTo(p.message(addr, p.nonce, sequence), &net.IPAddr{IP: addr.AsSlice()}); t.holding && noRoute(err) {
 				t.reply(sequence, p.self) // a holder learns a route to the address only from a better holder
 			}
 			p.notify(before, t)
@@ -175,9 +178,9 @@ const (
 	offsetAddress  = 24
 )
 
-func (p *prober) message(to netip.Addr, sequence uint32) []byte {
+func (p *prober) message(to netip.Addr, nonce [8]byte, sequence uint32) []byte {
 	b := []byte{pick[byte](p.family, 8, 128), 0, 0, 0, probeID >> 8, probeID & 0xff, byte(sequence >> 8), byte(sequence)}
-	b = append(binary.BigEndian.AppendUint32(b, probeMagic), p.nonce[:]...)
+	b = append(binary.BigEndian.AppendUint32(b, probeMagic), nonce[:]...)
 	b = append(binary.BigEndian.AppendUint32(b, sequence), to.AsSlice()...)
 	if p.family == ipv4 { // the kernel computes the checksum of ICMPv6
 		binary.BigEndian.PutUint16(b[2:], checksum(b))
@@ -187,13 +190,17 @@ func (p *prober) message(to netip.Addr, sequence uint32) []byte {
 
 // receive handles a reply, or a probe of this node that the fabric has returned. That has the egress address as its source.
 func (p *prober) receive(b []byte, source netip.Addr) {
-	if len(b) < offsetAddress || !bytes.Equal(b[offsetNonce:offsetSequence], p.nonce[:]) {
+	if len(b) < offsetAddress {
 		return
 	}
 	addr, _ := netip.AddrFromSlice(b[offsetAddress:])
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t := p.targets[addr]; t != nil {
+	switch t, nonce := p.targets[addr], [8]byte(b[offsetNonce:]); {
+	case t == nil:
+	case nonce == p.tunnelNonce:
+		t.tunnelReplied = true
+	case nonce == p.nonce:
 		before, holder := t.outcome(), t.responders[source]
 		if source == addr && b[0] == pick[byte](p.family, 8, 128) {
 			holder = p.self

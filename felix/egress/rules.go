@@ -40,7 +40,10 @@ var dropReasons = []string{
 	"no-connection", // a packet for an egress address or from a holder that belongs to no connection
 }
 
-const chainRanges = "client-ranges"
+const (
+	chainRanges = "client-ranges"
+	chainExempt = "exempt"
+)
 
 // dialect writes the rules of one family. It replaces the words that begin with $.
 type dialect struct{ *strings.Replacer }
@@ -113,12 +116,15 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			"ether daddr "+discardMAC+" drop",
 			"meta mark set 0 meta pkttype set host",
 			"ether daddr != $return goto from-client",
+			when(v.addr.IsValid(), "$reply $ip daddr $aliases %s", deliverTo(v.addr)),
 			"$ip daddr vmap @inbound",
 		),
 		d.chain("from-client", "", "$ip saddr vmap @clients", "goto "+chainRanges),
 
 		// Priority -90 follows DNAT, also the reversal of the holder's SNAT, and precedes routing.
 		d.chain("prerouting", "filter hook prerouting priority -90",
+			"iifname $tunnel meta mark & $own != 0 accept",
+			"$ip daddr $aliases ct direction reply iifname != $tunnel "+setSlot(slotReturn),
 			"$ip daddr @guarded "+direct, // for the reverse path check
 			"iifname $pod goto from-pod",
 			"$ip daddr @held goto unclaimed",
@@ -139,6 +145,8 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			"$ip daddr @nodes accept",
 			"fib daddr type local accept",
 		),
+		// The API server often has no route to egress addresses. A rule that names its address still applies.
+		d.chain(chainExempt, "", when(len(v.apiService) > 0, "ct original $ip daddr %s accept", list(v.apiService)), "return"),
 		// The connection may be on another holder. A copy goes there, because forwarding the packet itself would create a
 		// conntrack entry, which would take the connection's port when its client arrives here.
 		d.chain("unclaimed", "",
@@ -149,7 +157,8 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			"goto drop-no-connection",
 		),
 		d.chain("input", "filter hook input priority -10",
-			"iifname $tunnel goto drop-not-client",
+			"iifname $tunnel meta mark & $own != 0 accept",
+			"iifname $tunnel $ip saddr != $aliases goto drop-not-client",
 			port+" meta mark & $own == 0 goto drop-not-node",
 		),
 
@@ -157,12 +166,13 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			"meta mark & $own != 0 notrack accept",
 			"$reply $ip daddr @held drop", // the reply to this node's own probe
 			"$reply $ip daddr @nodes goto own",
+			"$reply $ip daddr $aliases "+setSlot(slotReturn)+" goto own",
 		),
 		d.chain("output", "route hook output priority -90",
 			// The kernel routes the relayed copy again, because its mark changes.
 			fmt.Sprintf("meta mark & %#x == %#x meta mark set meta mark or $clear", uint32(markSlots|markOwn), relayed),
 			"meta mark & $own != 0 accept",
-			"$ip daddr $aliases ct direction reply "+setSlot(slotReturn)+" accept", // an ICMP error of the holder
+			"$ip daddr $aliases ct direction reply "+setSlot(slotReturn)+" accept", // from the holder itself
 			"$ip saddr vmap @pods",                                                 // IPVS forwards through this hook
 		),
 
@@ -178,6 +188,7 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			"meta mark & $slots != 0 goto drop-no-route",
 			"meta mark & $own != 0 accept", // an outer packet has the tunnel as its input link
 			"ct mark & $slots != 0 ct direction original goto drop-wrong-source",
+			"iifname $tunnel ct status dnat ct status snat fib saddr type local accept", // a Service at an address of the holder
 			"iifname $tunnel $ip saddr != @held goto drop-wrong-source",
 		),
 		d.chain("to-tunnel", "",
@@ -205,7 +216,22 @@ func (d dialect) natChain(held []netip.Addr, of map[netip.Addr]slot) nftObject {
 			zone+"snat $ip to "+a.String(),
 		)
 	}
+	rules = append(rules, when(len(held) > 0, "ct zone 0 ct status dnat $ip saddr $aliases masquerade")) // see requestChain
 	return d.chain("nat", "nat hook postrouting priority 90", rules...)
+}
+
+// inputChain returns the chain that translates the connections to the holder's own addresses, such as a virtual one.
+func (d dialect) inputChain(held []netip.Addr) nftObject {
+	rules := []string{"iifname != $tunnel accept"}
+	for _, a := range held {
+		rules = append(rules, fmt.Sprintf("ether daddr %s snat $ip to %s", requestMAC(a), a))
+	}
+	return d.chain("nat-input", "nat hook input priority 90", rules...)
+}
+
+// deliverTo returns the statements that pass a probe or its reply to the node's own address.
+func deliverTo(node netip.Addr) string {
+	return fmt.Sprintf("$ip daddr set %s meta mark set meta mark or $clear goto own", node)
 }
 
 func (d dialect) viaChain(s slot, a netip.Addr) nftObject {
@@ -215,9 +241,13 @@ func (d dialect) viaChain(s slot, a netip.Addr) nftObject {
 	)
 }
 
-func (d dialect) requestChain(s slot, a netip.Addr) nftObject {
+// requestChain leaves the connections to the holder's own addresses in zone 0, where their replies are looked up.
+func (d dialect) requestChain(s slot, a, node netip.Addr) nftObject {
 	return d.chain(addressChain(roleRequest, s, a), "",
+		when(node.IsValid(), "$ip saddr $aliases $probe %s", deliverTo(node)),
+		fmt.Sprintf("$ttl %d fib daddr type local drop", refreshTTL),
 		fmt.Sprintf("$ttl %d %s", refreshTTL, setSlot(slotDiscard)),
+		"$ip saddr $aliases fib daddr type local accept",
 		fmt.Sprintf("ct zone set %d accept", s.table()),
 	)
 }
@@ -225,7 +255,7 @@ func (d dialect) requestChain(s slot, a netip.Addr) nftObject {
 // holdChain delivers a probe to the node's own address, so that the kernel replies from that. The node's own probe gets
 // another source, because the kernel drops a packet from a local address.
 func (d dialect) holdChain(s slot, a, node netip.Addr) nftObject {
-	deliver := fmt.Sprintf("$ip daddr set %s meta mark set meta mark or $clear goto own", node)
+	deliver := deliverTo(node)
 	return d.chain(addressChain(roleHold, s, a), "",
 		fmt.Sprintf("$probe $ip saddr %s $ip saddr set %s %s", node, a, deliver),
 		"$probe $ip saddr @nodes "+deliver,

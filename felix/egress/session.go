@@ -52,7 +52,7 @@ func startSession(ctx context.Context, e *Egress) (*session, error) {
 	}
 	ctx, s.cancel = context.WithCancel(ctx)
 	s.running.Go(func() { _ = s.flows.loop.Run(ctx) }) // it returns nil
-	s.running.Go(func() { s.monitor(ctx) })
+	s.running.Go(func() { (&monitor{session: s}).run(ctx) })
 	return s, nil
 }
 

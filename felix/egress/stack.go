@@ -82,16 +82,16 @@ func (s *stack) read(routes *routeSocket) error {
 // plan updates the desired objects from the input. After a read of the kernel, reread is set. plan does no I/O.
 func (s *stack) plan(in *input, v *view, now basis, reread bool) {
 	everything := s.view == nil || s.replan || reread && s.slots.exhausted
-	allClients := everything || v != s.view && !sameTunnels(s.view, v)
+	allClients := everything || v != s.view && (!sameTunnels(s.view, v) || v.addr != s.view.addr)
 	allPods := everything || v != s.view && !sameGuards(s.view, v) || now.podsKnown != s.planned.podsKnown || reread && !now.podsKnown
 	s.unswept = s.unswept || now.podsKnown && !s.planned.podsKnown
 	changed := everything || reread || v != s.view || now != s.planned
 	s.view, s.planned, s.slots.exhausted = v, now, s.slots.exhausted && !everything
-	if now.addressesKnown && now.podsKnown && !in.recovering && (now.clientsKnown || len(v.holds) == 0) {
+	if now.addressesKnown && len(v.undecided) == 0 && now.podsKnown && !in.recovering && (now.clientsKnown || len(v.holds) == 0) {
 		s.ledger.disinherit()
 	}
 	if changed {
-		s.ledger.set(partBase, s.preferInherited(s.base(now.mtu), !now.addressesKnown))
+		s.ledger.set(partBase, s.preferInherited(s.base(now.mtu), !now.addressesKnown || len(v.undecided) > 0))
 	}
 	s.planPods(in, allPods)
 	if s.planClients(in, allClients) || changed {
@@ -262,7 +262,7 @@ func reselects(c change) bool {
 	if e := nftPart(c.next); e.Kind == owned.KindElement {
 		return e.Name == mapPods && c.old != nil
 	}
-	return c.key() == chainKey("internal") || c.key() == chainKey("prerouting")
+	return c.key() == chainKey("internal") || c.key() == chainKey(chainExempt) || c.key() == chainKey("prerouting")
 }
 
 func removesAlias(c change) bool {

@@ -57,6 +57,13 @@ func (e *Egress) Err() error {
 	return errors.Join(errs...)
 }
 
+// Warnings returns the lasting outages of the local pods.
+func (e *Egress) Warnings() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.warnings
+}
+
 // AddStatus adds the problems of annotations, and fills st.Egress if egress addresses are enabled.
 func (e *Egress) AddStatus(st *status.Status, detailed bool) {
 	e.mu.Lock()
@@ -121,7 +128,7 @@ func (e *Egress) blocked(p *pod, r model.EgressRule) string {
 	case !r.Via.IsValid():
 		return r.Blocked
 	case e.report.addresses[r.Via].via != "":
-		return when(e.report.ports != nil && e.report.ports.Active.Size == 0 && !v.addresses[r.Via].keepsSources, noRange)
+		return cmp.Or(when(e.report.ports != nil && e.report.ports.Active.Size == 0 && !v.addresses[r.Via].keepsSources, noRange), e.outages[r.Via])
 	case len(v.addresses[r.Via].Holders) == 0:
 		return "no node holds the egress address " + r.Via.String() + "; check the status and the nodeSelector of its EgressGateway"
 	}

@@ -16,11 +16,13 @@ type view struct {
 	addr      netip.Addr   // this node's address, or the zero Addr
 	endpoints []netip.Addr // this node's addresses at which the tunnel ends
 
-	pools    []netip.Prefix        // including the blocks of deleted pools
-	internal []netip.Prefix        // destinations that are never steered, beside nodes
-	nodes    map[netip.Addr]bool   // all addresses of nodes
-	tunnels  map[string]tunnel     // by node; it lacks the nodes that no tunnel can reach
-	remotes  map[netip.Addr]string // the nodes, by both addresses at which their tunnels can end
+	pools      []netip.Prefix        // of disabled and deleted pools only the blocks
+	undecided  []netip.Prefix        // the disabled pools, while their blocks are unknown
+	apiService []netip.Addr          // the cluster IPs of the API server
+	internal   []netip.Prefix        // destinations that are never steered, beside nodes
+	nodes      map[netip.Addr]bool   // all addresses of nodes
+	tunnels    map[string]tunnel     // by node; it lacks the nodes that no tunnel can reach
+	remotes    map[netip.Addr]string // the nodes, by both addresses at which their tunnels can end
 
 	claims    claims
 	addresses map[netip.Addr]address
@@ -81,14 +83,21 @@ func (v *view) addDestinations(snap *model.Snapshot) {
 		}
 	}
 	for i := range snap.Pools {
-		add(&v.pools, snap.Pools[i].CIDR)
+		// A disabled pool often only exempts outside networks from natOutgoing. It gets no new blocks.
+		if p := &snap.Pools[i]; !p.Disabled {
+			add(&v.pools, p.CIDR)
+		} else if !snap.BlocksKnown || !snap.FelixDefault { // see watch.BlocksNeeded
+			add(&v.undecided, p.CIDR)
+		}
 	}
+	enabled := v.pools
 	for i := range snap.Blocks {
-		if b := snap.Blocks[i].CIDR; !contains(v.pools, b.Addr()) {
+		if b := snap.Blocks[i].CIDR; !contains(enabled, b.Addr()) {
 			add(&v.pools, b)
 		}
 	}
-	v.internal = slices.Concat(v.pools, neverSteered[v.family])
+	v.internal = slices.Concat(v.pools, v.undecided, neverSteered[v.family])
+	v.apiService = slices.DeleteFunc(slices.Clone(snap.APIService), func(a netip.Addr) bool { return familyOf(a) != v.family })
 	for _, p := range snap.BGP.Services.All() {
 		add(&v.internal, p)
 	}

@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 )
 
 // EgressSupport selects the annotations that assign egress addresses (egressIPSupport).
@@ -66,6 +67,12 @@ type EgressRule struct {
 	To      netip.Prefix `json:"to"`
 	Via     netip.Addr   `json:"via,omitzero"`      // an egress address of the family of To
 	Blocked string       `json:"blocked,omitempty"` // why the packets are dropped, and the remedy
+}
+
+// Exempts reports whether the rule does not apply to a connection, by its destination before NAT. A rule for all
+// destinations does not apply to Snapshot.APIService.
+func (r EgressRule) Exempts(first netip.Addr, apiService []netip.Addr) bool {
+	return r.To.Bits() == 0 && slices.Contains(apiService, first)
 }
 
 // PodName identifies a pod.

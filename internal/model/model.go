@@ -97,7 +97,9 @@ type Snapshot struct {
 	// missing (I4).
 	Egress      []EgressAddress `json:"Egress,omitempty"`
 	EgressKnown bool            `json:"EgressKnown,omitempty"`
-	Problems    []Problem       `json:"Problems"`
+	// APIService has the cluster IPs of the Service default/kubernetes while egress addresses are enabled.
+	APIService []netip.Addr `json:"APIService,omitempty"`
+	Problems   []Problem    `json:"Problems"`
 }
 
 // Node returns the node with that name, or nil.
@@ -232,6 +234,8 @@ type Pool struct {
 	Manual            bool         `json:"Manual"`      // assignmentMode Manual: only on request by name or address
 	AllowedUses       []Use        `json:"AllowedUses"` // empty only when a pool for tunnels alone is being deleted
 	RouteAttributes                // for routes advertised within CIDR
+	// Gateway is the first EgressGateway that takes its addresses from the pool, as namespace/name. Pods get none then.
+	Gateway string `json:"Gateway,omitempty"`
 }
 
 // InPool reports whether the block is one that a pool in force has: within it, and of its

@@ -33,6 +33,8 @@ type Input struct {
 	Unread map[string]Unread
 	// GatewaysRead and EgressPoliciesRead are the states of the EgressGateways and EgressGatewayPolicies in Objects.
 	GatewaysRead, EgressPoliciesRead egressresolver.Read
+	// APIService becomes Snapshot.APIService.
+	APIService []netip.Addr
 	// EgressPorts replaces AnnotationEgressPorts of the nodes in its keys.
 	EgressPorts map[string]string
 
@@ -319,11 +321,13 @@ func (b *builder) firstClaims(claims []claim) []model.Block {
 }
 
 // BlocksNeeded reports whether routes come from blocks, so that those of all nodes are
-// needed: while some pool's vxlanMode is not Never, or WireGuard is in use.
+// needed: while some pool's vxlanMode is not Never, or WireGuard is in use. Egress addresses need the blocks of a
+// disabled pool, because its other addresses are outside the cluster.
 func BlocksNeeded(objects []Sourced) bool {
+	egress := EgressNeeded(objects, model.EgressConfig{})
 	return slices.ContainsFunc(objects, func(o Sourced) bool {
 		p, ok := o.value.(model.Pool)
-		return ok && p.VXLANMode != model.EncapNever || usesWireGuard(o.value)
+		return ok && (p.VXLANMode != model.EncapNever || egress && p.Disabled) || usesWireGuard(o.value)
 	})
 }
 

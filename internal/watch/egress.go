@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	egressapi "github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/egress"
 	"github.com/causeway-net/causeway/internal/model"
@@ -84,12 +85,14 @@ func (b *builder) egress() egressresolver.Config {
 		return out
 	}
 	out.GatewaysRead, out.PoliciesRead, out.Policies = b.GatewaysRead, b.EgressPoliciesRead, b.egressPolicies
-	b.s.EgressKnown = out.Support != "" && out.GatewaysRead.Complete()
+	b.s.EgressKnown, b.s.APIService = out.Support != "" && out.GatewaysRead.Complete(), b.APIService
+	b.checkEgressDestinations()
 	// The older gateway keeps an address or a range that two of them list.
 	slices.SortFunc(b.gatewayObjects, func(x, y Sourced) int { return cmp.Or(x.created.Compare(y.created), compareName(x.Key, y.Key)) })
 	owners, listed := map[netip.Addr]model.Object{}, map[netip.Prefix]model.Object{}
 	for _, o := range b.gatewayObjects {
 		v := o.value.(egressGateway)
+		b.reservePools(o.Key, v.pools)
 		all, field := v.Addresses, ".status.addresses"
 		if v.object != nil {
 			all, field, out.Blocks = b.fixedAddresses(o, &v), ".spec.addresses", b.s.Blocks
@@ -114,6 +117,49 @@ func (b *builder) egress() egressresolver.Config {
 	slices.SortFunc(out.Gateways, func(x, y egressresolver.Gateway) int { return compareName(x.Key, y.Key) })
 	slices.SortFunc(b.s.Egress, func(x, y model.EgressAddress) int { return x.Addr.Compare(y.Addr) })
 	return out
+}
+
+// reservePools keeps pods out of a gateway's pools. It skips a pool from which nodes allocate, which no gateway can use.
+func (b *builder) reservePools(gateway model.Object, refs []egressapi.Pool) {
+	for i := range b.s.Pools {
+		p := &b.s.Pools[i]
+		named := slices.ContainsFunc(refs, func(ref egressapi.Pool) bool { return egress.Names(ref, p.Name, p.CIDR) })
+		if named && p.Gateway == "" && !slices.ContainsFunc(b.s.Nodes, func(n model.Node) bool { return allocates(&n, p) }) {
+			p.Gateway = gateway.Namespace + "/" + gateway.Name
+		}
+	}
+}
+
+// allocates reports whether a node takes addresses from a pool without a request for it.
+func allocates(n *model.Node, p *model.Pool) bool {
+	return !p.Disabled && !p.Manual && (p.Allows(model.UseWorkload) || p.Allows(model.UseTunnel)) && (p.NodeSelector == nil || p.NodeSelector.Matches(n.Labels))
+}
+
+// checkEgressDestinations reports the rules with a gateway whose whole destination is never steered.
+func (b *builder) checkEgressDestinations() {
+	for _, o := range b.Objects {
+		rules, _ := o.value.(egressPolicy)
+		for i, rule := range rules {
+			if why := b.neverSteered(rule.To[0]); why != "" && rule.Gateways != nil {
+				b.problem(o, true, at(".spec.rules", i)+".destination.cidr", "is %s, whose traffic gets no egress address because it %s", rule.To[0], why)
+			}
+		}
+	}
+}
+
+// neverSteered returns why a destination is inside the cluster, and the remedy, or "".
+func (b *builder) neverSteered(to netip.Prefix) string {
+	covers := func(p netip.Prefix) bool { return p.Bits() <= to.Bits() && p.Contains(to.Addr()) }
+	if i := slices.IndexFunc(b.s.Pools, func(p model.Pool) bool { return !p.Disabled && covers(p.CIDR) }); i >= 0 {
+		return "is in the IPPool " + b.s.Pools[i].Name + "; disable that pool, or remove the rule"
+	}
+	if slices.ContainsFunc(b.s.BGP.Services.All(), covers) {
+		return "is in a Service range of the BGPConfiguration; name the addresses of the endpoints"
+	}
+	if i := slices.IndexFunc(b.s.Nodes, func(n model.Node) bool { return to.IsSingleIP() && slices.Contains(n.Addresses(), to.Addr()) }); i >= 0 {
+		return "is an address of the Node " + b.s.Nodes[i].Name + "; remove the rule"
+	}
+	return ""
 }
 
 func compareName(a, b model.Object) int {
@@ -154,12 +200,11 @@ func (b *builder) unusableAddress(v *egressGateway, a netip.Addr) string {
 			return "is in the Service range " + r.String() + " of the BGPConfiguration; choose another address"
 		}
 	}
-	automatic := !pool.Disabled && !pool.Manual && (pool.Allows(model.UseWorkload) || pool.Allows(model.UseTunnel))
 	for i := range b.s.Nodes {
 		switch n := &b.s.Nodes[i]; {
 		case slices.Contains(n.Addresses(), a):
 			return "is an address of the Node " + n.Name + "; choose another address"
-		case automatic && (pool.NodeSelector == nil || pool.NodeSelector.Matches(n.Labels)):
+		case allocates(n, pool):
 			return "is in the IPPool " + pool.Name + ", from which nodes allocate addresses; set the pool's nodeSelector to \"!all()\""
 		}
 	}

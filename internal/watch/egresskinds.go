@@ -9,6 +9,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/egress"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/selector"
 	"github.com/causeway-net/causeway/internal/watch/egressresolver"
 )
 
@@ -24,6 +25,7 @@ func EgressObject(kind string) bool { return kind == KindEgressGateway || kind =
 // egressGateway is a validated EgressGateway. In Kubernetes its addresses come from its status.
 type egressGateway struct {
 	egressresolver.Gateway
+	pools []egressapi.Pool
 	// The other fields are set only for a directory datastore.
 	object  *egressapi.EgressGateway // its name and spec
 	clients []netip.Prefix
@@ -34,9 +36,13 @@ type egressGateway struct {
 type egressPolicy []egressresolver.Rule
 
 func (c *checker) egressGateway(g *egressapi.EgressGateway) egressGateway {
-	out := egressGateway{Gateway: egressresolver.Gateway{Key: c.o.Key, Labels: egress.Labels(g)}}
+	out := egressGateway{Gateway: egressresolver.Gateway{Key: c.o.Key, Labels: egress.Labels(g)}, pools: g.Spec.IPPools}
 	inCluster := c.opt.NamespaceLabels
-	if text := g.Spec.ClientNamespaceSelector; text != "" {
+	text := g.Spec.ClientNamespaceSelector
+	if _, err := selector.Parse(text); err != nil && inCluster && g.Status.ClientNamespaceSelector != nil {
+		text = *g.Status.ClientNamespaceSelector // Validate reports the error
+	}
+	if text != "" {
 		out.Clients = c.selector(".spec.clientNamespaceSelector", text)
 	}
 	if err := egress.Validate(g); err != nil && !c.invalid {

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-net/causeway/internal/egress"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // The condition of an EgressGateway and its reasons. reasonInvalid and reasonNoFreeAddress apply too.
@@ -184,11 +185,15 @@ func (p *egressPass) publish(ctx context.Context, g *api.EgressGateway, addresse
 	a, ready := p.assigner, found.condition(g.Generation)
 	conditions, changed, _ := controller.MergeConditions(g.Status.Conditions, []metav1.Condition{ready}, a.allocator.now())
 	moved := !equality.Semantic.DeepEqual(addresses, g.Status.Addresses)
-	if !changed && !moved {
+	clients := g.Status.ClientNamespaceSelector
+	if _, err := selector.Parse(g.Spec.ClientNamespaceSelector); err == nil {
+		clients = &g.Spec.ClientNamespaceSelector
+	}
+	if !changed && !moved && equality.Semantic.DeepEqual(clients, g.Status.ClientNamespaceSelector) {
 		return nil
 	}
 	next := g.DeepCopy()
-	next.Status = api.Status{Addresses: addresses, Conditions: conditions}
+	next.Status = api.Status{Addresses: addresses, ClientNamespaceSelector: clients, Conditions: conditions}
 	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
 	defer cancel()
 	if _, err := a.clients.EgressGateways(g.Namespace).UpdateStatus(ctx, next, metav1.UpdateOptions{}); err != nil {

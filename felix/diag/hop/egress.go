@@ -69,6 +69,8 @@ func (p *packet) holds(addr netip.Addr) bool {
 func (p *packet) selectGateway() {
 	p.egress = p.cfg.Egress.ExplainEgress(p.q.From, p.q.To)
 	switch rule := p.egress.Rule; {
+	case rule.Exempts(p.q.First.Addr(), p.cfg.Snapshot().APIService):
+		p.egress = egress.Path{}
 	case rule.Blocked != "":
 		p.stop(placeEgress, "", "the packets of %s to %s are dropped: %s", p.from.ID, p.q.To, rule.Blocked)
 	case !rule.Via.IsValid():

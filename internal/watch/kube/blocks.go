@@ -261,15 +261,6 @@ func metadataOf(c *kubeapi.Clients, resource schema.GroupVersionResource, narrow
 // all narrows nothing.
 func all(*metav1.ListOptions) {}
 
-// without narrows to the objects of other names.
-func without(names ...string) func(*metav1.ListOptions) {
-	terms := make([]string, len(names))
-	for i, n := range names {
-		terms[i] = "metadata.name!=" + n
-	}
-	return func(o *metav1.ListOptions) { o.FieldSelector = strings.Join(terms, ",") }
-}
-
 // restTime is how long such words stay as they are.
 const restTime = time.Minute
 

@@ -35,6 +35,7 @@ type egressFeeds struct {
 	// The Source's mutex guards these.
 	resolver                 *egressresolver.Resolver
 	gateways, policies, pods *dynamicFeed // nil while not needed
+	service                  *dynamicFeed // of the API server; it runs with gateways
 	started                  time.Time    // of gateways and policies
 	// catchingUp is set from an interruption of gateways or policies until the resolver has the missed changes.
 	catchingUp bool
@@ -76,7 +77,7 @@ func (s *Source) addEgress() {
 
 // feeds returns the running watches. The Source's mutex is held.
 func (e *egressFeeds) feeds() (out []*feed) {
-	for _, d := range []*dynamicFeed{e.gateways, e.policies, e.pods} {
+	for _, d := range []*dynamicFeed{e.gateways, e.policies, e.service, e.pods} {
 		if d != nil {
 			out = append(out, d.feed)
 		}
@@ -171,8 +172,10 @@ func (s *Source) watchEgress(ctx context.Context, running *sync.WaitGroup, in *w
 		func() metav1.Object { return &egressapi.EgressGateway{} }))
 	s.keepFeed(ctx, running, &e.policies, needed, kind(watch.KindEgressPolicy, v3.SchemeGroupVersion.String(), "egressgatewaypolicies",
 		func() metav1.Object { return &v3.EgressGatewayPolicy{} }))
+	s.keepFeed(ctx, running, &e.service, needed, s.apiService)
 	if e.unbuilt = false; needed {
 		in.GatewaysRead, in.EgressPoliciesRead = addEgressKind(in, e.gateways.feed), addEgressKind(in, e.policies.feed)
+		addAPIService(in, e.service.feed)
 	}
 	if e.pods != nil {
 		if p, ok := e.pods.problem(); ok {
@@ -180,7 +183,7 @@ func (s *Source) watchEgress(ctx context.Context, running *sync.WaitGroup, in *w
 		}
 	}
 	unanswered := func(d *dynamicFeed) bool { return d.synced.IsZero() && d.failing == nil }
-	return !needed || !s.ready.IsZero() || time.Since(e.started) >= egressWait || !unanswered(e.gateways) && !unanswered(e.policies)
+	return !needed || !s.ready.IsZero() || time.Since(e.started) >= egressWait || !unanswered(e.gateways) && !unanswered(e.policies) && !unanswered(e.service)
 }
 
 // addEgressKind adds the objects and the problem of one watch to in. The Source's mutex is held.

@@ -228,7 +228,7 @@ func TestOtherNodes(t *testing.T) {
 	}
 	for selector, accepts := range requests.of("nodes") {
 		for _, accept := range accepts {
-			if strings.Contains(accept, "as=PartialObjectMetadata") != (selector == "metadata.name!=n1") {
+			if strings.Contains(accept, "as=PartialObjectMetadata") != (selector == "") {
 				t.Errorf("Nodes of %q were asked for as %q", selector, accept)
 			}
 		}

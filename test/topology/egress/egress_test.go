@@ -71,6 +71,7 @@ func TestSources(t *testing.T) {
 		step{"clients reach NodeLocal DNSCache", nodeLocalDNS},
 		step{"the tools show the holders", tools},
 		step{"explain follows a connection through the holder and back", explained},
+		step{"no pod gets an address of the egress pool", closedPool},
 		drain.under(2),
 	)
 }
@@ -84,6 +85,7 @@ func TestLongDirectory(t *testing.T) {
 		step{"policy sees the true source and destination", policy},
 		step{"HostEndpoints pass the tunnel and the probes", hostEndpoints},
 		step{"path MTU discovery works", pathMTU},
+		step{"a BGPFilter that rejects the address is reported", filtered},
 		step{"3,000 connections with equal ports survive a drain", manyConnections},
 		freeze.under(5),
 		upgrade.under(5),

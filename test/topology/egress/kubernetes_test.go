@@ -53,6 +53,8 @@ func TestLongKubernetes(t *testing.T) {
 		step{"annotations are added and removed on running pods", annotations},
 		step{"an EgressGatewayPolicy selects by destination", byDestination},
 		step{"clientNamespaceSelector restricts the clients", restricted},
+		step{"an invalid clientNamespaceSelector survives a restart", invalidSelector},
+		step{"the Service of the API server is not steered", apiService},
 		step{"a gateway is deleted", deletedGateway},
 	)
 	for _, away := range []bool{false, true} {
