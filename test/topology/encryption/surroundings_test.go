@@ -188,11 +188,11 @@ func blockedPort(t *testing.T, f *fabric) {
 	f.awaitNoProblems(t)
 }
 
-// narrowPath lowers the MTU of the switch's port to n2.
+// narrowPath drops the large packets for n2. A bridge with a smaller MTU would send Packet Too Big for IPv6.
 func narrowPath(t *testing.T, f *fabric) {
-	n1, sw := f.Node("n1"), f.Node("sw")
+	n1, n2 := f.Node("n1"), f.Node("n2")
 	f.streams(t, "n2")
-	sh(t, sw, "ip link set eth2 mtu 1400")
+	sh(t, n2, "nft 'table inet narrow { chain c { type filter hook prerouting priority -500; iifname eth1 meta length > 1400 drop; }; }'")
 	for _, family := range []string{"IPv4", "IPv6"} {
 		awaitProblem(t, n1, "Node n2", family, "small packets", "lower wireguardMTU")
 	}
@@ -201,7 +201,7 @@ func narrowPath(t *testing.T, f *fabric) {
 	}
 	f.manifests.Write(t, "felix.yaml", strings.Replace(enabled, "spec: {", "spec: {wireguardMTU: 1300, wireguardMTUV6: 1300, ", 1))
 	f.awaitNoProblems(t)
-	sh(t, sw, "ip link set eth2 mtu 1500")
+	sh(t, n2, "nft delete table inet narrow")
 	f.manifests.Write(t, "felix.yaml", enabled)
 }
 
