@@ -126,6 +126,23 @@ for family in -4 -6; do
   ip $family rule add table main suppress_prefixlength 0
 done`
 
+// addForeignRules starts the VPN. WireGuard's rule must move ahead by itself. The rules of egress addresses do not move
+// (docs/neighbours.md), so each node must report the remedy, which is then applied.
+func addForeignRules(ctx context.Context, b *testbed) error {
+	if err := onAllNodes(startVPN)(ctx, b); err != nil || !b.Egress {
+		return err
+	}
+	for _, h := range b.hosts {
+		if err := await(ctx, "the remedy for the foreign rules of "+h.String(), func() error {
+			return choose(strings.Contains(fmt.Sprint(h.health.latestProblems()), "set egressIPRoutingRulePriority below"), nil, b.describeProblems())
+		}); err != nil {
+			return err
+		}
+	}
+	b.settings.egressFirst = true
+	return b.store.apply(ctx, b.settings.felix(), 0)
+}
+
 // staleNodeName sorts before the names of the live nodes.
 const staleNodeName = "m2"
 

@@ -26,7 +26,7 @@ var allSurroundings = []surrounding{
 	{name: optionalEncryption, wireGuard: true, install: func(_ context.Context, b *testbed) error { return b.startCaptures() }},
 	{name: "node-pool", install: addNodePool, probes: probeNeighbour},
 	{name: "server-pool", egress: true, install: addServerPool},
-	{name: "foreign-rules", install: onAllNodes(startVPN)},
+	{name: "foreign-rules", install: addForeignRules},
 	{name: "services", install: addServices, probes: probeServices},
 	{name: "second-address", install: addSecondAddresses, probes: probeSecondAddresses},
 	{name: "stale-node", install: addStaleNode},
