@@ -35,6 +35,9 @@ var annotations = []string{
 	watch.AnnotationEgressPorts,
 }
 
+// Copies reports whether NodeOf copies an annotation.
+func Copies(key string) bool { return slices.Contains(annotations, key) }
+
 // withKeys is in the gzip comment of a shard whose controller copies the WireGuard annotations. Without it a node that
 // has no key looks like one whose key was omitted. Older agents ignore the comment, so Format is unchanged.
 const withKeys = "wireguard"

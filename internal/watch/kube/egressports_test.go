@@ -41,3 +41,18 @@ func TestOwnEgressPorts(t *testing.T) {
 		want("")
 	})
 }
+
+// TestListedEgressPorts checks that a list of Nodes, whose objects are stripped, yields the claims. An agent that misses
+// them takes the range of another node.
+func TestListedEgressPorts(t *testing.T) {
+	const claim = "active=1024-2047"
+	node := rigNode("other", 1)
+	metav1.SetMetaDataAnnotation(&node.ObjectMeta, watch.AnnotationEgressPorts, claim)
+	whole, _ := stripNode(node)
+	metadata, _ := stripOtherNode(&metav1.PartialObjectMetadata{ObjectMeta: node.ObjectMeta})
+	for _, stripped := range []any{whole, metadata} {
+		if got := nodeshard.NodeOf(stripped.(metav1.Object)).Annotations[watch.AnnotationEgressPorts]; got != claim {
+			t.Errorf("%T has the claim %q, want %q", stripped, got, claim)
+		}
+	}
+}

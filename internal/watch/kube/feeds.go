@@ -13,6 +13,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/blockroutes"
 	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/nodeshard"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
@@ -172,7 +173,7 @@ func bareNode(n *metav1.ObjectMeta) metav1.ObjectMeta {
 	out := bare(n)
 	out.Labels = n.Labels
 	for k, v := range n.Annotations {
-		if strings.HasPrefix(k, nodeAnnotations) || k == watch.AnnotationDrain {
+		if strings.HasPrefix(k, nodeAnnotations) || nodeshard.Copies(k) {
 			if out.Annotations == nil {
 				out.Annotations = map[string]string{}
 			}
