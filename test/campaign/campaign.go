@@ -97,7 +97,7 @@ func (b *testbed) plan(random *rand.Rand, kinds []faultKind, count int) []*fault
 	for len(subset) == 0 {
 		for _, k := range kinds {
 			x, excused := excuseFor(event{kind: k.name}, nil)
-			if random.Float64() < share && (withExcuses || len(kinds) < len(faultKinds) || !excused || x.scope == switchedScope) {
+			if random.Float64() < share && (withExcuses || len(kinds) < len(faultKinds) || !excused || x.scope == switchedScope || x.scope == holderScope) {
 				subset = append(subset, k)
 			}
 		}

@@ -35,6 +35,7 @@ const (
 	// policyScope is nodeScope, but a forbidden packet is excused only if its policy is enforced on the fault's node.
 	policyScope
 	egressScope // packets from an egress address that pass the fault's node; it waits for all nodes
+	holderScope // packets from an egress address to an address of a holder; it waits for all nodes
 )
 
 const (
@@ -95,7 +96,11 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return excuse{loss: true, scope: egressScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
 	case drain:
 		// The agent of a drained node withdraws its routes when it stops (docs/bgp.md).
-		return convergence, slices.ContainsFunc(others, func(o event) bool { return o.host == e.host && o.terminates && o.overlaps(e.begin, e.end) })
+		if slices.ContainsFunc(others, func(o event) bool { return o.host == e.host && o.terminates && o.overlaps(e.begin, e.end) }) {
+			return convergence, true
+		}
+		// A move loses packets to the holders' own addresses (docs/egress.md, "Limits").
+		return excuse{loss: true, scope: holderScope, until: converged, grace: repairTime}, true
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime}, true

@@ -40,6 +40,8 @@ func (w *window) covers(p packet, allowed bool) bool {
 		return path.Target.Port() == portSwitched
 	case egressScope:
 		return onPath && path.steered
+	case holderScope:
+		return path.to != nil && path.passesHolder(path.to) && path.passesHolder(h)
 	case fabricScope:
 		return onPath && !path.local()
 	case policyScope:

@@ -198,7 +198,8 @@ func TestDrainExcusesOnlyAStoppedAgent(t *testing.T) {
 		{event{host: other, terminates: true, begin: at(5), end: at(15)}, false},
 		{event{host: drained, begin: at(5), end: at(15)}, false},
 	} {
-		if _, excused := excuseFor(event{kind: drain, host: drained, begin: at(0), end: at(10)}, []event{c.with}); excused != c.want {
+		x, _ := excuseFor(event{kind: drain, host: drained, begin: at(0), end: at(10)}, []event{c.with})
+		if excused := x.scope != holderScope; excused != c.want {
 			t.Errorf("with SIGTERM %t from %s: excused %t, want %t", c.with.terminates, c.with.begin.Format(clock), excused, c.want)
 		}
 	}
