@@ -19,7 +19,7 @@ type surrounding struct {
 }
 
 // The surroundings that other parts of the lab depend on.
-const optionalEncryption, unusualRoutes = "optional-encryption", "unusual-routes"
+const optionalEncryption, secondAddress, unusualRoutes = "optional-encryption", "second-address", "unusual-routes"
 
 // allSurroundings are installed in this order. A new one goes to the end, so that a seed keeps its choice of the others.
 var allSurroundings = []surrounding{
@@ -28,7 +28,7 @@ var allSurroundings = []surrounding{
 	{name: "server-pool", egress: true, install: addServerPool},
 	{name: "foreign-rules", install: addForeignRules},
 	{name: "services", install: addServices, probes: probeServices},
-	{name: "second-address", install: addSecondAddresses, probes: probeSecondAddresses},
+	{name: secondAddress, install: addSecondAddresses, probes: probeSecondAddresses},
 	{name: "stale-node", install: addStaleNode},
 	{name: "firewall", install: addFirewall},
 	// docs/operations.md, "Strict rp_filter": encapsulation needs the loose mode.

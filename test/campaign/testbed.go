@@ -119,6 +119,8 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Resync": lab.Slow(resync), "UnusualRoutes": b.has(unusualRoutes)}
 	surrounded := len(b.Surroundings) > 0
 	values["Outside"], values["Summaries"], values["Routes"] = b.Egress || surrounded, surrounded, choose(surrounded, extraRoutes(), nil)
+	// The nodes have no default route, and a reply from a second address needs a route to the egress address (docs/egress.md).
+	values["EgressSummary"] = b.Egress && b.has(secondAddress)
 	values["Hosts"] = slices.Concat(nodeNumbers, choose(b.Egress || surrounded, []int{outsideNumber}, nil))
 	for _, t := range templates.Templates() {
 		var text strings.Builder
