@@ -128,7 +128,8 @@ const totalsPrefix = "totals "
 
 func startChild(ctx context.Context, name string) (totals campaign.Totals, err error) {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", append(slices.Clone(os.Args[1:]), "-child", name, "-seed", fmt.Sprint(*seed))...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	// The scheduler may divide the CPU by session (autogroups). In one session the probes of all labs would get the share of one daemon.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Setsid: true}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
