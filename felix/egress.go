@@ -38,6 +38,9 @@ func (h diagHost) EgressAccepts(from, addr netip.Addr) (held, accepted bool) {
 	return h.egress.Accepts(from, addr)
 }
 
+// EgressAlias returns the source that this holder sees in the connections of a client.
+func (h diagHost) EgressAlias(from, addr netip.Addr) netip.Addr { return h.egress.Alias(from, addr) }
+
 // podRules adds the rules of egress addresses to a pod's policy, so that both precede the pod's routes.
 type podRules struct {
 	enforcer

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/causeway-net/causeway/internal/egress/ports"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -61,4 +62,19 @@ func (e *Egress) Accepts(from, addr netip.Addr) (held, accepted bool) {
 	held = e.report.addresses[addr].held
 	c := e.in.clients.lookup(from)
 	return held, held && c != nil && slices.Contains(c.Addresses, addr)
+}
+
+// Alias returns the source that a holder of addr sees in a client's new connections with ports. It returns the zero Addr
+// if that is the client's own address.
+func (e *Egress) Alias(from, addr netip.Addr) (none netip.Addr) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	c, v := e.in.clients.lookup(from), e.report.views[familyOf(addr)]
+	if c == nil || v == nil || v.addresses[addr].keepsSources || e.in.snap.Node(c.Node) == nil {
+		return none
+	}
+	if claim, _ := ports.Parse(e.in.snap.Node(c.Node).EgressPorts); claim.Active.Size > 0 {
+		return alias(familyOf(addr), claim.Active)
+	}
+	return none
 }

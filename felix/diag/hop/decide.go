@@ -159,6 +159,12 @@ func (p *packet) missing(than netip.Prefix) string {
 // traced returns the packet in the form that policy and firewall evaluation take.
 func (p *packet) traced() trace.Packet {
 	t := trace.Packet{Src: p.q.From, Dst: p.q.To, Protocol: p.q.Protocol, SrcPort: p.q.FromPort, DstPort: p.q.Port, In: p.In, Out: p.Out}
+	switch p.role {
+	case holderRequest:
+		t.Src = p.alias(t.Src)
+	case holderReply:
+		t.Dst = p.alias(t.Dst)
+	}
 	switch p.q.Protocol {
 	case model.ProtocolICMP:
 		t.ICMPType = 8
@@ -245,11 +251,12 @@ func (p *packet) accept() string {
 	default:
 		text += fmt.Sprintf(" packets for port %d", p.q.Port)
 	}
-	text += " from " + p.q.From.String()
+	t := p.traced()
+	text += " from " + t.Src.String()
 	if p.In != "" {
 		text += " arriving on " + p.In
 	}
-	text += " to " + p.q.To.String()
+	text += " to " + t.Dst.String()
 	if p.Out != "" {
 		text += " leaving on " + p.Out
 	}

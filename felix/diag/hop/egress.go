@@ -1,6 +1,7 @@
 package hop
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -18,6 +19,8 @@ type Egress interface {
 	ExplainEgress(src, dst netip.Addr) egress.Path
 	// EgressAccepts reports whether the node translates to addr, and whether it does so for src.
 	EgressAccepts(src, addr netip.Addr) (held, accepted bool)
+	// EgressAlias returns the address to which the node of src translates it, or the zero Addr.
+	EgressAlias(src, addr netip.Addr) netip.Addr
 }
 
 const (
@@ -94,7 +97,19 @@ func (p *packet) acceptClient() {
 			"%s is not a known client of %s", p.q.From, p.describeEgress(p.q.Egress))
 	default:
 		p.role, p.Egress = holderRequest, p.q.Egress
+		if alias := p.alias(p.q.From); alias != p.q.From {
+			p.Pass(placeEgress, "the client's node has chosen the port, so this node's policy and firewall see the source %s", alias)
+		}
 	}
+}
+
+// alias returns the address of a client in the packets that a holder forwards.
+func (p *packet) alias(client netip.Addr) netip.Addr {
+	switch p.q.Protocol {
+	case model.ProtocolTCP, model.ProtocolUDP, model.ProtocolSCTP, model.ProtocolICMP, model.ProtocolICMPv6:
+		return cmp.Or(p.cfg.Egress.EgressAlias(client, p.q.Egress), client)
+	}
+	return client
 }
 
 func (p *packet) describeEgress(addr netip.Addr) string {

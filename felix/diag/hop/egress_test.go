@@ -32,6 +32,8 @@ func (gateways) EgressAccepts(src, a netip.Addr) (held, accepted bool) {
 	return a == addr("203.0.113.1"), src == addr("10.1.1.1")
 }
 
+func (gateways) EgressAlias(_, _ netip.Addr) netip.Addr { return addr("169.254.76.16") }
+
 func TestEgress(t *testing.T) {
 	lab := kerneltest.New(t, kerneltest.Config{Links: []string{"eth0", "cali1", "egress.cali", "egress.cali-tx"}, Host: []netip.Addr{addr("192.0.2.1")}})
 	lab.Run(t, "sh", "-ec", `ip address add 10.0.0.1/24 dev eth0
@@ -68,7 +70,7 @@ ip rule add from 10.1.0.1 iif cali1 fwmark 0/0xff800000 table 7200 protocol 82`)
 		{"without a holder", "10.1.0.1", "198.51.100.5", "", "", false, explain.Stops, "there is no tunnel to a holder"},
 		{"blocked", "10.1.0.1", "198.51.100.6", "", "", false, explain.Stops, "are dropped: no gateway matches"},
 		{"not steered", "10.1.0.1", "198.51.100.7", "", "", false, explain.Passes, "source 10.0.0.1"},
-		{"translated", "10.1.1.1", "198.51.100.1", "203.0.113.1", "egress.cali", false, explain.Passes, "via 10.0.0.254 dev eth0|source 203.0.113.1"},
+		{"translated", "10.1.1.1", "198.51.100.1", "203.0.113.1", "egress.cali", false, explain.Passes, "see the source 169.254.76.16|via 10.0.0.254 dev eth0|source 203.0.113.1"},
 		{"not a client", "10.1.1.2", "198.51.100.1", "203.0.113.1", "egress.cali", false, explain.Stops, "10.1.1.2 is not a known client"},
 		{"not a holder", "10.1.1.1", "198.51.100.1", "203.0.113.2", "egress.cali", false, explain.Stops, "does not translate"},
 		{"reply on the holder", "198.51.100.1", "10.1.1.1", "203.0.113.1", "", true, explain.Passes, "translated back to 10.1.1.1|tunnel to egress.cali"},

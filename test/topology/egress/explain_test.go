@@ -58,4 +58,15 @@ func explained(t *testing.T, f *fabric) {
 			}
 		}
 	}
+
+	// The holder's rules see the alias of the client's node.
+	const dropAliases = "iptables -t mangle %[1]s FORWARD -s %[2]s -p tcp -j DROP; ip6tables -t mangle %[1]s FORWARD -s %[3]s -p tcp -j DROP"
+	sh(t, f.Node("n1"), dropAliases, "-I", model.EgressAliases[0], model.EgressAliases[1])
+	defer sh(t, f.Node("n1"), dropAliases, "-D", model.EgressAliases[0], model.EgressAliases[1])
+	awaitUnreachable(t, f.clients["n3"], partner, portSource)
+	a, err := explain.Follow(t.Context(), agents{f}, "n3", explain.Packet{From: addressesOf(f.clients["n3"])[0], To: partner[0], Protocol: model.ProtocolTCP, Port: portSource})
+	must(t, err)
+	if text := fmt.Sprint(a.Text()); !strings.Contains(text, "drops it") {
+		t.Errorf("with a rule that drops the aliases: %s", text)
+	}
 }
