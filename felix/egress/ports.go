@@ -77,6 +77,20 @@ func acceptAliases(snap *model.Snapshot, holders []string) bool {
 	})
 }
 
+// bridgeUpgrade lets the clients of an upgraded node keep their sources until it has a range, or their new connections
+// would be dropped meanwhile. It changes only a view that no report has yet.
+func (s *stack) bridgeUpgrade(v *view) {
+	if s.upgrading = s.upgrading && v.claims.usable.Active.Size == 0; !s.upgrading {
+		return
+	}
+	for addr, a := range v.addresses {
+		if !a.keepsSources {
+			a.keepsSources = true
+			v.addresses[addr] = a
+		}
+	}
+}
+
 const chainPorts = "nat-ports"
 
 // portsChain returns the chain that translates the source of a steered connection. Without a free port the kernel drops

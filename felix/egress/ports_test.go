@@ -191,6 +191,27 @@ func TestPortsUpgrade(t *testing.T) {
 	}
 }
 
+// TestPortsUpgradeOfClient upgrades a client's node after the holders. Its pods connect before it has a range.
+func TestPortsUpgradeOfClient(t *testing.T) {
+	l := newLab(t)
+	p := l.c.addPod(via(first))
+	l.awaitHolder(l.a, l.nodes()...)
+	l.c.stop()
+	for _, f := range families { // release d06be91 has no such chain
+		run(t, l.c.ns, fmt.Sprintf("flush chain %[1]s %[2]s nat; delete chain %[1]s %[2]s %[3]s", f.table().Family, f.table().Name, chainPorts), "nft", "-f", "-")
+	}
+	l.c.start()
+	l.setClaims(map[*node]string{l.c: ""})
+	l.c.sync(l.snap, true)
+	server := listenUDP(t, l.server, netip.AddrPortFrom(serverAddr[ipv4], 0))
+	early := p.subscribe(server, 999)
+	c := l.relayClaims(l.c, "a range", func(c ports.Claim) bool { return c.Active.Size > 0 })
+	if late := int(p.subscribe(server, 998).source.Port()); early.source.Port() != 999 || late < c.Active.First || late >= c.Active.First+c.Active.Size {
+		t.Errorf("the source is %s before the range %s, and has the port %d after it", early.source, c.Active, late)
+	}
+	early.wantOwnData("with a range")
+}
+
 // TestPortsOfTwoNodes gives a node's range to a second node too, as a copied annotation does. Neither may use it.
 func TestPortsOfTwoNodes(t *testing.T) {
 	l := newLab(t)

@@ -87,6 +87,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 		}
 	}
 	for _, st := range s.stacks {
+		st.bridgeUpgrade(s.views[st.family])
 		st.replan = st.checkFeatures(s.views[st.family], &s.cfg, reread)
 	}
 	clientsKnown := s.plan(in, reread)

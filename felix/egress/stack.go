@@ -27,6 +27,9 @@ type stack struct {
 	moves     map[netip.Addr]uint64  // outcome.moves, when the connections were last refreshed
 	handovers map[netip.Addr]uint64  // outcome.handovers, when the zone was last emptied
 
+	// upgrading is set while a node on which release d06be91 has steered pods waits for its first port range.
+	upgrading bool
+
 	hadGuards     bool // at the last read of the kernel
 	sysctlChecked bool // since that read
 	dupChecked    bool
@@ -74,7 +77,11 @@ func (s *stack) read(routes *routeSocket) error {
 		}
 	}
 	s.sysctlChecked, s.hadGuards = false, slices.ContainsFunc(routing, func(o object) bool { return o.key().kind == kindGuard })
+	first := s.ledger.have == nil
 	s.ledger.observe(append(objects, routing...))
+	if first {
+		s.upgrading = s.steers() && !s.ledger.keeps(s.chain(chainPorts, "").key())
+	}
 	s.current = true
 	return nil
 }
