@@ -63,13 +63,15 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 			// because its Packet Too Big is not translated and names the backend.
 			when(mtu > 0, "iifname $device tcp flags 0x2 tcp option maxseg size set %d", mtu-[2]int{40, 60}[family]),
 		)},
-		// Priority -95 follows kube-proxy's DNAT and the mangle table, and precedes the marks of egress addresses.
-		{"prerouting", "filter hook prerouting priority -95", rules(
+		// Another program may use the bit. Priority -95 follows the mangle table, and precedes the marks of egress addresses.
+		{"foreign-marks", "filter hook prerouting priority -95", rules("$marked iifname $pod $ip daddr $pods $unmark")},
+		// Priority -90 follows kube-proxy's DNAT and precedes routing. Release d06be91 cannot replace a chain of its own
+		// names that has another priority.
+		{"prerouting", "filter hook prerouting priority -90", rules(
 			"iifname != $pod iifname != $device $ip saddr $pods $bypass", // see checkReversePathByMark
 			"$ip daddr $pods goto forwarded",
 		)},
 		{"forwarded", "", rules(
-			"$marked iifname $pod $unmark", // another program uses the bit
 			"jump select",
 			when(required, "ct direction original ct status dnat accept"),
 			when(addr.IsValid(), "ct status dnat %s accept", unconfirmed),
