@@ -16,6 +16,7 @@ const upgrade, downgrade = "upgrade", "downgrade"
 
 // Upgrade starts a lab with the binaries in oldBin, replaces them node by node with those of s.BinDir, and goes back
 // the same way. The probes run all the time, and no loss is excused. Each release deletes pods that the other one added.
+// A lab with egress addresses does not go back.
 func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err error) {
 	newBin := s.BinDir
 	if s.BinDir, err = os.MkdirTemp("", "causeway-upgrade-"); err != nil {
@@ -28,8 +29,11 @@ func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err er
 	err = withTestbed(ctx, s, false, func(ctx context.Context, b *testbed) error {
 		began := time.Now()
 		err := b.rollOut(ctx, upgrade, newBin)
+		if err == nil && !s.Egress {
+			err = b.rollOut(ctx, downgrade, oldBin)
+		}
 		if err == nil {
-			err = errors.Join(b.rollOut(ctx, downgrade, oldBin), b.awaitRecovery(ctx, began))
+			err = b.awaitRecovery(ctx, began)
 		}
 		var wrong error
 		totals, wrong = b.checkPackets(ctx, began)

@@ -94,3 +94,20 @@ func TestUpgradeAndBack(t *testing.T) {
 		}
 	}
 }
+
+// TestUpgradeWithFeatures has nodes of d06be91 and of this release side by side, with required encryption and with egress
+// addresses. A downgrade ends the connections of egress clients (docs/install.md), so that lab is only upgraded.
+func TestUpgradeWithFeatures(t *testing.T) {
+	for name, setup := range map[string]campaign.Setup{"wireguard": {WireGuard: true}, "egress": {Egress: true, NFTables: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			setup.Name, setup.BinDir, setup.Out = fmt.Sprintf("upgrade-%d-%s", os.Getpid(), name), filepath.Join(root, "bin"), t.Output()
+			setup.LogDir = filepath.Join(os.TempDir(), "causeway-upgrade-logs", name)
+			totals, err := campaign.Upgrade(t.Context(), setup, filepath.Join(os.Getenv(binVar), "d06be91", "bin"))
+			if err != nil || totals.Packets <= 2*totals.Excused {
+				t.Fatalf("%s: %v", totals, err)
+			}
+			t.Log(totals)
+		})
+	}
+}
