@@ -79,6 +79,8 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 		)},
 		{"output", "route hook output priority -90", rules("$ip daddr $pods goto from-host")},
 		{"from-host", "", rules(
+			// An ICMP error about a forwarded packet, such as an egress client's, quotes its payload. 0x20 is IPS_DST_NAT.
+			"$ip saddr $addr ct status & 0x20 == 0 accept",
 			"jump select",
 			when(required, "ct direction original accept"),
 			when(addr.IsValid(), "%s accept", unconfirmed),
