@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/topology/operator"
@@ -47,6 +49,7 @@ func TestLongWireGuard(t *testing.T) {
 	f.run(t,
 		step{"clients have the egress address, and other pods their node's", sources},
 		step{"large packets pass both tunnels", largePackets},
+		step{"the holder sends ICMP errors", expireAtHolder},
 		drain.under(2),
 		freeze.under(2),
 		upgrade.under(2),
@@ -63,6 +66,28 @@ func TestLongWireGuard(t *testing.T) {
 			return err
 		})
 	}})
+}
+
+// expireAtHolder sends GRE packets whose TTL ends on the holder. They keep the pod's source, so the holder sends its ICMP
+// errors to the pod's address.
+func expireAtHolder(t *testing.T, f *fabric) {
+	must(t, f.clients["n3"].Do(func() (err error) {
+		for i, to := range partner {
+			domain := [2]int{unix.AF_INET, unix.AF_INET6}[i]
+			fd, openErr := unix.Socket(domain, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_GRE)
+			if openErr != nil {
+				return openErr
+			}
+			defer unix.Close(fd)
+			level, option, address := unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, unix.Sockaddr(&unix.SockaddrInet6{Addr: to.As16()})
+			if to.Is4() {
+				level, option, address = unix.IPPROTO_IP, unix.IP_TTL, &unix.SockaddrInet4{Addr: to.As4()}
+			}
+			err = errors.Join(err, unix.SetsockoptInt(fd, level, option, 2), unix.Sendto(fd, []byte("\x00\x00\x08\x00payload"), 0, address))
+		}
+		return err
+	}))
+	sources(t, f) // meanwhile the errors pass the capture
 }
 
 // capture counts the clear packets between pods, or between a pod and the server, on both ToRs. The result ends it.
