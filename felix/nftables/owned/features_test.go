@@ -102,6 +102,7 @@ func buildEgress(t *testing.T) task.Task {
 	removeAtEnd(t, egress.Remove)
 	e := egress.New(egress.Config{
 		Log: discard, Node: "a", HasPods: true, Resync: noResync, Holds: func([]model.EgressHold) {}, Exempt: func(uint32) {}, Reselected: func() {},
+		PublishPorts: func(string) error { return nil },
 	})
 	snap := snapshot()
 	snap.Felix.Egress.Support = model.EgressPerNamespaceOrPod
