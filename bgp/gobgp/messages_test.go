@@ -78,7 +78,7 @@ func (p *wirePeer) serve(c net.Conn) {
 			p.mu.Unlock()
 			return
 		case wire.Kind(msg) == wire.TypeKeepalive:
-			go c.Write(msg)
+			go func() { _, _ = c.Write(msg) }()
 		case wire.Kind(msg) == wire.TypeNotification:
 			p.notification = msg[wire.HeaderLength:]
 		case wire.Kind(msg) == wire.TypeUpdate:

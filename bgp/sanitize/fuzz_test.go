@@ -115,10 +115,10 @@ func FuzzOpen(f *testing.F) {
 		if _, fault := r.receive(wire.Message(wire.TypeOpen, body[:min(len(body), 5000)])); fault != nil {
 			return
 		}
-		r.receive(wire.Message(wire.TypeKeepalive))
+		_, _ = r.receive(wire.Message(wire.TypeKeepalive))
 		for _, prefixes := range [][]byte{{8, 10}, {0, 0, 0, 1, 8, 10}} {
-			r.receive(wire.Update(prefixes, nil, nil))
-			r.receive(wire.Update(nil, wire.Encode(wire.Unreach(2, prefixes)), nil))
+			_, _ = r.receive(wire.Update(prefixes, nil, nil))
+			_, _ = r.receive(wire.Update(nil, wire.Encode(wire.Unreach(2, prefixes)), nil))
 		}
 	})
 }

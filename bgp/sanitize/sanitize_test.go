@@ -104,10 +104,10 @@ func TestMessagesBeforeEstablished(t *testing.T) {
 		if _, fault := r.receive(wire.Update(nil, nil, nil)); fault == nil || fault.Code != 5 || int(fault.Subcode) != i+1 {
 			t.Errorf("an UPDATE after %d messages: %+v", i, fault)
 		}
-		if r.receive(wire.Message(wire.TypeNotification, []byte{2, byte(i)})); notified != [2]uint8{2, byte(i)} {
+		if _, _ = r.receive(wire.Message(wire.TypeNotification, []byte{2, byte(i)})); notified != [2]uint8{2, byte(i)} {
 			t.Errorf("a NOTIFICATION after %d messages is reported as %v", i, notified)
 		}
-		r.receive(next)
+		_, _ = r.receive(next)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestMalformedRoutesAreListed(t *testing.T) {
 		{wire.Route(other, 65001, peerID), "203.0.113.0/24 (COMMUNITIES has 1 bytes)"},
 		{wire.Update(wire.Prefix(prefix), nil, nil), ""},
 	} {
-		if r.receive(step.msg); r.Malformed() != step.want {
+		if _, _ = r.receive(step.msg); r.Malformed() != step.want {
 			t.Errorf("after %x: %q, want %q", step.msg, r.Malformed(), step.want)
 		}
 	}
