@@ -102,9 +102,10 @@ func (t *tunnel) history() history {
 		return history{}
 	}
 	h := history{t.device.peers, t.device.allowed, map[string]bool{}}
+	hold := cmp.Or(t.cfg.holdTime, graceTime)
 	for node, since := range t.keyless {
 		c := t.contacts[t.plan.peers[node].key]
-		h.expired[node] = time.Since(since) > graceTime && (c == nil || time.Since(c.seen) > graceTime)
+		h.expired[node] = time.Since(since) > hold && (c == nil || time.Since(c.seen) > hold)
 	}
 	return h
 }

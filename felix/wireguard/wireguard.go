@@ -49,6 +49,8 @@ type Config struct {
 	Ports func([]uint16)
 	// Publish makes this node's public keys available to the other nodes. It is called again at each resync.
 	Publish func([2]model.WireGuardEnd) error
+
+	holdTime time.Duration // tests replace graceTime as the time for which a withdrawn key is held
 }
 
 // input is the desired state.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -375,7 +376,8 @@ func TestGrowth(t *testing.T) {
 	provideDevice(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
-	random, a, s := rand.New(rand.NewPCG(seed, 0)), startAgent(t, Config{StateDir: t.TempDir()}), cluster(6, true)
+	// A held key must not expire between the two reads of the kernel.
+	random, a, s := rand.New(rand.NewPCG(seed, 0)), startAgent(t, Config{StateDir: t.TempDir(), holdTime: time.Hour}), cluster(6, true)
 	all := s.Blocks
 	s.Blocks = nil
 	for step := range 40 {
