@@ -169,7 +169,7 @@ func (o *Overlay) deferrals(want *dataplane.Overlay) deferred {
 			// If this agent created the device, no route has used the tunnel yet. A node that reports that it is not
 			// ready then delays the change, also after a restart.
 			notReady := !n.inherited[t] && (r.state == probe.Draining || r.state == probe.Drained)
-			strict := h.strict || n.inherited[t] && n.unmoved[p.Underlay]
+			strict := h.strict || n.unmoved[p.Underlay]
 			unconfirmed := (strict && r.state != probe.Active || notReady) && time.Since(h.since) < o.cfg.Timeout && h.previous.IsNode(p.Underlay)
 			previous := cmp.Or(n.deferred[p.Underlay], h.previous)
 			if (absent || unconfirmed) && !o.oldDeviceGone(previous, t, p.Underlay) {
@@ -178,7 +178,7 @@ func (o *Overlay) deferrals(want *dataplane.Overlay) deferred {
 		}
 		// The handshake is complete. A later ICMP error indicates a fault on the other node, and must not change
 		// routes.
-		if !out.hasFamily(t) && time.Since(h.since) > absentFor {
+		if !out.hasFamily(t) && want.Whole() && time.Since(h.since) > absentFor {
 			h.previous = nil
 		}
 	}

@@ -16,18 +16,10 @@ import (
 // use: the previous agent may have been waiting for a node. Routes to such a node keep their path until it confirms.
 func (o *Overlay) resume(in input, wants tunnels) {
 	n := &o.now
-	if !o.cfg.Restarted || o.cfg.Probes == nil || o.cfg.KernelRoutes == nil || wants.without(n.inherited) == wants {
-		return
-	}
-	routes, err := o.cfg.KernelRoutes()
-	if err != nil {
-		o.log.Warn("cannot read the previous agent's routes; an unfinished change of encapsulation may lose packets", "error", err)
+	if o.findUnmoved(in, wants); len(n.unmoved) == 0 {
 		return
 	}
 	previous := dataplane.PreviousOverlay(in.snap, o.cfg.Node, n.have.without(wants))
-	if n.unmoved = unmovedNodes(routes, in.want, previous, n.inherited); len(n.unmoved) == 0 {
-		return
-	}
 	n.deferred = deferred{}
 	for peer := range n.unmoved {
 		n.deferred[peer] = previous
@@ -36,9 +28,32 @@ func (o *Overlay) resume(in input, wants tunnels) {
 	o.cfg.Routes.Divert(model.OwnerBGP, n.deferred.via(n.hops.via()))
 }
 
-// unmovedNodes returns the addresses of the nodes that have a kernel route which want moves to an inherited device, and
+// unmovedKey has the inputs whose change makes findUnmoved read the kernel again.
+type unmovedKey struct {
+	wants tunnels
+	whole bool // only the blocks identify the node behind a router, and the first snapshot may lack them
+}
+
+// findUnmoved updates stage.unmoved from the kernel's routes.
+func (o *Overlay) findUnmoved(in input, wants tunnels) {
+	n, key := &o.now, unmovedKey{wants, in.want.Whole()}
+	if !o.cfg.Restarted || o.cfg.Probes == nil || o.cfg.KernelRoutes == nil || key == n.unmovedFor {
+		return
+	}
+	if n.unmovedFor, n.unmoved = key, nil; !wants.any() {
+		return
+	}
+	routes, err := o.cfg.KernelRoutes()
+	if err != nil {
+		o.log.Warn("cannot read the previous agent's routes; an unfinished change of encapsulation may lose packets", "error", err)
+		return
+	}
+	n.unmoved = unmovedNodes(routes, in.want, dataplane.PreviousOverlay(in.snap, o.cfg.Node, n.have.without(wants)))
+}
+
+// unmovedNodes returns the addresses of the nodes that have a kernel route which want moves to a tunnel, and
 // no route through a wanted tunnel yet.
-func unmovedNodes(routes []model.Route, want, previous *dataplane.Overlay, inherited tunnels) map[netip.Addr]bool {
+func unmovedNodes(routes []model.Route, want, previous *dataplane.Overlay) map[netip.Addr]bool {
 	byGateway := map[netip.Addr]netip.Addr{} // the node's address
 	for _, overlay := range []*dataplane.Overlay{previous, want} {
 		for _, t := range overlay.Wants() {
@@ -64,7 +79,7 @@ func unmovedNodes(routes []model.Route, want, previous *dataplane.Overlay, inher
 			}
 			if hop.Device == t.Device() {
 				moved[peer] = true
-			} else if inherited[t] && want.Via(r.Prefix, model.NextHop{Addr: peer}).Device == t.Device() {
+			} else if want.Via(r.Prefix, model.NextHop{Addr: peer}).Device == t.Device() {
 				unmoved[peer] = true
 			}
 		}

@@ -1,7 +1,9 @@
 package overlay
 
 import (
+	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/route"
@@ -9,6 +11,73 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
+
+func (n *node) kernelRoutes() (routes []model.Route, _ error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for p, hop := range n.routes {
+		routes = append(routes, model.Route{Prefix: p, NextHops: []model.NextHop{hop}})
+	}
+	return routes, nil
+}
+
+func (n *node) routeTo(p netip.Prefix) model.NextHop {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.routes[p]
+}
+
+// TestResumeBehindRouter restarts the agent while VXLAN is switched on and node c is not ready. The route to c leads to
+// a router, so only its block identifies c. The agent reads the blocks after its first snapshot.
+func TestResumeBehindRouter(t *testing.T) {
+	const vxlan = model.TunnelVXLAN4
+	b, c, blockOfC, router := addr("192.0.2.2"), addr("198.51.100.3"), prefix("10.1.2.0/26"), model.NextHop{Addr: addr("192.0.2.254")}
+	for name, tt := range map[string]struct {
+		inherited bool
+		state     probe.State // 0 means no reply
+		delay     time.Duration
+	}{
+		"inherited device":        {true, probe.Draining, 0},
+		"slow datastore":          {true, probe.Draining, absentFor + time.Second},
+		"new device, c is silent": {false, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+			restarted := false
+			n.configure = func(cfg *Config) { cfg.Probes, cfg.Restarted, cfg.KernelRoutes = others, restarted, n.kernelRoutes }
+			for p := range n.learned {
+				n.learned[p] = router
+			}
+			others.set(vxlan, b, probe.Active)
+			others.set(vxlan, c, tt.state)
+			after := cluster(never, always)
+			after.Pools[1].VXLANMode = never
+			partial := *after
+			partial.Blocks, partial.BlocksKnown = nil, false
+			a := n.start()
+			apply := func(snap *model.Snapshot) {
+				a.Overlay.Set(snap)
+				a.idle(dataplane.NewOverlay(snap, "a"), "the tunnel device on c;")
+			}
+			a.tell()
+			if apply(cluster(never, never)); tt.inherited {
+				apply(after)
+			}
+			a.stop()
+			restarted = true
+			a = n.start()
+			apply(&partial)
+			due := time.Now().Add(tt.delay)
+			sandbox.Until(t, "passes without the blocks", func() bool { a.loop.Poke(); return time.Now().After(due) })
+			if apply(after); n.routeTo(blockOfC) != router {
+				t.Fatalf("the route to c is %+v before c has confirmed", n.routeTo(blockOfC))
+			}
+			others.set(vxlan, c, probe.Active)
+			sandbox.Until(t, "the route to c uses the tunnel", func() bool { return n.routeTo(blockOfC).Device == vxlan.Device() })
+		})
+	}
+}
 
 // TestInheritedDevice restarts the agent twice while node c is not ready: before any route to c has used the new VXLAN
 // device, and afterwards. The routes to c must keep their path both times.
@@ -27,33 +96,18 @@ func TestInheritedDevice(t *testing.T) {
 			t.Parallel()
 			n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
 			restarted := false
-			n.configure = func(cfg *Config) {
-				cfg.Probes, cfg.Restarted = others, restarted
-				cfg.KernelRoutes = func() (routes []model.Route, _ error) {
-					n.mu.Lock()
-					defer n.mu.Unlock()
-					for p, hop := range n.routes {
-						routes = append(routes, model.Route{Prefix: p, NextHops: []model.NextHop{hop}})
-					}
-					return routes, nil
-				}
-			}
+			n.configure = func(cfg *Config) { cfg.Probes, cfg.Restarted, cfg.KernelRoutes = others, restarted, n.kernelRoutes }
 			before, after := cluster(tt.ipip, never), cluster(never, always)
 			after.Pools[1].VXLANMode = never
 			want := dataplane.NewOverlay(after, "a")
 			others.set(vxlan, b, probe.Active)
 			others.set(vxlan, c, tt.state)
 			others.set(model.TunnelIPIP, b, probe.Drained)
-			routeToC := func() model.NextHop {
-				n.mu.Lock()
-				defer n.mu.Unlock()
-				return n.routes[blockOfC]
-			}
 			a := n.start()
 			a.tell()
 			a.Overlay.Set(before)
 			a.idle(dataplane.NewOverlay(before, "a"), "")
-			old := routeToC()
+			old := n.routeTo(blockOfC)
 			a.Overlay.Set(after)
 			a.idle(want, "the tunnel device on c;")
 			restart := func() {
@@ -70,11 +124,11 @@ func TestInheritedDevice(t *testing.T) {
 				a.idle(want, "the tunnel device on c;")
 			}
 			a.tell()
-			if got := routeToC(); got != old {
+			if got := n.routeTo(blockOfC); got != old {
 				t.Fatalf("BGP's route to c is %+v, want %+v", got, old)
 			}
 			a.idle(want, "the tunnel device on c;")
-			if got := routeToC(); got != old {
+			if got := n.routeTo(blockOfC); got != old {
 				t.Fatalf("the route to c is %+v, want %+v", got, old)
 			}
 			others.set(vxlan, c, probe.Active)
@@ -107,7 +161,7 @@ func TestKernelRoutes(t *testing.T) {
 	var routes []model.Route
 	ns.run(func() (err error) { routes, err = KernelRoutes(route.DefaultProtocol); return err })
 	snap := cluster(never, always)
-	got := unmovedNodes(routes, dataplane.NewOverlay(snap, "a"), dataplane.PreviousOverlay(snap, "a", tunnels{}), tunnels{model.TunnelVXLAN4: true})
+	got := unmovedNodes(routes, dataplane.NewOverlay(snap, "a"), dataplane.PreviousOverlay(snap, "a", tunnels{}))
 	if len(routes) != 2 || len(got) != 1 || !got[addr("198.51.100.3")] {
 		t.Errorf("unmoved nodes %v of the routes %+v, want only c", got, routes)
 	}

@@ -20,9 +20,10 @@ type stage struct {
 	have   tunnels // devices that stand; a superset, never less
 	held   tunnels // wanted and impossible: what would go through them stays as it was
 
-	inherited tunnels             // devices that existed when this agent started
-	oldPeers  bool                // those devices keep the peers of the previous agent, whose routes may use them
-	unmoved   map[netip.Addr]bool // nodes whose routes did not use those devices yet
+	inherited  tunnels             // devices that existed when this agent started
+	oldPeers   bool                // those devices keep the peers of the previous agent, whose routes may use them
+	unmoved    map[netip.Addr]bool // nodes whose routes did not use a wanted tunnel yet
+	unmovedFor unmovedKey
 
 	guard     *[2]model.EncapGuard // as last told; nil: nothing was
 	addresses *tunnels             // as last told; nil: nothing was
@@ -88,6 +89,7 @@ func (o *Overlay) steps(ctx context.Context, in input) (waiting string, err erro
 		o.bypassMissing(in, wants)
 		o.resume(in, wants)
 	}
+	o.findUnmoved(in, wants)
 	o.tellGuard(in.want, wants.and(n.have))
 	o.tellAddresses(wants.and(n.have))
 	if fresh := wants.without(n.have); fresh.any() && o.cfg.Guarded != nil {
