@@ -60,7 +60,7 @@ func main() {
 	}
 	stop()
 	if err != nil {
-		fmt.Println("FAIL:", err)
+		fmt.Println(failPrefix + err.Error())
 		os.Exit(1)
 	}
 }
@@ -109,7 +109,7 @@ func runAll(ctx context.Context, names []string) error {
 	for i, name := range names {
 		running.Go(func() {
 			if totals[i], errs[i] = startChild(ctx, name); errs[i] != nil {
-				errs[i] = fmt.Errorf("%s: %w; repeat it with -lab %s -seed %d", name, errs[i], name, *seed)
+				errs[i] = fmt.Errorf("-lab %s -seed %d: %w", name, *seed, errs[i])
 			}
 		})
 	}
@@ -126,6 +126,10 @@ func runAll(ctx context.Context, names []string) error {
 // totalsPrefix begins the line on which a child prints its totals as JSON.
 const totalsPrefix = "totals "
 
+// failPrefix begins the error of a run. The parent repeats the first failureLines of a child's error, so that the end of
+// the output has the cause.
+const failPrefix, failureLines = "FAIL: ", 7
+
 func startChild(ctx context.Context, name string) (totals campaign.Totals, err error) {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", append(slices.Clone(os.Args[1:]), "-child", name, "-seed", fmt.Sprint(*seed))...)
 	// The scheduler may divide the CPU by session (autogroups). In one session the probes of all labs would get the share of one daemon.
@@ -139,16 +143,23 @@ func startChild(ctx context.Context, name string) (totals campaign.Totals, err e
 	if err := cmd.Start(); err != nil {
 		return totals, fmt.Errorf("%w (the campaign needs root)", err)
 	}
+	var failure []string
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
 		if text, ok := strings.CutPrefix(lines.Text(), totalsPrefix); ok {
 			err = json.Unmarshal([]byte(text), &totals)
-		} else {
-			fmt.Printf("%s: %s\n", name, lines.Text())
+			continue
+		}
+		fmt.Printf("%s: %s\n", name, lines.Text())
+		if first, found := strings.CutPrefix(lines.Text(), failPrefix); found || len(failure) > 0 && len(failure) < failureLines {
+			failure = append(failure, first)
 		}
 	}
-	return totals, errors.Join(err, cmd.Wait())
+	if err = errors.Join(err, cmd.Wait()); err != nil && len(failure) > 0 {
+		err = fmt.Errorf("%w: %s", err, strings.Join(failure, "\n"))
+	}
+	return totals, err
 }
 
 func splitList(list string) []string {
