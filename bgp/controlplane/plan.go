@@ -45,6 +45,7 @@ type plan struct {
 	egress     []model.EgressHold // sorted by address
 	uplinks    downSessions       // of the speaker's EgressRouters
 	problems   []model.Problem
+	warnings   []string
 	speaker    *bgp.Speaker // the desired state without Service routes; nil if the snapshot lacks this node
 	adverts    []bgp.Advert // the applied routes, with Service routes
 	applied    bool         // parts.apply was called
@@ -164,7 +165,7 @@ func (p *plan) apply() {
 	if s.GracefulShutdown || p.cold || p.isolated() {
 		s.DemoteEgress()
 	}
-	s.Adverts = bgp.WithServices(p.snap, s.Adverts, p.parts.serviceRoutes())
+	s.Adverts, p.warnings = bgp.WithoutOversized(bgp.WithServices(p.snap, s.Adverts, p.parts.serviceRoutes()))
 	s.Adverts = bgp.WithSessionsDown(s.Adverts, p.down.routers)
 	p.adverts = s.Adverts
 	p.parts.apply(&s, p.snap)
@@ -195,6 +196,7 @@ func (p *plan) uncarried() []string {
 
 type planStatus struct {
 	problems []model.Problem
+	warnings []string
 	adverts  []netip.Prefix
 	egress   []netip.Prefix // the adverts that are egress addresses
 	awaited  []string       // unnumbered links on which no router was found yet
@@ -204,7 +206,7 @@ type planStatus struct {
 func (p *plan) status() planStatus {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	st := planStatus{problems: p.problems, awaited: p.awaited, synced: p.synced}
+	st := planStatus{problems: p.problems, warnings: p.warnings, awaited: p.awaited, synced: p.synced}
 	if p.speaker != nil {
 		st.egress = p.speaker.Egress
 	}

@@ -2,8 +2,10 @@ package controlplane
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/causeway-net/causeway/bgp"
@@ -174,6 +176,27 @@ func TestSearching(t *testing.T) {
 		r.recompute()
 		if r.applied == nil {
 			t.Errorf("restarted %t: the speaker was never configured", restarted)
+		}
+	}
+}
+
+// TestTooManyCommunities checks that the limit applies to the sum of all sources, and affects no other route (I6).
+func TestTooManyCommunities(t *testing.T) {
+	communities := func(prefix string, count int) (out []string) {
+		for n := range count {
+			out = append(out, fmt.Sprint(prefix, 1000+n))
+		}
+		return out
+	}
+	r, snap, service := newRig(t, t.TempDir()), testSnapshot(), netip.MustParsePrefix("198.51.100.1/32")
+	snap.BGP.PrefixCommunities = []model.PrefixCommunities{{CIDR: netip.MustParsePrefix("0.0.0.0/0"), Communities: communities("1:", 300)}}
+	r.set(snap)
+	for _, step := range []struct{ large, adverts int }{{101, 1}, {100, 2}} {
+		r.routes = []bgp.Advert{{Prefix: service, Communities: communities("1:1:", step.large)}}
+		r.servicesChanged()
+		st := r.status()
+		if len(r.applied.Adverts) != step.adverts || len(st.adverts) != step.adverts || strings.Contains(fmt.Sprint(st.warnings), service.String()) != (step.adverts == 1) {
+			t.Errorf("%d large communities: %+v", step.large, st)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 	speaker, plan := read(), c.plan.status()
 	st.AddProblems(plan.problems)
 	st.Problems = append(st.Problems, rejectedPeers(speaker)...)
-	st.Warnings = slices.Concat(st.Warnings, sessionWarnings(speaker, time.Now()))
+	st.Warnings = slices.Concat(st.Warnings, plan.warnings, sessionWarnings(speaker, time.Now()))
 	st.Adverts, st.ServiceRoutes = plan.adverts, c.services.Status().Routes
 	st.Speaker, st.Peers = speakerStatus(speaker)
 	c.addBFDStatus(st.Peers)

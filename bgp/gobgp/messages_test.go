@@ -16,6 +16,7 @@ import (
 
 	api "github.com/osrg/gobgp/v3/api"
 
+	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/sanitize"
 	"github.com/causeway-net/causeway/internal/model"
 	wire "github.com/causeway-net/causeway/test/bgpwire"
@@ -190,6 +191,24 @@ func TestLargeAttributes(t *testing.T) {
 		return l.routes.len() == 4 && to.received(prefixf("203.0.113.3/32")) != nil || l.node.Glance().Restarts > 0
 	})
 	l.unharmed(from, to)
+}
+
+// TestManyCommunities originates the largest route that bgp.WithoutOversized keeps, and one at which GoBGP panics.
+func TestManyCommunities(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	to := l.plainPeer(65001, 90)
+	l.transit(largestOperations...)
+	adverts := []bgp.Advert{{Prefix: prefixf("203.0.113.0/32")}, {Prefix: prefixf("203.0.113.1/32"), Padding: 56}}
+	for i, count := range []int{1100, bgp.MaxCommunityBytes / 4} {
+		for n := range count {
+			adverts[i].Communities = append(adverts[i].Communities, fmt.Sprint("65000:", 1000+n))
+		}
+	}
+	l.want.Adverts, _ = bgp.WithoutOversized(adverts)
+	l.start()
+	l.eventually("the smaller route", func() bool { return to.received(adverts[1].Prefix) != nil || l.node.Glance().Restarts > 0 })
+	l.unharmed(to)
 }
 
 // TestSessionReset checks the NOTIFICATION for messages that end a session, and that graceful restart keeps no route.

@@ -1,0 +1,45 @@
+package bgp
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/causeway-net/causeway/internal/plural"
+)
+
+// MaxCommunityBytes limits the communities of an Advert. GoBGP panics if it exports a route that does not fit a message.
+// With its other attributes, a route of this size stays below sanitize.MaxExported, so other nodes re-advertise it.
+const MaxCommunityBytes = 2400
+
+// The sizes of a community (RFC 1997) and of a large community (RFC 8092).
+const communityBytes, largeCommunityBytes = 4, 12
+
+func (a Advert) oversized() bool {
+	size := 0
+	for _, c := range a.Communities {
+		if strings.Count(c, ":") == 1 {
+			size += communityBytes
+		} else {
+			size += largeCommunityBytes
+		}
+	}
+	return size > MaxCommunityBytes
+}
+
+// WithoutOversized returns the adverts whose communities are within MaxCommunityBytes, and a warning that names the others.
+// It removes no single community, because that one may restrict the route's export.
+func WithoutOversized(adverts []Advert) (kept []Advert, warnings []string) {
+	var prefixes []string
+	for _, a := range adverts {
+		if a.oversized() {
+			prefixes = append(prefixes, a.Prefix.String())
+		}
+	}
+	if len(prefixes) == 0 {
+		return adverts, nil
+	}
+	return slices.DeleteFunc(slices.Clone(adverts), Advert.oversized), []string{fmt.Sprintf(
+		"routes with over %d communities, or %d large ones, are not advertised: %s; shorten the annotation causeway-net.github.io/communities of their Services and IPPool, or the BGPConfiguration's .spec.prefixAdvertisements",
+		MaxCommunityBytes/communityBytes, MaxCommunityBytes/largeCommunityBytes, plural.List(prefixes, 5))}
+}
