@@ -113,7 +113,7 @@ func (t Table) readSets(conn *nft.Conn, to Contents) error {
 	return nil
 }
 
-var flagNames = map[uint32]string{unix.NFT_SET_INTERVAL: Interval, unix.NFT_SET_EVAL: Dynamic, unix.NFT_SET_TIMEOUT: "timeout", unix.NFT_SET_CONSTANT: "constant"}
+var flagNames = map[uint32]string{unix.NFT_SET_INTERVAL: Interval, unix.NFT_SET_EVAL: Dynamic, unix.NFT_SET_TIMEOUT: flagTimeout, unix.NFT_SET_CONSTANT: "constant"}
 
 func describeSet(name string, s nft.Set) Object {
 	var flags []string
