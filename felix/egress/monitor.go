@@ -27,6 +27,8 @@ type monitor struct {
 
 	outages  streaks[netip.Addr]
 	warnings streaks[string]
+	routes   streaks[family] // of a holder's missing routes
+	replies  map[netip.Addr]replyCheck
 	blocked  uint64 // the counter of the packets of blocked pods
 	recent   int    // the remaining checks for which its last increase is recent
 }
@@ -87,7 +89,9 @@ func (m *monitor) check(ctx context.Context) error {
 	if len(used) > 0 {
 		errs = append(errs, m.readBlocked())
 	}
-	m.publish(m.outages.lasting(found), found)
+	asHolder, err := m.checkHolder(&r)
+	errs = append(errs, err)
+	m.publish(m.outages.lasting(found), found, asHolder)
 	if r.ports != nil && len(r.ports.Confirmed()) > 0 {
 		opened, err := sumCounters(chainPorts)
 		if errs = append(errs, err); err == nil {
@@ -123,8 +127,8 @@ func (m *monitor) readBlocked() error {
 	return err
 }
 
-// publish stores the outages, and one warning for each reason for which pods are blocked.
-func (m *monitor) publish(lasting, found map[netip.Addr]string) {
+// publish stores the outages, the warnings of a holder, and one warning for each reason for which pods are blocked.
+func (m *monitor) publish(lasting, found map[netip.Addr]string, asHolder []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.Egress.outages = lasting
@@ -148,5 +152,6 @@ func (m *monitor) publish(lasting, found map[netip.Addr]string) {
 		slices.Sort(names)
 		warnings[why] = fmt.Sprintf("the outgoing connections of %s fail: %s", plural.List(slices.Compact(names), 3), why)
 	}
-	m.Egress.warnings = slices.Sorted(maps.Values(m.warnings.lasting(warnings)))
+	m.Egress.warnings = slices.AppendSeq(asHolder, maps.Values(m.warnings.lasting(warnings)))
+	slices.Sort(m.Egress.warnings)
 }

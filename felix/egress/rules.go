@@ -19,6 +19,8 @@ const (
 	setHeld    = "held"
 	setRelayed = "relayed" // the held addresses that have another holder
 	setNodes   = "nodes"
+	// setRouteChecks has the recent destinations to which a holder may have no route.
+	setRouteChecks = "route-checks"
 )
 
 // setTypes has the type of each set. $addr is the family's address type.
@@ -131,6 +133,7 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			"ct direction reply ct reply $ip daddr @held "+setSlot(slotReturn)+" accept",
 			"iifname != $tunnel accept",
 			"ct state invalid,untracked goto drop-invalid",
+			"ether daddr != $return fib daddr oif 0 fib daddr type != local update @"+setRouteChecks+" { $ip daddr }",
 			"ether daddr != $return accept",
 			"ct direction reply ct mark & $slots != 0 accept",
 			// The entry keeps the port from other pods while a server sends to a connection that this node has forgotten.
@@ -161,6 +164,8 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 			"iifname $tunnel $ip saddr != $aliases goto drop-not-client",
 			port+" meta mark & $own == 0 goto drop-not-node",
 		),
+		// Priority 110 follows inputChain. The socket's reply needs a route to the egress address.
+		d.chain("input-translated", "filter hook input priority 110", "iifname $tunnel $ip saddr @held update @"+setRouteChecks+" { $ip saddr }"),
 
 		d.chain("output-raw", "filter hook output priority -310",
 			"meta mark & $own != 0 notrack accept",
@@ -248,7 +253,8 @@ func (d dialect) requestChain(s slot, a, node netip.Addr) nftObject {
 		fmt.Sprintf("$ttl %d fib daddr type local drop", refreshTTL),
 		fmt.Sprintf("$ttl %d %s", refreshTTL, setSlot(slotDiscard)),
 		"$ip saddr $aliases fib daddr type local accept",
-		fmt.Sprintf("ct zone set %d accept", s.table()),
+		"tcp flags & 0x12 == 0x2 counter", // withoutReplies reads both counters
+		fmt.Sprintf("counter ct zone set %d accept", s.table()),
 	)
 }
 
@@ -257,9 +263,10 @@ func (d dialect) requestChain(s slot, a, node netip.Addr) nftObject {
 func (d dialect) holdChain(s slot, a, node netip.Addr) nftObject {
 	deliver := deliverTo(node)
 	return d.chain(addressChain(roleHold, s, a), "",
+		"counter", // withoutReplies reads both counters
 		fmt.Sprintf("$probe $ip saddr %s $ip saddr set %s %s", node, a, deliver),
 		"$probe $ip saddr @nodes "+deliver,
-		fmt.Sprintf("ct zone set %d", s.table()),
+		fmt.Sprintf("counter ct zone set %d", s.table()),
 	)
 }
 

@@ -57,7 +57,7 @@ func (e *Egress) Err() error {
 	return errors.Join(errs...)
 }
 
-// Warnings returns the lasting outages of the local pods.
+// Warnings returns the lasting outages of the local pods and of the held addresses.
 func (e *Egress) Warnings() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
