@@ -54,6 +54,8 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 		return fmt.Sprintf(format, args...)
 	}
 	required := p.required && p.enabled
+	// 0x2 is IPS_SEEN_REPLY.
+	const record = "ct status & 0x2 == 0 update @" + setUnanswered + " { $ip daddr }"
 	relay := "$unmark" + when(family == 0, " or %#x", relayMark)
 	return []chain{
 		// The probe socket has received the packet by now.
@@ -123,6 +125,7 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 		)},
 		// Priority 90 precedes SNAT. This chain applies if the routing rule or the routes are missing.
 		{"required", "filter hook postrouting priority 90", rules(
+			when(required, "oifname $device %s", record),
 			when(required, "oifname $device return"),
 			when(required, "$ip daddr $hosts return"),
 			when(required, `$ip daddr $pods oifname != $pod oifname != "lo" oifname != $egress goto clear`),
@@ -131,6 +134,7 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 			// The host reaches the other machines in a pool.
 			when(required && addr.IsValid(), "$ip daddr $shared $ip saddr != $addr fib saddr type local return"),
 			when(required && !addr.IsValid(), "$ip daddr $shared fib saddr type local return"),
+			when(required, "iifname $pod %s", record),
 			when(required, "ct direction original ct status dnat counter drop"),
 			when(required, "ct direction original fib saddr type local counter drop"),
 			when(required, "$marked return"),
@@ -161,6 +165,9 @@ func (t *tunnel) writeFilter(ctx context.Context, addr netip.Addr, mtu int, resy
 	objects := make([]owned.Object, len(chains))
 	for i, c := range chains {
 		objects[i] = owned.Chain(c.name, c.hook, c.rules...)
+	}
+	if t.plan.required {
+		objects = append(objects, owned.RecentSet(setUnanswered, [2]string{"ipv4_addr", "ipv6_addr"}[t.family]))
 	}
 	if !t.plan.complete { // the kernel may protect pools that the cache lacks, and omit those without pods
 		if have, err := t.filter.Read(); err != nil || hasRules(have, objects) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.zx2c4.com/wireguard/wgctrl"
@@ -24,6 +25,7 @@ type report struct {
 	suffix                 string // of the family's fields
 	old                    oldConnections
 	narrow                 []string // the nodes that packets of the device's MTU do not reach
+	unclaimed              []string
 	fragmented             int
 	keyless, silent        map[string]time.Time // since when each node has lacked a key, or a handshake
 }
@@ -41,7 +43,7 @@ func (t *tunnel) report() report {
 		return r
 	}
 	r.Nodes, r.keyless, r.silent = t.plan.nodes, t.keyless, map[string]time.Time{}
-	r.old, r.fragmented = t.old, t.fragmented
+	r.old, r.unclaimed, r.fragmented = t.old, t.unclaimed, t.fragmented
 	for node, q := range t.plan.peers {
 		if q.held { // its Node is missing, or is reported for its key
 			continue
@@ -151,6 +153,11 @@ func (r *report) problems() (out []model.Problem) {
 			out = append(out, model.Problem{Object: model.Object{Kind: v3.KindIPPool, Name: pool}, Field: ".spec.cidr", Ignored: true,
 				Message: "overlaps a subnet of the nodes, so WireGuard's required mode drops the pods' packets to other machines in the pool; use a pool outside that subnet"})
 		}
+	}
+	if len(r.unclaimed) > 0 {
+		out = append(out, model.Problem{Object: model.Object{Kind: v3.KindIPPool, Name: "*"}, Field: ".spec.cidr", Ignored: true, Message: fmt.Sprintf(
+			"WireGuard's required mode has dropped packets to %s, inside a pool and outside all blocks; if other machines have such addresses, use another pool, or add an IPReservation so that hosts reach them",
+			strings.Join(r.unclaimed, ", "))})
 	}
 	config := model.Object{Kind: v3.KindFelixConfiguration, Name: "default"}
 	if r.old.count > 0 {

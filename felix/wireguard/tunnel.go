@@ -58,6 +58,8 @@ type tunnel struct {
 	scanDue         time.Time // the zero time: no search for old connections is needed
 	scanned         *plan     // the plan of the last call of scheduleScan
 	old             oldConnections
+	unclaimed       []string // see findUnclaimed
+	unclaimedDue    time.Time
 	fragmented      int // the uplink's MTU, if it is too small for the device's
 
 	stopped time.Time // when the routes were removed
@@ -209,8 +211,8 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 	var scanErr error
 	if t.routed && t.device != nil && p.enabled {
 		t.scheduleScan(len(confirmed) > 0)
-		scanErr = t.scan(ctx, addr)
-		t.next = earliest(t.next, t.scanDue)
+		scanErr = errors.Join(t.scan(ctx, addr), t.findUnclaimed())
+		t.next = earliest(t.next, earliest(t.scanDue, t.unclaimedDue))
 		if len(t.device.peers) > 0 {
 			t.next = earliest(t.next, t.pollDue)
 		}
