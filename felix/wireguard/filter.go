@@ -29,7 +29,8 @@ type chain struct {
 // A connection of the host or through a Service therefore gets the device's address. The rules mark each packet for a pod
 // that will have another source, and that packet follows the main table. If the rules are missing, all packets for peers
 // enter the tunnel.
-func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.Addr, mtu int) []chain {
+func (t *tunnel) filterChains(addr netip.Addr, mtu int) []chain {
+	p, family, config := t.plan, t.family, t.config
 	words := strings.NewReplacer(
 		"$ip", [2]string{"ip", "ip6"}[family], "$pods", set(p.pods), "$hosts", set(p.hosts), "$shared", set(p.shared), "$addr", addr.String(),
 		"$device", `"`+config.Name+`"`, "$pod", `"`+model.WorkloadPrefix+`*"`, "$egress", `"`+model.EgressDevice+`*"`,
@@ -129,6 +130,7 @@ func filterChains(p *plan, family int, config model.WireGuardDevice, addr netip.
 			when(required, "oifname $device return"),
 			when(required, "$ip daddr $hosts return"),
 			when(required, `$ip daddr $pods oifname != $pod oifname != "lo" oifname != $egress goto clear`),
+			when(len(t.borrowed) > 0, `$ip daddr %s oifname != $pod oifname != $device oifname != "lo" oifname != $egress drop`, set(t.borrowed)),
 		)},
 		{"clear", "", rules(
 			// The host reaches the other machines in a pool.
@@ -161,7 +163,7 @@ func set[T fmt.Stringer](values []T) string {
 
 // writeFilter brings the nftables table to the plan.
 func (t *tunnel) writeFilter(ctx context.Context, addr netip.Addr, mtu int, resync bool) error {
-	chains := filterChains(t.plan, t.family, t.config, addr, mtu)
+	chains := t.filterChains(addr, mtu)
 	objects := make([]owned.Object, len(chains))
 	for i, c := range chains {
 		objects[i] = owned.Chain(c.name, c.hook, c.rules...)

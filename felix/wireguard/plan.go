@@ -22,6 +22,7 @@ type plan struct {
 	overlaps []string       // the names of the pools in pods that overlap a subnet of nodes
 	hosts    []netip.Addr   // addresses of nodes within pods
 	subnets  []netip.Prefix // subnets of nodes within a block
+	borrowed []netip.Addr   // addresses of this node in the blocks of others
 	claims   []claim
 	unrouted int // blocks that lie inside a subnet of nodes
 
@@ -108,6 +109,9 @@ func (p *plan) addBlocks(snap *model.Snapshot, v6 bool, subnets []netip.Prefix) 
 		}
 		for _, l := range b.Lent {
 			p.claims = append(p.claims, claim{hostPrefix(l.Addr), l.Node})
+			if l.Node == p.self {
+				p.borrowed = append(p.borrowed, l.Addr)
+			}
 		}
 	}
 }

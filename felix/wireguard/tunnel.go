@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
@@ -49,6 +50,7 @@ type tunnel struct {
 	endKnown bool
 	sending  map[string]bool // the peers whose prefixes are routed to the device
 	adopted  bool            // sending includes the peers of the previous agent's routes
+	borrowed []netip.Addr    // see borrowed.go
 	probes   *probes
 	contacts map[wgtypes.Key]*contact
 	rotated  time.Time            // handshakes before this time used another private key
@@ -156,7 +158,7 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 	if !in.addressed {
 		addr = t.end.Addr
 	}
-	rulesErr := errors.Join(t.writeFilter(ctx, addr, t.mtu(in), resync), t.writeRules(ruleSpec{w.RulePriority, t.config.Name}))
+	rulesErr := errors.Join(t.addBorrowed(in.local), t.writeFilter(ctx, addr, t.mtu(in), resync), t.writeRules(ruleSpec{w.RulePriority, t.config.Name}))
 	t.routed = false
 	deviceErr := t.ensureDevice(in, resync)
 	if t.blind && t.device != nil { // the plan depends on the device's peers
@@ -197,6 +199,9 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 	}
 	routesErr := t.writeRoutes(compared.routes(t.sending, in.local), growth == nil && p.complete)
 	t.routed = rulesErr == nil && routesErr == nil
+	if routesErr == nil && p.complete {
+		t.pruneBorrowed(in.local)
+	}
 	if deviceErr == nil && routesErr == nil && t.device != nil && p.complete {
 		if growth == nil {
 			deviceErr = t.device.prunePeers(p, allowed)
