@@ -121,16 +121,19 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 func awaitFirstReplies(ctx context.Context, all []*probe) error {
 	wait, cancel := context.WithTimeout(ctx, lab.Slow(30*time.Second))
 	defer cancel()
-	var errs []error
+	var answered []*traffic.Probe
 	for _, p := range all {
-		if p.alwaysAllowed() && !p.OneWay && traffic.AwaitReplies(wait, p.Probe) != nil && time.Since(p.LastReply().Sent) > lab.Slow(time.Second) {
-			errs = append(errs, fmt.Errorf("%s: no reply before the first fault", p))
+		if p.alwaysAllowed() && !p.OneWay {
+			answered = append(answered, p.Probe)
 		}
+	}
+	if err := traffic.AwaitReplies(wait, answered...); err != nil {
+		return fmt.Errorf("before the first fault: %w", err)
 	}
 	for _, p := range all {
 		p.Take(time.Now())
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // senders returns the hosts whose clients send to the pods of a host: that host and the previous one.
