@@ -19,6 +19,7 @@ func (c *checker) checkPools(pools []model.Pool) {
 			encapsulation = "VXLAN " + string(p.VXLANMode)
 		} else if p.IPIPMode != model.EncapNever {
 			encapsulation = "IPIP " + string(p.IPIPMode)
+			c.differ("The takeover of IPIP pools is untested between nodes.", "Take one node first, and test the traffic of its pods.", name)
 		}
 		if !slices.Contains(c.Encapsulation, encapsulation) {
 			c.Encapsulation = append(c.Encapsulation, encapsulation)
