@@ -64,6 +64,7 @@ const (
 	Operator  Installer = "operator"
 	Kubespray Installer = "Kubespray"
 	RKE2      Installer = "RKE2"
+	KOps      Installer = "kOps"
 )
 
 // HasOperator reports whether the Tigera operator owns calico-node, and reverts edits of its DaemonSet.
@@ -92,6 +93,8 @@ type CNI struct {
 	MTU     int    `json:"mtu,omitempty"`
 	// IPForwarding is container_settings.allow_ip_forwarding.
 	IPForwarding bool `json:"ipForwarding,omitempty"`
+	// MultusFile is the name of Calico's file in ConfDir if the cluster runs Multus, and otherwise empty.
+	MultusFile string `json:"multusFile,omitempty"`
 }
 
 // AtLeast reports whether Calico's version is 3.minor or newer. An unknown version is older than all.
