@@ -1,6 +1,7 @@
 package model
 
 import (
+	"log/slog"
 	"net/netip"
 	"time"
 )
@@ -65,7 +66,31 @@ type Felix struct {
 	// (routeRefreshInterval, iptablesRefreshInterval); 0: the agent's own.
 	RoutesResync time.Duration `json:"RoutesResync"`
 	RulesResync  time.Duration `json:"RulesResync"`
+	// AppendHooks puts Causeway's rules last in the built-in chains of iptables (chainInsertMode Append).
+	AppendHooks bool `json:"AppendHooks,omitempty"`
+	// ServiceLoop is serviceLoopPrevention.
+	ServiceLoop ServiceLoopAction `json:"ServiceLoop,omitempty"`
+	// LogLevel is logSeverityScreen.
+	LogLevel slog.Level `json:"LogLevel,omitzero"`
+	Metrics  Metrics    `json:"Metrics,omitzero"`
 
 	WireGuard WireGuard    `json:"WireGuard,omitzero"`
 	Egress    EgressConfig `json:"Egress,omitzero"`
+}
+
+// ServiceLoopAction applies to forwarded packets for unused addresses of advertised Service ranges.
+type ServiceLoopAction string
+
+// The actions.
+const (
+	ServiceLoopDrop     ServiceLoopAction = ""
+	ServiceLoopReject   ServiceLoopAction = "Reject"
+	ServiceLoopDisabled ServiceLoopAction = "Disabled"
+)
+
+// Metrics holds the prometheus fields of a FelixConfiguration.
+type Metrics struct {
+	Address   string `json:"Address,omitempty"`   // host:port of the listener; empty for none
+	NoGo      bool   `json:"NoGo,omitempty"`      // omit the metrics go_*
+	NoProcess bool   `json:"NoProcess,omitempty"` // omit the metrics process_*
 }

@@ -5,6 +5,13 @@ package model
 type Limits struct {
 	Ingress Limit `json:"ingress,omitzero"`
 	Egress  Limit `json:"egress,omitzero"`
+	DSCP    DSCP  `json:"dscp,omitzero"`
+}
+
+// DSCP is the code point (RFC 2474) of the packets that an endpoint sends to addresses outside all pools.
+type DSCP struct {
+	Set   bool  `json:"set"` // otherwise the packets keep their own code point
+	Value uint8 `json:"value"`
 }
 
 // Limit holds the limits of one direction. A zero field means no limit.

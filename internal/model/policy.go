@@ -306,7 +306,7 @@ type PolicyEndpoint struct {
 	// AllowedSources are prefixes that a workload may send from beside its addresses
 	// (cni.projectcalico.org/allowedSourcePrefixes).
 	AllowedSources []netip.Prefix `json:"sources,omitempty"`
-	// Limits of a workload on this node (qos.projectcalico.org/*). Policies do not use them.
+	// Limits of a workload on this node (qos.projectcalico.org/*). A host endpoint has only DSCP. Policies do not use them.
 	Limits Limits `json:"limits,omitzero"`
 	// Profiles of a host endpoint: projectcalico-default-allow and kns.<namespace> allow
 	// what no tier decides; others do nothing.
