@@ -199,6 +199,7 @@ type planStatus struct {
 	warnings []string
 	adverts  []netip.Prefix
 	egress   []netip.Prefix // the adverts that are egress addresses
+	withheld []netip.Prefix // the Service routes that are not advertised because of their size
 	awaited  []string       // unnumbered links on which no router was found yet
 	synced   bool           // the speaker has been in sync with its peers once
 }
@@ -213,6 +214,13 @@ func (p *plan) status() planStatus {
 	for _, a := range p.adverts {
 		if !a.Prefix.IsSingleIP() || p.speaker == nil || p.speaker.Unadvertised[a.Prefix.Addr()] == (model.Problem{}) {
 			st.adverts = append(st.adverts, a.Prefix)
+		}
+	}
+	if len(p.warnings) > 0 {
+		for _, a := range p.parts.serviceRoutes() {
+			if _, found := slices.BinarySearchFunc(st.adverts, a.Prefix, bgp.ComparePrefix); !found {
+				st.withheld = append(st.withheld, a.Prefix)
+			}
 		}
 	}
 	return st

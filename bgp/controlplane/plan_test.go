@@ -195,7 +195,8 @@ func TestTooManyCommunities(t *testing.T) {
 		r.routes = []bgp.Advert{{Prefix: service, Communities: communities("1:1:", step.large)}}
 		r.servicesChanged()
 		st := r.status()
-		if len(r.applied.Adverts) != step.adverts || len(st.adverts) != step.adverts || strings.Contains(fmt.Sprint(st.warnings), service.String()) != (step.adverts == 1) {
+		if len(r.applied.Adverts) != step.adverts || len(st.adverts) != step.adverts || len(st.withheld) != 2-step.adverts ||
+			strings.Contains(fmt.Sprint(st.warnings), service.String()) != (step.adverts == 1) {
 			t.Errorf("%d large communities: %+v", step.large, st)
 		}
 	}

@@ -26,7 +26,7 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 	st.AddProblems(plan.problems)
 	st.Problems = append(st.Problems, rejectedPeers(speaker)...)
 	st.Warnings = slices.Concat(st.Warnings, plan.warnings, sessionWarnings(speaker, time.Now()))
-	st.Adverts, st.ServiceRoutes = plan.adverts, c.services.Status().Routes
+	st.Adverts, st.ServiceRoutes = plan.adverts, max(0, c.services.Status().Routes-len(plan.withheld))
 	st.Speaker, st.Peers = speakerStatus(speaker)
 	c.addBFDStatus(st.Peers)
 	if reasons, since := c.cfg.Drain.Reasons(); len(reasons) > 0 {
@@ -59,6 +59,9 @@ func (c *ControlPlane) AdvertisedServices() map[netip.Prefix]string {
 	out := map[netip.Prefix]string{}
 	for p, ids := range c.services.Announced() {
 		out[p] = status.ServiceNames(ids)
+	}
+	for _, p := range c.plan.status().withheld {
+		delete(out, p)
 	}
 	return out
 }
