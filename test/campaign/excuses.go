@@ -36,6 +36,8 @@ const (
 	policyScope
 	egressScope // packets from an egress address that pass the fault's node; it waits for all nodes
 	holderScope // packets from an egress address to an address of a holder; it waits for all nodes
+	// reversePathScope is holderScope, and the IPv4 packets to another node that pass the fault's node.
+	reversePathScope
 )
 
 const (
@@ -99,8 +101,9 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		if slices.ContainsFunc(others, func(o event) bool { return o.host == e.host && o.terminates && o.overlaps(e.begin, e.end) }) {
 			return convergence, true
 		}
-		// A move loses packets to the holders' own addresses (docs/egress.md, "Limits").
-		return excuse{loss: true, scope: holderScope, until: converged, grace: repairTime}, true
+		// A move loses packets to the holders' own addresses (docs/egress.md, "Limits"). The two ToRs pass on a new
+		// preference at different times, so a route lacks one uplink for a moment (docs/operations.md, "Strict rp_filter").
+		return excuse{loss: true, scope: choose(e.strict, reversePathScope, holderScope), until: converged, grace: repairTime}, true
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime}, true

@@ -24,6 +24,8 @@ type event struct {
 	family family
 	// terminates is set if the fault sent SIGTERM to the agent.
 	terminates bool
+	// strict is set if the nodes have a strict rp_filter.
+	strict bool
 }
 
 type family int

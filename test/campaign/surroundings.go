@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// surrounding is an ordinary circumstance of a cluster that lasts for the whole run. No surrounding excuses a packet.
+// surrounding is an ordinary circumstance of a cluster that lasts for the whole run. By itself it excuses no packet.
 type surrounding struct {
 	name              string
 	wireGuard, egress bool     // it needs that feature
@@ -19,7 +19,7 @@ type surrounding struct {
 }
 
 // The surroundings that other parts of the lab depend on.
-const optionalEncryption, secondAddress, unusualRoutes = "optional-encryption", "second-address", "unusual-routes"
+const optionalEncryption, secondAddress, unusualRoutes, strictRPFilter = "optional-encryption", "second-address", "unusual-routes", "strict-rp-filter"
 
 // allSurroundings are installed in this order. A new one goes to the end, so that a seed keeps its choice of the others.
 var allSurroundings = []surrounding{
@@ -32,7 +32,7 @@ var allSurroundings = []surrounding{
 	{name: "stale-node", install: addStaleNode},
 	{name: "firewall", install: addFirewall},
 	// docs/operations.md, "Strict rp_filter": encapsulation needs the loose mode.
-	{name: "strict-rp-filter", omits: []string{poolMode}, install: onAllNodes("sysctl -w net.ipv4.conf.all.rp_filter=1")},
+	{name: strictRPFilter, omits: []string{poolMode}, install: onAllNodes("sysctl -w net.ipv4.conf.all.rp_filter=1")},
 	{name: unusualRoutes}, // see fabric/tor2.conf and checkUnusualRoutes
 }
 

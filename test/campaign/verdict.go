@@ -40,6 +40,11 @@ func (w *window) covers(p packet, allowed bool) bool {
 		return path.Target.Port() == portSwitched
 	case egressScope:
 		return onPath && path.steered
+	case reversePathScope:
+		if onPath && path.to != nil && !path.local() && path.Target.Addr().Is4() {
+			return true
+		}
+		fallthrough
 	case holderScope:
 		return path.to != nil && path.passesHolder(path.to) && path.passesHolder(h)
 	case fabricScope:
