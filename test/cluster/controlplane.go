@@ -202,7 +202,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: "system:kube-proxy"}]
 `
 
-// kubeadmConfig is where kubeadm says what the cluster's ranges are.
+// kubeadmConfig has the cluster's ranges in kubeadm's own layout. The tigera operator reads them with a regular expression.
 const kubeadmConfig = `---
 apiVersion: v1
 kind: ConfigMap
@@ -211,7 +211,10 @@ data:
   ClusterConfiguration: |
     apiVersion: kubeadm.k8s.io/v1beta4
     kind: ClusterConfiguration
-    networking: {podSubnet: "` + PodCIDR4 + "," + PodCIDR6 + `", serviceSubnet: "` + ServiceCIDR4 + "," + ServiceCIDR6 + `", dnsDomain: cluster.local}
+    networking:
+      dnsDomain: cluster.local
+      podSubnet: ` + PodCIDR4 + "," + PodCIDR6 + `
+      serviceSubnet: ` + ServiceCIDR4 + "," + ServiceCIDR6 + `
 `
 
 func (c *Cluster) apiserverArgs() []string {

@@ -11,24 +11,23 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/causeway-net/causeway/test/cluster"
 	"github.com/causeway-net/causeway/test/cluster/internal/image"
 )
 
-// writeImages writes the manifest's images to dir, and returns the paths of the archives.
-func (r *Release) writeImages(ctx context.Context, m *manifest, dir string) ([]string, error) {
-	node, err := r.nodeImage(ctx, m.nodeImage)
-	if err != nil {
-		return nil, err
-	}
-	var archives []string
-	for i, img := range []*image.Image{node, r.cniImage(m.cniImage), r.controllersImage(m.controllersImage)} {
-		archive := filepath.Join(dir, fmt.Sprintf("%d.tar", i))
+// loadImages imports images on all nodes.
+func loadImages(ctx context.Context, c *cluster.Cluster, images []*image.Image) error {
+	archive := filepath.Join(c.Dir(), "calico-image.tar")
+	defer os.Remove(archive)
+	for _, img := range images {
 		if err := img.Write(archive); err != nil {
-			return nil, err
+			return err
 		}
-		archives = append(archives, archive)
+		if err := c.LoadImage(ctx, archive); err != nil {
+			return err
+		}
 	}
-	return archives, nil
+	return nil
 }
 
 func (r *Release) cniImage(name string) *image.Image {
@@ -37,7 +36,7 @@ func (r *Release) cniImage(name string) *image.Image {
 		img.Copy("/opt/cni/bin/"+program, filepath.Join(r.bin, program), 0o755)
 	}
 	img.Symlink("/opt/cni/bin/calico-ipam", "calico") // the installer copies its target
-	for _, plugin := range []string{"loopback", "portmap", "bandwidth"} {
+	for _, plugin := range []string{"loopback", "portmap", "bandwidth", "host-local"} {
 		img.Copy("/opt/cni/bin/"+plugin, filepath.Join(r.root, "bin", plugin), 0o755) // from `make plugins`
 	}
 	return img
@@ -57,14 +56,24 @@ func (r *Release) controllersImage(name string) *image.Image {
 // krtTunnel matches the assignment of an attribute that only Calico's fork of BIRD has. IPIP pools need it.
 var krtTunnel = regexp.MustCompile(`krt_tunnel = "[^"]*";`)
 
+// nodeImageEnv is in the image, so it applies from Felix's first start, also in the operator's DaemonSet.
+var nodeImageEnv = []string{
+	image.Path,
+	"SVDIR=/etc/service/enabled",
+	"FELIX_USAGEREPORTINGENABLED=false",
+	"FELIX_DebugSkipCTLBCleanup=true", // Felix 3.32 panics in that cleanup if it is built without cgo
+}
+
+// nodeImage lacks the program mountns, so that the init container for eBPF cannot mount the host's cgroups.
 func (r *Release) nodeImage(ctx context.Context, name string) (*image.Image, error) {
 	system, err := r.system(ctx)
 	if err != nil {
 		return nil, err
 	}
-	img := &image.Image{Names: []string{name}, Config: image.Config{Cmd: []string{"start_runit"}, Env: []string{image.Path, "SVDIR=/etc/service/enabled"}}}
+	img := &image.Image{Names: []string{name}, Config: image.Config{Cmd: []string{"start_runit"}, Env: nodeImageEnv}}
+	img.Copy("/usr/bin/bash", "/bin/bash", 0o755) // for the log files, which the operator enables
 	img.Copy("/usr/bin/busybox", "/bin/busybox", 0o755)
-	for _, applet := range []string{"sh", "cat", "cp", "env", "ls", "mkdir", "rm", "sleep", "touch", "which"} {
+	for _, applet := range []string{"sh", "cat", "cp", "env", "ls", "mkdir", "rm", "sleep", "tee", "touch", "which"} {
 		img.Symlink("/usr/bin/"+applet, "busybox")
 	}
 	img.Symlink("/usr/bin/birdcl", "../sbin/birdc")

@@ -16,7 +16,7 @@ import (
 
 // manifest is Calico's manifest, edited for the test cluster.
 type manifest struct {
-	bgp                                   bool
+	Config
 	crds, workloads                       string // YAML
 	nodeImage, cniImage, controllersImage string
 }
@@ -27,17 +27,15 @@ var nodeEnv = []corev1.EnvVar{
 	{Name: "FELIX_IPV6SUPPORT", Value: "true"},
 	{Name: "NO_DEFAULT_POOLS", Value: "true"},
 	{Name: "CALICO_IPV4POOL_IPIP", Value: "Never"},
-	{Name: "FELIX_USAGEREPORTINGENABLED", Value: "false"},
-	{Name: "FELIX_DebugSkipCTLBCleanup", Value: "true"}, // Felix 3.32 panics in that cleanup if it is built without cgo
 }
 
-func (r *Release) manifest(bgp bool) (*manifest, error) {
+func (r *Release) manifest(cfg Config) (*manifest, error) {
 	file := filepath.Join(r.source, manifestFile)
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	m := &manifest{bgp: bgp}
+	m := &manifest{Config: cfg}
 	for document := range strings.SplitSeq(string(text), "\n---\n") {
 		if err := m.add(document); err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
@@ -90,14 +88,18 @@ func edit[T any](document string, change func(*T) error) (string, error) {
 }
 
 func (m *manifest) editConfig(config *corev1.ConfigMap) error {
-	if !m.bgp {
+	if !m.BGP {
 		config.Data["calico_backend"] = "vxlan"
 	}
 	const key, ipam = "cni_network_config", `"type": "calico-ipam"`
 	if !strings.Contains(config.Data[key], ipam) {
 		return errors.New(key + " lacks " + ipam)
 	}
-	config.Data[key] = strings.Replace(config.Data[key], ipam, ipam+`, "assign_ipv4": "true", "assign_ipv6": "true"`, 1)
+	dualStack := ipam + `, "assign_ipv4": "true", "assign_ipv6": "true"`
+	if m.HostLocal {
+		dualStack = `"type": "host-local", "ranges": [[{"subnet": "usePodCidr"}], [{"subnet": "usePodCidrIPv6"}]]`
+	}
+	config.Data[key] = strings.Replace(config.Data[key], ipam, dualStack, 1)
 	return nil
 }
 
@@ -105,7 +107,10 @@ func (m *manifest) editNode(ds *appsv1.DaemonSet) error {
 	pod := &ds.Spec.Template.Spec
 	// The other init container mounts cgroup2 for eBPF. A node of the test cluster must not see the host's cgroups.
 	pod.InitContainers = slices.DeleteFunc(pod.InitContainers, func(c corev1.Container) bool {
-		return c.Name != "upgrade-ipam" && c.Name != "install-cni"
+		if c.Name == "upgrade-ipam" {
+			return m.HostLocal // it would move host-local's addresses to blocks
+		}
+		return c.Name != "install-cni"
 	})
 	if len(pod.InitContainers) == 0 || len(pod.Containers) != 1 {
 		return errors.New("expected one container and the init container install-cni")
@@ -115,7 +120,10 @@ func (m *manifest) editNode(ds *appsv1.DaemonSet) error {
 	// Nodes share the host's /lib, in which containerd would create this directory.
 	node.VolumeMounts = slices.DeleteFunc(node.VolumeMounts, func(v corev1.VolumeMount) bool { return v.MountPath == "/lib/modules" })
 	for _, probe := range []*corev1.Probe{node.LivenessProbe, node.ReadinessProbe} {
-		probe.Exec.Command = slices.DeleteFunc(probe.Exec.Command, func(arg string) bool { return !m.bgp && strings.HasPrefix(arg, "-bird") })
+		probe.Exec.Command = slices.DeleteFunc(probe.Exec.Command, func(arg string) bool { return !m.BGP && strings.HasPrefix(arg, "-bird") })
+	}
+	if m.HostLocal {
+		node.Env = append(node.Env, corev1.EnvVar{Name: "USE_POD_CIDR", Value: "true"})
 	}
 	for _, added := range nodeEnv {
 		node.Env = append(slices.DeleteFunc(node.Env, func(e corev1.EnvVar) bool { return e.Name == added.Name }), added)

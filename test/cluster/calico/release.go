@@ -30,6 +30,8 @@ type Release struct {
 	source string // Calico's repository
 	bin    string // Calico's programs
 	root   string // Causeway's repository
+
+	operator string // the operator's program; empty for an installation from the manifest
 }
 
 func cacheDir() string { return filepath.Join(filepath.Dir(filepath.Dir(apiserver.Bin())), "calico") }
@@ -37,7 +39,7 @@ func cacheDir() string { return filepath.Join(filepath.Dir(filepath.Dir(apiserve
 // Open returns the release in the directory of PrebuiltVar.
 func Open() (*Release, error) {
 	dir := os.Getenv(PrebuiltVar)
-	if err := checkFiles(dir); err != nil {
+	if err := checkFiles(dir, requiredFiles); err != nil {
 		return nil, fmt.Errorf("%s=%s: %w; set it to a checkout of Calico with its programs in bin/ (test/cluster/README.md)", PrebuiltVar, dir, err)
 	}
 	root, err := cluster.Repository()
@@ -47,7 +49,7 @@ func Open() (*Release, error) {
 	return &Release{source: dir, bin: filepath.Join(dir, "bin"), root: root}, nil
 }
 
-func checkFiles(dir string) error {
+func checkFiles(dir string, files []string) error {
 	if dir == "" {
 		return errors.New("the variable is not set")
 	}
@@ -55,7 +57,7 @@ func checkFiles(dir string) error {
 		return errors.New("the path is not absolute")
 	}
 	var missing []string
-	for _, file := range requiredFiles {
+	for _, file := range files {
 		if _, err := os.Stat(filepath.Join(dir, file)); err != nil {
 			missing = append(missing, file)
 		}

@@ -31,4 +31,13 @@ func TestOpen(t *testing.T) {
 	if _, err := Open(); err != nil {
 		t.Error(err)
 	}
+
+	t.Setenv(OperatorVar, "")
+	if _, err := OpenOperator(); err == nil || !strings.Contains(err.Error(), OperatorVar) {
+		t.Errorf("without the operator: got %v, want an error with the variable's name", err)
+	}
+	t.Setenv(OperatorVar, checkout([]string{operatorProgram}))
+	if _, err := OpenOperator(); err == nil || !strings.Contains(err.Error(), "bin/calico-typha") {
+		t.Errorf("without Typha: got %v, want an error that names it", err)
+	}
 }

@@ -103,7 +103,7 @@ func (l *timeline) during(at time.Time) string {
 	return strings.Join(parts, ", ")
 }
 
-// record saves the route changes of nodes and ToRs, the logs of kube-system, and after a failure the cluster's state.
+// record saves the route changes of nodes and ToRs, the containers' logs, and after a failure the cluster's state.
 func (s *scenario) record(ctx context.Context) {
 	monitor := []string{"ip", "-ts", "monitor", "route", "link", "address", "neigh"}
 	follow := func(name string, command func(context.Context) *exec.Cmd, start func(*exec.Cmd) error) {
@@ -154,16 +154,16 @@ func (s *scenario) saveState(ctx context.Context, name string) {
 	}
 }
 
-// copyPodLogs follows the logs of kube-system, because kubelet deletes those of deleted pods and of old containers.
+// copyPodLogs follows the containers' logs, because kubelet deletes those of deleted pods and of old containers.
 // All containers of one name on a node share a file.
 func (s *scenario) copyPodLogs(ctx context.Context, n *cluster.Node) {
 	sources := map[string]*os.File{}
 	var order []string
 	for running := true; running; {
 		running = pause(ctx, 500*time.Millisecond)
-		files, _ := filepath.Glob(n.Path("/var/log/pods/kube-system_*/*/*.log")) // the pattern is valid
+		files, _ := filepath.Glob(n.Path("/var/log/pods/*/*/*.log")) // the pattern is valid
 		for _, file := range files {
-			if sources[file] != nil {
+			if sources[file] != nil || filepath.Base(filepath.Dir(file)) == "pause" {
 				continue
 			}
 			if f, err := os.Open(file); err == nil {

@@ -20,6 +20,7 @@ const (
 	publicPort  = 7001 // a Kubernetes policy allows it from everywhere
 	guardedPort = 7002 // a GlobalNetworkPolicy denies it, before a Kubernetes policy allows it
 	egressPort  = 7003 // a Calico NetworkPolicy denies it to the outside host
+	latePort    = 7004 // a Kubernetes policy allows it, unless the test has added a Deny rule
 )
 
 // The modes of planProbes.
@@ -116,16 +117,17 @@ func (s *scenario) startProbes(ctx context.Context) {
 		serve(p, peerPort)
 		if strings.Contains(p.Name, "-peer-") {
 			s.must(s.prober.ServeTCP(ctx, p, peerPort))
-			serve(p, publicPort, guardedPort)
+			serve(p, publicPort, guardedPort, latePort)
 		}
 	}
 	serve(s.c.Outside(), publicPort, egressPort)
 	s.must(s.prober.Start(ctx, s.probes...))
-	if err := s.awaitLatest(ctx, func(p *traffic.Probe, k traffic.Packet) bool { return k.Answered || isForbidden(p) && k.Arrived }); err != nil {
+	if err := awaitLatest(ctx, s.probes, func(p *traffic.Probe, k traffic.Packet) bool { return k.Answered || isForbidden(p) && k.Arrived }); err != nil {
 		s.must(fmt.Errorf("packets do not pass without policies: %w", err))
 	}
-	s.must(s.c.Apply(ctx, s.testdata("policies.yaml")))
-	if err := s.awaitLatest(ctx, func(p *traffic.Probe, k traffic.Packet) bool { return !isWrong(p, k) }); err != nil {
+	s.startLateProbes(ctx)
+	s.applyPolicies(ctx)
+	if err := awaitLatest(ctx, s.probes, func(p *traffic.Probe, k traffic.Packet) bool { return !isWrong(p, k) }); err != nil {
 		s.must(fmt.Errorf("the verdicts of Calico are not as expected: %w", err))
 	}
 	s.t.Cleanup(func() {

@@ -60,7 +60,11 @@ func (s *scenario) peer(pool string, n *cluster.Node) *cluster.Pod {
 
 // createPods creates the pods that run throughout.
 func (s *scenario) createPods(ctx context.Context) {
-	s.must(s.c.Apply(ctx, s.testdata("namespaces.yaml")))
+	namespaces := s.testdata("namespaces.yaml")
+	if *hostLocal {
+		namespaces = poolAnnotations.ReplaceAllString(namespaces, "")
+	}
+	s.must(s.c.Apply(ctx, namespaces))
 	nodes := s.c.Nodes()
 	var first, second []*pod
 	for i, n := range nodes {
@@ -70,6 +74,9 @@ func (s *scenario) createPods(ctx context.Context) {
 
 	// Each node borrows the last address of a block of the other node in its rack.
 	for i, n := range nodes {
+		if *hostLocal {
+			break
+		}
 		var borrowed []netip.Addr
 		for _, a := range addresses(first[3*(i^1)+i%2]) {
 			b := a.AsSlice()

@@ -2,6 +2,8 @@ package takeover
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/causeway-net/causeway/test/cluster/calico"
@@ -20,9 +22,27 @@ metadata: {name: reflectors}
 spec: {nodeSelector: all(), peerSelector: has(reflector)}
 `
 
+// checkVariant refuses the flags with which Calico does not work on the test cluster.
+func checkVariant() error {
+	switch {
+	case *routing == mesh || *routing == reflectors:
+		return nil
+	case *routing != vxlanOnly:
+		return fmt.Errorf("-routing %q: use %s, %s or %s", *routing, mesh, reflectors, vxlanOnly)
+	case *hostLocal:
+		return errors.New("-host-local: Calico has no VXLAN with this IPAM; use another -routing")
+	case *operator:
+		return errors.New("-operator: the control plane needs BGP routes to Calico's API server; use another -routing")
+	}
+	return nil
+}
+
 // installCalico installs Calico with the pools and peers of -routing.
-func (s *scenario) installCalico(ctx context.Context, release *calico.Release) {
-	objects := s.testdata("network.yaml")
+func (s *scenario) installCalico(ctx context.Context) {
+	ipPools, objects := s.testdata("pools.yaml"), s.testdata("collector.yaml")
+	if *hostLocal {
+		ipPools = s.testdata("pools-host-local.yaml")
+	}
 	switch *routing {
 	case mesh:
 		objects += "---\n" + s.testdata("bgp.yaml")
@@ -33,14 +53,14 @@ func (s *scenario) installCalico(ctx context.Context, release *calico.Release) {
 			s.must(err)
 		}
 	case vxlanOnly:
-		objects = strings.ReplaceAll(objects, "vxlanMode: Never, natOutgoing: false", "vxlanMode: CrossSubnet, natOutgoing: true")
-	default:
-		s.t.Fatalf("-routing %q: use %s, %s or %s", *routing, mesh, reflectors, vxlanOnly)
+		ipPools = strings.ReplaceAll(ipPools, "vxlanMode: Never, natOutgoing: false", "vxlanMode: CrossSubnet, natOutgoing: true")
 	}
-	if *routing != vxlanOnly {
+	if *routing != vxlanOnly && !*hostLocal {
 		s.loosenReversePathFilter(ctx)
 	}
-	s.must(release.Install(ctx, s.c, objects, *routing != vxlanOnly))
+	var err error
+	s.files, err = s.release.Install(ctx, s.c, calico.Config{Pools: ipPools, Objects: objects, BGP: *routing != vxlanOnly, HostLocal: *hostLocal})
+	s.must(err)
 	s.awaitToRs(ctx)
 }
 

@@ -34,6 +34,10 @@ type scenario struct {
 	owners owners
 	totals totals
 
+	release    *calico.Release
+	files      []calico.File    // the cluster's own files, which are applied again after the takeover
+	lateProbes []*traffic.Probe // to latePort
+
 	pods      []*cluster.Pod // those that run throughout
 	survivors []*pod         // those that run from one checkpoint to the next
 	created   atomic.Int64   // the number of all pods
@@ -46,7 +50,17 @@ func newScenario(ctx context.Context, t *testing.T) *scenario {
 	if *rate <= 0 {
 		t.Fatal("-rate must be positive")
 	}
-	release, err := calico.Open()
+	s.must(checkVariant())
+	open := calico.Open
+	if *operator {
+		open = calico.OpenOperator
+		// The operator's calico-node mounts this directory, so containerd creates it. Nodes share the host's /lib.
+		if _, err := os.Stat("/lib/modules"); err != nil {
+			t.Cleanup(func() { os.Remove("/lib/modules") })
+		}
+	}
+	var err error
+	s.release, err = open()
 	s.must(err)
 	name := cmp.Or(os.Getenv("CAUSEWAY_CLUSTER"), "takeover")
 	s.c, err = cluster.Up(ctx, cluster.Config{Name: name, ProxyMode: os.Getenv("CAUSEWAY_PROXY_MODE"), NoCrashBackOff: true})
@@ -64,7 +78,7 @@ func newScenario(ctx context.Context, t *testing.T) *scenario {
 	s.record(ctx)
 
 	s.log.action("installation of Calico")
-	s.installCalico(ctx, release)
+	s.installCalico(ctx)
 	if !*baseline {
 		s.must(s.c.LoadCauseway(ctx))
 	}

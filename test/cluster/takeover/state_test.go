@@ -95,7 +95,7 @@ func (s *scenario) checkAddresses(ctx context.Context, taken []string) error {
 		} else if err := compare(start, now); err != nil {
 			errs = append(errs, err)
 		}
-		if owner := slots[a].ActiveOwnerAttrs; owner["pod"] != start.Name {
+		if owner := slots[a].ActiveOwnerAttrs; s.usesBlocks() && owner["pod"] != start.Name {
 			errs = append(errs, fmt.Errorf("pod %s has %s, but its block has the owner %v", start.Name, a, owner))
 		}
 	}
@@ -121,6 +121,9 @@ func (s *scenario) checkAddresses(ctx context.Context, taken []string) error {
 	}
 	for _, n := range s.c.Nodes() {
 		errs = append(errs, checkLinks(n, perNode[n.Name()]))
+		if *hostLocal {
+			errs = append(errs, s.checkHostLocal(ctx, n, list.Items, slices.Contains(taken, n.Name())))
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -207,6 +210,32 @@ func (s *scenario) checkNodes(ctx context.Context, taken []string) error {
 		}
 		return nil
 	})
+}
+
+// checkProblems returns an error if the agent of a taken node reports a problem.
+func (s *scenario) checkProblems(ctx context.Context, taken []string) error {
+	return each(taken, func(node string) error {
+		text, err := s.c.Node(node).Exec(ctx, "curl", "-fsS", "--unix-socket", "/run/causeway/agent.sock", "http://agent/status")
+		if err != nil {
+			return err
+		}
+		var status struct{ Problems, Warnings []json.RawMessage }
+		if err := json.Unmarshal([]byte(text), &status); err != nil {
+			return fmt.Errorf("%s: status: %w", node, err)
+		}
+		if len(status.Problems) > 0 {
+			return fmt.Errorf("%s reports the problems %s", node, status.Problems)
+		}
+		s.log.detail("%s reports no problems, and the warnings %s", node, status.Warnings)
+		return nil
+	})
+}
+
+// checkDiscovery returns an error if an API group is unavailable, which would block the deletion of namespaces. Calico's
+// API server depends on the pod network.
+func (s *scenario) checkDiscovery() error {
+	_, _, err := s.client.Discovery().ServerGroupsAndResources()
+	return err
 }
 
 // checkRoutes returns an error if the node has a route of the network that does not run it. Nothing would withdraw it.

@@ -60,19 +60,19 @@ func (v violation) String() string {
 }
 
 // awaitLatest waits until the latest packet of each probe is as wanted. Earlier packets are not judged.
-func (s *scenario) awaitLatest(ctx context.Context, wanted func(*traffic.Probe, traffic.Packet) bool) error {
+func awaitLatest(ctx context.Context, probes []*traffic.Probe, wanted func(*traffic.Probe, traffic.Packet) bool) error {
 	return sandbox.Wait{Timeout: 30 * time.Second, Interval: 200 * time.Millisecond}.Poll(ctx, func() error {
 		before := time.Now().Add(-inFlight)
 		var errs []error
-		for _, p := range s.probes {
+		for _, p := range probes {
 			if packets := p.Packets(before); len(packets) == 0 || !wanted(p, packets[len(packets)-1]) {
 				errs = append(errs, errors.New(p.String()))
 			}
 		}
 		if len(errs) > 0 {
-			return fmt.Errorf("%d of %d probes, among them:\n%w", len(errs), len(s.probes), errors.Join(errs[:min(len(errs), 40)]...))
+			return fmt.Errorf("%d of %d probes, among them:\n%w", len(errs), len(probes), errors.Join(errs[:min(len(errs), 40)]...))
 		}
-		for _, p := range s.probes {
+		for _, p := range probes {
 			p.Take(before)
 		}
 		return nil

@@ -25,7 +25,7 @@ spec:
   ingress:
   - from: [{namespaceSelector: {matchLabels: {probed: "true"}}, podSelector: {matchLabels: {role: peer}}}]
     ports: [{port: 7000, protocol: UDP}, {port: 7000, protocol: TCP}, {port: 7002, protocol: UDP}]
-  - ports: [{port: 7001, protocol: UDP}]
+  - ports: [{port: 7001, protocol: UDP}, {port: 7004, protocol: UDP}]
 ---
 apiVersion: crd.projectcalico.org/v1
 kind: NetworkPolicy
@@ -46,15 +46,4 @@ spec:
   ingress:
   - from: [{namespaceSelector: {matchLabels: {probed: "true"}}, podSelector: {matchLabels: {role: peer}}}]
     ports: [{port: 7000, protocol: UDP}, {port: 7000, protocol: TCP}, {port: 7002, protocol: UDP}]
-  - ports: [{port: 7001, protocol: UDP}]
----
-apiVersion: crd.projectcalico.org/v1
-kind: NetworkPolicy
-metadata: {name: default.egress, namespace: vxlan}
-spec:
-  order: 200
-  selector: role == 'peer'
-  types: [Egress]
-  egress:
-  - {action: Deny, protocol: UDP, destination: {namespaceSelector: global(), selector: place == 'outside', ports: [7003]}}
-  - {action: Allow}
+  - ports: [{port: 7001, protocol: UDP}, {port: 7004, protocol: UDP}]
