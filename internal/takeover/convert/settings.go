@@ -53,8 +53,9 @@ func (s *Overrides) Default(kind string) *unstructured.Unstructured {
 	return o
 }
 
-// Apply writes the settings into a converted object of any kind.
+// Apply writes the settings into a converted object of any kind, and removes Calico's own defaults.
 func (s *Overrides) Apply(o *unstructured.Unstructured) {
+	dropOwnDefaults(o)
 	switch {
 	case o.GetKind() == v3.KindFelixConfiguration:
 		s.applyFelix(specOf(o), o.GetName() == defaultName)
