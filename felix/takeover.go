@@ -6,6 +6,8 @@ import (
 
 	"github.com/causeway-net/causeway/felix/handover"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/wireguard"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
 )
 
@@ -21,6 +23,11 @@ type CalicoLink = handover.Link
 // CalicoLinks returns the pods' links, whichever side created them, sorted by name. It changes nothing.
 func CalicoLinks() ([]CalicoLink, error) { return handover.Links() }
 
+// CheckEncryption returns an error if Calico encrypts traffic that Causeway would not. The snapshot must have the node.
+func CheckEncryption(snap *model.Snapshot, node string) error {
+	return wireguard.CheckAdoption(snap, node)
+}
+
 // AdoptRoutes marks Calico's routes and tunnel devices as Causeway's. calico-node must have ended.
 func AdoptRoutes(cfg HandoverConfig) error { return handover.Adopt(cfg) }
 
@@ -34,7 +41,7 @@ func CalicoRules() (present bool, err error) { return handover.HasRules(context.
 // pod links. It skips links that do not exist.
 func CalicoProgrammed(links []string) error { return handover.Programmed(context.Background(), links) }
 
-// RemoveRules removes Causeway's rules, limits and flowtable. It changes no route and no rule of Calico's. Call it only
+// RemoveRules removes Causeway's rules, limits, flowtable and WireGuard routes, and leaves Calico's. Call it only
 // after CalicoProgrammed has succeeded.
 func RemoveRules(ctx context.Context, cfg HandoverConfig) error {
 	return handover.RemoveRules(ctx, cfg)

@@ -21,7 +21,7 @@ type Adoption struct {
 	Endpoints []model.Endpoint
 	// Deleted are the endpoints whose DEL has removed the link, but has not released the addresses.
 	Deleted []model.Endpoint
-	Tunnels [model.Tunnels]netip.Addr
+	Tunnels [model.AddressedTunnels]netip.Addr
 	// Blocks has the block of each address. An address without a block was assigned without IPAM.
 	Blocks map[netip.Addr]netip.Prefix
 }

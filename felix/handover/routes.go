@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/tunnel"
+	"github.com/causeway-net/causeway/felix/wireguard"
 )
 
 // maxPasses limits how often the routes are read and relabelled. A pass can fail because a link was deleted during it.
@@ -37,6 +38,9 @@ func Adopt(cfg Config) error {
 	if err := s.adoptDevices(k); err != nil {
 		return err
 	}
+	if err := wireguard.Adopt(cfg.StateDir, cfg.Snapshot.Felix.WireGuard); err != nil {
+		return err
+	}
 	n, err := relabelAll(calico, func(k *kernel, hops *gateways, r *kernelRoute) error {
 		to, err := hops.toLinkLocal(r)
 		if err != nil {
@@ -61,7 +65,7 @@ func Adopt(cfg Config) error {
 }
 
 // Return gives each of Causeway's routes the form that Calico gives to its class, and unmarks the tunnel devices. It
-// leaves no route of Causeway's protocol, because BIRD would learn and advertise it.
+// leaves no route of Causeway's protocol in the main table, because BIRD would learn and advertise it.
 func Return(cfg Config) error {
 	s := loadState(cfg)
 	n, err := relabelAll(causewayRoutes, func(k *kernel, hops *gateways, r *kernelRoute) error {
@@ -91,7 +95,7 @@ func Return(cfg Config) error {
 	if n > 0 {
 		cfg.Log.Info("returned the routes to Calico", "routes", n)
 	}
-	return errors.Join(err, tunnel.Disown())
+	return errors.Join(err, tunnel.Disown(), wireguard.Return())
 }
 
 func causewayRoutes(k *kernel) []*kernelRoute {

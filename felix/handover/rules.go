@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 )
 
@@ -88,7 +89,8 @@ func Filtering(ctx context.Context) (bool, error) {
 	return false, err
 }
 
-// Programmed returns an error until Felix has its source check, its NAT and the chains of the given pod links.
+// Programmed returns an error until Felix has its source check, its NAT, its WireGuard routes and the chains of the
+// given pod links.
 func Programmed(ctx context.Context, names []string) error {
 	links, err := Links()
 	if err != nil {
@@ -112,7 +114,7 @@ func Programmed(ctx context.Context, names []string) error {
 			return errors.Join(fmt.Errorf("the %s %s chain %s of Calico's Felix is missing (%d in total)", family, table, chain, len(missing)), err)
 		}
 	}
-	return nil
+	return wireguard.CalicoRoutes()
 }
 
 // RemoveCalicoTables deletes Felix's nftables tables.
@@ -150,8 +152,11 @@ func removeTable(ctx context.Context, t nft.Table) error {
 	return err
 }
 
-// RemoveRules removes Causeway's rules, limits and flowtable, and leaves Felix's.
+// RemoveRules removes Causeway's rules, limits, flowtable and WireGuard routes, and leaves Felix's.
 func RemoveRules(ctx context.Context, cfg Config) error {
+	if err := wireguard.Release(cfg.StateDir); err != nil {
+		return err
+	}
 	// Felix accepts every established connection, also one that Causeway has marked as forbidden.
 	if _, err := conntrack.NewTable().Delete(ctx, 0, func(f *conntrack.Flow) bool { return f.Mark&Marks.Forbidden != 0 }); err != nil {
 		return fmt.Errorf("delete the connections that policy forbids: %w", err)

@@ -40,18 +40,18 @@ func (c *contact) reached(at time.Time) {
 }
 
 // exchangeProbes handles the probes that have arrived, and sends the queries that are due. The node must be ready to
-// accept the packets of all peers. It returns the peers that it has added to t.sending.
-func (t *tunnel) exchangeProbes() (confirmed map[string]bool, err error) {
+// accept the packets of all peers. A peer that it adds to t.sending is also added to confirmed.
+func (t *tunnel) exchangeProbes(confirmed map[string]bool) (err error) {
 	p, now := t.plan, time.Now()
 	if !p.addr.IsValid() {
-		return nil, errors.New("this node has no address of the family, so no other node can reach its tunnel")
+		return errors.New("this node has no address of the family, so no other node can reach its tunnel")
 	}
 	if t.probes == nil {
 		if t.probes, err = openProbes(t.family, t.device.index, t.loop.Poke, t.loop.PokeResync); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	inbox, confirmed := t.probes.take(), map[string]bool{}
+	inbox := t.probes.take()
 	for node, q := range p.peers {
 		c := t.contacts[q.key]
 		if c == nil {
@@ -91,7 +91,7 @@ func (t *tunnel) exchangeProbes() (confirmed map[string]bool, err error) {
 		}
 		if t.sending[node] && c.awaiting.IsZero() && now.Sub(c.seen) < idle {
 			// The wait lets the replies to earlier queries arrive.
-			if now.Sub(c.queried) >= sizeStep && !q.held {
+			if now.Sub(c.queried) >= sizeStep && !q.held && !t.runsCalico(node) {
 				if size := c.size.next(now, t.device.mtu, c.sent, len(p.peers)); size > 0 {
 					t.probes.send(p.addr, q.addr, probeQuery, size)
 				}
@@ -112,5 +112,5 @@ func (t *tunnel) exchangeProbes() (confirmed map[string]bool, err error) {
 			return !ok
 		})
 	}
-	return confirmed, nil
+	return nil
 }

@@ -1,6 +1,7 @@
 package wireguard
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -71,30 +72,48 @@ func (d *device) prunePeers(p *plan, allowed map[netip.Prefix]wgtypes.Key) error
 			changes = append(changes, wgtypes.PeerConfig{PublicKey: key, Remove: true})
 		}
 	}
-	var stale []net.IPNet
+	var stale []netip.Prefix
 	for prefix, key := range d.allowed {
-		if _, ok := allowed[prefix]; !ok && wanted[key] {
-			stale = append(stale, *ipNet(prefix))
+		if _, ok := allowed[prefix]; ok || !wanted[key] {
+			continue
+		}
+		// Felix lists a peer's tunnel addresses beside its blocks. A removal would drop their packets for a moment.
+		if owner, _ := longestMatch(allowed, prefix); prefix.IsSingleIP() && owner == key {
+			allowed[prefix] = key
+		} else {
+			stale = append(stale, prefix)
 		}
 	}
-	var temporary []wgtypes.PeerConfig
-	if len(stale) > 0 {
-		// Kernels before 6.16 cannot remove a single prefix. Move it to a temporary peer, and remove that.
-		key, err := wgtypes.GenerateKey()
-		if err != nil {
-			return err
-		}
-		changes = append(changes, wgtypes.PeerConfig{PublicKey: key, AllowedIPs: stale})
-		temporary = []wgtypes.PeerConfig{{PublicKey: key, Remove: true}}
-	}
-	for _, step := range [][]wgtypes.PeerConfig{changes, temporary} {
-		if err := d.write(step); err != nil {
-			return fmt.Errorf("remove peers from %s: %w", d.name, err)
-		}
+	if err := errors.Join(d.write(changes), d.removePrefixes(stale)); err != nil {
+		return fmt.Errorf("remove peers from %s: %w", d.name, err)
 	}
 	maps.DeleteFunc(d.peers, func(key wgtypes.Key, _ peerState) bool { return !wanted[key] })
 	d.allowed = allowed
 	return nil
+}
+
+// longestMatch returns the key of the longest prefix that contains p.
+func longestMatch(allowed map[netip.Prefix]wgtypes.Key, p netip.Prefix) (key wgtypes.Key, found bool) {
+	for bits := p.Bits(); bits >= 0 && !found; bits-- {
+		key, found = allowed[netip.PrefixFrom(p.Addr(), bits).Masked()]
+	}
+	return key, found
+}
+
+// removePrefixes moves prefixes to a temporary peer, and removes that. Kernels before 6.16 cannot remove a single prefix.
+func (d *device) removePrefixes(prefixes []netip.Prefix) error {
+	if len(prefixes) == 0 {
+		return nil
+	}
+	key, err := wgtypes.GenerateKey()
+	if err != nil {
+		return err
+	}
+	temporary := wgtypes.PeerConfig{PublicKey: key}
+	for _, p := range prefixes {
+		temporary.AllowedIPs = append(temporary.AllowedIPs, *ipNet(p))
+	}
+	return errors.Join(d.write([]wgtypes.PeerConfig{temporary}), d.write([]wgtypes.PeerConfig{{PublicKey: key, Remove: true}}))
 }
 
 func (d *device) write(peers []wgtypes.PeerConfig) error {

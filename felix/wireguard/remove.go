@@ -18,25 +18,35 @@ func Remove(ctx context.Context) ([]string, error) {
 	return append(v4, v6...), errors.Join(err4, err6)
 }
 
-func remove(ctx context.Context, family int) (done []string, err error) {
+// removeRouting deletes a family's routing rules and routes.
+func removeRouting(family int) (done []string, err error) {
 	socket, err := openRoutes()
 	if err != nil {
 		return nil, err
 	}
 	defer socket.Close()
-	var errs []error
+	rules, rulesErr := ownRules(family)
+	if rulesErr = errors.Join(rulesErr, deleteRules(rules, family)); len(rules) > 0 && rulesErr == nil {
+		done = append(done, fmt.Sprintf("routing rule for table %d removed", routeTable))
+	}
+	routes, err := listRoutes(family, 0)
+	for key := range routes {
+		err = errors.Join(err, key.delete(socket))
+	}
+	if len(routes) > 0 && err == nil {
+		done = append(done, fmt.Sprintf("%d routes of table %d removed", len(routes), routeTable))
+	}
+	return done, errors.Join(rulesErr, err)
+}
+
+func remove(ctx context.Context, family int) ([]string, error) {
+	done, err := removeRouting(family)
+	errs := []error{err}
 	report := func(removed bool, err error, format string, args ...any) {
 		if errs = append(errs, err); removed && err == nil {
 			done = append(done, fmt.Sprintf(format, args...))
 		}
 	}
-	rules, err := ownRules(family)
-	report(len(rules) > 0, errors.Join(err, deleteRules(rules, family)), "routing rule for table %d removed", routeTable)
-	routes, err := listRoutes(family, 0)
-	for key := range routes {
-		err = errors.Join(err, key.delete(socket))
-	}
-	report(len(routes) > 0, err, "%d routes of table %d removed", len(routes), routeTable)
 	links, err := nlmsg.RetryDump(netlink.LinkList)
 	errs = append(errs, err)
 	for _, l := range links {

@@ -35,9 +35,9 @@ func (e *Encryption) Complete(snap *model.Snapshot) *model.Snapshot {
 		return &out
 	}
 	switch w := &snap.Felix.WireGuard; {
-	case e.cfg.Takeover && w.Enabled():
-		return with(model.WireGuard{}, "WireGuard stays off while the takeover from Calico is open, and pod traffic is not encrypted; finish the takeover")
-	case e.cfg.Takeover || last == nil:
+	case e.cfg.Takeover && w.Required && !snap.FelixUnknown:
+		return with(*w, "requires WireGuard, but the nodes that Calico runs do not enforce that; finish the takeover")
+	case last == nil:
 	case last.Required && !snap.FelixDefault:
 		return with(*last, "is missing or invalid, so WireGuard stays required; to end that, apply the object without the annotation")
 	case snap.FelixUnknown && (last.Required || !w.Required):

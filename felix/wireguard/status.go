@@ -50,7 +50,7 @@ func (t *tunnel) report() report {
 		}
 		c := t.contacts[q.key]
 		if c != nil && !c.awaiting.IsZero() {
-			r.silent[node] = c.awaiting
+			r.silent[node] = c.awaiting.Add(t.replyDelay())
 		}
 		if c != nil && c.size.failed() {
 			r.narrow = append(r.narrow, node)

@@ -187,8 +187,9 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 		if accepting || t.end.Key != "" { // peers already send to the published key, so a new one must replace it at once
 			t.end = model.WireGuardEnd{Key: t.device.key.String(), Addr: t.device.addr}
 		}
+		confirmed = t.confirmByKey()
 		if accepting {
-			confirmed, probeErr = t.exchangeProbes()
+			probeErr = t.exchangeProbes(confirmed)
 		}
 	}
 	if growth == nil || len(growth.peers) > 0 || len(p.keyless)+len(t.keyless) > 0 {

@@ -41,7 +41,7 @@ type Config struct {
 	ProcSys string
 	// Resync shortens the interval of full reads of the kernel. Optional.
 	Resync time.Duration
-	// Takeover keeps WireGuard off, because the nodes of Calico cannot be peers.
+	// Takeover is set while peers may run Calico. They answer no probes, and encrypt as soon as this node has a key.
 	Takeover bool
 	// Addresses is called with the devices that need an address, after the first snapshot and at each change.
 	Addresses func([]model.Tunnel)
@@ -126,7 +126,7 @@ func (e *Encryption) Set(snap *model.Snapshot) {
 	e.in.snap = snap
 	first := !e.searched
 	e.searched = true
-	wanted := snap.Felix.WireGuard.Enabled() || !e.cfg.Takeover && self.WireGuard != [2]model.WireGuardEnd{}
+	wanted := snap.Felix.WireGuard.Enabled() || self.WireGuard != [2]model.WireGuardEnd{}
 	switch {
 	case e.needed:
 	case wanted || first && (e.saved != nil || leftInKernel()):

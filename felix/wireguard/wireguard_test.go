@@ -134,19 +134,6 @@ func TestUnused(t *testing.T) {
 	}
 }
 
-func TestTakeover(t *testing.T) {
-	before := kernelState(t)
-	a, s := startAgent(t, Config{StateDir: t.TempDir(), Takeover: true}), cluster(3, true)
-	s.Nodes[0].WireGuard[0].Key = testKey(0).String()
-	a.apply(t, s)
-	if got := a.Complete(s); got.Felix.WireGuard.Enabled() || len(got.Problems) != 1 || !strings.Contains(got.Problems[0].Message, "takeover") {
-		t.Errorf("%+v", got)
-	}
-	if a.needed || kernelState(t) != before {
-		t.Error("WireGuard runs during a takeover")
-	}
-}
-
 // TestMissingInput checks that no incomplete snapshot removes anything, also after a restart (I4).
 func TestMissingInput(t *testing.T) {
 	provideDevice(t)

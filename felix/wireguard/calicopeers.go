@@ -1,0 +1,42 @@
+package wireguard
+
+import (
+	"time"
+
+	"github.com/causeway-net/causeway/internal/takeover"
+)
+
+// A node that Calico runs drops probes, because its allowed IPs lack the nodes' addresses.
+
+// passiveKeepAlive is the time after which WireGuard acknowledges a packet that had no reply (KEEPALIVE_TIMEOUT).
+const passiveKeepAlive = 10 * time.Second
+
+// confirmByKey adds peers to t.sending during a takeover, and returns them. As in Felix, two published keys suffice.
+func (t *tunnel) confirmByKey() map[string]bool {
+	confirmed := map[string]bool{}
+	if t.cfg.Takeover && t.end.Key != "" {
+		for node := range t.plan.peers {
+			if !t.sending[node] {
+				t.sending[node], confirmed[node] = true, true
+			}
+		}
+	}
+	return confirmed
+}
+
+func (t *tunnel) runsCalico(node string) bool {
+	if !t.cfg.Takeover {
+		return false
+	}
+	n := t.snap.Node(node)
+	return n != nil && n.Labels[takeover.Label] != string(takeover.Take)
+}
+
+// replyDelay is the time that a working peer may need to respond to a probe. During a takeover the only response may be
+// a keepalive, which the next poll finds.
+func (t *tunnel) replyDelay() time.Duration {
+	if t.cfg.Takeover {
+		return passiveKeepAlive + maxPollInterval
+	}
+	return 0
+}
