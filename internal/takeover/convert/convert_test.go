@@ -179,7 +179,7 @@ func TestSettings(t *testing.T) {
 			"FELIX_HEALTHENABLED": "true", "FELIX_IPV6SUPPORT": "false", "FELIX_VXLANVNI": "", "IP": "autodetect",
 		}},
 		in:    []string{felix + "{defaultEndpointToHostAction: Drop, vxlanVNI: 7}", node + "{defaultEndpointToHostAction: Return, ipipMTU: 1300, vxlanPort: 8472}"},
-		want:  []string{felix + "{defaultEndpointToHostAction: Accept, vxlanVNI: 7, ipipMTU: 1440, vxlanMTU: 0}", node + "{vxlanPort: 8472}"},
+		want:  []string{felix + "{defaultEndpointToHostAction: Accept, vxlanVNI: 7, ipipMTU: 1440, vxlanMTU: 0, wireguardMTU: 0}", node + "{vxlanPort: 8472}"},
 		notes: []string{"FELIX_IPV6SUPPORT=false"},
 	}, {
 		name: "syntax",

@@ -23,11 +23,12 @@ import (
 // renamed maps Felix's parameters, in lower case, to the fields that have another name.
 var renamed = map[string]string{
 	"ipinipenabled": "ipipEnabled", "ipinipmtu": "ipipMTU", "externalnodescidrlist": "externalNodesList",
+	"wireguardpersistentkeepalive": "wireguardKeepAlive",
 }
 
 // processParameters are prefixes of the parameters that concern only Felix's own process or a feature that is
 // configured elsewhere. They are skipped without a note.
-var processParameters = []string{"health", "typha", "logseverity", "logfilepath", "usagereporting", "felixhostname", "datastoretype", "wireguardmtu"}
+var processParameters = []string{"health", "typha", "logseverity", "logfilepath", "usagereporting", "felixhostname", "datastoretype"}
 
 // enumValues are the values of the supported fields as the API spells them. Felix accepts them in any case.
 var enumValues = []string{"Accept", "Drop", "Return", "Enabled", "Disabled", "Auto", "All", "Any", "Legacy", "NFT", "IPPoolsOnly", "IPPoolsAndHostIPs"}
