@@ -28,6 +28,7 @@ const (
 type Calico struct {
 	ConfDir, BinDir string
 	Socket          string // the agent's CNI socket
+	MultusFile      string // the name of Calico's list if the cluster runs Multus; optional
 }
 
 func (c Calico) calicoLists() []*conflist { return listsWith(c.ConfDir, calicoPlugin) }
@@ -79,7 +80,7 @@ func (c Calico) Check() error {
 	if c.original() == nil {
 		return fmt.Errorf("no network configuration in %s uses Calico's plugin; mount Calico's CNI configuration directory there", c.ConfDir)
 	}
-	return nil
+	return c.checkMultus()
 }
 
 // Divert sends all new CNI requests to Causeway's plugin. It replaces Calico's binary as well, because a runtime may use
@@ -106,7 +107,7 @@ func (c Calico) Divert() error {
 			return err
 		}
 	}
-	if _, err := c.EndRevert(); err != nil { // of a revert that was abandoned
+	if _, err := c.removeCopy(); err != nil { // of a revert that was abandoned
 		return err
 	}
 	path, lists := filepath.Join(c.ConfDir, TakeoverFile), c.calicoLists()
@@ -114,11 +115,14 @@ func (c Calico) Divert() error {
 		return nil // another installer, such as that of a service mesh, may have added its plugin
 	}
 	switch {
-	case len(inherited(c.ConfDir)) > 0 || len(lists) > 0 && (lists[0].path == path || len(lists[0].chained()) > 0):
+	case len(inherited(c.ConfDir)) > 0 || len(lists) > 0 && (lists[0].path == path || c.hasMultus() || len(lists[0].chained()) > 0):
 		return c.inherit(lists)
+	case len(lists) == 0 && c.hasMultus():
+		return c.provideForMultus()
 	case len(lists) == 0: // a new node
 		return writeFile(path, Content(c.Socket), 0o644)
 	}
+	lists[0].path = path // selects the format
 	return writeFile(path, c.convert(lists[0]), 0o644)
 }
 
@@ -148,6 +152,11 @@ func (c Calico) Restore() error {
 	if err := errors.Join(remove(c.plugin()+aside), c.restoreLists()); err != nil {
 		return err
 	}
+	return c.writeDelegate()
+}
+
+// writeDelegate saves the section with which Causeway's plugin calls Calico's.
+func (c Calico) writeDelegate() error {
 	lists := c.calicoLists()
 	if len(lists) == 0 {
 		return nil

@@ -65,6 +65,8 @@ func Content(socket string) []byte {
 type Conflist struct {
 	// Runtime returns the container runtime as a Node's status has it, once that is known. Optional; set it before Run.
 	Runtime func() (version string, known bool)
+	// Alias is a second name of the file: see ValidAlias. Optional; set it before Run.
+	Alias string
 
 	dir     string
 	content []byte
@@ -170,7 +172,7 @@ func (c *Conflist) keep(ctx context.Context, first bool) (time.Duration, error) 
 		if errors.Is(err, errChanged) {
 			continue
 		}
-		if err != nil {
+		if err = errors.Join(err, c.linkAlias()); err != nil {
 			return rest, err
 		}
 		switch path, chained := filepath.Join(c.dir, File), c.chained(); {

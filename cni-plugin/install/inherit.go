@@ -31,7 +31,7 @@ func (c Calico) inherit(lists []*conflist) error {
 // restoreLists puts Calico's plugin back into the lists that call Causeway's. Their chained plugins stay as they are now.
 //
 // Calico's installer is about to overwrite its list, and a mesh needs time to add its plugin again. So TakeoverFile
-// holds a list with chained plugins until EndRevert.
+// holds a list with chained plugins until EndRevert, unless it would hide Multus.
 func (c Calico) restoreLists() error {
 	original := c.original()
 	for _, l := range slices.Backward(listsWith(c.ConfDir, Plugin)) {
@@ -52,7 +52,7 @@ func (c Calico) restoreLists() error {
 		}
 	}
 	lists, path := c.calicoLists(), filepath.Join(c.ConfDir, TakeoverFile)
-	if len(lists) > 0 && len(lists[0].chained()) > 0 && !exists(path) && !ownedByIstio(lists[0].path) {
+	if len(lists) > 0 && len(lists[0].chained()) > 0 && !exists(path) && !ownedByIstio(lists[0].path) && !c.hasMultus() {
 		if err := writeFile(path, lists[0].source, 0o644); err != nil {
 			return err
 		}
@@ -67,6 +67,11 @@ func (c Calico) restoreLists() error {
 // EndRevert removes the TakeoverFile that Restore left. It keeps the file if Calico's own list lacks some of its
 // chained plugins, and returns those: their installers have selected TakeoverFile.
 func (c Calico) EndRevert() (keptFor []string, err error) {
+	keptFor, err = c.removeCopy()
+	return keptFor, errors.Join(err, c.writeDelegate()) // a new node had no list of Calico at Restore
+}
+
+func (c Calico) removeCopy() (keptFor []string, err error) {
 	lists := c.calicoLists()
 	if len(lists) < 2 || filepath.Base(lists[0].path) != TakeoverFile {
 		return nil, nil

@@ -85,6 +85,11 @@ func (l *conflist) chained() []string {
 }
 
 func (l *conflist) bytes() []byte {
+	if len(l.plugins) == 1 && isConfFile(l.path) && filepath.Ext(l.path) != ".conflist" { // libcni expects a single plugin
+		single := maps.Clone(l.plugins[0])
+		maps.Copy(single, pick(l.keys, "name", "cniVersion"))
+		return append(encode(single), '\n')
+	}
 	keys := maps.Clone(l.keys)
 	keys["plugins"] = encode(l.plugins)
 	return append(encode(keys), '\n')

@@ -67,6 +67,7 @@ func defaultNetwork(dir string, multus map[string]json.RawMessage) (l *conflist,
 	if err != nil {
 		return &conflist{}, true
 	}
+	divertCopy(dir, l)
 	return l, true
 }
 
@@ -98,6 +99,9 @@ func review(dir string) (out []string) {
 		case first.manager != "":
 			out = append(out, fmt.Sprintf("%s sorts before %s: %s selects that one as the default network when it starts; remove it on the host", name, File, first.manager))
 		}
+	}
+	if err := (Calico{ConfDir: dir}).BypassesMultus(); err != nil {
+		out = append(out, fmt.Sprintf("%v; rename it to 05-causeway.conflist on the host, and restart the pod of Multus on this node", err))
 	}
 	if first != nil && first.callsCauseway() {
 		out = append(out, first.outdated(dir)...)

@@ -71,6 +71,8 @@ var appliedKeys = []string{
 	"ipam.type", "ipam.assign_ipv4", "ipam.assign_ipv6", "ipam.ipv4_pools", "ipam.ipv6_pools",
 }
 
+const unsupported = "not supported"
+
 // ignoredBecause explains why a key is not applied.
 func ignoredBecause(key string) string {
 	switch {
@@ -87,7 +89,7 @@ func ignoredBecause(key string) string {
 	case key == "include_default_routes":
 		return "a pod always gets default routes"
 	}
-	return "not supported"
+	return unsupported
 }
 
 // ignoredKeys returns the keys of a configuration that have no effect, sorted, each with the reason.
@@ -95,6 +97,9 @@ func ignoredKeys(stdin []byte) (out []string) {
 	var keys map[string]any
 	if json.Unmarshal(stdin, &keys) != nil {
 		return nil
+	}
+	if keys["type"] == "calico" { // a copy that Multus or the runtime has kept; Calico needs these keys after a revert
+		maps.DeleteFunc(keys, func(key string, _ any) bool { return ignoredBecause(key) != unsupported || key == "calico_api_group" })
 	}
 	for _, name := range []string{"container_settings", "feature_control", "ipam"} {
 		section, _ := keys[name].(map[string]any)
