@@ -46,6 +46,7 @@ type options struct {
 	metricsAddress   string
 	announcePort     uint16
 	cniConfDir       string
+	cniConfAlias     string
 	ipv4, ipv6       string // autodetection methods
 	proxyHealth      string
 	podForwarding    bool
@@ -127,6 +128,7 @@ func newAgentCommand() (*options, *cobra.Command) {
 	f.StringVar(&o.metricsAddress, "metrics-address", "", "serve /metrics for Prometheus on this address, as :9091")
 	f.Uint16Var(&o.announcePort, "announce-port", announce.DefaultPort, "UDP port on which agents notify each other of new pods' addresses; the same on all nodes")
 	f.StringVar(&o.cniConfDir, "cni-conf-dir", "", "directory for the CNI configuration 10-causeway.conflist; the agent writes it once it is ready and does not remove it")
+	f.StringVar(&o.cniConfAlias, "cni-conf-alias", "", "second name of the CNI configuration, such as 10-calico.conflist, for a Multus whose settings name that file")
 	f.StringVar(&o.proxyHealth, "service-proxy-health", "auto",
 		"kube-proxy's health check; Services are advertised only while it passes. A URL, none for no check, or auto: "+kubeProxyHealth+" with Kubernetes, none with a directory")
 	f.BoolVar(&o.podForwarding, "allow-ip-forwarding", false, "let new pods forward packets, unless container_settings.allow_ip_forwarding of the network configuration is false")
@@ -168,6 +170,8 @@ func (o options) check() error {
 		return fmt.Errorf("--cni-bin-dir %q: want an absolute path", o.cniBinDir)
 	case o.cniBinDir != "" && !o.cleanup:
 		return errors.New("--cni-bin-dir: needs --cleanup; use `causeway install` to copy the plugins")
+	case o.cniConfAlias != "" && (o.cniConfDir == "" || !install.ValidAlias(o.cniConfAlias)):
+		return fmt.Errorf("--cni-conf-alias %q: want --cni-conf-dir, and a file name with the extension .conflist other than %s", o.cniConfAlias, install.File)
 	case o.takeover && !o.cleanup && (o.datastore != kubernetes || o.cniConfDir == "" || !filepath.IsAbs(o.takeoverBinDir) || o.yield):
 		return errors.New("--takeover: needs --datastore kubernetes, --cni-conf-dir and an absolute --takeover-cni-bin-dir, and excludes --yield")
 	case o.speakerUID < 1:

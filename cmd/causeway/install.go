@@ -16,7 +16,7 @@ const defaultSource = "/opt/cni/bin"
 // installCommand copies the plugins' programs to the host, before the agent starts.
 func installCommand() *cobra.Command {
 	var source, bin string
-	var takeover bool
+	var takeover, linkCalico bool
 	cmd := &cobra.Command{
 		Use:   "install",
 		Short: "Install the CNI plugin binaries on the host",
@@ -36,11 +36,15 @@ func installCommand() *cobra.Command {
 			for _, d := range done {
 				fmt.Fprintln(cmd.OutOrStdout(), d)
 			}
+			if err == nil && linkCalico && !takeover { // in a takeover the agent creates the link
+				err = install.LinkCalicoPlugin(bin)
+			}
 			return err
 		},
 	}
 	cmd.Flags().StringVar(&source, "source-dir", defaultSource, "directory to copy from")
 	cmd.Flags().StringVar(&bin, "bin-dir", "/host/opt/cni/bin", "the container runtime's plugin directory")
+	cmd.Flags().BoolVar(&linkCalico, "link-calico", false, "create the plugin calico, if it is missing, as a link to causeway-cni")
 	cmd.Flags().BoolVar(&takeover, "takeover", false, "keep an existing portmap and bandwidth, because Calico uses them")
 	cmd.Flags().Lookup("takeover").Hidden = true
 	return cmd

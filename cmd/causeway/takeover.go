@@ -24,6 +24,7 @@ func runTakeover(ctx context.Context, o options, log *slog.Logger, run *rundir.D
 	err = supervisor.Run(ctx, supervisor.Config{
 		Log: log, Node: o.nodeName, Version: version, API: api, Namespace: o.secretNamespace, RunDir: run, StateDir: o.stateDir, ProcSys: o.procSys,
 		ConfDir: o.cniConfDir, BinDir: o.takeoverBinDir, HealthAddress: o.healthAddress, MetricsAddress: o.metricsAddress,
+		Autodetection: [2]string{o.ipv4, o.ipv6},
 		NewAgent: func(cfg supervisor.AgentConfig) (supervisor.Agent, error) {
 			// The supervisor writes the network configuration, and the Node has the addresses that Calico detected.
 			o := o

@@ -100,7 +100,8 @@ var installerAdvice = map[takeover.Installer]string{
 	takeover.Manifest:  "Remove Calico's manifest from your deployment tools.",
 	takeover.Operator:  "Uninstall the operator's Helm chart, or delete its manifest.",
 	takeover.Kubespray: "Set kube_network_plugin to cni in Kubespray's inventory.",
-	takeover.RKE2:      "Set `cni: none` in the configuration of RKE2's servers.",
+	takeover.RKE2:      "Set `cni: none` in the configuration of RKE2's servers, or `cni: [multus, none]` to keep its Multus.",
+	takeover.KOps:      "Set spec.networking to `cni: {}` in kOps. That removes its firewall rules for IPIP and BGP, so add your own first.",
 }
 
 func (f *finisher) requireFinishable(ctx context.Context) error {

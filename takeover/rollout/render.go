@@ -124,6 +124,10 @@ func (c InstallConfig) customizePod(o *unstructured.Unstructured) error {
 		if c.IP6Autodetection != "" {
 			container.Args = append(container.Args, method6Flag+c.IP6Autodetection)
 		}
+		if c.CalicoCNIFile != "" {
+			container.Args = append(container.Args, aliasFlag+c.CalicoCNIFile)
+			pod.InitContainers[0].Args = append(pod.InitContainers[0].Args, "--link-calico")
+		}
 		if c.IPForwarding {
 			container.Args = append(container.Args, forwardingFlag)
 		}

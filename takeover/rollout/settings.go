@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -23,6 +24,7 @@ const (
 	hostVariable, portVariable = "KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT"
 	methodFlag, method6Flag    = "--ip-autodetection-method=", "--ip6-autodetection-method="
 	forwardingFlag             = "--allow-ip-forwarding"
+	aliasFlag                  = "--cni-conf-alias="
 	annotationsFlag            = "--pod-annotations"
 )
 
@@ -39,6 +41,9 @@ type InstallConfig struct {
 	IPForwarding                      bool
 	APIHost, APIPort                  string
 	BGPSecrets                        []string
+
+	// CalicoCNIFile gives new nodes the names of Calico's file and plugin, which the settings of Multus may contain.
+	CalicoCNIFile string
 
 	// PodAnnotations keeps Calico's pod annotations after the takeover. Installed sets it during one.
 	PodAnnotations bool
@@ -76,6 +81,8 @@ func (r *Rollout) installed(ctx context.Context) (InstallConfig, error) {
 			c.IPAutodetection = method
 		} else if method, ok := strings.CutPrefix(arg, method6Flag); ok {
 			c.IP6Autodetection = method
+		} else if file, ok := strings.CutPrefix(arg, aliasFlag); ok {
+			c.CalicoCNIFile = file
 		}
 	}
 	env, dirs := map[string]string{}, map[string]string{}
@@ -100,6 +107,9 @@ func (r *Rollout) calicoSettings(ctx context.Context) (c InstallConfig, err erro
 	env, cni := r.calico.Env, r.calico.CNI
 	c = InstallConfig{Namespace: r.cfg.Namespace, Takeover: true, CNIBinDir: cni.BinDir, CNIConfDir: cni.ConfDir, IPForwarding: cni.IPForwarding}
 	c.PodAnnotations = true
+	if cni.MultusFile != "" { // Causeway's configuration is a list, also if Calico's was not
+		c.CalicoCNIFile = strings.TrimSuffix(cni.MultusFile, path.Ext(cni.MultusFile)) + ".conflist"
+	}
 	if c.IPAutodetection, err = export.Autodetection(env, "IP"); err != nil {
 		return c, err
 	}
@@ -130,6 +140,7 @@ func (c InstallConfig) HelmValues() string {
 	values := map[string]any{"takeover": map[string]bool{"enabled": c.Takeover}, "agent": agent}
 	for key, value := range map[string]string{
 		"cniBinDir": c.CNIBinDir, "cniConfDir": c.CNIConfDir, "ipAutodetectionMethod": c.IPAutodetection, "ip6AutodetectionMethod": c.IP6Autodetection,
+		"calicoCNIFile": c.CalicoCNIFile,
 	} {
 		if value != "" {
 			agent[key] = value

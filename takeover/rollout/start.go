@@ -172,7 +172,8 @@ func (r *Rollout) compare(desired, actual InstallConfig) error {
 	switch {
 	case actual.Image == "":
 		return fmt.Errorf("there is no DaemonSet %s yet. %s", agentName, values)
-	case !sameDir(desired.CNIBinDir, actual.CNIBinDir) || !sameDir(desired.CNIConfDir, actual.CNIConfDir) || desired.IPForwarding != actual.IPForwarding:
+	case !sameDir(desired.CNIBinDir, actual.CNIBinDir) || !sameDir(desired.CNIConfDir, actual.CNIConfDir) || desired.IPForwarding != actual.IPForwarding,
+		desired.CalicoCNIFile != "" && desired.CalicoCNIFile != actual.CalicoCNIFile:
 		return fmt.Errorf("the agents' CNI settings differ from Calico's. %s", values)
 	case slices.ContainsFunc(desired.BGPSecrets, func(name string) bool { return !slices.Contains(actual.BGPSecrets, name) }):
 		return fmt.Errorf("the agents may not read all BGP passwords. %s", values)

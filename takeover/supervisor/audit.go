@@ -118,7 +118,8 @@ func (h *host) compare(ctx context.Context, r record, v view, hurried bool) (res
 	if err != nil {
 		m.problems, m.notes = []string{err.Error()}, nil
 	}
-	if err := h.cni.Check(); err != nil {
+	result.problems = append(result.problems, addressChanges(h.Autodetection, snap.Node(h.Node))...)
+	if err := h.cniOf(r).Check(); err != nil {
 		result.problems = append(result.problems, err.Error())
 	}
 	if !v.calicoPod(r.State.Calico).active() {

@@ -63,6 +63,8 @@ type pod struct {
 	// ContainerID and Annotated are the sandbox and the addresses of the last CNI ADD.
 	ContainerID string
 	Annotated   []netip.Addr
+	// OtherNetwork is the result of takeover.OtherDefaultNetwork.
+	OtherNetwork bool `json:",omitempty"`
 }
 
 func (p *pod) String() string { return p.Namespace + "/" + p.Name }
@@ -83,7 +85,7 @@ func (v view) calicoPod(c takeover.Calico) (found *pod) {
 func podOf(p *corev1.Pod) (out pod, terminated bool) {
 	out = pod{
 		Namespace: p.Namespace, Name: p.Name, UID: string(p.UID), HostNetwork: p.Spec.HostNetwork, Running: p.Status.Phase == corev1.PodRunning,
-		Deleting: p.DeletionTimestamp != nil, ContainerID: p.Annotations[containerIDAnnotation],
+		Deleting: p.DeletionTimestamp != nil, ContainerID: p.Annotations[containerIDAnnotation], OtherNetwork: takeover.OtherDefaultNetwork(p.Annotations),
 		Ready: slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 		}),

@@ -117,12 +117,23 @@ func (h *host) newAgent(r record) (Agent, error) {
 	open := r.State.Stage != takeover.Finished
 	if open {
 		// Some hosts lose their CNI directories in a reboot.
-		if err := h.cni.Divert(); err != nil {
+		if err := h.cniOf(r).Divert(); err != nil {
 			h.Log.Warn("cannot install the network configuration", "error", err)
 		}
 	}
 	h.snap.Store(nil) // the agent keeps the saved snapshot current
-	return h.NewAgent(AgentConfig{Clients: clients, Open: open, NoCNI: r.Step == handBack, Status: h.status})
+	agent, err := h.NewAgent(AgentConfig{Clients: clients, Open: open, NoCNI: r.Step == handBack, Status: h.status})
+	if err != nil {
+		return nil, err
+	}
+	return multusAgent{agent, h.cni}, nil
+}
+
+// cniOf returns the host's CNI files with the settings of the takeover.
+func (h *host) cniOf(r record) install.Calico {
+	cni := h.cni
+	cni.MultusFile = r.State.Calico.CNI.MultusFile
+	return cni
 }
 
 // bgpPort returns the port on which BIRD listens.
@@ -161,7 +172,7 @@ func (h *host) perform(ctx context.Context, s step, r record, v view) error {
 	}
 	switch s {
 	case divertCNI:
-		return h.cni.Divert()
+		return h.cniOf(r).Divert()
 	case waitForPlugins:
 		if h.cni.Running() {
 			if time.Since(r.Since) < pluginTimeout {
@@ -186,7 +197,7 @@ func (h *host) perform(ctx context.Context, s step, r record, v view) error {
 	case returnRoutes:
 		return felix.ReturnRoutes(h.kernel(r))
 	case restoreCNI:
-		return errors.Join(h.withLinks((*veth.Wirer).Disown), h.cni.Restore())
+		return errors.Join(h.withLinks((*veth.Wirer).Disown), h.cniOf(r).Restore())
 	case writeJournal:
 		return h.writeJournal(ctx, r)
 	case waitForFelix:

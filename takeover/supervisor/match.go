@@ -85,7 +85,7 @@ func match(node, network string, snap *model.Snapshot, links []link, inv invento
 	for name, p := range pods {
 		if p.Deleting {
 			m.addDeleted(name, p, byLink[name], links)
-		} else if len(p.Addresses) > 0 && p.Running {
+		} else if len(p.Addresses) > 0 && p.Running && !p.OtherNetwork {
 			m.problemf("pod %s has no link; delete the pod", p)
 		}
 	}

@@ -60,6 +60,8 @@ type Config struct {
 	BinDir        string // the host's directory of CNI plugins
 	// HealthAddress and MetricsAddress are served while no agent runs. Optional.
 	HealthAddress, MetricsAddress string
+	// Autodetection has the methods for IPv4 and IPv6 that apply after the takeover. Optional.
+	Autodetection [2]string
 
 	NewAgent func(AgentConfig) (Agent, error)
 }

@@ -21,6 +21,7 @@ func TestTakeoverSettings(t *testing.T) {
 		c := rollout.InstallConfig{
 			Namespace: "net", Takeover: takeover, Image: "example.net/causeway:v9", PullSecrets: []string{"registry"}, CNIBinDir: "/srv/bin", CNIConfDir: "/srv/conf",
 			IPAutodetection: `interface=eth\d`, IP6Autodetection: "none", IPForwarding: true, APIHost: "192.0.2.1", APIPort: "6443", BGPSecrets: []string{"a", "b"}, PodAnnotations: true,
+			CalicoCNIFile: "10-calico.conflist",
 		}
 		values := filepath.Join(t.TempDir(), "values.yaml")
 		must(t, os.WriteFile(values, []byte(c.HelmValues()), 0o600))

@@ -46,7 +46,7 @@ spec:
         - name: install # the CNI plugins, onto the host
           image: {{ include "causeway.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin{{ if include "causeway.takeover" . }}, --takeover{{ end }}]
+          args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin{{ if include "causeway.takeover" . }}, --takeover{{ end }}{{ if .Values.agent.calicoCNIFile }}, --link-calico{{ end }}]
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: false
@@ -84,6 +84,9 @@ spec:
             {{- end }}
             {{- with .Values.agent.ip6AutodetectionMethod }}
             - {{ printf "--ip6-autodetection-method=%s" . | quote }}
+            {{- end }}
+            {{- with .Values.agent.calicoCNIFile }}
+            - {{ printf "--cni-conf-alias=%s" . | quote }}
             {{- end }}
             {{- if .Values.agent.allowIPForwarding }}
             - --allow-ip-forwarding

@@ -1,0 +1,13 @@
+package felix
+
+import (
+	"net/netip"
+
+	"github.com/causeway-net/causeway/felix/link"
+	"github.com/causeway-net/causeway/internal/nodeaddr"
+)
+
+// NextAddress is link.NextAddress.
+func NextAddress(m nodeaddr.Method, present netip.Prefix) (nodeaddr.Choice, error) {
+	return link.NextAddress(m, present)
+}
