@@ -72,6 +72,8 @@ type checker struct {
 	faulty    map[string]bool         // kinds of which an object has a blocker
 	nodes     map[string]*node
 	addresses map[netip.Addr][]*pod // of running pods
+
+	calicoNetworks map[string]bool // NetworkAttachmentDefinitions with Calico's plugin, as NAMESPACE/NAME
 }
 
 func (c *checker) run(ctx context.Context) (err error) {
@@ -85,7 +87,7 @@ func (c *checker) run(ctx context.Context) (err error) {
 	}
 	// Pods precede blocks: the address of a pod that still runs afterwards must then be allocated.
 	for _, step := range []func(context.Context) error{
-		c.checkKubernetes, c.checkRights, c.checkInstallation, c.checkGateway, c.checkControllers,
+		c.checkKubernetes, c.checkRights, c.checkInstallation, c.checkGateway, c.checkControllers, c.checkMultus,
 		c.readObjects, c.readKubernetesPolicies, c.readSecrets, c.readNodes, c.readPods, c.checkIPAM,
 	} {
 		if err := step(ctx); err != nil {
@@ -93,8 +95,10 @@ func (c *checker) run(ctx context.Context) (err error) {
 		}
 	}
 	c.checkCalicoPods()
+	c.checkNodeEnv()
 	snapshot := c.checkObjects()
 	c.checkPools(snapshot.Pools)
+	c.checkAWS(snapshot.Pools)
 	if err := c.checkPolicies(); err != nil {
 		return err
 	}

@@ -108,7 +108,7 @@ func TestFindings(t *testing.T) {
 		"kube-router":     {installer: "objects", add: daemonSet("router", "name: r, image: example/kube-router:v2"), blocks: "runs kube-router"},
 		"a service proxy": {add: daemonSet("kube-router", "name: r, args: [--run-router=false]")},
 		"Canal":           {old: "      volumes:", new: "        - {name: kube-flannel}\n      volumes:", blocks: "This is Canal"},
-		"Multus":          {add: daemonSet("kube-multus-ds", "name: m"), blocks: "DaemonSet other/kube-multus-ds"},
+		"Multus":          {add: daemonSet("kube-multus-ds", "name: m"), differs: "Multus and its networks"},
 		"Istio CNI":       {add: daemonSet("istio-cni-node", "name: install-cni"), differs: "keep that file and the plugin"},
 		"two Calicos":     {add: daemonSet("second", "name: calico-node"), blocks: "Several DaemonSets"},
 		"Enterprise":      {installer: "operator", old: "variant: Calico", new: "variant: TigeraSecureEnterprise", blocks: "Calico Enterprise"},

@@ -62,7 +62,7 @@ var felixTopics = []struct {
 	{
 		"bpf wireguard interfacePrefix useInternal routeSource routeSync cgroupV2 typha usageReporting reporting endpointReporting debug " +
 			"goGC goMax goMemory iptablesLock iptablesPostWrite ipsetsRefresh nftablesRefresh interfaceRefresh netlinkTimeout " +
-			"dataplaneWatchdog requireMTUFile ipv6Support endpointStatus", "", "",
+			"dataplaneWatchdog requireMTUFile awsSrcDstCheck ignoreLooseRPF ipv6Support endpointStatus", "", "",
 	},
 	{
 		"log health prometheus", "Felix's settings for logs, health checks and metrics are ignored.",

@@ -12,6 +12,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/installation"
+	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 
@@ -39,9 +40,6 @@ func (c *checker) checkNetwork() bool {
 	}
 	if len(calico) > 1 {
 		c.block("Several DaemonSets run calico-node.", "Complete the migration to the operator, or merge them into one.", calico...)
-	}
-	if found := sets[detect.Multus]; len(found) > 0 {
-		c.block("Multus calls Calico's plugin by its own configuration, which the takeover does not change.", migrate, daemonSets(found)...)
 	}
 	if found := sets[detect.MeshCNI]; len(found) > 0 {
 		c.differ("A service mesh adds its plugin to Calico's network configuration. Taken nodes keep that file and the plugin, but nodes that join later have 10-causeway.conflist.",
@@ -120,6 +118,10 @@ func (c *checker) checkInstallation(context.Context) error {
 	}
 	c.checkDaemonSet()
 	c.checkCNI()
+	if c.Calico.Installer == takeover.KOps {
+		c.differ("kOps opens the cloud's firewall for IPIP, and in some clouds for BGP, only while the cluster's networking is calico.",
+			"Add such rules of your own before you change it after `takeover finish`.")
+	}
 	if !c.Calico.Installer.HasOperator() {
 		c.differ("The takeover edits calico-node's DaemonSet. An installer or GitOps controller that restores it starts Calico on taken nodes.", pauseInstaller)
 		return nil
@@ -152,6 +154,7 @@ var ignoredEnv = map[string]struct {
 	blocks bool
 	remedy string
 }{
+	"AS":                           {false, "Existing Nodes keep their annotation. For new nodes, set asNumber in the BGPConfiguration default."},
 	"CALICO_ADVERTISE_CLUSTER_IPS": {true, "Move the range to serviceClusterIPs of the BGPConfiguration default, and remove the variable."},
 	"CALICO_EARLY_NETWORKING":      {true, migrate},
 	"CALICO_ROUTER_ID":             {false, "Causeway derives the router ID from the node's address. Update peers that check it."},
@@ -160,13 +163,13 @@ var ignoredEnv = map[string]struct {
 func (c *checker) checkDaemonSet() {
 	name := "DaemonSet " + c.Calico.Namespace + "/" + c.Calico.DaemonSet
 	for _, variable := range slices.Sorted(maps.Keys(ignoredEnv)) {
-		if e := ignoredEnv[variable]; c.Calico.Env[variable] != "" {
+		if e := ignoredEnv[variable]; c.Calico.Env[variable]+c.cluster.NodeEnv[variable] != "" {
 			c.add(e.blocks, "Causeway ignores the variable "+variable+".", e.remedy, name)
 		}
 	}
 	for _, variable := range c.cluster.SecretEnv {
-		if strings.HasPrefix(strings.ToUpper(variable), "FELIX_") || strings.HasSuffix(variable, "*") {
-			c.block("calico-node may get settings of Felix from a Secret, which the takeover does not read.",
+		if strings.HasPrefix(strings.ToUpper(variable), "FELIX_") || strings.HasSuffix(variable, "*") || strings.HasSuffix(variable, "_AUTODETECTION_METHOD") {
+			c.block("calico-node may get settings from a Secret, which the takeover does not read.",
 				"Move them to a ConfigMap or to the FelixConfiguration.", name+": "+variable)
 		}
 	}

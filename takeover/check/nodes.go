@@ -47,6 +47,7 @@ func (c *checker) readNodes(ctx context.Context) error {
 			c.differ("These nodes have a VXLAN MAC address of their own, as after a migration from flannel. It changes when the node is taken.",
 				"Expect a loss of VXLAN packets until the other nodes have read the new address.", "Node "+n.Name+": "+mac)
 		}
+		c.checkNodeAddress(n)
 		_, taken := n.Labels[takeover.Label]
 		c.nodes[n.Name] = &node{taken: taken}
 		c.addObject(n)
@@ -72,6 +73,9 @@ func (c *checker) readPods(ctx context.Context) error {
 		}
 		addresses := addressesOf(p)
 		if len(addresses) == 0 {
+			return
+		}
+		if c.checkAttachments(p); takeover.OtherDefaultNetwork(p.Annotations) {
 			return
 		}
 		c.Pods++

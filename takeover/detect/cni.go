@@ -55,9 +55,12 @@ func (c *Cluster) readCNI(ctx context.Context, client *Client) error {
 	var env environment
 	var err error
 	if install := container(c.DaemonSet, "install-cni"); install != nil {
-		if env, err = resolveEnv(ctx, client, c.DaemonSet.Namespace, install); err != nil {
+		if env, err = resolveEnv(ctx, client, c.DaemonSet, install); err != nil {
 			return err
 		}
+	}
+	if len(c.multus) > 0 {
+		cni.MultusFile = cmp.Or(env.values["CNI_CONF_NAME"], "10-calico.conflist")
 	}
 	template := env.values["CNI_NETWORK_CONFIG"]
 	if template == "" { // Kubespray's CNI_NETWORK_CONFIG_FILE is on the hosts

@@ -12,11 +12,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/installation"
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 )
@@ -46,10 +48,14 @@ type Cluster struct {
 	Enterprise bool
 	// SecretEnv names calico-node's variables whose values are in Secrets, and its envFrom Secrets as "PREFIX*".
 	SecretEnv []string
+	// NodeEnv has calico-node's variables that differ between the nodes. A field of the pod appears as $(PATH).
+	NodeEnv map[string]string
 	// CNI is nil if Calico's network configuration is a file on the hosts.
 	CNI *NetworkConfig
 	// Installation is the operator's object. It is empty without the operator.
 	Installation *unstructured.Unstructured
+
+	multus []*appsv1.DaemonSet
 }
 
 // Detect describes the cluster's Calico, or returns ErrNoCalico. It does not decide whether a takeover is possible.
@@ -74,6 +80,9 @@ func Inspect(ctx context.Context, client *Client) (*Cluster, error) {
 	err := EachItem(ctx, "daemonsets", client.Core.AppsV1().DaemonSets("").List, func(ds *appsv1.DaemonSet) {
 		for _, component := range componentsOf(ds) {
 			c.DaemonSets[component] = append(c.DaemonSets[component], ds.Namespace+"/"+ds.Name)
+			if component == Multus {
+				c.multus = append(c.multus, ds)
+			}
 			if component == CalicoNode && c.DaemonSet == nil {
 				c.DaemonSet = ds
 			}
@@ -84,12 +93,13 @@ func Inspect(ctx context.Context, client *Client) (*Cluster, error) {
 	}
 	ds := c.DaemonSet
 	node := container(ds, string(CalicoNode))
-	env, err := resolveEnv(ctx, client, ds.Namespace, node)
+	env, err := resolveEnv(ctx, client, ds, node)
 	if err != nil {
 		return nil, err
 	}
-	c.SecretEnv = env.fromSecrets
-	c.Calico = takeover.Calico{Installer: takeover.Manifest, Namespace: ds.Namespace, DaemonSet: ds.Name, Env: env.public()}
+	env.generalize()
+	c.SecretEnv, c.NodeEnv = env.fromSecrets, public(env.perNode)
+	c.Calico = takeover.Calico{Installer: takeover.Manifest, Namespace: ds.Namespace, DaemonSet: ds.Name, Env: public(env.values)}
 	backend := env.values["CALICO_NETWORKING_BACKEND"]
 	c.Calico.NoBGP = backend == "vxlan" || backend == "none" // any other value starts BIRD (node/filesystem/etc/rc.local)
 
@@ -112,7 +122,9 @@ func Inspect(ctx context.Context, client *Client) (*Cluster, error) {
 	variant := cmp.Or(Field(c.Installation, "spec", "variant"), Field(info, "spec", "variant"), "Calico")
 	c.Enterprise = strings.Contains(variant, "Enterprise") || Field(info, "spec", "cnxVersion") != "" ||
 		Field(info, "spec", "calicoEnterpriseVersion") != "" || strings.Contains(node.Image, "cnx-node")
-	c.Calico.HealthAddress = healthAddress(env.values, felix)
+	if FelixEnv(env.perNode, "healthHost") == "" { // otherwise the agents use the readiness of the pod
+		c.Calico.HealthAddress = healthAddress(env.values, felix)
+	}
 	return c, c.readCNI(ctx, client)
 }
 
@@ -144,6 +156,14 @@ func (c *Cluster) findInstaller(ctx context.Context, client *Client, image strin
 		}
 	case slices.Contains(types, "kubespray"):
 		c.Calico.Installer = takeover.Kubespray
+	case slices.Contains(types, "kops"):
+		c.Calico.Installer = takeover.KOps
+	default: // from Kubespray 2.27 only the ConfigMap has the type
+		m, err := client.Core.CoreV1().ConfigMaps(c.DaemonSet.Namespace).Get(ctx, "calico-config", metav1.GetOptions{})
+		if err == nil && slices.Contains(strings.Split(m.Data["cluster_type"], ","), "kubespray") {
+			c.Calico.Installer = takeover.Kubespray
+		}
+		return admin.IgnoreNotFound(err)
 	}
 	return nil
 }

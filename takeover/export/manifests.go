@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -166,6 +167,11 @@ func (m *Manifests) setHelmValues(c *detect.Cluster) error {
 		}
 		set("agent."+strings.ToLower(family)+"AutodetectionMethod", method, method != "")
 	}
+	for _, name := range slices.Sorted(maps.Keys(c.NodeEnv)) {
+		if strings.HasPrefix(name, "FELIX_") || strings.HasPrefix(name, "IP") {
+			m.Notes = append(m.Notes, fmt.Sprintf("%s=%s of calico-node differs between the nodes, and is not exported", name, c.NodeEnv[name]))
+		}
+	}
 	for key, variable := range map[string]string{"host": "KUBERNETES_SERVICE_HOST", "port": "KUBERNETES_SERVICE_PORT"} {
 		set("kubernetesService."+key, env[variable], env[variable] != "")
 	}
@@ -193,6 +199,9 @@ func Autodetection(env map[string]string, variable string) (string, error) {
 	}
 	if method == "" {
 		return "", nil
+	}
+	if strings.Contains(method, "$(") {
+		return "", fmt.Errorf("calico-node's %s_AUTODETECTION_METHOD %q refers to a variable that is not defined before it", variable, method)
 	}
 	if _, err := nodeaddr.Parse(method, variable == "IP6"); err != nil {
 		return "", fmt.Errorf("calico-node's %s_AUTODETECTION_METHOD: %w", variable, err)

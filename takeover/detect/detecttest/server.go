@@ -81,6 +81,9 @@ func NewServer(t testing.TB, manifests string) *Server {
 // Add adds an object.
 func (s *Server) Add(o *unstructured.Unstructured) {
 	resource, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind())
+	if o.GetKind() == "NetworkAttachmentDefinition" {
+		resource.Resource = "network-attachment-definitions"
+	}
 	path := "/apis/" + o.GetAPIVersion() + "/" + resource.Resource
 	if resource.Group == "" {
 		path = "/api/v1/" + resource.Resource
