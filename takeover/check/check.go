@@ -99,6 +99,7 @@ func (c *checker) run(ctx context.Context) (err error) {
 	snapshot := c.checkObjects()
 	c.checkPools(snapshot.Pools)
 	c.checkAWS(snapshot.Pools)
+	c.checkWireGuard(snapshot)
 	if err := c.checkPolicies(); err != nil {
 		return err
 	}

@@ -130,10 +130,17 @@ func TestFindings(t *testing.T) {
 		"eBPF by variable":     {old: firstEnv, new: env(`FELIX_BpfEnabled, value: "1"`), blocks: "FELIX_BPFENABLED"},
 		"eBPF overridden":      {old: firstEnv, new: env(`FELIX_BPFENABLED, value: "false"`), add: stored("FelixConfiguration", "node.n1", "bpfEnabled: true")},
 		"eBPF by the operator": {installer: "operator", old: "linuxDataplane: Nftables", new: "linuxDataplane: BPF", blocks: "eBPF"},
-		"WireGuard on a node":  {add: stored("FelixConfiguration", "node.n2", "wireguardEnabledV6: true"), blocks: "FelixConfiguration node.n2"},
 		"interface prefix":     {old: felix, new: "interfacePrefix: 'cali,tap'", blocks: "another prefix"},
 		"ignored field":        {old: felix, new: "serviceLoopPrevention: Reject", differs: ".spec.serviceLoopPrevention"},
 		"ignored variable":     {old: firstEnv, new: env("FELIX_INTERFACEEXCLUDE, value: veth0"), differs: "FELIX_INTERFACEEXCLUDE=veth0"},
+
+		"WireGuard on a node":    {add: stored("FelixConfiguration", "node.n2", "wireguardEnabledV6: true"), differs: "keeps its devices and keys"},
+		"host encryption":        {old: felix, new: "wireguardEnabled: true, wireguardHostEncryptionEnabled: true", blocks: ".spec.wireguardHostEncryptionEnabled"},
+		"unused host encryption": {old: felix, new: "wireguardHostEncryptionEnabled: true"},
+		"WireGuard's mark":       {old: felix, new: "wireguardEnabled: true, iptablesMarkMask: 0xfff00000", blocks: ".spec.iptablesMarkMask"},
+		"default marks":          {old: felix, new: "wireguardEnabled: true, iptablesMarkMask: 0xffff0000"},
+		"block in the subnet": {old: felix, new: "wireguardEnabled: true", blocks: "IPAMBlock 10.244.0.0/30",
+			add: "{apiVersion: v1, kind: Node, metadata: {name: n3, labels: {causeway-net.github.io/takeover: take}, annotations: {projectcalico.org/IPv4Address: 10.244.0.200/24}}}"},
 
 		"Windows":          {add: "{apiVersion: v1, kind: Node, metadata: {name: w, labels: {kubernetes.io/os: windows}}}", blocks: "Node w"},
 		"unhealthy Calico": {old: `status: "True"`, new: `status: "False"`, blocks: "Pod kube-system/calico-node-n1 on n1"},

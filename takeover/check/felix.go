@@ -9,10 +9,8 @@ import (
 )
 
 const (
-	bpfProblem       = "Calico uses its eBPF dataplane, whose programs Causeway cannot remove or replace."
-	bpfRemedy        = "Restore kube-proxy and switch Calico to iptables or nftables, or follow docs/migration.md."
-	wireGuardProblem = "Calico encrypts traffic with WireGuard. Causeway cannot take over its keys, and would send the traffic in clear text until the takeover ends."
-	wireGuardRemedy  = "If you do not need encryption, set wireguardEnabled and wireguardEnabledV6 to false, and wait until calico-node has removed its keys."
+	bpfProblem = "Calico uses its eBPF dataplane, whose programs Causeway cannot remove or replace."
+	bpfRemedy  = "Restore kube-proxy and switch Calico to iptables or nftables, or follow docs/migration.md."
 )
 
 func isNot(harmless ...string) func(string) bool {
@@ -28,8 +26,6 @@ var felixBlockers = []struct {
 	problem, remedy string
 }{
 	{"bpfEnabled", detect.IsTrue, bpfProblem, bpfRemedy},
-	{"wireguardEnabled", detect.IsTrue, wireGuardProblem, wireGuardRemedy},
-	{"wireguardEnabledV6", detect.IsTrue, wireGuardProblem, wireGuardRemedy},
 	{"interfacePrefix", isNot("cali"), "Pods' interfaces have another prefix than cali, so Causeway would not protect them.", migrate},
 	{"useInternalDataplaneDriver", func(v string) bool { return !detect.IsTrue(v) }, "Felix uses an external dataplane driver.", migrate},
 	{"routeSource", isNot("CalicoIPAM"), "Felix does not derive its routes from IPAMBlocks.", migrate},
@@ -39,18 +35,26 @@ var felixBlockers = []struct {
 // checkFelix checks the variables of Felix, and the FelixConfigurations that they do not override.
 func (c *checker) checkFelix() {
 	for _, b := range felixBlockers {
-		if value := detect.FelixEnv(c.Calico.Env, b.field); value != "" {
-			if b.blocks(value) {
-				c.block(b.problem, b.remedy, "calico-node: FELIX_"+strings.ToUpper(b.field)+" is "+value)
-			}
-			continue
-		}
-		for _, o := range c.converted {
-			if value := detect.Field(o, "spec", b.field); o.GetKind() == v3.KindFelixConfiguration && value != "" && b.blocks(value) {
-				c.block(b.problem, b.remedy, keyOf(o).String()+": .spec."+b.field+" is "+value)
-			}
+		for _, place := range c.felixPlaces(b.field, b.blocks) {
+			c.block(b.problem, b.remedy, place)
 		}
 	}
+}
+
+// felixPlaces returns the variable of Felix, or else the FelixConfigurations, in which a field has a matching value.
+func (c *checker) felixPlaces(field string, matches func(string) bool) (places []string) {
+	if value := detect.FelixEnv(c.Calico.Env, field); value != "" {
+		if matches(value) {
+			return []string{"calico-node: FELIX_" + strings.ToUpper(field) + " is " + value}
+		}
+		return nil
+	}
+	for _, o := range c.converted {
+		if value := detect.Field(o, "spec", field); o.GetKind() == v3.KindFelixConfiguration && value != "" && matches(value) {
+			places = append(places, keyOf(o).String()+": .spec."+field+" is "+value)
+		}
+	}
+	return places
 }
 
 // felixTopics group the ignored fields of a FelixConfiguration by the prefixes of their names. A topic without a problem

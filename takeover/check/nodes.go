@@ -40,9 +40,6 @@ func (c *checker) readNodes(ctx context.Context) error {
 			c.block("Causeway does not run on Windows nodes.", "Remove them from the cluster.", "Node "+n.Name)
 			return
 		}
-		if n.Annotations["projectcalico.org/WireguardPublicKey"]+n.Annotations["projectcalico.org/WireguardPublicKeyV6"] != "" {
-			c.block(wireGuardProblem, wireGuardRemedy, "Node "+n.Name)
-		}
 		if mac := n.Annotations[watch.AnnotationVXLANTunnelMACAddr]; mac != "" && !strings.EqualFold(mac, model.TunnelVXLAN4.MAC(n.Name).String()) {
 			c.differ("These nodes have a VXLAN MAC address of their own, as after a migration from flannel. It changes when the node is taken.",
 				"Expect a loss of VXLAN packets until the other nodes have read the new address.", "Node "+n.Name+": "+mac)

@@ -119,6 +119,9 @@ func (h *host) compare(ctx context.Context, r record, v view, hurried bool) (res
 		m.problems, m.notes = []string{err.Error()}, nil
 	}
 	result.problems = append(result.problems, addressChanges(h.Autodetection, snap.Node(h.Node))...)
+	if err := felix.CheckEncryption(snap, h.Node); err != nil {
+		m.problemf("%v", err)
+	}
 	if err := h.cniOf(r).Check(); err != nil {
 		result.problems = append(result.problems, err.Error())
 	}
@@ -204,12 +207,8 @@ func blocksToRead(node string, snap *model.Snapshot, links []link) (out []netip.
 	for _, l := range links {
 		addrs = append(addrs, l.addresses...)
 	}
-	if self := snap.Node(node); self != nil {
-		for _, end := range self.Tunnels {
-			addrs = append(addrs, end.Addr)
-		}
-	}
-	for _, addr := range addrs {
+	tunnels := tunnelAddresses(snap.Node(node))
+	for _, addr := range append(addrs, tunnels[:]...) {
 		if slices.ContainsFunc(out, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 			continue
 		}

@@ -187,14 +187,27 @@ func (m *matching) compare(ep *model.Endpoint, l link, p *pod) {
 	}
 }
 
+// tunnelAddresses returns the addresses in a Node's annotations, by model.Tunnel. n may be nil.
+func tunnelAddresses(n *model.Node) (addrs [model.AddressedTunnels]netip.Addr) {
+	if n == nil {
+		return addrs
+	}
+	for t, end := range n.Tunnels {
+		addrs[t] = end.Addr
+	}
+	for family, end := range n.WireGuard {
+		addrs[model.WireGuardTunnel(family)] = end.Addr
+	}
+	return addrs
+}
+
 // matchTunnels adopts the tunnel addresses that the other nodes know from the Node's annotations.
 func (m *matching) matchTunnels(node string, snap *model.Snapshot, allocations []allocation) {
-	self := snap.Node(node)
-	for t := range model.Tunnel(model.Tunnels) {
-		if self == nil || !self.Tunnels[t].Addr.IsValid() {
+	for i, addr := range tunnelAddresses(snap.Node(node)) {
+		if !addr.IsValid() {
 			continue
 		}
-		addr := self.Tunnels[t].Addr
+		t := model.Tunnel(i)
 		if slices.ContainsFunc(allocations, func(a allocation) bool { return a.Addr == addr && a.Handle == ipam.TunnelHandle(t, node) }) {
 			m.Tunnels[t] = addr
 		} else {
