@@ -455,6 +455,7 @@ func (b *builder) adverts() []Advert {
 			out = append(out, netip.PrefixFrom(a, a.BitLen()))
 		}
 	}
+	out = b.Snapshot.WithPodCIDRs(b.Node, out)
 	slices.SortFunc(out, ComparePrefix)
 	out = slices.Compact(out)
 	adverts := make([]Advert, 0, len(out))

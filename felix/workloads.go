@@ -134,7 +134,7 @@ func (w *workloads) Set(snap *model.Snapshot) {
 	w.advertised = slices.DeleteFunc(slices.Clone(w.own), func(p netip.Prefix) bool { return !snap.InPool(p) })
 	w.cfg.Routes.Guard(dataplane.Guarded(snap, w.cfg.Node))
 	lent := dataplane.Lent(snap, w.cfg.Node)
-	w.cfg.Routes.Replace(model.OwnerBlock, dataplane.BlockRoutes(w.own, lent))
+	w.cfg.Routes.Replace(model.OwnerBlock, dataplane.BlockRoutes(append(snap.WithPodCIDRs(w.cfg.Node, nil), w.own...), lent))
 	w.cfg.Routes.InSync(model.OwnerBlock)
 	w.cfg.Policy.SetBlocks(w.own, lent)
 	w.findOutside()

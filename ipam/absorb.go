@@ -41,7 +41,7 @@ func (a *Allocator) compareHolds(b *Block) (dirty bool) {
 		case h.state == freeing:
 		case h.state == inUse && s.Handle == h.handle && s.Attrs[AttrInterface] == h.key.IfName:
 			h.written, h.lost = true, ""
-		case h.state == inUse && (stash || s.Handle == h.handle):
+		case h.state == inUse && (stash || s.Handle == h.handle || a.superseded(addr, s)):
 			h.written, dirty = false, true
 		case h.state == inUse && s.Handle == "":
 			if h.written {

@@ -129,7 +129,7 @@ func (a *Allocator) settle(b *Block) int {
 		i := b.Ordinal(addr)
 		s := b.Slots[i]
 		switch {
-		case h.state == inUse && !h.written && (s.Handle == "" || s.Handle == a.stashHandle() || s.Handle == h.handle):
+		case h.state == inUse && !h.written && (s.Handle == "" || s.Handle == a.stashHandle() || s.Handle == h.handle || a.superseded(addr, s)):
 			b.set(i, h.handle, a.attributes(h))
 			n++
 		case h.state == freeing && !h.taken && s.Handle != "" && (s.Handle == a.stashHandle() || s.Handle == h.handle):

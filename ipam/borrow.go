@@ -30,6 +30,9 @@ const (
 // What other nodes have put by is not free. Where there is nothing else this node asks for it,
 // see waiting.go.
 func (a *Allocator) borrow(ctx context.Context, mp *model.Pool, m marks) (int, error) {
+	if mp.UsePodCIDR {
+		return 0, nil
+	}
 	a.mu.Lock()
 	strict := a.snap.IPAM.StrictAffinity
 	since := a.cfg.Now().Sub(a.poolState(mp.Name).searched)

@@ -123,6 +123,9 @@ func claimable(pool netip.Prefix, blockSize int, node string, known *claims, res
 	h := fnv.New64a()
 	h.Write([]byte(node))
 	start := mix(h.Sum64()) % count
+	if node == "" { // no other node competes for this range
+		start = 0
+	}
 
 	return func(yield func(netip.Prefix) bool) {
 		for done := uint64(0); done < count; {

@@ -89,7 +89,7 @@ func automatic(p *model.Pool, node *model.Node, private bool) bool {
 
 // fits reports whether a block is one of the pool: only of such blocks new addresses are given.
 func fits(p *model.Pool, block netip.Prefix) bool {
-	return p.CIDR.Contains(block.Addr()) && block.Bits() == p.BlockSize
+	return p.CIDR.Contains(block.Addr()) && block.Bits() == p.BlockSize && offers(p, block.Addr())
 }
 
 // closed says why a pool gives this node no new addresses for such a use, or nil.
@@ -103,6 +103,8 @@ func closed(p *model.Pool, use model.Use, left choice, node *model.Node, private
 		return fmt.Errorf("pool %s: .spec.allowedUses lacks %s", p.Name, use)
 	case left < thisPool && p.NodeSelector != nil && !p.NodeSelector.Matches(node.Labels):
 		return fmt.Errorf("pool %s: .spec.nodeSelector %q does not select node %s", p.Name, p.NodeSelector, node.Name)
+	case p.UsePodCIDR && !p.PodCIDR.IsValid():
+		return noPodCIDR(p, node)
 	case private && !pinned(p, node):
 		return fmt.Errorf("pool %s: .spec.nodeSelector must name this node alone (%s == %q) in a datastore directory that no other node shares", p.Name, hostnameLabel, node.Name)
 	}
@@ -110,6 +112,9 @@ func closed(p *model.Pool, use model.Use, left choice, node *model.Node, private
 }
 
 func pinned(p *model.Pool, node *model.Node) bool {
+	if p.UsePodCIDR {
+		return true
+	}
 	s, ok := p.NodeSelector.(pin)
 	if !ok {
 		return false
@@ -263,6 +268,12 @@ func (a *Allocator) mayGive(addr netip.Addr, node *model.Node) error {
 	if err := closed(p, model.UseWorkload, thisAddr, node, a.cfg.Private); err != nil {
 		return fmt.Errorf("requested address %s: %w: %w", addr, ErrNotInPool, err)
 	}
+	if !offers(p, addr) {
+		return fmt.Errorf("requested address %s: %w: pool %s limits node %s to its podCIDR %s", addr, ErrNotInPool, p.Name, node.Name, p.PodCIDR)
+	}
+	if a.withheld(addr) {
+		return fmt.Errorf("requested address %s: %w: it is the network, gateway or broadcast address of the podCIDR %s", addr, ErrReserved, p.PodCIDR)
+	}
 	return nil
 }
 
@@ -290,9 +301,9 @@ func (a *Allocator) poolOf(addr netip.Addr) *model.Pool {
 	return &a.snap.Pools[i]
 }
 
-// reserved reports whether an IPReservation covers addr. a.mu is held.
+// reserved reports whether an IPReservation covers addr, or it is withheld. a.mu is held.
 func (a *Allocator) reserved(addr netip.Addr) bool {
-	return slices.ContainsFunc(a.snap.Reservations, func(r netip.Prefix) bool { return r.Contains(addr) })
+	return a.withheld(addr) || slices.ContainsFunc(a.snap.Reservations, func(r netip.Prefix) bool { return r.Contains(addr) })
 }
 
 // whollyReserved reports whether no address of a block may be given out, and returns a
@@ -301,7 +312,7 @@ func (a *Allocator) whollyReserved(block netip.Prefix) (netip.Prefix, bool) {
 	if _, _, ok := a.host(block); ok {
 		return block, true
 	}
-	touched := false
+	touched := a.withheld(block.Addr())
 	for _, r := range a.snap.Reservations {
 		if r.Bits() <= block.Bits() && r.Contains(block.Addr()) {
 			return r, true
@@ -359,7 +370,7 @@ func (a *Allocator) noneLeft(mp *model.Pool) bool {
 	if mp == nil || a.named.IsZero() {
 		return false
 	}
-	for range claimable(mp.CIDR, mp.BlockSize, a.cfg.Node, &a.claimed, a.whollyReserved) {
+	for range a.candidates(mp, a.whollyReserved) {
 		return false
 	}
 	return true

@@ -246,7 +246,7 @@ func (a *Allocator) mayClaim(mp *model.Pool, use model.Use, left choice) error {
 			own++
 		}
 	}
-	if own >= a.snap.IPAM.MaxBlocksPerHost {
+	if own >= a.snap.IPAM.MaxBlocksPerHost && !mp.UsePodCIDR {
 		return because(ErrExhausted, "blocks of node %s are full and it has %d, which is IPAMConfiguration maxBlocksPerHost", a.cfg.Node, own)
 	}
 	return nil
@@ -296,6 +296,9 @@ func (a *Allocator) claimOne(ctx context.Context, mp *model.Pool, m marks) (int,
 			a.poolState(mp.Name).full = true
 			at, whose, hosts := a.host(mp.CIDR)
 			a.mu.Unlock()
+			if mp.UsePodCIDR {
+				return 0, a.podCIDRFull(mp)
+			}
 			if hosts {
 				return 0, because(ErrExhausted, "every block has an owner or an address of a node or peer, such as %s of %s", at, whose)
 			}
@@ -317,7 +320,7 @@ func (a *Allocator) claimKnown(ctx context.Context, mp *model.Pool, m marks) (in
 		return a.whollyReserved(p)
 	}
 	clashes := 0
-	for cidr := range claimable(mp.CIDR, mp.BlockSize, a.cfg.Node, &a.claimed, reserved) {
+	for cidr := range a.candidates(mp, reserved) {
 		k, err := a.create(ctx, cidr, m)
 		if err == nil || !errors.Is(err, ErrExists) {
 			return k, err
@@ -475,6 +478,9 @@ func (a *Allocator) markExact(ctx context.Context, addr netip.Addr) error {
 	}
 	if !fits(mp, cidr) {
 		return fmt.Errorf("address %s: %w: it is in block %s, and pool %s has blocks of /%d; delete that block when no pod uses it", addr, ErrNotInPool, cidr, mp.Name, mp.BlockSize)
+	}
+	if mp.UsePodCIDR && b.Node() != a.cfg.Node {
+		return fmt.Errorf("address %s: %w: block %s still belongs to %q", addr, ErrNotInPool, cidr, b.Affinity)
 	}
 	if strict && b.Node() != a.cfg.Node {
 		return fmt.Errorf("address %s: %w: block %s belongs to %q and IPAMConfiguration strictAffinity is true", addr, ErrNotInPool, cidr, b.Affinity)

@@ -62,7 +62,7 @@ func (a *Allocator) resync(ctx context.Context) error {
 	if err := a.recoverLost(ctx, list); err != nil {
 		return err
 	}
-	if a.namesDue() || lost {
+	if a.namesDue() || a.awaitsBlocks() || lost {
 		if err := a.readNames(ctx, lost); err != nil {
 			return err
 		}

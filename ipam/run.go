@@ -348,11 +348,14 @@ func (a *Allocator) flush(ctx context.Context) error {
 func (a *Allocator) restore(ctx context.Context, cidr netip.Prefix) error {
 	a.mu.Lock()
 	n := len(a.state.byBlock[cidr])
+	_, inPodCIDR := a.podCIDROf(cidr.Addr())
 	a.mu.Unlock()
 	if n == 0 {
 		return nil
 	}
-	a.log.Error("block was removed while this node has addresses in it; claiming it again", "block", cidr.String(), "addresses", n)
+	if !inPodCIDR { // addresses that were adopted from host-local have no block yet
+		a.log.Error("block was removed while this node has addresses in it; claiming it again", "block", cidr.String(), "addresses", n)
+	}
 	_, err := a.create(ctx, cidr, marks{})
 	if errors.Is(err, ErrExists) {
 		a.lastSync = time.Time{} // the next pass finds where the addresses belong

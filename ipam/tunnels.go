@@ -144,6 +144,9 @@ func (a *Allocator) unfit(t model.Tunnel, addr netip.Addr, node *model.Node) err
 	if p == nil {
 		return fmt.Errorf("address %s: its pool was removed", addr)
 	}
+	if !offers(p, addr) {
+		return fmt.Errorf("address %s: it is outside the node's podCIDR", addr)
+	}
 	return a.serves(p, t, node)
 }
 
@@ -217,7 +220,7 @@ func (a *Allocator) adoptTunnel(addr netip.Addr, block netip.Prefix, handle stri
 	better := !had.IsValid()
 	if node, err := a.node(); err == nil && had.IsValid() {
 		p := a.poolOf(addr)
-		better = a.unfit(t, had, node) != nil && p != nil && a.serves(p, t, node) == nil
+		better = a.unfit(t, had, node) != nil && p != nil && offers(p, addr) && a.serves(p, t, node) == nil
 	}
 	if !better {
 		a.record(record{Kind: recFree, Addrs: []netip.Addr{addr}, Block: block, Handle: handle, At: a.cfg.Now()})
@@ -359,6 +362,9 @@ func (a *Allocator) findTunnel(ctx context.Context, t model.Tunnel) error {
 	a.mu.Unlock()
 	var why reasons
 	for _, mp := range pools {
+		if marked, err := a.markGateway(ctx, mp, t); marked || err != nil {
+			return err
+		}
 		a.mu.Lock()
 		h := a.takeStashed(a.poolState(mp.Name))
 		if h != nil {

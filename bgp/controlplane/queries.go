@@ -65,6 +65,11 @@ func (c *ControlPlane) origins() map[netip.Prefix]string {
 			}
 		}
 	}
+	for _, p := range c.snapshot().Pools {
+		if own[p.PodCIDR] != "" {
+			own[p.PodCIDR] = "a podCIDR of this node"
+		}
+	}
 	for _, b := range c.snapshot().Blocks {
 		if p := b.CIDR.Masked(); b.Node == c.cfg.Node && own[p] != "" {
 			own[p] = "a block of this node"

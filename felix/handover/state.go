@@ -98,7 +98,11 @@ func (s *state) setCluster(snap *model.Snapshot) {
 		} else if enabled(p.VXLANMode) {
 			encap = encapVXLAN
 		}
-		s.Pools = append(s.Pools, pool{p.CIDR, p.BlockSize, encap})
+		size := p.BlockSize
+		if p.UsePodCIDR { // Calico routes whole podCIDRs, which can have any size
+			size = p.CIDR.Bits()
+		}
+		s.Pools = append(s.Pools, pool{p.CIDR, size, encap})
 	}
 	for i := range snap.Nodes {
 		if end := snap.Nodes[i].Tunnels[model.TunnelVXLAN6]; end.Addr.IsValid() {

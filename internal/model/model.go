@@ -168,6 +168,8 @@ type Node struct {
 	WireGuard [2]WireGuardEnd `json:"WireGuard,omitzero"`
 	// EgressPorts is the text of the node's ports.Claim. It is empty unless its agent supports and uses port ranges.
 	EgressPorts string `json:"EgressPorts,omitzero"`
+	// PodCIDRs are those of the Node's spec. With the Kubernetes datastore only this node has them.
+	PodCIDRs []netip.Prefix `json:"PodCIDRs,omitempty"`
 }
 
 // Address is the address the node is reached at in one family; the zero Addr: it has none.
@@ -236,6 +238,10 @@ type Pool struct {
 	RouteAttributes                // for routes advertised within CIDR
 	// Gateway is the first EgressGateway that takes its addresses from the pool, as namespace/name. Pods get none then.
 	Gateway string `json:"Gateway,omitempty"`
+	// UsePodCIDR limits each node to the blocks inside its podCIDR. PodCIDR is that of this node. It is the zero Prefix
+	// unless it is inside CIDR and has room for a block.
+	UsePodCIDR bool         `json:"UsePodCIDR,omitzero"`
+	PodCIDR    netip.Prefix `json:"PodCIDR,omitzero"`
 }
 
 // InPool reports whether the block is one that a pool in force has: within it, and of its

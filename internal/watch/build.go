@@ -83,6 +83,7 @@ func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, 
 	s := b.s
 	s.BlocksKnown = !in.BlocksPending
 	slices.SortFunc(s.Nodes, func(a, b model.Node) int { return cmp.Compare(a.Name, b.Name) })
+	b.podCIDRs()
 	b.tunnels()
 	b.wireGuardKeys()
 	b.egressPorts()

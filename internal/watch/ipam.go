@@ -114,6 +114,7 @@ func (c *checker) pool(p *v3.IPPool) model.Pool {
 	if out.Allows(model.UseLoadBalancer) && !c.opt.NamespaceLabels {
 		c.ignored(".spec.allowedUses", "LoadBalancer is ignored in a directory datastore, where no controller assigns Service addresses; write them in status.loadBalancer.ingress of the Service")
 	}
+	c.usePodCIDR(p, &out)
 	out.RouteAttributes = c.routeAttributes(p)
 	return out
 }

@@ -38,7 +38,7 @@ var tunnelAnnotations = [model.Tunnels]struct{ addr, mac string }{
 }
 
 func (c *checker) node(n *corev1.Node) model.Node {
-	out := model.Node{Name: n.Name, Labels: maps.Clone(n.Labels)}
+	out := model.Node{Name: n.Name, Labels: maps.Clone(n.Labels), PodCIDRs: PodCIDRs(n)}
 	if out.Labels == nil {
 		out.Labels = map[string]string{}
 	}

@@ -107,7 +107,7 @@ func (c *Cluster) index(name string, st status.Status) *node {
 	for _, p := range st.Adverts {
 		f := familyOf(p.Addr())
 		n.adverts[f]++
-		if slices.Contains(st.Blocks, p) {
+		if slices.ContainsFunc(st.Blocks, func(b netip.Prefix) bool { return p.Bits() <= b.Bits() && p.Overlaps(b) }) { // a block or a podCIDR
 			n.blocks[f] = append(n.blocks[f], p)
 		}
 	}

@@ -157,7 +157,7 @@ func stripNode(obj any) (any, error) {
 	if !ok {
 		return obj, nil
 	}
-	return &corev1.Node{ObjectMeta: bareNode(&n.ObjectMeta), Status: corev1.NodeStatus{Addresses: n.Status.Addresses}}, nil
+	return &corev1.Node{ObjectMeta: bareNode(&n.ObjectMeta), Spec: corev1.NodeSpec{PodCIDRs: n.Spec.PodCIDRs}, Status: corev1.NodeStatus{Addresses: n.Status.Addresses}}, nil
 }
 
 func stripOtherNode(obj any) (any, error) {
