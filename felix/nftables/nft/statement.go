@@ -43,6 +43,10 @@ func (r *rule) statement() {
 		r.dup()
 	case r.accept("tcp option maxseg size set"):
 		r.clampMSS()
+	case r.accept("ip dscp set"):
+		r.setDSCP(IP)
+	case r.accept("ip6 dscp set"):
+		r.setDSCP(IP6)
 	case r.accept("ct count over"):
 		r.expr("connlimit", func(e *nlmsg.Encoder) {
 			e.Big32(attrConnlimitCount, r.u32())
@@ -55,6 +59,11 @@ func (r *rule) statement() {
 		r.expr("reject", func(e *nlmsg.Encoder) {
 			e.Big32(unix.NFTA_REJECT_TYPE, unix.NFT_REJECT_TCP_RST)
 			e.Bytes(unix.NFTA_REJECT_ICMP_CODE, 0)
+		})
+	case r.accept("reject with icmpx type port-unreachable"):
+		r.expr("reject", func(e *nlmsg.Encoder) {
+			e.Big32(unix.NFTA_REJECT_TYPE, unix.NFT_REJECT_ICMPX_UNREACH)
+			e.Bytes(unix.NFTA_REJECT_ICMP_CODE, unix.NFT_REJECT_ICMPX_PORT_UNREACH)
 		})
 	default:
 		r.match()
@@ -101,6 +110,32 @@ func (r *rule) assign(f *field) {
 	default:
 		r.fail("only marks, the zone, the packet type and IP addresses can be set")
 	}
+}
+
+// setDSCP compiles the rest of "ip dscp set" or "ip6 dscp set". It rewrites the first 16 bits of the header, because the
+// checksum is updated in units of that size. The ECN bits stay.
+func (r *rule) setDSCP(family Family) {
+	const size, bits = 2, 6
+	shift := 2
+	if family == IP6 {
+		shift = 6
+	}
+	mask, value := ^(uint16(1<<bits-1) << shift), r.number(r.next(), bits)<<shift
+	if r.family != family {
+		r.equal(fieldFamily, []byte{byte(family)})
+	}
+	r.load(networkField(&datatype{id: typeInteger, size: size}, 0, family), register, size)
+	r.bitwise([]byte{byte(mask >> 8), byte(mask)}, []byte{byte(value >> 8), byte(value)})
+	r.expr("payload", func(e *nlmsg.Encoder) {
+		e.Big32(unix.NFTA_PAYLOAD_SREG, register)
+		e.Big32(unix.NFTA_PAYLOAD_BASE, unix.NFT_PAYLOAD_NETWORK_HEADER)
+		e.Big32(unix.NFTA_PAYLOAD_OFFSET, 0)
+		e.Big32(unix.NFTA_PAYLOAD_LEN, size)
+		if family == IP {
+			e.Big32(unix.NFTA_PAYLOAD_CSUM_TYPE, unix.NFT_PAYLOAD_CSUM_INET)
+			e.Big32(unix.NFTA_PAYLOAD_CSUM_OFFSET, ipv4ChecksumOffset)
+		}
+	})
 }
 
 // changeBits compiles "and MASK", "or BITS" or both, and leaves the field's new value in the register.
