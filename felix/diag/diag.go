@@ -53,6 +53,7 @@ type Diagnostics struct {
 	denied   *denied.Log
 	listener *denied.Listener
 	firewall firewall.Checker
+	bypasses firewall.Cache[[]string]
 	drops    reversePathDrops
 }
 

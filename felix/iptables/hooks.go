@@ -13,6 +13,21 @@ func (h *hookLines) all() []line { return slices.Concat(h.head, h.middle, h.tail
 
 func (h *hookLines) empty() bool { return h == nil || len(h.head)+len(h.middle)+len(h.tail) == 0 }
 
+// atEnd returns the same rules in the same order, after all foreign rules.
+func (h *hookLines) atEnd() *hookLines { return &hookLines{tail: h.all()} }
+
+// SetAppend moves all hooks behind the foreign rules of their chains, or back (chainInsertMode). The hooks of a table
+// move in one transaction, so no packet misses them (I2).
+func (r *Reconciler) SetAppend(on bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.appendHooks != on {
+		r.appendHooks = on
+		r.wanted++
+		r.loop.Poke()
+	}
+}
+
 // kubeProxyChains are the filter chains that kube-proxy calls from FORWARD (iptablesJumpChains in
 // pkg/proxy/iptables/proxier.go). They reject connections to Services without endpoints, and drop those that
 // loadBalancerSourceRanges or a traffic policy Local exclude.

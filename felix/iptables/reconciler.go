@@ -46,6 +46,8 @@ type Reconciler struct {
 	err       error                     // of the last round
 	status    Status
 
+	appendHooks bool // see SetAppend; guarded by mu
+
 	// The rest belongs to the goroutine of Run.
 	tables map[Table]*table
 }
@@ -356,7 +358,7 @@ func (r *Reconciler) apply(ctx context.Context, resync bool) error {
 		}
 	}
 	r.mu.Lock()
-	wanted, pending, drifted, anew := r.wanted, r.pending, r.drifted, r.anew
+	wanted, pending, drifted, anew, appendHooks := r.wanted, r.pending, r.drifted, r.anew, r.appendHooks
 	if err != nil {
 		r.finish(wanted, Auto, fmt.Errorf("%s: %w", r, err))
 		return err
@@ -390,10 +392,13 @@ func (r *Reconciler) apply(ctx context.Context, resync bool) error {
 		if anew || drifted[name] { // what somebody else did may have caused a refusal, or ended it
 			t.again()
 		}
-		if resync || drifted[name] || t.err != nil {
+		moved := t.appendHooks != appendHooks
+		t.appendHooks = appendHooks
+		if resync || moved || drifted[name] || t.err != nil {
 			t.now = nil
 		}
-		t.err = r.bring(ctx, t, pending[name] == nil)
+		// A move counts as a repair, because foreign rules may have accepted connections that policy forbids.
+		t.err = r.bring(ctx, t, moved || pending[name] == nil)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -119,6 +119,8 @@ type table struct {
 	// ifThere: nothing is wanted unless something of ours is there.
 	ifThere bool
 	ifUsed  bool // nothing is wanted unless the table is there
+	// appendHooks puts all hooks at the end of their chains.
+	appendHooks bool
 	// now is what the kernel holds; nil when it is not known and must be read.
 	now *actual
 	// canon[digest] is how the kernel prints the rule with that digest.
@@ -411,7 +413,9 @@ func (t *table) planHooks(chain string) (part, bool) {
 	}
 	var want *hookLines
 	if h != nil {
-		want = &h.hookLines
+		if want = &h.hookLines; t.appendHooks {
+			want = want.atEnd()
+		}
 	}
 	if have == nil {
 		if want.empty() {

@@ -111,6 +111,7 @@ func (f *Filter) repaired() {
 func (f *Filter) Set(snap *model.Snapshot) {
 	for _, r := range f.Rules {
 		r.SetResync(snap.Felix.RulesResync)
+		r.SetAppend(snap.Felix.AppendHooks)
 	}
 	f.mu.Lock()
 	f.felix = snap.Felix

@@ -60,6 +60,10 @@ func (f *Filter) Warnings() []string {
 		if b := f.iptablesBackend(&felix); b != f.iptables {
 			out = append(out, fmt.Sprintf("FelixConfiguration: iptablesBackend changed to %q: restart the agent to apply it; connections are not interrupted", cmp.Or(string(b), "auto")))
 		}
+		if felix.AppendHooks && f.nftables {
+			out = append(out, "FelixConfiguration: chainInsertMode is Append, but this node uses nftables, where the host's ACCEPT rules "+
+				"exempt no packet from policy or natOutgoing: allow such traffic in a policy, and remove the field")
+		}
 		// A change to Auto may or may not change the backend. It is reported only if the mode was Enabled at the start.
 		if !f.cfg.Calico && (felix.NFTables && !f.nftables || felix.NFTablesDisabled && f.nftables || f.enabled && !felix.NFTables) {
 			out = append(out, "FelixConfiguration: nftablesMode changed: restart the agent to apply it")

@@ -223,7 +223,7 @@ func (o option) statements() (out []statement) {
 	case "-j", "-g":
 		switch {
 		case o.ours && strings.HasPrefix(o.value, iptables.Prefix):
-			add("policy", nil)
+			add("policy", o.value)
 		case o.ours && o.value == "ACCEPT":
 			add("own accept", nil)
 		case slices.Contains([]string{"ACCEPT", "DROP", "REJECT", "RETURN"}, o.value):

@@ -200,6 +200,9 @@ func (p *packet) policy(context.Context) error {
 		}
 		if s.Decision == policy.Deny {
 			why, fix := p.describeDenial(&result)
+			if chains := p.rules.Bypasses(p.traced()); len(chains) > 0 {
+				why += fmt.Sprintf("; but %s precedes policy (chainInsertMode), and may accept the packet", strings.Join(chains, " and "))
+			}
 			p.stop(explain.PlacePolicy, fix, "%s of %s denies: %s", s.Point, subject, why)
 			return nil
 		}
