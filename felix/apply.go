@@ -40,6 +40,7 @@ func (d *Dataplane) apply() {
 	d.wireguard.Set(snap)
 	d.egress.Set(snap)
 	d.overlay.Set(snap)
+	d.dscp.Set(snap)
 	for _, consume := range d.to.Snapshots {
 		consume(snap)
 	}
@@ -59,10 +60,13 @@ func (d *Dataplane) setServiceRanges(snap *model.Snapshot) {
 	} else {
 		routes = dataplane.ServiceRoutes(dataplane.Blackholed(snap))
 	}
+	if snap.Felix.ServiceLoop == model.ServiceLoopDisabled {
+		routes, reserved = nil, nil
+	}
 	d.routes.Replace(model.OwnerService, routes)
 	d.routes.InSync(model.OwnerService)
 	d.routes.Serve(served)
-	d.guard.Set(reserved)
+	d.guard.Set(reserved, snap.Felix.ServiceLoop == model.ServiceLoopReject)
 }
 
 // Snapshot returns the last applied snapshot. Its Revision is 0 before the first.
@@ -81,6 +85,9 @@ func (d *Dataplane) Attach(ctx context.Context, ep model.Endpoint) error {
 	}
 	// A borrowed address needs a route that keeps it out of the tunnel.
 	if err := d.wireguard.Wait(ctx); err != nil {
+		return err
+	}
+	if err := d.dscp.Wait(ctx); err != nil {
 		return err
 	}
 	if d.to.Attached != nil {
@@ -150,5 +157,6 @@ func (d *Dataplane) workloadsChanged() {
 		d.to.BGP.WorkloadsChanged()
 	}
 	d.limits.Changed()
+	d.dscp.Changed()
 	d.offload.Changed()
 }

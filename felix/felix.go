@@ -25,6 +25,7 @@ import (
 	"github.com/causeway-net/causeway/felix/tunnel"
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/felix/wireguard"
+	"github.com/causeway-net/causeway/felix/workload/dscp"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/felix/workload/peering"
 	"github.com/causeway-net/causeway/internal/model"
@@ -133,6 +134,7 @@ type Dataplane struct {
 	policy    *enforce.Enforcer
 	workloads *workloads
 	limits    *limits.Limits
+	dscp      *dscp.Marker
 	offload   *flowtable.Offload
 	peering   *peering.Addresses
 	sources   *peering.Sources
@@ -211,6 +213,7 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 		return err
 	}
 	d.limits = limits.New(cfg.Log, cfg.Resync, d.policy.Limits)
+	d.dscp = dscp.New(cfg.Log, cfg.Resync, d.policy.DSCP)
 	d.offload = flowtable.New(flowtable.Config{Log: cfg.Log, Policy: d.policy, Forbidden: marks.Forbidden, Resync: cfg.Resync, ProcSys: cfg.ProcSys})
 	d.peering = peering.New(cfg.Log, cfg.Resync)
 	d.sources = peering.NewSources(cfg.Log, cfg.RunDir.Path("pod-routes"), d.policy.Grant)
@@ -246,5 +249,5 @@ func (d *Dataplane) Connect(to Consumers) { d.to = to }
 
 // Tasks returns the dataplane's long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
-	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.offload, d.guard, d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
+	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.dscp, d.offload, d.guard, d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-net/causeway/felix/overlay"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/tunnel"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/task"
@@ -88,8 +89,16 @@ func (d *Dataplane) Warnings() []string {
 		status.Messages(d.PolicyErr(), d.connectionsErr(), nflogErr, named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
 		union(d.diag.Warnings(), d.firewall.warnings(d.Snapshot(), d.cfg.Node, d.links.Names(), d.filter.Guards())),
 		status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
-		d.egress.Warnings(),
+		d.egress.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
 	)
+}
+
+// serviceLoopErr returns an error if the node drops packets that it is configured to reject.
+func (d *Dataplane) serviceLoopErr() error {
+	if d.cfg.ServiceProxy || d.Snapshot().Felix.ServiceLoop != model.ServiceLoopReject {
+		return nil
+	}
+	return errors.New("FelixConfiguration: serviceLoopPrevention is Reject, but a host without a service proxy drops the packets by a blackhole route: set it to Drop")
 }
 
 // connectionsErr returns an error if the kernel cannot list its connections. No pod can be attached then.

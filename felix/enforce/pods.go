@@ -26,6 +26,8 @@ type pods struct {
 	namespaces map[string]int // number of attached pods per namespace; used only if objects is false
 	// granted holds, by interface, the extra source prefixes that a pod may use because they are routed through it.
 	granted map[string][]netip.Prefix
+	// dscpHosts are this node's host endpoints that have a DSCP.
+	dscpHosts map[model.Object]model.PolicyEndpoint
 	// unidentified is Config.Unidentified.
 	unidentified func(model.Endpoint) bool
 }
@@ -44,13 +46,20 @@ type localPod struct {
 }
 
 func newPods(to watch.PolicySink, objects bool) *pods {
-	return &pods{to: to, objects: objects, byID: map[model.PolicyEndpointID]*localPod{}, attached: map[model.AttachmentKey]model.PolicyEndpointID{}, namespaces: map[string]int{}, granted: map[string][]netip.Prefix{}}
+	return &pods{
+		to: to, objects: objects, byID: map[model.PolicyEndpointID]*localPod{}, attached: map[model.AttachmentKey]model.PolicyEndpointID{},
+		namespaces: map[string]int{}, granted: map[string][]netip.Prefix{}, dscpHosts: map[model.Object]model.PolicyEndpoint{},
+	}
 }
 
 // Set implements watch.PolicySink.
 func (p *pods) Set(t model.PolicyInput) error {
 	ep, is := t.(model.PolicyEndpoint)
-	if !is || ep.ID.Kind != model.EndpointWorkload {
+	if !is {
+		return p.to.Set(t)
+	}
+	if ep.ID.Kind != model.EndpointWorkload {
+		p.setHostDSCP(ep)
 		return p.to.Set(t)
 	}
 	x := p.byID[ep.ID]
@@ -76,6 +85,7 @@ func (p *pods) Remove(key model.Object) {
 	id := model.PolicyEndpointID{Namespace: key.Namespace, Name: key.Name}
 	x := p.byID[id]
 	if key != id.Object() || x == nil {
+		delete(p.dscpHosts, key)
 		p.to.Remove(key)
 		return
 	}

@@ -142,7 +142,7 @@ func (e *Enforcer) Workloads() (pods []model.Workload, known bool) {
 func (e *Enforcer) Limits() (limits map[string]model.Limits, known bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.pods.limits(), e.gate.inputs.policies && !e.pods.recalled && !e.gate.inputs.recovering
+	return e.pods.limits(), e.annotationsKnown()
 }
 
 // Counters say how much met each rule of the policies in force here; none before Use.

@@ -16,6 +16,7 @@ import (
 type pods struct {
 	addresses map[string][]netip.Addr // by interface
 	limited   map[string]bool
+	dscp      map[string]bool
 	// untracked is true if a host endpoint has doNotTrack policies. They apply to every packet, also to replies.
 	untracked bool
 	// encrypted is true if WireGuard is enabled. A flow keeps its cached route, and bypasses the rules that select the tunnel.
@@ -27,7 +28,7 @@ func readPods(from Policy, encrypted bool) (p *pods, known bool) {
 	if !known {
 		return nil, false
 	}
-	p = &pods{addresses: map[string][]netip.Addr{}, limited: map[string]bool{}, encrypted: encrypted}
+	p = &pods{addresses: map[string][]netip.Addr{}, limited: map[string]bool{}, dscp: map[string]bool{}, encrypted: encrypted}
 	var hosts []policy.Endpoint
 	for _, ep := range from.Endpoints() {
 		if ep.ID.Kind == model.EndpointHost {
@@ -36,8 +37,8 @@ func readPods(from Policy, encrypted bool) (p *pods, known bool) {
 			p.addresses[ep.Interface] = ep.Addresses
 		}
 	}
-	for name := range limits {
-		p.limited[name] = true
+	for name, l := range limits {
+		p.limited[name], p.dscp[name] = true, l.DSCP.Set
 	}
 	p.untracked = frame.FeaturesOf(hosts).Untracked
 	return p, true
@@ -114,6 +115,8 @@ func selectMembers(p *pods, links map[string]link, pattern string) (m members, e
 // exclusion returns why the connections of an interface must use the normal path, or "".
 func exclusion(p *pods, name string, l link) string {
 	switch {
+	case p.dscp[name]:
+		return "the pod has a DSCP, which is set on every packet"
 	case p.limited[name]:
 		return "the pod has bandwidth, packet or connection limits"
 	case isPod(name) && l.qdisc != "":

@@ -9,12 +9,14 @@ package serviceguard
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
@@ -26,6 +28,7 @@ type Guard struct {
 
 	mu     sync.Mutex
 	ranges []netip.Prefix // nil until the first Set; the previous agent's table is kept until then
+	reject bool
 	err    error
 }
 
@@ -40,14 +43,14 @@ func New(log *slog.Logger, resync time.Duration) *Guard {
 
 func (g *Guard) String() string { return "unserved" }
 
-// Set replaces the Service ranges. It does not block.
-func (g *Guard) Set(ranges []netip.Prefix) {
+// Set replaces the Service ranges. With reject, the sender of a dropped packet gets an ICMP error. Set does not block.
+func (g *Guard) Set(ranges []netip.Prefix, reject bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.ranges != nil && slices.Equal(g.ranges, ranges) {
+	if g.ranges != nil && slices.Equal(g.ranges, ranges) && g.reject == reject {
 		return
 	}
-	g.ranges = append([]netip.Prefix{}, ranges...)
+	g.ranges, g.reject = append([]netip.Prefix{}, ranges...), reject
 	g.loop.Poke()
 }
 
@@ -66,12 +69,15 @@ func (g *Guard) Run(ctx context.Context) error {
 
 func (g *Guard) apply(ctx context.Context, resync bool) error {
 	g.mu.Lock()
-	ranges := g.ranges
+	ranges, reject := g.ranges, g.reject
 	g.mu.Unlock()
 	if ranges == nil {
 		return nil
 	}
-	err := g.table.Sync(ctx, objects(ranges), resync)
+	err := g.table.Sync(ctx, objects(ranges, reject), resync)
+	if reject && nft.IsModuleError(err) { // the packets must not loop
+		err = errors.Join(err, g.table.Sync(ctx, objects(ranges, false), false))
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.err = err
@@ -79,9 +85,13 @@ func (g *Guard) apply(ctx context.Context, resync bool) error {
 }
 
 // objects returns the content of the table. Without ranges there is no table.
-func objects(ranges []netip.Prefix) (out []owned.Object) {
+func objects(ranges []netip.Prefix, reject bool) (out []owned.Object) {
 	if len(ranges) == 0 {
 		return nil
+	}
+	action := "drop"
+	if reject {
+		action = "reject with icmpx type port-unreachable"
 	}
 	// Exempt packets from pods, which may need to reach external hosts inside such a range.
 	rules := []string{`iifname "cali*" return`}
@@ -89,9 +99,12 @@ func objects(ranges []netip.Prefix) (out []owned.Object) {
 		otherFamily := func(p netip.Prefix) bool { return p.Addr().Is6() != (f.match == "ip6") }
 		out = append(out, owned.Set(f.set, f.kind, owned.Interval))
 		out = append(out, owned.Ranges(f.set, slices.DeleteFunc(slices.Clone(ranges), otherFamily))...)
-		rules = append(rules, f.match+" daddr @"+f.set+" ct status & dnat == 0 counter drop")
+		rules = append(rules, f.match+" daddr @"+f.set+" ct status & dnat == 0 counter "+action)
 	}
 	// Priority 10 follows the filter table (0), where kube-proxy rejects connections to Services without endpoints.
-	// Releases 0035af7 and d06be91 wrote the same rules without comments.
-	return append(out, owned.Chain("forward", "filter hook forward priority 10", rules...).Adopting(""))
+	chain := owned.Chain("forward", "filter hook forward priority 10", rules...)
+	if !reject {
+		chain = chain.Adopting("") // releases 0035af7 and d06be91 wrote the same rules without comments
+	}
+	return append(out, chain)
 }

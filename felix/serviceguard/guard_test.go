@@ -44,12 +44,13 @@ func TestUnserved(t *testing.T) {
 	}
 	table := owned.New(owned.Services, slog.New(slog.DiscardHandler), func() {})
 	defer table.Close()
+	reject := false
 	write := func(ranges ...netip.Prefix) (existed bool) {
 		err := sandbox.Do(node, func() (err error) {
 			if existed, err = owned.Services.Exists(); err != nil {
 				return err
 			}
-			return table.Sync(t.Context(), objects(ranges), true)
+			return table.Sync(t.Context(), objects(ranges, reject), true)
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -64,6 +65,14 @@ func TestUnserved(t *testing.T) {
 		}
 		expectPing("an unused address", false, client, "192.0.2.7")
 		expectPing("an unused IPv6 address", false, client, "2001:db8::7")
+	}
+	reject = true
+	write(ranges...)
+	for _, to := range []string{"192.0.2.7", "2001:db8::7"} {
+		out, _ := exec.Command("ip", "netns", "exec", client, "ping", "-c1", "-W5", to).CombinedOutput()
+		if !strings.Contains(strings.ToLower(string(out)), "port unreachable") {
+			t.Errorf("no ICMP error for %s: %s", to, out)
+		}
 	}
 	expectPing("a Service", true, client, "192.0.2.9")
 	expectPing("an address outside the ranges", true, client, "198.51.100.7")

@@ -45,9 +45,13 @@ func readLimits(annotations map[string]string) (out model.Limits, bad badAnnotat
 			bad = badAnnotation{annotationLimits + name, fmt.Sprintf(format, args...)}
 		}
 	}
+	var err error
+	if out.DSCP, err = readDSCP(annotations); err != nil {
+		bad = badAnnotation{annotationDSCP, err.Error()}
+	}
 	for _, annotation := range slices.Sorted(maps.Keys(annotations)) {
 		name, is := strings.CutPrefix(annotation, annotationLimits)
-		if !is {
+		if !is || annotation == annotationDSCP {
 			continue
 		}
 		to, field := &out.Ingress, strings.TrimPrefix(name, "ingress")

@@ -28,7 +28,13 @@ func TestReadLimits(t *testing.T) {
 		"peak below bandwidth": {annotations: "ingressBandwidth=10M ingressPeakrate=5M", want: model.Limits{Ingress: model.Limit{Rate: 10e6, Burst: 4 << 30}}, bad: "above the bandwidth"},
 		"minburst alone":       {annotations: "egressMinburst=2k", bad: "without a peak rate"},
 		"packet burst alone":   {annotations: "egressPacketBurst=2", bad: "without a packet rate"},
-		"unknown":              {annotations: "dscp=AF11 ingressPacketRate=7", want: model.Limits{Ingress: model.Limit{Packets: 7, PacketBurst: 5}}, bad: "not a supported"},
+		"DSCP name":            {annotations: "dscp=af11", want: model.Limits{DSCP: model.DSCP{Set: true, Value: 10}}},
+		"DSCP 0":               {annotations: "dscp=0", want: model.Limits{DSCP: model.DSCP{Set: true}}},
+		"DSCP 63":              {annotations: "dscp=63", want: model.Limits{DSCP: model.DSCP{Set: true, Value: 63}}},
+		"DSCP 64":              {annotations: "dscp=64", bad: "0 to 63"},
+		"DSCP AF14":            {annotations: "dscp=AF14", bad: "0 to 63"},
+		"empty DSCP":           {annotations: "dscp=", bad: "0 to 63"},
+		"unknown":              {annotations: "tos=AF11 ingressPacketRate=7", want: model.Limits{Ingress: model.Limit{Packets: 7, PacketBurst: 5}}, bad: "not a supported"},
 		"no direction":         {annotations: "Bandwidth=10M", bad: "not a supported"},
 	} {
 		annotations := map[string]string{"other": "x"}

@@ -45,6 +45,7 @@ func (c *checker) hostEndpoint(h *v3.HostEndpoint) hostEndpoint {
 		}
 		out.endpoint.Addresses = append(out.endpoint.Addresses, addr.Unmap())
 	}
+	out.endpoint.Limits.DSCP = c.hostDSCP(h.Annotations, len(s.ExpectedIPs) > 0)
 	for i := range s.Ports {
 		p, field := &s.Ports[i], at(".spec.ports", i)
 		protocol := c.protocol(field+".protocol", &p.Protocol)

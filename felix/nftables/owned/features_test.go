@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/serviceguard"
 	"github.com/causeway-net/causeway/felix/wireguard"
+	"github.com/causeway-net/causeway/felix/workload/dscp"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/task"
@@ -50,6 +51,7 @@ type feature struct {
 var features = map[owned.Table]feature{
 	owned.Flowtable:    {buildFlowtable, `interfaces { "eth0" }`},
 	owned.Limits:       {buildLimits, `to { "cali1" }`},
+	owned.DSCP:         {buildDSCP, "sources-ip6 { fd00::7 }"},
 	owned.Egress[0]:    {buildEgress, "nodes { 192.0.2.1 }"},
 	owned.Egress[1]:    {buildEgress, "nodes { 2001:db8::1 }"},
 	owned.WireGuard[0]: {buildWireGuard, ""},
@@ -78,6 +80,14 @@ func buildLimits(_ *testing.T) task.Task {
 	return limits.New(discard, noResync, func() (map[string]model.Limits, bool) {
 		return map[string]model.Limits{"cali1": {Ingress: model.Limit{Packets: 100, PacketBurst: 5}, Egress: model.Limit{Connections: 3}}}, true
 	})
+}
+
+func buildDSCP(_ *testing.T) task.Task {
+	m := dscp.New(discard, noResync, func() (map[netip.Addr]uint8, bool) {
+		return map[netip.Addr]uint8{netip.MustParseAddr("10.0.0.7"): 46, netip.MustParseAddr("fd00::7"): 0}, true
+	})
+	m.Set(snapshot())
+	return m
 }
 
 func snapshot() *model.Snapshot {
@@ -139,7 +149,7 @@ func buildEncapGuard(t *testing.T) task.Task {
 
 func buildServiceGuard(_ *testing.T) task.Task {
 	g := serviceguard.New(discard, noResync)
-	g.Set([]netip.Prefix{prefix("10.96.0.0/16"), prefix("fd96::/112")})
+	g.Set([]netip.Prefix{prefix("10.96.0.0/16"), prefix("fd96::/112")}, false)
 	return g
 }
 
@@ -216,7 +226,7 @@ func TestRepair(t *testing.T) {
 // TestResync checks that a feature removes its unwanted table at the interval of --resync. No subscription reports that table.
 func TestResync(t *testing.T) {
 	g := serviceguard.New(discard, 50*time.Millisecond)
-	g.Set(nil)
+	g.Set(nil, false)
 	var running sync.WaitGroup
 	running.Go(func() { _ = g.Run(t.Context()) })
 	t.Cleanup(running.Wait)
