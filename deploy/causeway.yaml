@@ -9652,8 +9652,6 @@ spec:
   validations:
     - expression: '!(has(object.spec) && has(object.spec.nodeSelector) && size(object.spec.nodeSelector) > 0)'
       message: spec.nodeSelector is stored, but Causeway ignores it (An object applies to all nodes, or to the node in its name)
-    - expression: '!(has(object.spec) && has(object.spec.logSeverityScreen) && !(object.spec.logSeverityScreen in ['''', ''Info'', ''info'', ''INFO'']))'
-      message: spec.logSeverityScreen is stored, but Causeway ignores it (The level is the agent's flag --log-level)
     - expression: '!(has(object.spec) && has(object.spec.logSeverityFile) && size(object.spec.logSeverityFile) > 0)'
       message: spec.logSeverityFile is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.logSeveritySys) && size(object.spec.logSeveritySys) > 0)'
@@ -9746,12 +9744,8 @@ spec:
       message: spec.iptablesFilterDenyAction is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.iptablesMangleAllowAction) && size(object.spec.iptablesMangleAllowAction) > 0)'
       message: spec.iptablesMangleAllowAction is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.chainInsertMode) && size(object.spec.chainInsertMode) > 0)'
-      message: spec.chainInsertMode is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.disableConntrackInvalidCheck) && object.spec.disableConntrackInvalidCheck)'
       message: spec.disableConntrackInvalidCheck is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.serviceLoopPrevention) && size(object.spec.serviceLoopPrevention) > 0)'
-      message: spec.serviceLoopPrevention is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.kubeNodePortRanges) && size(object.spec.kubeNodePortRanges) > 0)'
       message: spec.kubeNodePortRanges is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.ipsetsRefreshInterval))'
@@ -9804,12 +9798,6 @@ spec:
       message: spec.usageReportingInitialDelay is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.usageReportingInterval))'
       message: spec.usageReportingInterval is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.prometheusMetricsEnabled) && object.spec.prometheusMetricsEnabled)'
-      message: spec.prometheusMetricsEnabled is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.prometheusMetricsHost) && size(object.spec.prometheusMetricsHost) > 0)'
-      message: spec.prometheusMetricsHost is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.prometheusMetricsPort))'
-      message: spec.prometheusMetricsPort is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.prometheusMetricsCAFile) && size(object.spec.prometheusMetricsCAFile) > 0)'
       message: spec.prometheusMetricsCAFile is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.prometheusMetricsCertFile) && size(object.spec.prometheusMetricsCertFile) > 0)'
@@ -9818,10 +9806,6 @@ spec:
       message: spec.prometheusMetricsKeyFile is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.prometheusMetricsClientAuth) && size(object.spec.prometheusMetricsClientAuth) > 0)'
       message: spec.prometheusMetricsClientAuth is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.prometheusGoMetricsEnabled) && object.spec.prometheusGoMetricsEnabled)'
-      message: spec.prometheusGoMetricsEnabled is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.prometheusProcessMetricsEnabled) && object.spec.prometheusProcessMetricsEnabled)'
-      message: spec.prometheusProcessMetricsEnabled is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsFlushInterval))'
       message: spec.flowLogsFlushInterval is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsCollectorDebugTrace) && object.spec.flowLogsCollectorDebugTrace)'

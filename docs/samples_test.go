@@ -137,6 +137,14 @@ var samples = map[string]map[string]sample{
 		".spec.importV6[]": {set: `{spec: {importV6: [{action: Reject}]}}`},
 	},
 	v3.KindFelixConfiguration: felixSamples(map[string]sample{
+		".spec.chainInsertMode":                 {set: `{spec: {chainInsertMode: Append}}`},
+		".spec.serviceLoopPrevention":           {set: `{spec: {serviceLoopPrevention: Reject}}`},
+		".spec.logSeverityScreen":               {set: `{spec: {logSeverityScreen: Debug}}`},
+		".spec.prometheusMetricsHost":           {given: `{spec: {prometheusMetricsEnabled: true}}`, set: `{spec: {prometheusMetricsHost: "::1"}}`},
+		".spec.prometheusMetricsPort":           {given: `{spec: {prometheusMetricsEnabled: true}}`, set: `{spec: {prometheusMetricsPort: 9191}}`},
+		".spec.prometheusGoMetricsEnabled":      {set: `{spec: {prometheusGoMetricsEnabled: false}}`},
+		".spec.prometheusProcessMetricsEnabled": {set: `{spec: {prometheusProcessMetricsEnabled: false}}`},
+
 		".spec.deviceRouteSourceAddress":             {set: `{spec: {deviceRouteSourceAddress: 192.0.2.11}}`},
 		".spec.deviceRouteSourceAddressIPv6":         {set: `{spec: {deviceRouteSourceAddressIPv6: "fd00::11"}}`},
 		".spec.natOutgoingAddress":                   {set: `{spec: {natOutgoingAddress: 198.51.100.1}}`},

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/loglevel"
 	"github.com/causeway-net/causeway/internal/release"
 	"github.com/causeway-net/causeway/internal/rundir"
 )
@@ -42,10 +43,7 @@ func main() {
 	}
 }
 
-func logger(level string) (*slog.Logger, error) {
-	var l slog.Level
-	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return nil, fmt.Errorf("--log-level %q: use debug, info, warn or error", level)
-	}
-	return slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: l})), nil
-}
+// processLevel is the level of this process's log.
+var processLevel loglevel.Level
+
+func logger(level string) (*slog.Logger, error) { return processLevel.Logger(level) }

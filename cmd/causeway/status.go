@@ -29,7 +29,7 @@ func (a *agent) statusTasks() []task.Task {
 	}
 	liveness := task.NewLiveness(probes...)
 	cfg := status.Config{
-		Socket: a.run.Path(rundir.AgentSocket), Health: a.o.healthAddress, Metrics: a.o.metricsAddress,
+		Socket: a.run.Path(rundir.AgentSocket), Health: a.o.healthAddress, Metrics: a.o.metricsAddress, Exporter: a.metrics,
 		Read: collector.Status, Ready: collector.Ready, Live: liveness.Err,
 		Service: a.bgp.ExplainService, Routes: a.explainRoutes, Drain: a.drain.SetCommand,
 		RotateKeys: status.All(a.data.Reachable, a.felix.RotateKeys),
@@ -59,7 +59,7 @@ func (o otherParts) AddStatus(st *status.Status, _ bool) {
 }
 
 func (o otherParts) Warnings() []string {
-	out := slices.Concat(o.cni.Warnings(), o.pods.warnings(o.ipam))
+	out := slices.Concat(o.cni.Warnings(), o.pods.warnings(o.ipam), status.Messages(o.metrics.Err()))
 	if o.conflist != nil {
 		out = append(out, o.conflist.Warnings()...)
 	}

@@ -41,6 +41,7 @@ type agent struct {
 	drain    *drain.Drain
 	bgp      *controlplane.ControlPlane
 	cni      *server.Server
+	metrics  *status.Exporter
 	node     *node.Reporter         // nil without Kubernetes
 	announce *announce.Announcer    // nil without Kubernetes
 	annotate *podannotations.Writer // nil without --pod-annotations
@@ -60,7 +61,8 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 			return nil, err
 		}
 	}
-	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress}
+	a.metrics = status.NewExporter(log, o.metricsAddress)
+	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress}
 	subscriber := source.Subscriber{Dataplane: a.felix, Services: a.bgp}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)

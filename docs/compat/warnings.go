@@ -26,7 +26,6 @@ var asksFor = map[string]string{
 	"BGPConfiguration .spec.programClusterRoutes":                                 "value != 'Enabled'",
 	"FelixConfiguration .spec.nftablesMode":                                       "value == 'Enabled'",
 	"FelixConfiguration .spec.nftablesFlowTableOffload":                           "value != 'Disabled'",
-	"FelixConfiguration .spec.logSeverityScreen":                                  "!(value in ['', 'Info', 'info', 'INFO'])",
 	"FelixConfiguration .spec.floatingIPs":                                        "value != 'Disabled'",
 	"FelixConfiguration .spec.reportingInterval":                                  "value != '0s'",
 	"FelixConfiguration .spec.ipv6Support":                                        "!value",

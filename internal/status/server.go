@@ -28,6 +28,8 @@ type Config struct {
 	// Health is a TCP address (host:port) that answers /livez and /readyz alone, and
 	// Metrics one that answers /metrics alone; empty: none.
 	Health, Metrics string
+	// Exporter applies the prometheus fields of the FelixConfiguration. The Server runs it. Optional.
+	Exporter *Exporter
 	// Read is what /status and /metrics show; it may take a second. Required.
 	Read func() Status
 	// Outline is what /outline shows; optional. It is asked every second while somebody follows.
@@ -97,10 +99,14 @@ func (s *Server) Run(ctx context.Context) error {
 		at.handler(mux)
 		listeners, handlers = append(listeners, l), append(handlers, mux)
 	}
+	if s.cfg.Exporter != nil {
+		mux := http.NewServeMux()
+		s.metrics(mux)
+		defer s.cfg.Exporter.start(ctx, mux)()
+	}
 	ended := make(chan error, len(listeners))
 	for i, l := range listeners {
-		// Whoever neither asks nor reads is dropped. An answer itself may take some seconds: a trace reads the rules.
-		srv := &http.Server{Handler: handlers[i], ReadHeaderTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute}
+		srv := httpServer(handlers[i])
 		stopped := context.AfterFunc(ctx, func() { srv.Close() })
 		defer stopped()
 		defer srv.Close()
@@ -112,6 +118,11 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// httpServer returns a server that closes idle connections. A response may take seconds, because a trace reads the rules.
+func httpServer(h http.Handler) *http.Server {
+	return &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute}
 }
 
 func (s *Server) listenUnix() (net.Listener, error) {
@@ -193,7 +204,9 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) metrics(mux *http.ServeMux) {
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(collector{s.cfg.Read, s.cfg.Policy}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	reg.MustRegister(collector{s.cfg.Read, s.cfg.Policy},
+		optional{collectors.NewGoCollector(), func() bool { return !s.cfg.Exporter.settings().NoGo }},
+		optional{collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), func() bool { return !s.cfg.Exporter.settings().NoProcess }})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 }
 

@@ -47,7 +47,6 @@ func (c *checker) felixConfiguration(f *v3.FelixConfiguration) felixConfiguratio
 // Calico writes into "default" unasked, and
 // what is plainly switched off.
 var felixAsIs = map[string][]string{
-	"logSeverityScreen":              {`"Info"`, `"info"`, `"INFO"`},
 	"floatingIPs":                    {`"Disabled"`},
 	"reportingInterval":              {`"0s"`},
 	"ipv6Support":                    {"true"},

@@ -19,6 +19,7 @@ type felixSettings struct {
 	nftablesMode  string
 	offloadBroken string
 	logBurst      int
+	metrics       metricsListener
 }
 
 // felixFields lists every supported field of a FelixConfiguration: its JSON name, its value in s, its parser and its
@@ -72,6 +73,17 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 		bind("nftablesFlowTableDataIfacePattern", s.NftablesFlowTableDataIfacePattern, parseInterfacePattern, &d.FlowOffloadLinks),
 		bind("routeRefreshInterval", s.RouteRefreshInterval, parseRefreshInterval, &d.RoutesResync),
 		bind("iptablesRefreshInterval", s.IptablesRefreshInterval, parseRefreshInterval, &d.RulesResync),
+		bind("chainInsertMode", s.ChainInsertMode, parseInsertMode, &d.AppendHooks),
+		bind("serviceLoopPrevention", s.ServiceLoopPrevention, parseServiceLoop, &d.ServiceLoop),
+
+		bind("logSeverityScreen", s.LogSeverityScreen, parseLogSeverity, &d.LogLevel),
+		bind("prometheusMetricsEnabled", s.PrometheusMetricsEnabled, parseBool, &out.metrics.enabled),
+		bind("prometheusMetricsHost", s.PrometheusMetricsHost, parseMetricsHost, &out.metrics.host),
+		bind("prometheusMetricsPort", s.PrometheusMetricsPort, parseMetricsPort, &out.metrics.port),
+		bind("prometheusMetricsCertFile", s.PrometheusMetricsCertFile, parseMetricsTLS, &out.metrics.tls),
+		bind("prometheusMetricsKeyFile", s.PrometheusMetricsKeyFile, parseMetricsTLS, &out.metrics.tls),
+		bind("prometheusGoMetricsEnabled", s.PrometheusGoMetricsEnabled, parseNegatedBool, &d.Metrics.NoGo),
+		bind("prometheusProcessMetricsEnabled", s.PrometheusProcessMetricsEnabled, parseNegatedBool, &d.Metrics.NoProcess),
 
 		bind("failsafeInboundHostPorts", s.FailsafeInboundHostPorts, parseFailsafePorts, &h.FailsafeIn).policyOnly(),
 		bind("failsafeOutboundHostPorts", s.FailsafeOutboundHostPorts, parseFailsafePorts, &h.FailsafeOut).policyOnly(),
@@ -85,7 +97,7 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 // mergeFelixConfigurations returns the settings of node. configs holds the valid FelixConfigurations by node name,
 // with "default" under "". For each field, "node.NAME" overrides "default", which overrides the built-in default.
 func mergeFelixConfigurations(configs map[string]felixConfiguration, node string) felixSettings {
-	out := felixSettings{logBurst: defaultLogBurst}
+	out := felixSettings{logBurst: defaultLogBurst, metrics: metricsListener{port: defaultMetricsPort}}
 	out.host.FailsafeIn, out.host.FailsafeOut = defaultFailsafe()
 	// Calico's manifests and operator set Accept (FELIX_DEFAULTENDPOINTTOHOSTACTION). With Felix's own default, Drop,
 	// pods on a control plane node cannot reach the API server.
@@ -101,6 +113,7 @@ func mergeFelixConfigurations(configs map[string]felixConfiguration, node string
 
 	out.dataplane.NFTables, out.dataplane.NFTablesDisabled = out.nftablesMode == "Enabled", out.nftablesMode == "Disabled"
 	out.dataplane.ChecksumOffload, out.dataplane.ChecksumOffloadBroken = out.offloadBroken == "false", out.offloadBroken == "true"
+	out.dataplane.Metrics.Address = out.metrics.address()
 	if out.host.LogLimit != "" {
 		out.host.LogBurst = clampLogBurst(out.host.LogLimit, out.logBurst)
 	}

@@ -60,6 +60,14 @@ func TestFelixFieldsMerge(t *testing.T) {
 		"workloadSourceSpoofing":             {"Any", "Disabled"},
 		"logActionRateLimit":                 {"1/second", "2/day"},
 		"logActionRateLimitBurst":            {"9", "0"},
+		"chainInsertMode":                    {"append", "Insert"},
+		"serviceLoopPrevention":              {"Disabled", "Drop"},
+		"logSeverityScreen":                  {"WARNING", "Info"},
+		"prometheusMetricsEnabled":           {"true", "false"},
+		"prometheusMetricsHost":              {"localhost", "0.0.0.0"},
+		"prometheusMetricsPort":              {"7", "0"},
+		"prometheusGoMetricsEnabled":         {"false", "true"},
+		"prometheusProcessMetricsEnabled":    {"false", "true"},
 	}
 	// merge returns the settings of node n1. Each object is written as "name field: value".
 	merge := func(objects ...string) felixSettings {
@@ -81,6 +89,12 @@ func TestFelixFieldsMerge(t *testing.T) {
 	}
 	seen := []felixSettings{merge()}
 	for _, f := range felixFields(&v3.FelixConfigurationSpec{}, &felixSettings{}) {
+		if f.name == "prometheusMetricsCertFile" || f.name == "prometheusMetricsKeyFile" {
+			if got := merge("default "+f.name+": /tls", "node.n1 prometheusMetricsEnabled: true").dataplane.Metrics.Address; got != "" {
+				t.Errorf("metrics are served on %s without TLS despite %s", got, f.name)
+			}
+			continue
+		}
 		v, ok := values[f.name]
 		if !ok {
 			t.Fatalf("%s has no test values", f.name)

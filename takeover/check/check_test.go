@@ -27,7 +27,7 @@ func TestInstallers(t *testing.T) {
 	for installer, want := range map[string][]string{
 		"manifest":  {"v3.28.5, installer manifest", "VXLAN Always; BGP", "2 nodes, 2 pods", "The addresses of 2 pods in 1 block."},
 		"operator":  {"v3.32.1, installer operator", "edits the Installation", "MTU 1400"},
-		"kubespray": {"v3.26.4, installer Kubespray", "no BGP", "is a file on the nodes", "FELIX_CHAININSERTMODE"},
+		"kubespray": {"v3.26.4, installer Kubespray", "no BGP", "is a file on the nodes"},
 		"rke2":      {"v3.30.3, installer RKE2", ".spec.imagePath", "FelixConfiguration default: .spec.xdpEnabled"},
 	} {
 		r, text := run(t, detecttest.NewServer(t, detecttest.Fixture(t, "cluster", installer)))
@@ -131,7 +131,7 @@ func TestFindings(t *testing.T) {
 		"eBPF overridden":      {old: firstEnv, new: env(`FELIX_BPFENABLED, value: "false"`), add: stored("FelixConfiguration", "node.n1", "bpfEnabled: true")},
 		"eBPF by the operator": {installer: "operator", old: "linuxDataplane: Nftables", new: "linuxDataplane: BPF", blocks: "eBPF"},
 		"interface prefix":     {old: felix, new: "interfacePrefix: 'cali,tap'", blocks: "another prefix"},
-		"ignored field":        {old: felix, new: "serviceLoopPrevention: Reject", differs: ".spec.serviceLoopPrevention"},
+		"ignored field":        {old: felix, new: "removeExternalRoutes: false", differs: ".spec.removeExternalRoutes"},
 		"ignored variable":     {old: firstEnv, new: env("FELIX_INTERFACEEXCLUDE, value: veth0"), differs: "FELIX_INTERFACEEXCLUDE=veth0"},
 
 		"WireGuard on a node":    {add: stored("FelixConfiguration", "node.n2", "wireguardEnabledV6: true"), differs: "keeps its devices and keys"},
@@ -165,7 +165,14 @@ func TestFindings(t *testing.T) {
 		"damaged block":    {add: stored("IPAMBlock", "10-244-0-4-30", "cidr: 10.244.0.4/30, allocations: [7, null, null, null]"), blocks: ".spec.allocations[0]"},
 		"floating IPs":     {old: "cni.projectcalico.org/podIP", new: "cni.projectcalico.org/floatingIPs", blocks: "Pod default/web"},
 		"no IPAM":          {add: pod("fixed", "annotations: {cni.projectcalico.org/ipAddrsNoIpam: x}", "192.0.2.9"), blocks: "outside of IPAM"},
-		"DSCP":             {old: "cni.projectcalico.org/podIP", new: "qos.projectcalico.org/dscp", differs: "qos.projectcalico.org/dscp"},
+		"DSCP":             {old: "cni.projectcalico.org/podIP", new: "qos.projectcalico.org/dscp"},
+
+		"Append": {installer: "kubespray", old: "value: Insert", new: "value: append", differs: "FELIX_CHAININSERTMODE is append"},
+		"metrics on the node's address": {
+			installer: "kubespray", old: `METRICSENABLED, value: "False"}`, blocks: "FelixConfiguration node.n1",
+			new: "METRICSENABLED, value: 'True'}\n            - {name: FELIX_PROMETHEUSMETRICSHOST, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}",
+		},
+		"metrics": {add: stored("FelixConfiguration", "node.n1", "prometheusMetricsEnabled: true"), differs: "serve Causeway's metrics"},
 
 		"overlapping pools": {add: stored("IPPool", "second", "cidr: 10.244.1.0/24"), blocks: "IPPool second"},
 		"unused IPv6 pool":  {add: stored("IPPool", "six", "cidr: 'fd00::/64'"), differs: "IPPool six"},

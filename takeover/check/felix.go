@@ -39,6 +39,14 @@ func (c *checker) checkFelix() {
 			c.block(b.problem, b.remedy, place)
 		}
 	}
+	for _, place := range c.felixPlaces("chainInsertMode", isNot("Insert")) {
+		c.differ("The host's iptables rules precede Calico's. On taken nodes their drops still apply, but their accepts exempt no packet from policy.",
+			"Allow such traffic in a policy before you take a node; docs/neighbours.md describes the order.", place)
+	}
+	for _, place := range c.felixPlaces("prometheusMetricsEnabled", detect.IsTrue) {
+		c.differ("Taken nodes serve Causeway's metrics instead of Felix's, and none if Felix uses TLS.",
+			"Use the dashboard and the alerts in deploy/monitoring.", place)
+	}
 }
 
 // felixPlaces returns the variable of Felix, or else the FelixConfigurations, in which a field has a matching value.
@@ -69,13 +77,13 @@ var felixTopics = []struct {
 			"dataplaneWatchdog requireMTUFile awsSrcDstCheck ignoreLooseRPF ipv6Support endpointStatus", "", "",
 	},
 	{
-		"log health prometheus", "Felix's settings for logs, health checks and metrics are ignored.",
+		"log health prometheus", "These settings of Felix for logs, health checks and metrics are ignored.",
 		"Use the Helm values agent.logLevel, agent.healthAddress and agent.metricsAddress.",
 	},
 	{"flowLogs", "Causeway has no flow logs, so Goldmane and Whisker show nothing for taken nodes.", "`kubectl causeway denied` lists denied flows."},
 	{"xdp genericXDP", "Causeway does not use XDP.", "None: doNotTrack policies still apply, after the kernel has received the packet."},
 	{
-		"chainInsertMode iptablesFilter iptablesMangle nftablesFilter nftablesMangle", "Causeway's place among the host's firewall rules and its actions are fixed.",
+		"iptablesFilter iptablesMangle nftablesFilter nftablesMangle", "Causeway's actions for allowed and denied packets are fixed.",
 		"Test the host's own rules on the first taken node; docs/operations.md describes the order.",
 	},
 }

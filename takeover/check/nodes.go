@@ -113,7 +113,7 @@ func (c *checker) checkAnnotations(p *pod, annotations map[string]string) {
 				"Put the addresses into an IPPool, and request them with cni.projectcalico.org/ipAddrs.", p.String())
 		case isCNI && name == "floatingIPs":
 			c.block("These pods have floating IPs, which Causeway does not support.", "Replace them with Services of type LoadBalancer.", p.String())
-		case isCNI && !slices.Contains(knownAnnotations, name), key == "qos.projectcalico.org/dscp":
+		case isCNI && !slices.Contains(knownAnnotations, name):
 			c.differ("Causeway ignores the pod annotation "+key+".", "Make sure that these pods work without it.", p.String())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/takeover/detect"
 	"github.com/causeway-net/causeway/takeover/export"
 )
 
@@ -35,6 +36,8 @@ func (c *checker) checkNodeEnv() {
 		case variable == "KUBERNETES_SERVICE_HOST":
 			c.differ("calico-node reaches the API server at an address of its node. The agents use the Service kubernetes.", "Make sure that the hosts reach that Service.", place)
 		case !felix || parameter == "FELIXHOSTNAME" || strings.HasPrefix(parameter, "TYPHA"):
+		case strings.HasPrefix(parameter, "PROMETHEUSMETRICS") && len(c.felixPlaces("prometheusMetricsEnabled", detect.IsTrue)) > 0:
+			c.requireNodeField(parameter, place) // without its host, the agent would listen on all addresses (I7)
 		case strings.HasPrefix(parameter, "HEALTH") || strings.HasPrefix(parameter, "PROMETHEUS") || strings.HasPrefix(parameter, "GO"):
 			c.addIgnoredSetting(parameter, "calico-node: "+variable, place)
 		default:

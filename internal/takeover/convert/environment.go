@@ -28,10 +28,17 @@ var renamed = map[string]string{
 
 // processParameters are prefixes of the parameters that concern only Felix's own process or a feature that is
 // configured elsewhere. They are skipped without a note.
-var processParameters = []string{"health", "typha", "logseverity", "logfilepath", "usagereporting", "felixhostname", "datastoretype"}
+var processParameters = []string{"health", "typha", "logseverityfile", "logseveritysys", "logfilepath", "usagereporting", "felixhostname", "datastoretype"}
 
 // enumValues are the values of the supported fields as the API spells them. Felix accepts them in any case.
-var enumValues = []string{"Accept", "Drop", "Return", "Enabled", "Disabled", "Auto", "All", "Any", "Legacy", "NFT", "IPPoolsOnly", "IPPoolsAndHostIPs"}
+var enumValues = []string{
+	"Accept", "Drop", "Return", "Enabled", "Disabled", "Auto", "All", "Any", "Legacy", "NFT", "IPPoolsOnly", "IPPoolsAndHostIPs",
+	"Insert", "Append", "Reject", "Trace", "Debug", "Info", "Warning", "Error", "Fatal",
+}
+
+// keptFields have an effect although an agent reports their value. The other entries of featureDetectOverride apply, and
+// the other fields keep the metrics listener closed.
+var keptFields = []string{"featureDetectOverride", "prometheusMetricsCertFile", "prometheusMetricsKeyFile", "prometheusMetricsPort"}
 
 // felixOverrides returns the fields that env sets, and a note for each variable that is not applied. A nil value
 // selects the field's default.
@@ -62,7 +69,7 @@ func felixOverrides(env map[string]string) (fields map[string]any, notes []strin
 		case err != nil:
 			fields[name] = nil // Felix also uses the default, and not the value of a FelixConfiguration
 			notes = append(notes, fmt.Sprintf("%s=%s of calico-node is ignored: %s %v", variable, text, name, err))
-		case ignored != "" && name != "featureDetectOverride": // its other entries still apply
+		case ignored != "" && !slices.Contains(keptFields, name):
 			fields[name] = nil
 			notes = append(notes, fmt.Sprintf("%s=%s of calico-node is ignored: %s %s", variable, text, name, ignored))
 		default:

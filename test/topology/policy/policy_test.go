@@ -120,6 +120,8 @@ func run(t *testing.T, b backend) {
 		{"08 pods and their host", podsAndHost},
 		{"09 bad policies disturb nothing", badPolicies},
 		{"10 probes of an ambient mesh pass", ambientProbes},
+		{"11 chainInsertMode changes under traffic", insertMode},
+		{"12 metrics and the log level follow the FelixConfiguration", metricsAndLog},
 	} {
 		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
 			t.FailNow() // the fabric is not as the next scenario needs it
