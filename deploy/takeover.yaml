@@ -1145,6 +1145,7 @@ spec:
             - {name: sysctl-net, mountPath: /host/proc/sys/net}
             - {name: xtables-lock, mountPath: /run/xtables.lock}
             - {name: cni-bin, mountPath: /host/opt/cni/bin}
+            - {name: host-local, mountPath: /var/lib/cni/networks}
       volumes:
         - {name: run, hostPath: {path: /run/causeway, type: DirectoryOrCreate}}
         - {name: state, hostPath: {path: /var/lib/causeway, type: DirectoryOrCreate}}
@@ -1153,6 +1154,7 @@ spec:
         # of the network namespace of the thread that opens a file there: the host's or a pod's
         - {name: sysctl-net, hostPath: {path: /proc/sys/net, type: Directory}}
         - {name: xtables-lock, hostPath: {path: /run/xtables.lock, type: FileOrCreate}}
+        - {name: host-local, hostPath: {path: /var/lib/cni/networks, type: DirectoryOrCreate}}
 ---
 apiVersion: apps/v1
 kind: Deployment

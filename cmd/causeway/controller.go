@@ -157,7 +157,7 @@ func runController(ctx context.Context, o controllerOptions) error {
 		Identity: fmt.Sprintf("%s_%d_%d", hostname, os.Getpid(), time.Now().UnixNano()),
 	}
 	if o.takeover {
-		settings.Lead = takeovercontroller.Config{Normal: settings, REST: cfg, Sweeper: ipamLoop.BesideCalico()}.Lead
+		settings.Lead = takeovercontroller.Config{Normal: settings, REST: cfg, Sweeper: ipamLoop.BesideCalico(), HostLocalSweeper: ipamLoop.BesideHostLocal()}.Lead
 	}
 	c, err := controller.New(settings)
 	if err != nil {

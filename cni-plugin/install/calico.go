@@ -39,7 +39,7 @@ func (c Calico) convert(l *conflist) []byte {
 	i := l.index(calicoPlugin)
 	ours := pick(l.plugins[i], "mtu", "num_queues", "dns", "capabilities", "args")
 	for section, keys := range map[string][]string{
-		"ipam":               {"type", "assign_ipv4", "assign_ipv6", "ipv4_pools", "ipv6_pools"},
+		"ipam":               {"type", "assign_ipv4", "assign_ipv6", "ipv4_pools", "ipv6_pools", "subnet", "ranges"},
 		"container_settings": {"allow_ip_forwarding"},
 		"feature_control":    {"ip_addrs_no_ipam"},
 	} {

@@ -68,7 +68,7 @@ func (c *conf) forwarding(byDefault bool) veth.Forwarding {
 var appliedKeys = []string{
 	"cniVersion", "cniVersions", "name", "type", "capabilities", "runtimeConfig", "args", "prevResult", "dns",
 	"socket", "mtu", "num_queues", "container_settings.allow_ip_forwarding", "feature_control.ip_addrs_no_ipam",
-	"ipam.type", "ipam.assign_ipv4", "ipam.assign_ipv6", "ipam.ipv4_pools", "ipam.ipv6_pools",
+	"ipam.type", "ipam.assign_ipv4", "ipam.assign_ipv6", "ipam.ipv4_pools", "ipam.ipv6_pools", "ipam.subnet", "ipam.ranges",
 }
 
 const unsupported = "not supported"

@@ -19,6 +19,7 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/cni-plugin/wire"
+	"github.com/causeway-net/causeway/internal/hostlocal"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -114,6 +115,10 @@ func (c *conf) validate() (err error) {
 		}
 		if section["type"] == calicoIPAMType {
 			if c.calicoIPAM, err = parseCalicoIPAM(c.IPAM); err != nil {
+				return err
+			}
+		} else if section["type"] == hostlocal.Type {
+			if c.calicoIPAM, err = parseHostLocal(c.IPAM); err != nil {
 				return err
 			}
 		} else if len(section) > 0 {

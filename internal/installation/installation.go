@@ -86,6 +86,7 @@ type converter struct {
 	problems []model.Problem
 
 	calicoCNI bool // the Installation uses Calico's CNI plugin, not a cloud provider's
+	hostLocal bool // its pods get addresses from the Nodes' podCIDRs
 	// Properties of the Installation's pools. All are false if the pools are managed elsewhere.
 	ipv6, vxlan, needsBGP, encapsulated bool
 }
@@ -142,8 +143,10 @@ func (c *converter) platform() {
 	switch c.calicoCNI = plugin == "Calico"; {
 	case !c.calicoCNI:
 		c.report(".spec.cni.type", "is %s, which has no equivalent: Causeway enforces policy only for pods that its own CNI plugin attaches", plugin)
+	case ipam == "HostLocal":
+		c.hostLocal = true
 	case ipam != "Calico":
-		c.report(".spec.cni.ipam.type", "is %s, which has no equivalent: pods get addresses from IPPools, and not from the Node's podCIDR", ipam)
+		c.report(".spec.cni.ipam.type", "is %s, which has no equivalent: pods get addresses from IPPools", ipam)
 	}
 	binDir, confDir := s.CNI.BinDir, s.CNI.ConfDir
 	switch provider {

@@ -19,6 +19,9 @@ func (c *converter) pools() {
 	pools := c.spec.CalicoNetwork.IPPools
 	if pools == nil {
 		c.defaultPool()
+		if c.hostLocal {
+			c.report(".spec.cni.ipam.type", "is HostLocal, but the default pool does not use podCIDRs; list the pools in %s", poolsField)
+		}
 		return
 	}
 	// The controller must not create its own pools if it starts before these exist.
@@ -99,6 +102,9 @@ func (c *converter) pool(field string, p *pool, cidr netip.Prefix) {
 	c.ipv6 = c.ipv6 || cidr.Addr().Is6()
 	if len(p.AllowedUses) != 1 || p.AllowedUses[0] != "LoadBalancer" {
 		c.use(encapsulation)
+		if c.hostLocal {
+			out.Annotations = map[string]string{watch.AnnotationUsePodCIDR: "true"}
+		}
 	}
 }
 

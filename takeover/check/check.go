@@ -98,6 +98,11 @@ func (c *checker) run(ctx context.Context) (err error) {
 	c.checkNodeEnv()
 	snapshot := c.checkObjects()
 	c.checkPools(snapshot.Pools)
+	if c.Calico.UsesPodCIDR() {
+		if err := c.checkHostLocal(ctx, snapshot); err != nil {
+			return err
+		}
+	}
 	c.checkAWS(snapshot.Pools)
 	c.checkWireGuard(snapshot)
 	if err := c.checkPolicies(); err != nil {

@@ -60,9 +60,8 @@ func (c *checker) checkNetwork() bool {
 			"Move it to Kubernetes with `calicoctl datastore migrate`, or follow docs/migration.md.", calico...)
 	case c.Datastore == detect.NativeCRDs:
 		c.block("Calico does not store its objects in crd.projectcalico.org/v1. Native v3 CRDs cannot be taken over.", migrate, calico...)
-	case ipam == "host-local" || detect.IsTrue(env["USE_POD_CIDR"]):
-		c.block("Calico uses host-local IPAM: the pods' addresses are in files on the nodes.",
-			"Switch Calico to calico-ipam, or follow docs/migration.md.", calico...)
+	case env["CALICO_NETWORKING_BACKEND"] != "none" && (ipam == "host-local" || c.Calico.UsesPodCIDR()):
+		return c.checkHostLocalConfig(calico)
 	case env["CALICO_NETWORKING_BACKEND"] == "none" || c.cluster.CNI != nil && ipam != "calico-ipam":
 		c.block("Calico does not route the pods or assign their addresses: it only enforces policy, or it uses VPP.", migrate, calico...)
 	default:

@@ -21,6 +21,9 @@ import (
 
 // checkIPAM compares the blocks with the pods' addresses and with the BlockAffinities.
 func (c *checker) checkIPAM(ctx context.Context) error {
+	if c.Calico.UsesPodCIDR() {
+		return nil // see checkHostLocal
+	}
 	owners := map[string]string{}        // the node of each block, by CIDR
 	allocated := map[netip.Addr]string{} // the holder of each address of a running pod; "" if it has no name
 	blocks := 0

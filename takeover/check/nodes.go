@@ -28,6 +28,7 @@ type node struct {
 type pod struct {
 	namespace, name string
 	uid             types.UID
+	node            string
 }
 
 func (p *pod) String() string { return "Pod " + p.namespace + "/" + p.name }
@@ -76,7 +77,7 @@ func (c *checker) readPods(ctx context.Context) error {
 			return
 		}
 		c.Pods++
-		id := &pod{p.Namespace, p.Name, p.UID}
+		id := &pod{p.Namespace, p.Name, p.UID, p.Spec.NodeName}
 		c.checkAnnotations(id, p.Annotations)
 		if p.Annotations[annotationNoIPAM] == "" {
 			for _, a := range addresses {

@@ -45,6 +45,9 @@ func (c *checker) calicoAllocatesFrom(p *model.Pool) bool {
 	if c.cluster.CNI == nil {
 		return true
 	}
+	if c.Calico.UsesPodCIDR() {
+		return c.hostLocalAssigns(p.CIDR)
+	}
 	ipam := c.cluster.CNI.Calico().IPAM
 	assigns, named := ipam.AssignIPv4 != "false", ipam.IPv4Pools
 	if p.CIDR.Addr().Is6() {

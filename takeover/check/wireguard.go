@@ -21,6 +21,10 @@ func (c *checker) checkWireGuard(snap *model.Snapshot) {
 	if !enabled[0] && !enabled[1] {
 		return
 	}
+	if c.Calico.UsesPodCIDR() {
+		c.block("WireGuard cannot be taken over with host-local IPAM: Causeway's peers need IPAMBlocks of all nodes.",
+			"If clear text is acceptable meanwhile, disable WireGuard until the takeover is finished.")
+	}
 	for _, place := range c.felixPlaces("wireguardHostEncryptionEnabled", detect.IsTrue) {
 		c.block("Calico encrypts the traffic between the nodes' own addresses. Taken nodes would send it in clear text.",
 			"If encryption of the pods' traffic is enough, set wireguardHostEncryptionEnabled to false.", place)

@@ -49,6 +49,8 @@ type Config struct {
 	Normal  controller.Config // required: its Clients and Loops run at stage Finished
 	REST    *rest.Config      // required
 	Sweeper controller.Loop   // required: releases the addresses of deleted nodes at stage Open
+	// HostLocalSweeper replaces Sweeper and the mirror if Calico uses host-local. Required.
+	HostLocalSweeper controller.Loop
 	// Interval is the time between two reads of the stage; default 1 s.
 	Interval time.Duration
 }
@@ -93,7 +95,9 @@ func (c Config) loops(state takeover.State) (*kubeapi.Clients, []controller.Loop
 		})}, nil
 	}
 	loops := []controller.Loop{announcekey.Loop, autodetection.Loop, nodeshards.Loop{}}
-	if state.Stage == takeover.Open {
+	if state.Stage == takeover.Open && state.Calico.UsesPodCIDR() {
+		loops = append(loops, c.HostLocalSweeper)
+	} else if state.Stage == takeover.Open {
 		loops = append(loops, c.Sweeper, mirror.Loop{REST: c.REST, Calico: state.Calico})
 	}
 	c.Normal.Log.Info("starting the loops of the takeover", "stage", state.Stage, "calico", state.Calico.Version, "ipam", state.Stage == takeover.Open)

@@ -11,6 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/internal/hostlocal"
 	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 )
@@ -31,6 +32,7 @@ type Plugin struct {
 		AssignIPv6 string   `json:"assign_ipv6"`
 		IPv4Pools  []string `json:"ipv4_pools"`
 		IPv6Pools  []string `json:"ipv6_pools"`
+		hostlocal.Config
 	} `json:"ipam"`
 	ContainerSettings struct {
 		AllowIPForwarding bool `json:"allow_ip_forwarding"`

@@ -114,7 +114,7 @@ func (h *host) compare(ctx context.Context, r record, v view, hurried bool) (res
 		}
 	}
 	a.inv.Pods = v.pods
-	m := match(h.Node, r.State.Calico.CNI.Network, snap, links, a.inv)
+	m := match(h.Node, r.State.Calico, snap, links, a.inv)
 	if err != nil {
 		m.problems, m.notes = []string{err.Error()}, nil
 	}
@@ -157,8 +157,8 @@ func (h *host) sessions(c takeover.Calico) (peers []netip.Addr) {
 	return slices.Compact(peers)
 }
 
-// readInventory reads this node's blocks and those that contain its addresses, and saves the result.
-func (h *host) readInventory(ctx context.Context, state *takeover.State, snap *model.Snapshot, links []link, v view) (inventory, error) {
+// readBlocks reads this node's blocks and those that contain its addresses.
+func (h *host) readBlocks(ctx context.Context, state *takeover.State, snap *model.Snapshot, links []link, v view) (inventory, error) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	clients, err := h.clients(state)
@@ -184,8 +184,21 @@ func (h *host) readInventory(ctx context.Context, state *takeover.State, snap *m
 			}
 		}
 	}
+	return inv, nil
+}
+
+// readInventory reads this node's allocations, and saves them.
+func (h *host) readInventory(ctx context.Context, state *takeover.State, snap *model.Snapshot, links []link, v view) (inv inventory, err error) {
 	if !v.podsKnown {
-		inv.Pods = h.savedInventory(v).Pods
+		v.pods = h.savedInventory(v).Pods
+	}
+	if state.Calico.UsesPodCIDR() {
+		inv, err = h.readReservations(state.Calico, snap, links, v)
+	} else {
+		inv, err = h.readBlocks(ctx, state, snap, links, v)
+	}
+	if err != nil {
+		return inventory{}, err
 	}
 	data, err := json.Marshal(inv)
 	if err == nil {

@@ -54,6 +54,8 @@ type host struct {
 	cni     install.Calico
 	started time.Time
 
+	hostLocalDir string // replaces hostlocal.DataDir in tests
+
 	snap atomic.Pointer[model.Snapshot] // of the observer; nil until it has one
 
 	mu         sync.Mutex // guards the fields below, which the observer also uses
@@ -170,6 +172,13 @@ func (h *host) perform(ctx context.Context, s step, r record, v view) error {
 			return err
 		}
 	}
+	if r.State.Calico.UsesPodCIDR() {
+		return h.performHostLocal(ctx, s, r, v)
+	}
+	return h.performCommon(ctx, s, r, v)
+}
+
+func (h *host) performCommon(ctx context.Context, s step, r record, v view) error {
 	switch s {
 	case divertCNI:
 		return h.cniOf(r).Divert()
@@ -273,7 +282,7 @@ func (h *host) adoptPods(ctx context.Context, r record, v view) error {
 	if readErr != nil {
 		inv = h.savedInventory(v)
 	}
-	m := match(h.Node, r.State.Calico.CNI.Network, snap, links, inv)
+	m := match(h.Node, r.State.Calico, snap, links, inv)
 	if readErr != nil && m.unidentified > 0 && time.Since(r.Since) < inventoryTimeout {
 		return fmt.Errorf("%d links are not in the saved list of pods: %w", m.unidentified, readErr)
 	}

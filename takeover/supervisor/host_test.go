@@ -32,7 +32,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	sandbox.Main(m, sandbox.Node("github.com/causeway-net/causeway/cmd/causeway-cni"))
+	sandbox.Main(m, sandbox.Node("github.com/causeway-net/causeway/cmd/causeway-cni", "github.com/containernetworking/plugins/plugins/ipam/host-local"))
 }
 
 const calicoConflist = `{"name": "calico.net", "cniVersion": "1.0.0", "plugins": [{

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/ipam"
 )
 
@@ -38,16 +39,20 @@ type matching struct {
 	ipam.Adoption
 	// problems are the disagreements that a takeover could turn into an outage. notes are the harmless ones.
 	problems, notes []string
-	unidentified    int // links without an endpoint
+	unidentified    int    // links without an endpoint
+	source          string // of the allocations, for messages
 }
 
 func overlap(a, b []netip.Addr) bool {
 	return slices.ContainsFunc(a, func(addr netip.Addr) bool { return slices.Contains(b, addr) })
 }
 
-// match joins the links with their allocations and pods. network is the name of Calico's CNI network.
-func match(node, network string, snap *model.Snapshot, links []link, inv inventory) matching {
-	m := matching{Adoption: ipam.Adoption{Blocks: map[netip.Addr]netip.Prefix{}}}
+// match joins the links with their allocations and pods.
+func match(node string, calico takeover.Calico, snap *model.Snapshot, links []link, inv inventory) matching {
+	m := matching{Adoption: ipam.Adoption{Blocks: map[netip.Addr]netip.Prefix{}}, source: "the IPAMBlocks"}
+	if calico.UsesPodCIDR() {
+		m.source = "host-local's files"
+	}
 	pods, byLink := map[string]*pod{}, map[string][]allocation{}
 	for i := range inv.Pods {
 		if p := &inv.Pods[i]; !p.HostNetwork {
@@ -67,11 +72,11 @@ func match(node, network string, snap *model.Snapshot, links []link, inv invento
 		delete(pods, l.name)
 		ep, ok := fromAllocations(l, p, byLink[l.name])
 		if !ok {
-			ep, ok = m.fromAnnotations(l, p, network, snap)
+			ep, ok = m.fromAnnotations(l, p, calico.CNI.Network, snap)
 		}
 		if !ok {
 			m.unidentified++
-			m.problemf("link %s has no allocation in the IPAMBlocks; delete its pod, or the link if it has none", l.name)
+			m.problemf("link %s has no allocation in %s; delete its pod, or the link if it has none", l.name, m.source)
 			continue
 		}
 		ep.HostInterface, ep.MTU, ep.Key.IfName = l.name, l.mtu, "eth0"
@@ -90,11 +95,15 @@ func match(node, network string, snap *model.Snapshot, links []link, inv invento
 		}
 	}
 	for _, a := range inv.Allocations {
-		if a.Pod != "" && !used[a.Addr] {
+		if a.Pod != "" && !used[a.Addr] && !calico.UsesPodCIDR() {
 			m.notes = append(m.notes, fmt.Sprintf("address %s is allocated to pod %s/%s, which has no link with it; calico-kube-controllers frees leaked addresses", a.Addr, a.Namespace, a.Pod))
 		}
 	}
-	m.matchTunnels(node, snap, inv.Allocations)
+	if calico.UsesPodCIDR() {
+		m.matchPodCIDRs(node, snap, links)
+	} else {
+		m.matchTunnels(node, snap, inv.Allocations)
+	}
 	slices.Sort(m.problems)
 	return m
 }
@@ -161,7 +170,7 @@ func (m *matching) fromAnnotations(l link, p *pod, network string, snap *model.S
 		}
 		ep.Addresses = append(ep.Addresses, addr)
 		if m.Blocks[addr] = blockOf(snap, addr); m.Blocks[addr].IsValid() {
-			m.problemf("address %s of pod %s is not allocated to it in the IPAMBlock; delete the pod", addr, p)
+			m.problemf("address %s of pod %s is not allocated to it in %s; delete the pod", addr, p, m.source)
 		}
 	}
 	return ep, true

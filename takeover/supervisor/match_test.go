@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 func addrs(list ...string) (out []netip.Addr) {
@@ -56,7 +57,7 @@ func TestMatch(t *testing.T) {
 		{"annotation without a route", addrs("10.1.0.2"), inventory{nil, web("c", "10.1.0.9")}, "", "has no allocation", 0},
 		{"outdated inventory", addrs("10.1.0.2"), inventory{[]allocation{old}, web("old", "10.1.0.1")}, "", "has no allocation", 1},
 	} {
-		m := match("n1", "calico.net", testSnapshot(), []link{{veth.PodHostName("ns", "web"), 1450, c.routes}}, c.inv)
+		m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: "calico.net"}}, testSnapshot(), []link{{veth.PodHostName("ns", "web"), 1450, c.routes}}, c.inv)
 		var got string
 		for _, ep := range m.Endpoints {
 			got = fmt.Sprint(ep.Key.ContainerID, " ", ep.PodUID, " ", ep.Addresses)
@@ -69,21 +70,21 @@ func TestMatch(t *testing.T) {
 			t.Errorf("%s: endpoint %q, problems %q, notes %q", c.name, got, problems, m.notes)
 		}
 	}
-	if m := match("n1", "", testSnapshot(), nil, inventory{Pods: web("c", "10.1.0.2")}); len(m.problems) != 1 {
+	if m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: ""}}, testSnapshot(), nil, inventory{Pods: web("c", "10.1.0.2")}); len(m.problems) != 1 {
 		t.Errorf("a pod without a link: %q", m.problems)
 	}
 }
 
 func TestMatchInterruptedDeletion(t *testing.T) {
 	inv := inventory{[]allocation{allocated("10.1.0.2", "web", "c", "1")}, []pod{{Namespace: "ns", Name: "web", ContainerID: "c", Deleting: true}}}
-	if m := match("n1", "", testSnapshot(), nil, inv); len(m.Deleted) != 1 || !slices.Equal(m.Deleted[0].Addresses, addrs("10.1.0.2")) {
+	if m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: ""}}, testSnapshot(), nil, inv); len(m.Deleted) != 1 || !slices.Equal(m.Deleted[0].Addresses, addrs("10.1.0.2")) {
 		t.Errorf("the address is not released: %+v", m)
 	}
-	if m := match("n1", "", testSnapshot(), []link{{"cali1", 1450, addrs("10.1.0.2")}}, inv); len(m.Deleted) != 0 {
+	if m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: ""}}, testSnapshot(), []link{{"cali1", 1450, addrs("10.1.0.2")}}, inv); len(m.Deleted) != 0 {
 		t.Errorf("the address of another link is released: %+v", m)
 	}
 	inv.Pods[0].Deleting = false
-	if m := match("n1", "", testSnapshot(), nil, inv); len(m.Deleted) != 0 {
+	if m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: ""}}, testSnapshot(), nil, inv); len(m.Deleted) != 0 {
 		t.Errorf("the address of a starting pod is released: %+v", m)
 	}
 }
@@ -91,11 +92,11 @@ func TestMatchInterruptedDeletion(t *testing.T) {
 func TestMatchTunnels(t *testing.T) {
 	snap, addr := testSnapshot(), netip.MustParseAddr("10.1.0.7")
 	snap.Nodes[0].Tunnels[model.TunnelVXLAN4].Addr = addr
-	if m := match("n1", "", snap, nil, inventory{}); len(m.problems) != 1 || m.Tunnels[model.TunnelVXLAN4].IsValid() {
+	if m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: ""}}, snap, nil, inventory{}); len(m.problems) != 1 || m.Tunnels[model.TunnelVXLAN4].IsValid() {
 		t.Errorf("without an allocation: %+v", m)
 	}
 	inv := inventory{Allocations: []allocation{{Addr: addr.Next(), Handle: "vxlan-tunnel-addr-n1"}, {Addr: addr, Handle: "vxlan-tunnel-addr-n1"}}}
-	if m := match("n1", "", snap, nil, inv); len(m.problems) != 0 || m.Tunnels[model.TunnelVXLAN4] != addr {
+	if m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: ""}}, snap, nil, inv); len(m.problems) != 0 || m.Tunnels[model.TunnelVXLAN4] != addr {
 		t.Errorf("with two allocations: %+v", m)
 	}
 }
@@ -117,7 +118,7 @@ func TestMatchBorrowedWireGuardAddress(t *testing.T) {
 		t.Errorf("the blocks to read are %v", got)
 	}
 	inv := inventory{Allocations: []allocation{{Addr: addr, Block: block, Handle: "wireguard-v6-tunnel-addr-n1"}}}
-	if m := match("n1", "", snap, nil, inv); len(m.problems) != 0 || m.Tunnels[model.TunnelWireGuard6] != addr {
+	if m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: ""}}, snap, nil, inv); len(m.problems) != 0 || m.Tunnels[model.TunnelWireGuard6] != addr {
 		t.Errorf("%+v", m)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // defaultName is the name of the cluster-wide FelixConfiguration and BGPConfiguration.
@@ -28,11 +29,12 @@ type Overrides struct {
 	// tierInName is set for Calico 3.29 to 3.31, in which Felix takes a policy's tier from its name and ignores spec.tier
 	// (libcalico-go/lib/names, TierFromPolicyName). The two can differ in a policy that was applied to the CRD directly.
 	tierInName bool
+	usePodCIDR bool
 }
 
 // NewOverrides returns the settings of an installation.
 func NewOverrides(c takeover.Calico) *Overrides {
-	s := &Overrides{noBGP: c.NoBGP, tierInName: c.AtLeast(29) && !c.AtLeast(32)}
+	s := &Overrides{noBGP: c.NoBGP, tierInName: c.AtLeast(29) && !c.AtLeast(32), usePodCIDR: c.UsesPodCIDR()}
 	s.felix, s.notes = felixOverrides(c.Env)
 	if mtu := c.CNI.MTU; mtu != 0 {
 		s.notes = append(s.notes, fmt.Sprintf("the CNI configuration's MTU %d applies to new pods only while a pool has IPIP or VXLAN; otherwise they get the uplink's MTU", mtu))
@@ -64,9 +66,24 @@ func (s *Overrides) Apply(o *unstructured.Unstructured) {
 		spec["nodeToNodeMeshEnabled"] = false
 		delete(spec, "nodeMeshPassword") // both are invalid without the mesh
 		delete(spec, "nodeMeshMaxRestartTime")
+	case s.usePodCIDR && o.GetKind() == v3.KindIPPool:
+		applyPodCIDR(o)
 	case s.tierInName && slices.Contains(tieredKinds, o.GetKind()):
 		applyTier(specOf(o), o.GetName())
 	}
+}
+
+// applyPodCIDR makes a pool for pods assign the addresses that host-local would.
+func applyPodCIDR(pool *unstructured.Unstructured) {
+	if uses, _ := specOf(pool)["allowedUses"].([]any); slices.Contains(uses, any(string(v3.IPPoolAllowedUseLoadBalancer))) {
+		return
+	}
+	annotations := pool.GetAnnotations()
+	if annotations == nil {
+		annotations = map[string]string{}
+	}
+	annotations[watch.AnnotationUsePodCIDR] = "true"
+	pool.SetAnnotations(annotations)
 }
 
 // applyTier sets a policy's tier to the prefix of its name.

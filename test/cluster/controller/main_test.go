@@ -263,7 +263,7 @@ func (c *cluster) replica(set ...func(*replicaConfig)) replica {
 	c.must(err)
 	cfg.Loops = []controller.Loop{ipamLoop, announcekey.Loop, autodetection.Loop, defaultconfig.Loop, defaulttiers.Loop, hostendpoints.Loop, nodeshards.Loop{RenewSeconds: 1}, policystatus.Loop}
 	if cfg.takeover {
-		cfg.Lead = takeovercontroller.Config{Normal: cfg.Config, REST: rc, Sweeper: ipamLoop.BesideCalico(), Interval: 50 * time.Millisecond}.Lead
+		cfg.Lead = takeovercontroller.Config{Normal: cfg.Config, REST: rc, Sweeper: ipamLoop.BesideCalico(), HostLocalSweeper: ipamLoop.BesideHostLocal(), Interval: 50 * time.Millisecond}.Lead
 	}
 	if cfg.only != nil {
 		cfg.Loops, cfg.Lead = []controller.Loop{cfg.only(rc)}, nil

@@ -130,6 +130,7 @@ spec:
             - {name: xtables-lock, mountPath: /run/xtables.lock}
             {{- if include "causeway.takeover" . }}
             - {name: cni-bin, mountPath: /host/opt/cni/bin}
+            - {name: host-local, mountPath: /var/lib/cni/networks}
             {{- end }}
             {{- if .Values.agent.mountNetNS }}
             - {name: netns, mountPath: /run/netns, readOnly: true, mountPropagation: HostToContainer}
@@ -142,6 +143,9 @@ spec:
         # of the network namespace of the thread that opens a file there: the host's or a pod's
         - {name: sysctl-net, hostPath: {path: /proc/sys/net, type: Directory}}
         - {name: xtables-lock, hostPath: {path: /run/xtables.lock, type: FileOrCreate}}
+        {{- if include "causeway.takeover" . }}
+        - {name: host-local, hostPath: {path: /var/lib/cni/networks, type: DirectoryOrCreate}}
+        {{- end }}
         {{- if .Values.agent.mountNetNS }}
         - {name: netns, hostPath: {path: /run/netns, type: DirectoryOrCreate}}
         {{- end }}
