@@ -11,3 +11,8 @@ var Manifest string
 //
 //go:embed takeover.yaml
 var TakeoverManifest string
+
+// CalicoV1Manifest is calico-v1.yaml, which `causewayctl takeover finish --calico-v1` applies.
+//
+//go:embed calico-v1.yaml
+var CalicoV1Manifest string

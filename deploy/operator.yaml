@@ -36,6 +36,10 @@ rules:
   - apiGroups: [""]
     resources: [events] # causewayctl service, for a pending LoadBalancer
     verbs: [list]
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingadmissionpolicybindings] # causewayctl problems, after a takeover
+    resourceNames: [causeway-calico-removed, causeway-calico-own-crds]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -52,3 +56,7 @@ rules:
   - apiGroups: [""]
     resources: [pods/log] # causewayctl bundle
     verbs: [get]
+  # causewayctl problems, for crd.projectcalico.org/v1
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [causeway-takeover], verbs: [get]}
+  - {apiGroups: [apps], resources: [deployments], resourceNames: [causeway-controller-v1], verbs: [get]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [causeway-controller-v1], verbs: [get]}

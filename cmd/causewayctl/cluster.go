@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/pending"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/release"
 )
@@ -129,7 +130,8 @@ type clusterTable struct {
 	Nodes              map[string]any      `json:"nodes"`
 	Silent             []fleet.Unreachable `json:"silent,omitempty"`
 	fleet.Reachability                     // only for nodes
-	Pending            []pending.Reason    `json:"pending,omitempty"` // only for service
+	Pending            []pending.Reason    `json:"pending,omitempty"`  // only for service
+	Problems           []model.Problem     `json:"problems,omitempty"` // only for problems: those of no node
 	head               string
 	footer             []string // lines below the table, with their own tab-separated columns
 	rows               []row

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/takeover/rollout"
 )
 
 // clusterViews has the commands that merge the responses of all nodes into one table. words is the command line to run
@@ -234,18 +235,32 @@ func sortedNodes(m map[string]any) []string {
 
 // clusterProblems lists each problem once, with the nodes that report it.
 func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*clusterTable, error) {
-	return queryAll(cmd, f, "EFFECT\tNODES\tPROBLEM", statusArgs, func(_ string, st status.Status, add func(int, string)) {
+	out, err := queryAll(cmd, f, "EFFECT\tNODES\tPROBLEM", statusArgs, func(_ string, st status.Status, add func(int, string)) {
 		for _, text := range st.Warnings {
 			add(3, "Warning\t"+nodesPlaceholder+"\t"+oneCell(text))
 		}
 		for _, p := range st.Problems {
-			severity, effect := 2, "Not applied"
-			if p.Ignored {
-				severity, effect = 1, "Ignored"
-			}
+			severity, effect := effectOf(p)
 			add(severity, effect+"\t"+nodesPlaceholder+"\t"+p.String())
 		}
 	})
+	if err != nil {
+		return nil, err
+	}
+	out.Problems = rollout.Problems(cmd.Context(), f.RESTConfig(), f.Namespace())
+	for _, p := range out.Problems {
+		severity, effect := effectOf(p)
+		out.rows = append(out.rows, row{severity: severity, text: effect + "\t-\t" + oneCell(p.String())})
+	}
+	out.sort()
+	return out, nil
+}
+
+func effectOf(p model.Problem) (severity int, effect string) {
+	if p.Ignored {
+		return 1, "Ignored"
+	}
+	return 2, "Not applied"
 }
 
 func clusterRoutes(cmd *cobra.Command, f *fleet.Fleet, words, args []string) (*clusterTable, error) {

@@ -45,6 +45,7 @@ var kinds = []struct {
 	group      Group
 }{
 	{v1("admissionregistration.k8s.io", "validatingwebhookconfigurations"), false, Workloads},
+	{v1("admissionregistration.k8s.io", "mutatingwebhookconfigurations"), false, Workloads},
 	{v1("apps", "daemonsets"), true, Workloads},
 	{deployments, true, Workloads},
 	{v1("policy", "poddisruptionbudgets"), true, Rest},

@@ -31,6 +31,8 @@ type FinishConfig struct {
 	Check     func(context.Context, *rest.Config) (calico takeover.Calico, blocked bool, err error)
 	BackupDir string
 	DryRun    bool
+	// CalicoV1 selects whether crd.projectcalico.org/v1 keeps working. Empty is CalicoV1Off.
+	CalicoV1 string
 	// Confirm is called after the plan is printed. Nothing changes unless it returns true.
 	Confirm func() bool
 }
@@ -40,16 +42,28 @@ type finisher struct {
 	*Rollout
 	FinishConfig
 	client *detect.Client
+
+	keepV1  bool   // crd.projectcalico.org/v1 keeps working
+	writers string // the tools that write it
+	pruned  bool   // it has only originals
 }
+
+var errNotConfirmed = errors.New("not confirmed, so nothing was changed; type yes, or add --yes")
 
 // Finish removes Calico, and moves the agents from Calico's CRDs to Causeway's. It cannot be undone.
 func (r *Rollout) Finish(ctx context.Context, c FinishConfig) error {
+	if !slices.Contains([]string{"", CalicoV1Auto, CalicoV1On, CalicoV1Off}, c.CalicoV1) {
+		return fmt.Errorf("--calico-v1=%s: use true, false or auto", c.CalicoV1)
+	}
 	client, err := detect.NewClient(r.api)
 	if err != nil {
 		return err
 	}
-	f := &finisher{r, c, client}
+	f := &finisher{Rollout: r, FinishConfig: c, client: client}
 	stage, err := r.load(ctx)
+	if errors.Is(err, errNotStarted) {
+		return f.refinish(ctx, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -58,11 +72,14 @@ func (r *Rollout) Finish(ctx context.Context, c FinishConfig) error {
 			return err
 		}
 	}
+	if err := f.chooseV1(ctx); err != nil {
+		return err
+	}
 	if err := f.printPlan(ctx, stage); err != nil || c.DryRun {
 		return err
 	}
 	if stage == takeover.Open && !c.Confirm() {
-		return errors.New("not confirmed, so nothing was changed; type yes, or add --yes")
+		return errNotConfirmed
 	}
 	return r.locked(ctx, "finish", func() error { return f.run(ctx) })
 }
@@ -78,10 +95,10 @@ func (f *finisher) run(ctx context.Context) error {
 		steps = append(steps, f.backup, f.close)
 		fallthrough
 	case takeover.Finishing:
-		steps = append(steps, f.stopCalico, f.moveObjects)
+		steps = append(steps, f.saveChoice, f.stopCalico, f.moveObjects)
 		fallthrough
 	default:
-		steps = append(steps, f.awaitSwitch, f.installNormal, f.backup, f.deleteCalico, f.deleteRecords)
+		steps = append(steps, f.saveChoice, f.linkOriginals, f.awaitSwitch, f.installNormal, f.setCopier, f.backup, f.deleteCalico, f.deleteRecords, f.awaitCopying)
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -89,6 +106,9 @@ func (f *finisher) run(ctx context.Context) error {
 		}
 	}
 	f.printf("The takeover is finished. %s", installerAdvice[f.calico.Installer])
+	if f.keepV1 {
+		f.printf("Keep the remaining CRDs of %s. Their objects stay in effect.", convert.Stored.Group)
+	}
 	if f.calico.AtLeast(32) {
 		f.printf("Keep the CRD clusternetworkpolicies.policy.networking.k8s.io if you use such policies. Calico's manifests include it.")
 	}
@@ -156,15 +176,25 @@ func (f *finisher) printPlan(ctx context.Context, stage takeover.Stage) error {
 	if err != nil {
 		return err
 	}
-	installation, err := removal.Find(ctx, f.client, f.calico)
-	if err != nil {
-		return err
-	}
 	f.printf("Finishing cannot be undone: afterwards no node can return to Calico. It will:")
 	f.printf("  save Calico's objects and its installation to a file in %s", f.BackupDir)
 	f.printf("  copy %s to projectcalico.org/v3, and refuse changes of them for some seconds", plural.Count(len(objects), "object", "objects"))
 	f.printf("  restart each agent twice, and no other pod")
-	f.printf("  refuse later installations of calico-node, by the admission policy %s", reinstallGuard)
+	_, err = f.printRemoval(ctx)
+	return err
+}
+
+// printRemoval prints the plan for Calico's installation, and returns the number of objects to delete.
+func (f *finisher) printRemoval(ctx context.Context) (int, error) {
+	installation, err := removal.Find(ctx, f.client, f.calico)
+	if err != nil {
+		return 0, err
+	}
+	f.printf("  refuse later installations of Calico, by the admission policies %s and %s", reinstallGuard, ownCRDsGuard)
+	f.printV1()
+	if installation = slices.DeleteFunc(installation, f.stays); len(installation) == 0 {
+		return 0, nil
+	}
 	f.printf("  delete:")
 	crds := 0
 	for _, o := range installation {
@@ -175,7 +205,7 @@ func (f *finisher) printPlan(ctx context.Context, stage takeover.Stage) error {
 		}
 	}
 	f.printf("    %s of %s, with their objects", plural.Count(crds, "CRD", "CRDs"), convert.Stored.Group)
-	return nil
+	return len(installation), nil
 }
 
 // backup writes Calico's objects and installation to a new file. It runs before the first change, and again before the
@@ -263,7 +293,7 @@ func (f *finisher) installNormal(ctx context.Context) error {
 	}
 	switch {
 	case c.External && c.Takeover:
-		return errors.New("the agents use Causeway's CRDs now. In the tool that installed them, set the values takeover.enabled=false and agent.podAnnotations=true")
+		return fmt.Errorf("the agents use Causeway's CRDs now. In the tool that installed them, set the values calicoV1.enabled=%t, takeover.enabled=false and agent.podAnnotations=true", f.keepV1)
 	case c.External:
 		return f.awaitDaemonSet(ctx, f.cfg.Namespace, agentName, nil)
 	}

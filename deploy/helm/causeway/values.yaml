@@ -81,3 +81,8 @@ policies:
 # The default health ports become 9097 and 9096. Disable it after `kubectl causeway takeover finish`.
 takeover:
   enabled: false
+
+# Serves crd.projectcalico.org/v1 and copies its objects to projectcalico.org/v3 (docs/calico-v1.md). The pod has the
+# controller's logLevel, nodeSelector, tolerations and resources. It starts when takeover.enabled is false.
+calicoV1:
+  enabled: false

@@ -163,7 +163,14 @@ func (p *Plan) deleteCRDs(ctx context.Context) error {
 		if c.GetDeletionTimestamp() != nil {
 			continue
 		}
-		if err := p.client.Delete(ctx, crdResource, c); err != nil {
+		err := p.wait(ctx, func() ([]string, error) {
+			err := p.client.Delete(ctx, crdResource, c)
+			if apierrors.IsInvalid(err) && strings.Contains(err.Error(), "ValidatingAdmissionPolicy 'causeway-") {
+				return []string{"the API server to unload Causeway's admission policies"}, nil
+			}
+			return nil, err
+		})
+		if err != nil {
 			return err
 		}
 	}

@@ -106,7 +106,7 @@ func (p *Plan) stopWorkloads(ctx context.Context) error {
 	if err := p.deleter(workloadKinds)(ctx); err != nil {
 		return err
 	}
-	return p.deleteOwnPods(ctx, "agent,controller,bfd")
+	return p.deleteOwnPods(ctx, "agent,controller,bfd,calico-v1")
 }
 
 // deleteOwnPods deletes the pods of the given components, and waits until they are gone.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -53,9 +54,10 @@ var calico = takeover.Calico{
 // cluster has one taken node.
 type cluster struct {
 	*detect.Client
-	t       *testing.T
-	backups string
-	written int64 // the block's last sequence number
+	t        *testing.T
+	backups  string
+	calicoV1 string // the flag --calico-v1
+	written  int64  // the block's last sequence number
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -63,7 +65,10 @@ func newCluster(t *testing.T) *cluster {
 	client, err := detect.NewClient(config)
 	must(t, err)
 	must(t, calicocrd.Install(ctx, config, 31))
-	must(t, apiserver.Apply(ctx, config, "testdata/calico.yaml"))
+	must(t, apiserver.Apply(ctx, config, "testdata/originals.yaml", "testdata/calico.yaml"))
+	c := &cluster{Client: client, t: t, backups: t.TempDir(), calicoV1: rollout.CalicoV1Auto, written: 1798278282407697040}
+	must(t, c.patch(stored.WithResource("ippools"), "pods", `{"metadata":{"managedFields":[{}],"labels":{"app.kubernetes.io/managed-by":"tigera-operator"}}}`))
+	must(t, c.patch(stored.WithResource(policies), "default.deny-db", `{"metadata":{"managedFields":[{}]}}`)) // as written through the API server
 	guards, err := os.ReadFile("../../../takeover/rollout/guards.yaml")
 	must(t, err)
 	for document := range strings.SplitSeq(string(guards), "\n---\n") {
@@ -91,7 +96,7 @@ func newCluster(t *testing.T) *cluster {
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	_, err = core.Pods("kube-system").UpdateStatus(ctx, pod, metav1.UpdateOptions{})
 	must(t, err)
-	return &cluster{Client: client, t: t, backups: t.TempDir(), written: 1798278282407697040}
+	return c
 }
 
 // stage returns "" without the ConfigMap.
@@ -163,8 +168,8 @@ func (c *cluster) finish(interruptAt string, dryRun, confirm bool) error {
 	r, err := rollout.New(config, rollout.Config{Out: interrupter{c.t, interruptAt, cancel}, Poll: 100 * time.Millisecond})
 	must(c.t, err)
 	return r.Finish(ctx, rollout.FinishConfig{
-		Check:     func(context.Context, *rest.Config) (takeover.Calico, bool, error) { return calico, false, nil },
-		BackupDir: c.backups, DryRun: dryRun, Confirm: func() bool { return confirm },
+		Check:    func(context.Context, *rest.Config) (takeover.Calico, bool, error) { return calico, false, nil },
+		CalicoV1: c.calicoV1, BackupDir: c.backups, DryRun: dryRun, Confirm: func() bool { return confirm },
 	})
 }
 
@@ -224,12 +229,23 @@ func TestFinish(t *testing.T) {
 	sandbox.Wait{Interval: 100 * time.Millisecond}.Succeeds(t, func() error {
 		return c.Dynamic.Resource(convert.Stored.WithResource("globalnetworksets")).Delete(ctx, "deleted-later", metav1.DeleteOptions{})
 	})
-	for _, step := range []string{"Waiting for the agents", "Applying", "Deleting Calico's CRDs"} {
+	for _, step := range []string{"Waiting for the agents", "Applying", "waiting for causeway-controller-v1"} {
 		if err := c.finish(step, false, true); !errors.Is(err, context.Canceled) {
 			t.Fatalf("interrupted at %q: %v", step, err)
 		}
 	}
+	stopCopier := c.startCopier()
+	if err := c.finish("Deleting Calico's CRDs", false, true); !errors.Is(err, context.Canceled) {
+		t.Fatalf("interrupted before the deletion: %v", err)
+	}
 	must(t, c.finish("", false, true))
+	c.checkOriginals()
+	c.checkBadOriginals()
+	stopCopier()
+	c.checkStoppedCopier()
+	c.calicoV1 = rollout.CalicoV1Off
+	must(t, c.finish("", false, true))
+	c.checkGuards()
 
 	own := v3.SchemeGroupVersion.WithResource
 	policy := c.get(own("globalnetworkpolicies"), "deny-db")
@@ -274,7 +290,7 @@ func TestFinish(t *testing.T) {
 	text, err := os.ReadFile("testdata/calico.yaml")
 	must(t, err)
 	for document := range strings.SplitSeq(string(text), "\n---\n") {
-		if strings.Contains(document, "kind: DaemonSet") || strings.Contains(document, "kind: APIService") {
+		if regexp.MustCompile(`\nkind: (DaemonSet|Deployment|Installation|APIService)\n`).MatchString(document) {
 			if _, err := apiserver.ApplyYAML(ctx, config, []byte(document)); err == nil || !strings.Contains(err.Error(), "Causeway has replaced Calico") {
 				t.Errorf("%v:\n%s", err, document)
 			}

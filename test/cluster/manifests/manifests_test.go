@@ -198,7 +198,7 @@ func TestUpToDate(t *testing.T) {
 	dir := t.TempDir()
 	_, err := run(t, filepath.Join(root, "deploy/scripts/manifests"), dir)
 	must(t, err)
-	for _, file := range []string{"causeway.yaml", "takeover.yaml", "kustomize/base/causeway.yaml", "crds/Kustomization", "policies/Kustomization"} {
+	for _, file := range []string{"causeway.yaml", "takeover.yaml", "calico-v1.yaml", "kustomize/base/causeway.yaml", "crds/Kustomization", "policies/Kustomization"} {
 		got, err := os.ReadFile(filepath.Join(root, "deploy", file))
 		must(t, err)
 		want, err := os.ReadFile(filepath.Join(dir, file))

@@ -77,6 +77,7 @@ metadata:
   name: default.deny-db
   annotations:
     projectcalico.org/metadata: '{"name":"deny-db","labels":{"team":"a"},"annotations":{"meta.helm.sh/release-name":"db"},
+      "managedFields":[{"manager":"helm"}],
       "ownerReferences":[{"apiVersion":"example.net/v1","kind":"Database","name":"db","uid":"2"},
       {"apiVersion":"operator.tigera.io/v1","kind":"Installation","name":"default","uid":"1"},
       {"apiVersion":"crd.projectcalico.org/v1","kind":"GlobalNetworkSet","name":"parent","uid":"3"}]}'

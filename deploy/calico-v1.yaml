@@ -1,0 +1,453 @@
+# Keeps crd.projectcalico.org/v1 working: kubectl apply --server-side -f calico-v1.yaml
+# Made by `make manifests` from deploy/helm/causeway; edit that.
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: causeway-controller-v1
+  namespace: kube-system
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: causeway-controller-v1
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+rules:
+  # After a takeover, the admission policy causeway-calico-v1-unused refuses the kinds that this rule lacks.
+  - apiGroups: [crd.projectcalico.org]
+    resources:
+      - bgpconfigurations
+      - bgpfilters
+      - bgppeers
+      - felixconfigurations
+      - globalnetworkpolicies
+      - globalnetworksets
+      - hostendpoints
+      - ipamconfigs
+      - ippools
+      - ipreservations
+      - kubecontrollersconfigurations
+      - networkpolicies
+      - networksets
+      - stagedglobalnetworkpolicies
+      - stagedkubernetesnetworkpolicies
+      - stagednetworkpolicies
+      - tiers
+    verbs: [get, list, watch]
+  - apiGroups: [projectcalico.org]
+    resources:
+      - bgpconfigurations
+      - bgpfilters
+      - bgppeers
+      - felixconfigurations
+      - globalnetworkpolicies
+      - globalnetworksets
+      - hostendpoints
+      - ipamconfigurations
+      - ippools
+      - ipreservations
+      - kubecontrollersconfigurations
+      - networkpolicies
+      - networksets
+      - stagedglobalnetworkpolicies
+      - stagedkubernetesnetworkpolicies
+      - stagednetworkpolicies
+      - tiers
+    verbs: [get, list, watch, create, update, delete]
+  # With the group projectcalico.org, this rule would enable causeway-tiered-policies for all users.
+  - apiGroups: ["*"]
+    resources: [tier.globalnetworkpolicies, tier.networkpolicies, tier.stagedglobalnetworkpolicies, tier.stagednetworkpolicies]
+    verbs: [create, update, delete]
+  - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [get, create]}
+  # OwnerReferencesPermissionEnforcement requires delete for a change of the owners.
+  - {apiGroups: [apiregistration.k8s.io], resources: [apiservices], resourceNames: [v1.crd.projectcalico.org], verbs: [patch, delete]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: causeway-controller-v1
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: causeway-controller-v1}
+subjects:
+  - {kind: ServiceAccount, name: causeway-controller-v1, namespace: kube-system}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: causeway-controller-v1
+  namespace: kube-system
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+rules:
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [causeway-controller-v1], verbs: [create, patch]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [causeway-takeover], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: causeway-controller-v1
+  namespace: kube-system
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-controller-v1}
+subjects:
+  - {kind: ServiceAccount, name: causeway-controller-v1, namespace: kube-system}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: causeway-controller-v1
+  namespace: kube-system
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec:
+  replicas: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+    spec:
+      serviceAccountName: causeway-controller-v1
+      priorityClassName: system-cluster-critical
+      hostNetwork: true # it must not depend on the pools and policies that it copies
+      enableServiceLinks: false
+      dnsPolicy: Default
+      terminationGracePeriodSeconds: 15
+      nodeSelector:
+        kubernetes.io/os: linux
+      tolerations:
+        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoSchedule}
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 15}
+        - {key: node.kubernetes.io/network-unavailable, operator: Exists, effect: NoSchedule}
+        - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists, effect: NoSchedule}
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+        - {key: node-role.kubernetes.io/etcd, operator: Exists}
+        - {key: CriticalAddonsOnly, operator: Exists}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: copier
+          image: ghcr.io/causeway-net/causeway:dev
+          imagePullPolicy: IfNotPresent
+          args:
+            - calico-v1
+            - --namespace=kube-system
+            - --log-level=info
+          resources:
+            requests:
+              cpu: 20m
+              memory: 48Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+  strategy: {type: Recreate} # a pod marks the Lease as stopped when it ends
+---
+# Refuses changes of a copy that the copier would revert.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-calico-v1-copies
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [projectcalico.org]
+        apiVersions: ["*"]
+        operations: [UPDATE, DELETE]
+        resources:
+          - bgpconfigurations
+          - bgpfilters
+          - bgppeers
+          - felixconfigurations
+          - globalnetworkpolicies
+          - globalnetworksets
+          - hostendpoints
+          - ipamconfigurations
+          - ippools
+          - ipreservations
+          - kubecontrollersconfigurations
+          - networkpolicies
+          - networksets
+          - stagedglobalnetworkpolicies
+          - stagedkubernetesnetworkpolicies
+          - stagednetworkpolicies
+          - tiers
+  matchConditions:
+    - name: not-the-copier
+      expression: request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller-v1'
+    - name: copy
+      expression: oldObject.metadata.?annotations[?'causeway-net.github.io/calico-v1'].hasValue()
+  variables:
+    - name: marks
+      expression: oldObject.metadata.annotations
+    - name: original
+      expression: |-
+        request.resource.resource.replace('ipamconfigurations', 'ipamconfigs') + '.crd.projectcalico.org ' + string(variables.marks['causeway-net.github.io/calico-v1'])
+    - name: fields
+      expression: variables.marks[?'causeway-net.github.io/calico-v1-fields'].orValue('').split(',')
+    - name: labels
+      expression: variables.marks[?'causeway-net.github.io/calico-v1-labels'].orValue('').split(',')
+  validations:
+    - expression: request.operation != 'DELETE' || has(oldObject.metadata.namespace) && has(namespaceObject.metadata.deletionTimestamp)
+      messageExpression: "'Causeway copies this object from ' + variables.original + '; delete that original'"
+    - expression: |-
+        request.operation != 'UPDATE'
+        || variables.fields.all(f, f == '*' ? object.?spec == oldObject.?spec : dyn(object).?spec[?f] == dyn(oldObject).?spec[?f])
+        && variables.labels.all(k, object.metadata.?labels[?k] == oldObject.metadata.?labels[?k])
+      messageExpression: |-
+        'Causeway copies this object from ' + variables.original
+        + '; change that original. To move it to projectcalico.org/v3, apply it there unchanged, and then delete the original'
+---
+# A new original replaces the object of that name in projectcalico.org/v3, so the right to create does not suffice.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-calico-v1-originals
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [crd.projectcalico.org]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources:
+          - bgpconfigurations
+          - bgpfilters
+          - bgppeers
+          - felixconfigurations
+          - globalnetworkpolicies
+          - globalnetworksets
+          - hostendpoints
+          - ipamconfigs
+          - ippools
+          - ipreservations
+          - kubecontrollersconfigurations
+          - networkpolicies
+          - networksets
+          - stagedglobalnetworkpolicies
+          - stagedkubernetesnetworkpolicies
+          - stagednetworkpolicies
+          - tiers
+  validations:
+    - expression: authorizer.requestResource.check('update').allowed() || authorizer.requestResource.check('patch').allowed()
+      reason: Forbidden
+      message: Causeway's copy of this object can replace one of projectcalico.org/v3; grant this user update or patch on the kind
+---
+# Keeps the CRDs when Calico's files are pruned, and restricts the copier to this API group.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-calico-v1-group
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [apiextensions.k8s.io], apiVersions: ["*"], resources: [customresourcedefinitions], operations: [CREATE]}
+      - {apiGroups: [apiregistration.k8s.io], apiVersions: ["*"], resources: [apiservices], resourceNames: [v1.crd.projectcalico.org], operations: [UPDATE]}
+      - apiGroups: [apiextensions.k8s.io]
+        apiVersions: ["*"]
+        resources: [customresourcedefinitions]
+        operations: [DELETE]
+        resourceNames:
+          - bgpconfigurations.crd.projectcalico.org
+          - bgpfilters.crd.projectcalico.org
+          - bgppeers.crd.projectcalico.org
+          - felixconfigurations.crd.projectcalico.org
+          - globalnetworkpolicies.crd.projectcalico.org
+          - globalnetworksets.crd.projectcalico.org
+          - hostendpoints.crd.projectcalico.org
+          - ipamconfigs.crd.projectcalico.org
+          - ippools.crd.projectcalico.org
+          - ipreservations.crd.projectcalico.org
+          - kubecontrollersconfigurations.crd.projectcalico.org
+          - networkpolicies.crd.projectcalico.org
+          - networksets.crd.projectcalico.org
+          - stagedglobalnetworkpolicies.crd.projectcalico.org
+          - stagedkubernetesnetworkpolicies.crd.projectcalico.org
+          - stagednetworkpolicies.crd.projectcalico.org
+          - tiers.crd.projectcalico.org
+  validations:
+    - expression: request.operation != 'DELETE' || oldObject.metadata.?annotations[?'causeway-net.github.io/allow-deletion'].orValue('') == 'true'
+      message: >-
+        Causeway applies the objects of this CRD; keep it, or first run `kubectl causeway takeover finish --calico-v1=false`
+        (Helm: calicoV1.enabled=false)
+    - expression: |-
+        request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller-v1'
+        || object.spec.group == 'crd.projectcalico.org' && dyn(object).spec.?service.orValue(null) == null && !dyn(object).spec.?conversion.?webhook.hasValue()
+      message: the copier may only define the group crd.projectcalico.org, without a server or a webhook
+---
+# Catches typos that can never match a packet. A port range with a dash is rejected. A network set with the address
+# 0.0.0.0 instead of 0.0.0.0/0 causes a warning. A stored policy with such a port range can still be updated,
+# as long as its .spec does not change.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-calico-v1-policy-ports
+  labels: {app.kubernetes.io/name: causeway}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [crd.projectcalico.org]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [networkpolicies, globalnetworkpolicies, stagednetworkpolicies, stagedglobalnetworkpolicies]
+  matchConditions:
+    - name: changed
+      expression: request.operation == 'CREATE' || object.?spec != oldObject.?spec
+  validations:
+    - expression: |-
+        !object.?spec.?ingress.orValue([]).exists(r, r.?source.?ports.orValue([]).exists(p, type(p) == string && p.matches('^[0-9]+-[0-9]+$')))
+      message: "spec.ingress[].source.ports: a range is written 80:90; 80-90 matches no port"
+    - expression: |-
+        !object.?spec.?ingress.orValue([]).exists(r, r.?source.?notPorts.orValue([]).exists(p, type(p) == string && p.matches('^[0-9]+-[0-9]+$')))
+      message: "spec.ingress[].source.notPorts: a range is written 80:90; 80-90 matches no port"
+    - expression: |-
+        !object.?spec.?ingress.orValue([]).exists(r, r.?destination.?ports.orValue([]).exists(p, type(p) == string && p.matches('^[0-9]+-[0-9]+$')))
+      message: "spec.ingress[].destination.ports: a range is written 80:90; 80-90 matches no port"
+    - expression: |-
+        !object.?spec.?ingress.orValue([]).exists(r, r.?destination.?notPorts.orValue([]).exists(p, type(p) == string && p.matches('^[0-9]+-[0-9]+$')))
+      message: "spec.ingress[].destination.notPorts: a range is written 80:90; 80-90 matches no port"
+    - expression: |-
+        !object.?spec.?egress.orValue([]).exists(r, r.?source.?ports.orValue([]).exists(p, type(p) == string && p.matches('^[0-9]+-[0-9]+$')))
+      message: "spec.egress[].source.ports: a range is written 80:90; 80-90 matches no port"
+    - expression: |-
+        !object.?spec.?egress.orValue([]).exists(r, r.?source.?notPorts.orValue([]).exists(p, type(p) == string && p.matches('^[0-9]+-[0-9]+$')))
+      message: "spec.egress[].source.notPorts: a range is written 80:90; 80-90 matches no port"
+    - expression: |-
+        !object.?spec.?egress.orValue([]).exists(r, r.?destination.?ports.orValue([]).exists(p, type(p) == string && p.matches('^[0-9]+-[0-9]+$')))
+      message: "spec.egress[].destination.ports: a range is written 80:90; 80-90 matches no port"
+    - expression: |-
+        !object.?spec.?egress.orValue([]).exists(r, r.?destination.?notPorts.orValue([]).exists(p, type(p) == string && p.matches('^[0-9]+-[0-9]+$')))
+      message: "spec.egress[].destination.notPorts: a range is written 80:90; 80-90 matches no port"
+---
+# Implements Calico's "Configure RBAC for tiered policies". In addition to access to the policy's kind,
+# a user needs `get` on the Tier, and the verb (create, update, delete) on tier.KIND of projectcalico.org,
+# such as tier.networkpolicies. The resource name is TIER.*, TIER.POLICY or POLICY. Calico accepts the last form
+# because policy names need no tier prefix (apiserver/pkg/registry/projectcalico/authorizer). Moving a policy
+# requires these permissions for both tiers.
+#
+# The check applies only if some ClusterRole has rules for tier.KIND. Otherwise access to the kind is
+# enough for every tier. CEL cannot list objects, so all ClusterRoles are parameters: the policy is
+# evaluated once for each, and one denial rejects the request.
+#
+# ClusterRole is the only built-in kind that is safe as a parameter here. The RBAC authorizer starts its
+# informer, so deleting the binding does not stop it (kubernetes/kubernetes#130887). Every cluster has
+# ClusterRoles, so the binding denies if it finds none.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-calico-v1-tiered-policies
+  labels: {app.kubernetes.io/name: causeway}
+spec:
+  failurePolicy: Fail
+  paramKind: {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole}
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [crd.projectcalico.org]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE, DELETE]
+        resources: [networkpolicies, globalnetworkpolicies, stagednetworkpolicies, stagedglobalnetworkpolicies]
+  variables:
+    - name: tiered
+      expression: |-
+        params.rules != null && params.rules.exists(r, 'projectcalico.org' in r.?apiGroups.orValue([]) && r.?resources.orValue([]).exists(x, x.startsWith('tier.')))
+    - name: policy # the new object, or the old one for a deletion
+      expression: "request.operation == 'DELETE' ? dyn(oldObject) : dyn(object)"
+    - name: tier
+      expression: "variables.policy.?spec.?tier.orValue('') == '' ? 'default' : variables.policy.spec.tier"
+    - name: oldTier
+      expression: |-
+        request.operation != 'UPDATE' ? variables.tier : dyn(oldObject).?spec.?tier.orValue('') == '' ? 'default' : dyn(oldObject).spec.tier
+    - name: within # a namespace; empty for a global policy
+      expression: variables.policy.metadata.?namespace.orValue('')
+    - name: kind
+      expression: "'tier.' + request.resource.resource"
+    - name: verb
+      expression: request.operation.lowerAscii()
+    # Each check has its own variable, because one expression may call the authorizer only twice.
+    - name: seesTier
+      expression: authorizer.group('projectcalico.org').resource('tiers').name(variables.tier).check('get').allowed()
+    - name: wholeTier
+      expression: |-
+        authorizer.group('projectcalico.org').resource(variables.kind).namespace(variables.within)
+          .name(variables.tier + '.*').check(variables.verb).allowed()
+    - name: onePolicy
+      expression: |-
+        authorizer.group('projectcalico.org').resource(variables.kind).namespace(variables.within)
+          .name((variables.policy.metadata.name.startsWith(variables.tier + '.') ? '' : variables.tier + '.') + variables.policy.metadata.name)
+          .check(variables.verb).allowed()
+    - name: bareName
+      expression: |-
+        authorizer.group('projectcalico.org').resource(variables.kind).namespace(variables.within)
+          .name(variables.policy.metadata.name).check(variables.verb).allowed()
+    - name: seesOldTier
+      expression: authorizer.group('projectcalico.org').resource('tiers').name(variables.oldTier).check('get').allowed()
+    - name: wholeOldTier
+      expression: |-
+        authorizer.group('projectcalico.org').resource(variables.kind).namespace(variables.within)
+          .name(variables.oldTier + '.*').check(variables.verb).allowed()
+    - name: oneOldPolicy
+      expression: |-
+        authorizer.group('projectcalico.org').resource(variables.kind).namespace(variables.within)
+          .name((variables.policy.metadata.name.startsWith(variables.oldTier + '.') ? '' : variables.oldTier + '.') + variables.policy.metadata.name)
+          .check(variables.verb).allowed()
+  validations:
+    - expression: "!variables.tiered || variables.seesTier && (variables.wholeTier || variables.onePolicy || variables.bareName)"
+      reason: Forbidden
+      messageExpression: |-
+        'User "' + request.userInfo.username + '" cannot ' + variables.verb + ' ' + request.resource.resource + '.projectcalico.org in tier "' + variables.tier
+        + '": this requires get on that Tier, and ' + variables.verb + ' on ' + variables.kind + ' for the name ' + variables.tier + '.*'
+    - expression: "!variables.tiered || variables.oldTier == variables.tier || variables.seesOldTier && (variables.wholeOldTier || variables.oneOldPolicy || variables.bareName)"
+      reason: Forbidden
+      messageExpression: |-
+        'User "' + request.userInfo.username + '" cannot take ' + request.resource.resource + '.projectcalico.org out of tier "' + variables.oldTier
+        + '": this requires get on that Tier, and ' + variables.verb + ' on ' + variables.kind + ' for the name ' + variables.oldTier + '.*'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-calico-v1-copies
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec: {policyName: causeway-calico-v1-copies, validationActions: [Deny]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-calico-v1-originals
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec: {policyName: causeway-calico-v1-originals, validationActions: [Deny]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-calico-v1-group
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec: {policyName: causeway-calico-v1-group, validationActions: [Deny]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-calico-v1-policy-ports
+  labels: {app.kubernetes.io/name: causeway}
+spec:
+  policyName: causeway-calico-v1-policy-ports
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-calico-v1-tiered-policies
+  labels: {app.kubernetes.io/name: causeway}
+spec:
+  policyName: causeway-calico-v1-tiered-policies
+  paramRef:
+    selector: {}
+    parameterNotFoundAction: Deny
+  validationActions: [Deny]

@@ -1,0 +1,55 @@
+package calicov1
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/takeover/convert"
+)
+
+const (
+	// ProblemsAnnotation of the copier's Lease has its problems as JSON.
+	ProblemsAnnotation = "causeway-net.github.io/problems"
+	// RenewInterval is the longest time between two writes of the Lease.
+	RenewInterval = 10 * time.Second
+	// expiry allows for 30 s of clock skew.
+	expiry = RenewInterval + 35*time.Second
+)
+
+// Report is the copier's state.
+type Report struct {
+	Installed bool
+	Running   bool
+	Problems  []model.Problem // those of the copier itself are first
+}
+
+// ReadReport returns the state of the copier in a namespace.
+func ReadReport(ctx context.Context, core kubernetes.Interface, namespace string) (Report, error) {
+	if _, err := core.AppsV1().Deployments(namespace).Get(ctx, Name, metav1.GetOptions{}); err != nil {
+		return Report{}, admin.IgnoreNotFound(err)
+	}
+	r := Report{Installed: true}
+	lease, err := core.CoordinationV1().Leases(namespace).Get(ctx, Name, metav1.GetOptions{})
+	if admin.IgnoreNotFound(err) != nil {
+		return r, err
+	}
+	if err != nil || lease.Spec.RenewTime == nil || time.Since(lease.Spec.RenewTime.Time) > expiry {
+		r.Problems = []model.Problem{{
+			Object:  model.Object{Kind: "Deployment", Namespace: namespace, Name: Name},
+			Message: fmt.Sprintf("it does not renew its Lease, so changes in %s have no effect; see `kubectl -n %s logs deployment/%s`", convert.Stored, namespace, Name),
+		}}
+		return r, nil
+	}
+	r.Running = true
+	if err := json.Unmarshal([]byte(lease.Annotations[ProblemsAnnotation]), &r.Problems); err != nil {
+		return r, fmt.Errorf("read the annotation %s of Lease %s/%s: %w", ProblemsAnnotation, namespace, Name, err)
+	}
+	return r, nil
+}

@@ -1,0 +1,79 @@
+package calicov1
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/takeover/convert"
+)
+
+const calicoctl = "calicoctl"
+
+// otherManagers are the field managers that show no file of crd.projectcalico.org/v1: Calico's programs, and edits by
+// hand. libcalico-go sets no User-Agent, so most of Calico's writes have Go's default.
+var otherManagers = []string{
+	"Go-http-client", "calico", "calico-ipam", "calico-node", "calico-felix", "calico-typha", "kube-controllers", "apiserver",
+	"operator", "before-first-apply", "kubectl-patch", "kubectl-edit", Name,
+}
+
+// writer returns the tool that writes a stored object. It is empty for Calico and for the clients of its API server.
+func writer(o *unstructured.Unstructured) string {
+	view := o.DeepCopy()
+	convert.View(view)
+	if view.GetAnnotations()[helmRelease] == "rke2-calico" {
+		return "" // a part of Calico's installation
+	}
+	for _, f := range o.GetManagedFields() {
+		if ownsSpec(f) && !slices.Contains(otherManagers, f.Manager) {
+			return f.Manager
+		}
+	}
+	var inner metav1.ObjectMeta
+	direct := json.Unmarshal([]byte(o.GetAnnotations()["projectcalico.org/metadata"]), &inner) != nil
+	switch labels := view.GetLabels(); {
+	case strings.Contains(view.GetAnnotations()[corev1.LastAppliedConfigAnnotation], convert.Stored.String()):
+		return "kubectl"
+	case isDefault(o), labels["projectcalico.org/created-by"] != "", labels["app.kubernetes.io/managed-by"] == "tigera-operator":
+		return ""
+	case o.GetKind() == v3.KindFelixConfiguration && strings.HasPrefix(o.GetName(), "node."): // calico-node creates these
+		return ""
+	case direct:
+		return "an unknown client"
+	case len(inner.ManagedFields) == 0 && inner.Annotations[corev1.LastAppliedConfigAnnotation] == "":
+		return calicoctl // a write through the API server has one of these
+	}
+	return ""
+}
+
+// isDefault reports whether Calico creates an object of this name itself.
+func isDefault(o *unstructured.Unstructured) bool {
+	return isBuiltin(o) || o.GetKind() == v3.KindIPPool && (o.GetName() == "default-ipv4-ippool" || o.GetName() == "default-ipv6-ippool")
+}
+
+// selectOriginals returns the stored objects that stay in crd.projectcalico.org/v1, and the tools that write them.
+func selectOriginals(objects []*unstructured.Unstructured, installer takeover.Installer) (kept map[*unstructured.Unstructured]bool, writers []string) {
+	kept = map[*unstructured.Unstructured]bool{}
+	tiers := map[string]bool{}
+	if installer == takeover.Kubespray {
+		writers = []string{calicoctl}
+	}
+	for _, o := range objects {
+		if w := writer(o); w != "" {
+			kept[o], tiers[tierOf(o)], writers = true, true, append(writers, w)
+		}
+	}
+	slices.Sort(writers)
+	if slices.Contains(writers, calicoctl) { // it reads an object before a patch, and the Tier of each policy
+		for _, o := range objects {
+			kept[o] = kept[o] || isDefault(o) || o.GetKind() == v3.KindTier && tiers[o.GetName()]
+		}
+	}
+	return kept, slices.Compact(writers)
+}
