@@ -60,8 +60,6 @@ rules:
     resources: [tier.globalnetworkpolicies, tier.networkpolicies, tier.stagedglobalnetworkpolicies, tier.stagednetworkpolicies]
     verbs: [create, update, delete]
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [get, create]}
-  # OwnerReferencesPermissionEnforcement requires delete for a change of the owners.
-  - {apiGroups: [apiregistration.k8s.io], resources: [apiservices], resourceNames: [v1.crd.projectcalico.org], verbs: [patch, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -249,7 +247,6 @@ spec:
   matchConstraints:
     resourceRules:
       - {apiGroups: [apiextensions.k8s.io], apiVersions: ["*"], resources: [customresourcedefinitions], operations: [CREATE]}
-      - {apiGroups: [apiregistration.k8s.io], apiVersions: ["*"], resources: [apiservices], resourceNames: [v1.crd.projectcalico.org], operations: [UPDATE]}
       - apiGroups: [apiextensions.k8s.io]
         apiVersions: ["*"]
         resources: [customresourcedefinitions]
@@ -279,8 +276,8 @@ spec:
         (Helm: calicoV1.enabled=false)
     - expression: |-
         request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller-v1'
-        || object.spec.group == 'crd.projectcalico.org' && dyn(object).spec.?service.orValue(null) == null && !dyn(object).spec.?conversion.?webhook.hasValue()
-      message: the copier may only define the group crd.projectcalico.org, without a server or a webhook
+        || object.spec.group == 'crd.projectcalico.org' && !dyn(object).spec.?conversion.?webhook.hasValue()
+      message: the copier may only define the group crd.projectcalico.org, without a webhook
 ---
 # Catches typos that can never match a packet. A port range with a dash is rejected. A network set with the address
 # 0.0.0.0 instead of 0.0.0.0/0 causes a warning. A stored policy with such a port range can still be updated,

@@ -33,14 +33,8 @@ var Kinds = slices.DeleteFunc(slices.Clone(convert.Kinds), func(k convert.Kind) 
 	return slices.Contains([]string{v3.KindClusterInformation, v3.KindIPAMBlock, v3.KindBlockAffinity, v3.KindIPAMHandle, v3.KindCalicoNodeStatus}, k.Kind)
 })
 
-// The resources that define an API group.
-var (
-	CRDs        = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
-	APIServices = schema.GroupVersionResource{Group: "apiregistration.k8s.io", Version: "v1", Resource: "apiservices"}
-)
-
-// APIService is the name of the group's APIService.
-const APIService = "v1.crd.projectcalico.org"
+// CRDs is the resource of CustomResourceDefinitions.
+var CRDs = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
 
 // CRDName returns the name of a kind's CRD in crd.projectcalico.org.
 func CRDName(k convert.Kind) string { return k.CalicoResource + "." + convert.Stored.Group }

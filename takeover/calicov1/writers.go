@@ -16,7 +16,7 @@ import (
 
 const calicoctl = "calicoctl"
 
-// otherManagers are the field managers that show no file of crd.projectcalico.org/v1: Calico's programs, and edits by
+// otherManagers are the field managers that apply no files: Calico's programs, and edits by
 // hand. libcalico-go sets no User-Agent, so most of Calico's writes have Go's default.
 var otherManagers = []string{
 	"Go-http-client", "calico", "calico-ipam", "calico-node", "calico-felix", "calico-typha", "kube-controllers", "apiserver",
@@ -30,13 +30,10 @@ func writer(o *unstructured.Unstructured) string {
 	if view.GetAnnotations()[helmRelease] == "rke2-calico" {
 		return "" // a part of Calico's installation
 	}
-	for _, f := range o.GetManagedFields() {
-		if ownsSpec(f) && !slices.Contains(otherManagers, f.Manager) {
-			return f.Manager
-		}
+	if manager := fileManager(o.GetManagedFields()); manager != "" {
+		return manager
 	}
-	var inner metav1.ObjectMeta
-	direct := json.Unmarshal([]byte(o.GetAnnotations()["projectcalico.org/metadata"]), &inner) != nil
+	inner, direct := innerMetadata(o)
 	switch labels := view.GetLabels(); {
 	case strings.Contains(view.GetAnnotations()[corev1.LastAppliedConfigAnnotation], convert.Stored.String()):
 		return "kubectl"
@@ -57,6 +54,30 @@ func isDefault(o *unstructured.Unstructured) bool {
 	return isBuiltin(o) || o.GetKind() == v3.KindIPPool && (o.GetName() == "default-ipv4-ippool" || o.GetName() == "default-ipv6-ippool")
 }
 
+// hasNoFile reports whether o is a pool or a default configuration that no file of projectcalico.org/v3 defines. Users patch
+// these by hand, and `kubectl patch ippool` selects crd.projectcalico.org: discovery sorts the groups of CRDs by name.
+func hasNoFile(o *unstructured.Unstructured) bool {
+	inner, _ := innerMetadata(o)
+	return mergesFields(o.GetKind()) && (o.GetKind() == v3.KindIPPool || isBuiltin(o)) &&
+		fileManager(inner.ManagedFields) == "" && inner.Annotations[corev1.LastAppliedConfigAnnotation] == ""
+}
+
+// innerMetadata returns the metadata that libcalico-go has stored. direct is set if another client wrote the object.
+func innerMetadata(o *unstructured.Unstructured) (inner metav1.ObjectMeta, direct bool) {
+	err := json.Unmarshal([]byte(o.GetAnnotations()["projectcalico.org/metadata"]), &inner)
+	return inner, err != nil
+}
+
+// fileManager returns a tool that has applied a file with a spec, or "".
+func fileManager(fields []metav1.ManagedFieldsEntry) string {
+	for _, f := range fields {
+		if ownsSpec(f) && !slices.Contains(otherManagers, f.Manager) {
+			return f.Manager
+		}
+	}
+	return ""
+}
+
 // selectOriginals returns the stored objects that stay in crd.projectcalico.org/v1, and the tools that write them.
 func selectOriginals(objects []*unstructured.Unstructured, installer takeover.Installer) (kept map[*unstructured.Unstructured]bool, writers []string) {
 	kept = map[*unstructured.Unstructured]bool{}
@@ -70,10 +91,9 @@ func selectOriginals(objects []*unstructured.Unstructured, installer takeover.In
 		}
 	}
 	slices.Sort(writers)
-	if slices.Contains(writers, calicoctl) { // it reads an object before a patch, and the Tier of each policy
-		for _, o := range objects {
-			kept[o] = kept[o] || isDefault(o) || o.GetKind() == v3.KindTier && tiers[o.GetName()]
-		}
+	for _, o := range objects {
+		// calicoctl reads the Tier of each policy.
+		kept[o] = kept[o] || hasNoFile(o) || o.GetKind() == v3.KindTier && (tiers[o.GetName()] || isBuiltin(o)) && slices.Contains(writers, calicoctl)
 	}
 	return kept, slices.Compact(writers)
 }

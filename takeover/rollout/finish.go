@@ -107,7 +107,7 @@ func (f *finisher) run(ctx context.Context) error {
 	}
 	f.printf("The takeover is finished. %s", installerAdvice[f.calico.Installer])
 	if f.keepV1 {
-		f.printf("Keep the remaining CRDs of %s. Their objects stay in effect.", convert.Stored.Group)
+		f.printf("Keep the remaining CRDs of %s. `kubectl get ippools` selects that group; `kubectl get ippools.projectcalico.org` shows all pools.", convert.Stored.Group)
 	}
 	if f.calico.AtLeast(32) {
 		f.printf("Keep the CRD clusternetworkpolicies.policy.networking.k8s.io if you use such policies. Calico's manifests include it.")

@@ -89,9 +89,6 @@ func (f *finisher) deleteCalico(ctx context.Context) error {
 		if slices.ContainsFunc(left, func(o removal.Object) bool { return o.GetKind() == crdKind }) {
 			return "waiting for the deletion of the CRDs of " + convert.Stored.Group, nil
 		}
-		if err == nil && !f.keepV1 { // the API server does not delete an APIService that the copier has changed
-			err = f.client.Delete(ctx, calicov1.APIServices, &metav1.ObjectMeta{Name: calicov1.APIService})
-		}
 		return "", err
 	})
 }

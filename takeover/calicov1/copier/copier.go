@@ -49,7 +49,7 @@ type copier struct {
 	kinds     map[string]*kind // by CalicoKind
 	// objects has the keys "KIND KEY". One queue for all kinds keeps a HostEndpoint behind the policies that preceded it.
 	objects *controller.Worker
-	group   *controller.Worker // has the names of kinds, and apiService
+	group   *controller.Worker // has the kinds whose CRD is missing
 }
 
 // Run copies objects until ctx is cancelled. namespace is Causeway's.
@@ -81,7 +81,6 @@ func (c *copier) run(ctx context.Context) error {
 		}
 	}
 	c.status.fail(takeover.ConfigMap, nil)
-	c.group.Add(apiService)
 	return task.Run(ctx, c.log, tasks...)
 }
 

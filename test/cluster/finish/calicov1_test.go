@@ -113,7 +113,7 @@ func (c *cluster) checkOriginals() {
 	t, felix := c.t, "felixconfigurations"
 	c.awaitProblems()
 	if c.get(stored.WithResource("ippools"), "pods").GetName() != "" {
-		t.Error("a pool of the operator is an original")
+		t.Error("a pool from a file of projectcalico.org/v3 is an original")
 	}
 	if o := c.get(stored.WithResource("ippools"), "from-file"); o.GetName() == "" || len(o.GetFinalizers())+len(o.GetOwnerReferences()) > 0 {
 		t.Errorf("pool: %v", o)

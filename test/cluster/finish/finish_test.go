@@ -67,8 +67,9 @@ func newCluster(t *testing.T) *cluster {
 	must(t, calicocrd.Install(ctx, config, 31))
 	must(t, apiserver.Apply(ctx, config, "testdata/originals.yaml", "testdata/calico.yaml"))
 	c := &cluster{Client: client, t: t, backups: t.TempDir(), calicoV1: rollout.CalicoV1Auto, written: 1798278282407697040}
-	must(t, c.patch(stored.WithResource("ippools"), "pods", `{"metadata":{"managedFields":[{}],"labels":{"app.kubernetes.io/managed-by":"tigera-operator"}}}`))
-	must(t, c.patch(stored.WithResource(policies), "default.deny-db", `{"metadata":{"managedFields":[{}]}}`)) // as written through the API server
+	// These two were written through Calico's API server.
+	must(t, c.patch(stored.WithResource("ippools"), "pods", `{"metadata":{"managedFields":[{}]}}`))
+	must(t, c.patch(stored.WithResource(policies), "default.deny-db", `{"metadata":{"managedFields":[{}]}}`))
 	guards, err := os.ReadFile("../../../takeover/rollout/guards.yaml")
 	must(t, err)
 	for document := range strings.SplitSeq(string(guards), "\n---\n") {

@@ -96,8 +96,6 @@ rules:
     resources: [tier.{{ join ", tier." $tiered }}]
     verbs: [create, update, delete]
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [get, create]}
-  # OwnerReferencesPermissionEnforcement requires delete for a change of the owners.
-  - {apiGroups: [apiregistration.k8s.io], resources: [apiservices], resourceNames: [v1.crd.projectcalico.org], verbs: [patch, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -198,7 +196,6 @@ spec:
   matchConstraints:
     resourceRules:
       - {apiGroups: [apiextensions.k8s.io], apiVersions: ["*"], resources: [customresourcedefinitions], operations: [CREATE]}
-      - {apiGroups: [apiregistration.k8s.io], apiVersions: ["*"], resources: [apiservices], resourceNames: [v1.crd.projectcalico.org], operations: [UPDATE]}
       - apiGroups: [apiextensions.k8s.io]
         apiVersions: ["*"]
         resources: [customresourcedefinitions]
@@ -214,8 +211,8 @@ spec:
         (Helm: calicoV1.enabled=false)
     - expression: |-
         request.userInfo.username != '{{ $user }}'
-        || object.spec.group == 'crd.projectcalico.org' && dyn(object).spec.?service.orValue(null) == null && !dyn(object).spec.?conversion.?webhook.hasValue()
-      message: the copier may only define the group crd.projectcalico.org, without a server or a webhook
+        || object.spec.group == 'crd.projectcalico.org' && !dyn(object).spec.?conversion.?webhook.hasValue()
+      message: the copier may only define the group crd.projectcalico.org, without a webhook
 {{- range list "copies" "originals" "group" }}
 ---
 apiVersion: admissionregistration.k8s.io/v1

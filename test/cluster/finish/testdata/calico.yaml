@@ -54,6 +54,7 @@ apiVersion: crd.projectcalico.org/v1
 kind: IPPool
 metadata:
   name: pods
+  annotations: {projectcalico.org/metadata: '{"managedFields":[{"manager":"helm","fieldsV1":{"f:spec":{}}}]}'}
   finalizers: [projectcalico.org/ippool-finalizer]
   ownerReferences: [{apiVersion: example.net/v1, kind: Network, name: net, uid: "4"}]
 spec: {cidr: 10.2.0.0/24, blockSize: 30}
