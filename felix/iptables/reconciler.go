@@ -77,7 +77,8 @@ func New(cfg Config) (*Reconciler, error) {
 	}
 	r.ended.L = &r.mu
 	r.log = cfg.Log.With("reconciler", r.String())
-	r.loop = (&reconcile.Loop{Name: r.String(), Log: cfg.Log, Apply: r.apply, Resync: cfg.Resync}).Init()
+	// The loop schedules its first resync before the backend is known.
+	r.loop = (&reconcile.Loop{Name: r.String(), Log: cfg.Log, Apply: r.apply, Resync: cmp.Or(cfg.Resync, resyncWhereNotKnown)}).Init()
 	r.status.Family = cfg.Family
 	return r, nil
 }
