@@ -96,14 +96,13 @@ func (c *checker) checkMultusContainer(m detect.MultusContainer) {
 
 // checkDelegate reports whether a configuration calls Calico's plugin.
 func (c *checker) checkDelegate(object string, config delegate) (calico bool) {
-	ipam := "calico-ipam"
-	if c.cluster.CNI != nil {
-		ipam = c.cluster.CNI.Calico().IPAM.Type
-	}
 	for _, d := range config.all() {
 		switch calico = calico || d.Type == "calico"; {
-		case d.Type == "calico" && d.IPAM.Type != ipam:
-			c.block("These networks use Calico's plugin with another IPAM plugin than the default network.", "Use "+ipam+" and recreate their pods, or delete the networks.", object)
+		case d.Type == "calico" && c.Calico.UsesPodCIDR():
+			c.block("With host-local IPAM the takeover reads only the addresses of Calico's own network.",
+				"Use Calico's file as the default network of Multus instead of these configurations, and recreate their pods.", object)
+		case d.Type == "calico" && d.IPAM.Type != "calico-ipam":
+			c.block("These networks use Calico's plugin with another IPAM plugin than the default network.", "Use calico-ipam and recreate their pods, or delete the networks.", object)
 		case d.Type != "calico" && d.IPAM.Type == "calico-ipam":
 			c.block("These networks use calico-ipam for another plugin. Causeway has no separate IPAM plugin.", "Use whereabouts or host-local, and recreate their pods.", object)
 		}
