@@ -204,7 +204,9 @@ func (f *finisher) printRemoval(ctx context.Context) (int, error) {
 			f.printf("    %s", o)
 		}
 	}
-	f.printf("    %s of %s, with their objects", plural.Count(crds, "CRD", "CRDs"), convert.Stored.Group)
+	if crds > 0 {
+		f.printf("    %s of %s, with their objects", plural.Count(crds, "CRD", "CRDs"), convert.Stored.Group)
+	}
 	return len(installation), nil
 }
 
