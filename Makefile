@@ -17,7 +17,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
   wireguard-go wireguard-tools
 VM_PACKAGES := qemu-system-x86 kmod
 
-.PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-egress test-encryption
+.PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -121,6 +121,13 @@ test-takeover:
 	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "test-takeover: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/cluster/README.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory deps build plugins kubernetes-nodes image
 	$(GO) test -count=1 -vet=off -timeout 60m -v ./test/cluster/takeover $(ARGS)
+
+## test-tunnels: take over Calico's VXLAN, and its IPIP and WireGuard in a VM (test/cluster/README.md); ARGS='-run IPIP' for one
+test-tunnels: deps build kubernetes-api
+	@deploy/scripts/deps $(VM_PACKAGES)
+	$(GO) build -o $(BIN)/ ./test/vm/cmd/vm
+	$(BIN)/vm -- true # downloads the kernel, because the test has no network
+	$(GO) test -count=1 -vet=off -timeout 90m -v ./test/cluster/tunnels $(ARGS)
 
 ## bench-cluster: measure CNI ADD and API server load on the test cluster, and update docs/benchmarks.md (5 minutes)
 bench-cluster: kubernetes-nodes image plugins

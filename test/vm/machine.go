@@ -20,7 +20,7 @@ import (
 
 const qemu = "qemu-system-x86_64"
 
-// machine is one QEMU process. It has no network, no disk and no file of its own: the
+// machine is one QEMU process. It has no disk and no file of its own: the
 // initramfs is in memory, and what it says comes over sockets that it inherits.
 type machine struct {
 	Config
@@ -173,6 +173,9 @@ func (m *machine) args(a accel, lines []line) []string {
 	share("/", rootTag, ",readonly=on")
 	for i, dir := range m.Share {
 		share(dir, fmt.Sprint(shareTag, i), "")
+	}
+	if m.TAP != "" {
+		args = append(args, "-netdev", "tap,id=tap,script=no,downscript=no,ifname="+m.TAP, "-device", "virtio-net-pci,netdev=tap,romfile=")
 	}
 	return args
 }

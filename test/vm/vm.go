@@ -33,6 +33,9 @@ type Config struct {
 	Share []string
 	// LoginSession runs the command in SessionCgroup instead of the root cgroup, with systemd's mount options.
 	LoginSession bool
+	// TAP names a TAP device in the caller's network namespace. The machine has its other end as eth0, after
+	// `modprobe virtio_net`.
+	TAP string
 
 	// Kernel is KernelRelease (the default), KernelNewest, or a Debian suite such as trixie-backports.
 	Kernel string
