@@ -7,15 +7,20 @@ import (
 	"github.com/causeway-net/causeway/takeover/detect/detecttest"
 )
 
-func TestHostLocal(t *testing.T) {
-	const subnet = `"subnet": "usePodCidr"`
-	cluster := strings.NewReplacer(
+const subnet = `"subnet": "usePodCidr"`
+
+func hostLocalCluster(t *testing.T, installer string) string {
+	return strings.NewReplacer(
 		`"calico-ipam"`, `"host-local", `+subnet,
 		"{name: IP, value: autodetect}", `{name: USE_POD_CIDR, value: "true"}`,
 		"vxlanMode: Always", "vxlanMode: Never",
 		"192.0.2.1/24}}", "192.0.2.1/24}}, spec: {podCIDRs: [10.244.0.0/24]}",
 		`"64513"}}`, `"64513"}}, spec: {podCIDRs: [10.244.1.0/24]}`,
-	).Replace(detecttest.Fixture(t, "cluster", "manifest"))
+	).Replace(detecttest.Fixture(t, "cluster", installer))
+}
+
+func TestHostLocal(t *testing.T) {
+	cluster := hostLocalCluster(t, "manifest")
 	for blocks, c := range map[string]struct{ old, new, add string }{
 		"":                           {old: subnet, new: `"ranges": [[{"subnet": "usePodCIDR"}]], "routes": [{"dst": "0.0.0.0/0"}]`},
 		`subnet is "10.0.0.0/8"`:     {old: "usePodCidr", new: "10.0.0.0/8"},
@@ -40,5 +45,15 @@ func TestHostLocal(t *testing.T) {
 		if _, got, _ := strings.Cut(text, "Blocks the takeover:"); len(r.Blockers) != min(len(blocks), 1) || !strings.Contains(got, blocks) {
 			t.Errorf("want the blocker %q in\n%s", blocks, text)
 		}
+	}
+}
+
+func TestHostLocalByOperator(t *testing.T) {
+	r, text := run(t, detecttest.NewServer(t, strings.NewReplacer(
+		"ipam: {type: Calico}", "ipam: {type: HostLocal}", "encapsulation: VXLAN", "encapsulation: None",
+		"{name: DATASTORE_TYPE, value: kubernetes}", "{name: DATASTORE_TYPE, value: kubernetes}\n            - {name: USE_POD_CIDR, value: 'true'}",
+	).Replace(hostLocalCluster(t, "operator"))))
+	if r.Blocked() || strings.Contains(text, ".spec.cni.ipam") || !strings.Contains(text, "the route of each podCIDR") {
+		t.Error(text)
 	}
 }
