@@ -23,7 +23,8 @@ func (c *cluster) describeCalico() {
 	}
 }
 
-// installCalico writes Calico's files to the node's directory. confd reloads BIRD with runit's command sv.
+// installCalico writes Calico's files to the node's directory. confd reloads BIRD with runit's command sv, whose
+// stand-in also starts BIRD.
 func (n *node) installCalico() {
 	n.sh(`cd %[1]s
 cp %[2]s/bin/calico bin/
@@ -31,7 +32,13 @@ ln bin/calico bin/calico-ipam
 cp -r %[2]s/confd/etc/calico/confd .
 mkdir -p confd/config
 sed -i s,/etc/calico,%[1]s, confd/conf.d/*`, n.home, n.release)
-	n.write(n.home+"/bin/sv", "#!/bin/sh\nkill -HUP $(cat /run/calico/$2.pid)\n")
+	n.write(n.home+"/bin/sv", `#!/bin/sh -e
+config=%s/confd/config/$2.cfg
+if read pid </run/calico/$2.pid; then kill -HUP $pid; exit; fi
+$2 -p -c $config
+trap "" HUP
+$2 -R -d -s /run/calico/$2.ctl -c $config >>%s 2>&1 &
+echo $! >/run/calico/$2.pid`, n.home, n.logFile("bird"))
 	n.write(n.home+"/net.d/10-calico.conflist", `{"name":"k8s-pod-network","cniVersion":"0.3.1","plugins":[{"type":"calico",
 "log_level":"warning","datastore_type":"kubernetes","nodename":%q,"ipam":{"type":"calico-ipam","assign_ipv4":"true","assign_ipv6":"true"},
 "policy":{"type":"k8s"},"kubernetes":{"kubeconfig":%q}}]}`, n.name, n.kubeconfig)
@@ -50,17 +57,17 @@ spec: {nodeName: %[1]s, hostNetwork: true, containers: [{name: c, image: i}]}`, 
 	for name, value := range n.calico.Env {
 		env += " " + name + "=" + value
 	}
-	n.stopCalico = n.start(n.home+"/calico.log", n.enter(`export %[1]s
+	n.stopCalico = n.start(n.logFile("calico"), n.enter(`export %[1]s
 export FELIX_FELIXHOSTNAME=$NODENAME FELIX_DATASTORETYPE=kubernetes FELIX_METADATAADDR=None FELIX_LOGFILEPATH=None FELIX_LOGSEVERITYSYS=None
+export FELIX_LOGSEVERITYSCREEN=Warning BGP_LOGSEVERITYSCREEN=warning
 export FELIX_DebugSkipCTLBCleanup=true # that cleanup needs cgo
 always() { while :; do "$@" || sleep 1; done; }
 rm -f /run/calico/*.pid confd/config/*
 calico-node -startup
 calico-node -allocate-tunnel-addrs -allocate-tunnel-addrs-run-once
-always calico-node -felix >>felix.log 2>&1 &
+always calico-node -felix &
 always calico-node -allocate-tunnel-addrs &
 always calico-node -confd -confd-confdir %[2]s/confd &
-for b in bird bird6; do always $b -R -d -s /run/calico/$b.ctl -P /run/calico/$b.pid -c %[2]s/confd/config/$b.cfg & done
 wait`, env, n.home))
 }
 

@@ -25,7 +25,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var wait = sandbox.Wait{Timeout: 2 * time.Minute, Interval: sandbox.Slow(200 * time.Millisecond)}
+var wait = sandbox.Wait{Timeout: 2 * time.Minute, Interval: sandbox.Slow(400 * time.Millisecond)}
 
 // cluster has two nodes in different subnets. Their router has no routes to pods, so only tunnels connect those.
 type cluster struct {
@@ -48,7 +48,7 @@ func newCluster(t *testing.T) *cluster {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(c.sh("find %s -maxdepth 2 -name '*.log' | xargs tail -vn 300 | cut -c -400", c.dir))
+			t.Log(c.sh("find %s -maxdepth 1 -name '*.log' | xargs -r tail -vn 300 | cut -c -400", c.dir))
 		}
 	})
 	var err error
@@ -111,7 +111,7 @@ func (c *cluster) start(logFile, script string) (kill func()) {
 	c.must(err)
 	defer log.Close()
 	cmd := exec.Command("unshare", "--mount-proc", "sh", "-ec", script)
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + os.Getenv("PATH")}, log, log
+	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + os.Getenv("PATH"), "GOGC=400"}, log, log
 	cmd.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL, Cloneflags: unix.CLONE_NEWPID}
 	started, ended := make(chan error), make(chan struct{})
 	go func() {

@@ -41,7 +41,7 @@ ip route add 198.18.0.0/16 via 198.18.0.2`)
 	defer c.sh("ip link delete machine")
 	self, err := os.Executable()
 	c.must(err)
-	cmd := exec.CommandContext(c.Context(), c.bin+"/vm", "-tap=machine", "-share=", "-cpus=1", "-memory=4096", "-timeout=40m", "--", self, "-test.v", "-test.run=^"+c.Name()+"$")
+	cmd := exec.CommandContext(c.Context(), c.bin+"/vm", "-tap=machine", "-share="+c.dir, "-memory=4096", "-timeout=40m", "--", self, "-test.v", "-test.run=^"+c.Name()+"$")
 	cmd.Env = append(os.Environ(), kubeconfigVar+"="+c.kubeconfig, sandbox.SlowVar+"=5")
 	cmd.Stdout, cmd.Stderr = c.Output(), c.Output()
 	if err := cmd.Run(); err != nil {

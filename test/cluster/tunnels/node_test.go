@@ -68,6 +68,11 @@ EOF`, i, n.ns, c.router, apiAddress, n.home, c.bin)
 	return n
 }
 
+// logFile returns a path in the directory that the virtual machine shares with the test outside.
+func (n *node) logFile(program string) string {
+	return filepath.Join(filepath.Dir(n.kubeconfig), n.name+"-"+program+".log")
+}
+
 // enter returns a command that runs a script on the node. The script must not contain a single quote.
 func (n *node) enter(format string, args ...any) string {
 	return fmt.Sprintf(`exec ip netns exec %s sh -ec 'cd %s
@@ -76,7 +81,7 @@ mount -nR /run/netns host/run/netns; mount -nR host/run /run; mount -nB host/lib
 }
 
 func (n *node) startAgent() {
-	n.start(n.home+"/agent.log", n.enter("%s/causeway agent --takeover --node-name %s --datastore kubernetes --kubeconfig %s "+
+	n.start(n.logFile("agent"), n.enter("%s/causeway agent --takeover --node-name %s --datastore kubernetes --kubeconfig %s "+
 		"--run-dir $PWD/run --state-dir $PWD/state --cni-conf-dir $PWD/net.d --takeover-cni-bin-dir $PWD/bin", n.bin, n.name, n.kubeconfig))
 }
 
@@ -121,7 +126,7 @@ func (n *node) revert() {
 	n.label(`"revert"`)
 	n.await(takeover.NodeStatus{Phase: takeover.Released, Request: takeover.Revert})
 	n.label("null")
-	n.must(os.Truncate(n.home+"/calico.log", 0))
+	n.must(os.Truncate(n.logFile("bird"), 0))
 	n.startCalico()
 	n.await(takeover.NodeStatus{Phase: takeover.Standby, Healthy: true})
 	n.awaitBIRD()
@@ -129,7 +134,7 @@ func (n *node) revert() {
 
 func (n *node) awaitBIRD() {
 	wait.Until(n.T, "both BIRDs have finished their graceful restart", func() bool {
-		log, err := os.ReadFile(n.home + "/calico.log")
+		log, err := os.ReadFile(n.logFile("bird"))
 		return err == nil && strings.Count(string(log), "Graceful restart done") >= 2
 	})
 }

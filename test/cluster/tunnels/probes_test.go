@@ -44,7 +44,7 @@ func (ps *probes) add(mode traffic.Mode, from, to endpoint, port uint16) {
 	defer cancel()
 	for family, addr := range to.addrs {
 		p := &traffic.Probe{Mode: mode, From: traffic.Netns(from.ns), Source: from.addrs[family], To: fmt.Sprintf("%s (from %s)", to.name, from.name),
-			Target: netip.AddrPortFrom(addr, port), Interval: sandbox.Slow(50 * time.Millisecond), OneWay: port == forbiddenPort}
+			Target: netip.AddrPortFrom(addr, port), Interval: sandbox.Slow(80 * time.Millisecond), OneWay: port == forbiddenPort}
 		ps.must(ps.prober.Start(ps.Context(), p))
 		if !p.OneWay {
 			ps.must(traffic.AwaitReplies(ctx, p))

@@ -33,6 +33,11 @@ kind: FelixConfiguration
 metadata: {name: default}
 spec: {wireguardEnabled: %[2]t, wireguardEnabledV6: %[2]t}
 ---
+apiVersion: crd.projectcalico.org/v1
+kind: BGPConfiguration
+metadata: {name: default}
+spec: {nodeMeshMaxRestartTime: 15m} # an emulated node can need more than the default of 120 s to move
+---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: one-port, namespace: default}
