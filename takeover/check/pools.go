@@ -21,6 +21,10 @@ func (c *checker) checkPools(pools []model.Pool) {
 			encapsulation = "IPIP " + string(p.IPIPMode)
 			c.differ("The takeover of IPIP pools is untested between nodes.", "Take one node first, and test the traffic of its pods.", name)
 		}
+		if encapsulation != "none" {
+			c.differ("After the finish, a host's connection from the node's address into IPIP or VXLAN keeps that source, and its replies are not encapsulated.",
+				"If programs bind to that address, set net.ipv4.conf.all.rp_filter=2, and let the network pass the pods' source addresses.", name)
+		}
 		if !slices.Contains(c.Encapsulation, encapsulation) {
 			c.Encapsulation = append(c.Encapsulation, encapsulation)
 		}
