@@ -119,6 +119,9 @@ func (c *cluster) run(devices [2]string) {
 	step("standby", func() {})
 	rules := n1.routingRules()
 	step("take n1", n1.take)
+	if got := n1.routingRules(); strings.Count(got, "not from") != strings.Count(got, "lookup 7179") {
+		t.Errorf("a routing rule of Felix stays:\n%s", got)
+	}
 	step("new blocks on both sides", func() {
 		const fixed = `cni.projectcalico.org/ipAddrs: '["10.1.%[1]d.9", "fd01::%[1]d:9"]'`
 		x, y := n1.addPod("x", fmt.Sprintf(fixed, 201)), n2.addPod("y", fmt.Sprintf(fixed, 202))
