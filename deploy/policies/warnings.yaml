@@ -223,7 +223,7 @@ spec:
       message: spec.healthEnabled is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.healthHost) && size(object.spec.healthHost) > 0)'
       message: spec.healthHost is stored, but Causeway ignores it (The agent's flag --health-address)
-    - expression: '!(has(object.spec) && has(object.spec.healthPort))'
+    - expression: '!(has(object.spec) && has(object.spec.healthPort) && object.spec.healthPort != 9099)'
       message: spec.healthPort is stored, but Causeway ignores it (The agent's flag --health-address)
     - expression: '!(has(object.spec) && has(object.spec.healthTimeoutOverrides) && size(object.spec.healthTimeoutOverrides) > 0)'
       message: spec.healthTimeoutOverrides is stored, but Causeway ignores it

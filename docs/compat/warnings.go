@@ -28,6 +28,7 @@ var asksFor = map[string]string{
 	"FelixConfiguration .spec.nftablesFlowTableOffload":                           "value != 'Disabled'",
 	"FelixConfiguration .spec.floatingIPs":                                        "value != 'Disabled'",
 	"FelixConfiguration .spec.reportingInterval":                                  "value != '0s'",
+	"FelixConfiguration .spec.healthPort":                                         "value != 9099",
 	"FelixConfiguration .spec.ipv6Support":                                        "!value",
 	"FelixConfiguration .spec.bpfConnectTimeLoadBalancing":                        "value != 'TCP'",
 	"FelixConfiguration .spec.bpfHostNetworkedNATWithoutCTLB":                     "value != 'Enabled'",

@@ -49,6 +49,7 @@ func (c *checker) felixConfiguration(f *v3.FelixConfiguration) felixConfiguratio
 var felixAsIs = map[string][]string{
 	"floatingIPs":                    {`"Disabled"`},
 	"reportingInterval":              {`"0s"`},
+	"healthPort":                     {"9099"},
 	"ipv6Support":                    {"true"},
 	"usageReportingEnabled":          {"false"},
 	"wireguardHostEncryptionEnabled": {"false"},
