@@ -1,6 +1,7 @@
 package installation
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -16,6 +17,9 @@ const (
 	noHostPath = "has no equivalent: the agent uses /run/causeway and /var/lib/causeway"
 	noTLS      = "is not needed: Causeway has no TLS listener"
 )
+
+// defaultLogging is the operator's default for .spec.logging, as fmt.Sprint prints it.
+const defaultLogging = "map[cni:map[logFileMaxAgeDays:30 logFileMaxCount:10 logFileMaxSize:100Mi logSeverity:Info]]"
 
 // unconverted are the fields that Convert only reports. A field is not reported if it is empty or has one of
 // the harmless values, which the operator writes as defaults or which match Causeway's behaviour.
@@ -49,7 +53,7 @@ var unconverted = map[string]struct {
 	".spec.tlsCipherSuites":                 {noTLS, nil},
 	".spec.nonPrivileged":                   {"is not needed: no container of Causeway is privileged", []string{"Disabled", "Enabled"}},
 	".spec.fipsMode":                        {"has no equivalent: Causeway has no FIPS build", []string{"Disabled"}},
-	".spec.logging":                         {"is not needed: CNI requests are logged by the agent; see the Helm value agent.logLevel", nil},
+	".spec.logging":                         {"is not needed: CNI requests are logged by the agent; see the Helm value agent.logLevel", []string{defaultLogging}},
 	".spec.azure":                           {"has no equivalent", nil},
 	".spec.proxy":                           {"is not needed: Causeway connects only to BGP peers outside the cluster", nil},
 	".spec.networkPolicy":                   {"is not needed: Causeway's pods use the host's network and need no policies", nil},
@@ -81,8 +85,7 @@ func (c *converter) reportUnconverted(object map[string]any) {
 			parent, _ := value.(map[string]any)
 			value = parent[name]
 		}
-		text, _ := value.(string)
-		if field := unconverted[path]; !isEmpty(value) && !slices.Contains(field.harmless, text) {
+		if field := unconverted[path]; !isEmpty(value) && !slices.Contains(field.harmless, fmt.Sprint(value)) {
 			c.report(path, "%s", field.message)
 		}
 	}
