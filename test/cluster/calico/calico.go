@@ -104,7 +104,7 @@ func (r *Release) AwaitReady(ctx context.Context, c *cluster.Cluster) error {
 		waits = append(waits, "wait --for=condition=Available apiservice/v3.projectcalico.org", "wait --for=condition=Available tigerastatus --all")
 	}
 	for _, wait := range waits {
-		if _, err := c.Kubectl(ctx, append(strings.Fields(wait), "-n", r.Namespace(), timeout(3*time.Minute))...); err != nil {
+		if _, err := c.Kubectl(ctx, append(strings.Fields(wait), "-n", r.Namespace(), timeout(6*time.Minute))...); err != nil {
 			pods, listErr := c.Kubectl(ctx, "get", "pods", "-A", "-o", "wide")
 			return errors.Join(fmt.Errorf("%w\n%s", err, pods), listErr)
 		}

@@ -161,9 +161,9 @@ func (s *scenario) copyPodLogs(ctx context.Context, n *cluster.Node) {
 	var order []string
 	for running := true; running; {
 		running = pause(ctx, 500*time.Millisecond)
-		files, _ := filepath.Glob(n.Path("/var/log/pods/*/*/*.log")) // the pattern is valid
+		files, _ := filepath.Glob(n.Path("/var/log/pods/*-*_*_*/*/*.log")) // the test pods' namespaces have no hyphen
 		for _, file := range files {
-			if sources[file] != nil || filepath.Base(filepath.Dir(file)) == "pause" {
+			if sources[file] != nil {
 				continue
 			}
 			if f, err := os.Open(file); err == nil {

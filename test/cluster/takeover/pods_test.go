@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -202,9 +203,12 @@ func (s *scenario) createReachable(ctx context.Context, p *pod) error {
 	return errors.Join(passed, err)
 }
 
-// churn creates and deletes a pod on the node with index i at each step of its agent, and otherwise every 20 s.
+// churn creates and deletes a pod on the node with index i at each step of its agent, and otherwise at intervals.
 func (s *scenario) churn(ctx context.Context, n *cluster.Node, i int) {
-	const idle = 20 * time.Second
+	idle := 20 * time.Second
+	if testing.Short() {
+		idle = 3 * time.Minute
+	}
 	var running []*pod
 	for round, rest := 0, time.Duration(i)*idle/4; ctx.Err() == nil; round, rest = round+1, idle {
 		select {

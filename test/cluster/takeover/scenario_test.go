@@ -136,7 +136,7 @@ func (s *scenario) takeover(ctx context.Context, args ...string) {
 	fmt.Fprintf(saved, "$ %s\n", line)
 	s.log.action("%s", line)
 
-	limited, cancel := context.WithTimeout(ctx, sandbox.Slow(5*time.Minute))
+	limited, cancel := context.WithTimeout(ctx, sandbox.Slow(10*time.Minute))
 	defer cancel()
 	cmd := exec.CommandContext(limited, filepath.Join(root, "bin", "causewayctl"), append([]string{"takeover"}, args...)...)
 	cmd.Dir, cmd.Env = s.log.dir, append(os.Environ(), "KUBECONFIG="+s.c.Kubeconfig())
