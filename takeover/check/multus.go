@@ -60,6 +60,7 @@ func (c *checker) checkMultus(ctx context.Context) error {
 	})
 	if len(containers) > 0 && len(c.Blockers) == blockers {
 		c.Same = append(c.Same, "Multus and its networks. The names "+c.Calico.CNI.MultusFile+" and calico stay valid.")
+		c.untested("The takeover with Multus is untested with a kubelet.")
 	}
 	return err
 }
