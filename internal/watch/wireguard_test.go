@@ -31,6 +31,7 @@ func TestWireGuardConfiguration(t *testing.T) {
 		{[]string{"{name: default, annotations: {causeway-net.github.io/wireguard-require: 'true'}}"}, "false false false false false", `did you mean "` + AnnotationWireGuardRequired},
 		{[]string{"{name: default, annotations: {causeway.io/WireguardRequired: 'true'}}"}, "false false false false false", `did you mean "` + AnnotationWireGuardRequired},
 		{[]string{"{name: default, annotations: {causeway-net.github.io/strict: 'true'}}"}, "false false false false false", "the only annotation"},
+		{[]string{"{name: default, annotations: {causeway-net.github.io/calico-v1: default, causeway-net.github.io/calico-v1-fields: vxlanVNI}}"}, "false false false false false", ""},
 		{[]string{"{name: default, labels: {" + AnnotationWireGuardRequired + ": 'true'}}"}, "false false false false false", "is a label"},
 		{[]string{"{name: default, annotations: {meta.helm.sh/release-name: causeway, example.com/required: 'true'}}"}, "false false false false false", ""},
 		{[]string{"{name: default}, spec: {wireguardEnabled: true, wireguardMTU: 9}"}, "false false false true false", "must be 576 to 65535"},

@@ -26,6 +26,7 @@ func (c *checker) felixAnnotationTypos(f metav1.Object) {
 	for _, key := range slices.Sorted(maps.Keys(f.GetAnnotations())) {
 		switch {
 		case key == AnnotationWireGuardRequired:
+		case strings.HasPrefix(key, prefix+"/calico-v1"): // takeover/calicov1 marks its copies with these
 		case resemblesRequired(key):
 			c.ignored(annotation(key), "is not known and has no effect; did you mean %q?", AnnotationWireGuardRequired)
 		case strings.HasPrefix(strings.ToLower(key), prefix+"/"):
