@@ -63,12 +63,12 @@ func TestLaterPlugins(t *testing.T) {
 	mac := `{"type":"tuning","mac":"02:00:00:00:00:42"}`
 	t.Run("mac, and a host that does not answer for the gateway", func(t *testing.T) {
 		r := newRig(t)
-		s := r.start()
+		r.start()
 		l, rt := r.list("1.1.0", "", mac), runtime("c1", sandbox.Pod(t))
 		r.add(l, rt)
-		if _, err := s.wirer.UnrouteGateway(); err != nil {
-			t.Fatal(err)
-		}
+		// The server restores a deleted route to the gateway, but leaves a routing rule alone.
+		sandbox.Run(t, "ip", "rule", "add", "to", "169.254.1.1", "prohibit")
+		defer sandbox.Run(t, "ip", "rule", "del", "to", "169.254.1.1", "prohibit")
 		if err := r.check(l, rt); code(err) != CodeNeighbour || strings.Contains(err.Error(), "fe80") {
 			t.Errorf("CHECK: %v", err)
 		}

@@ -113,6 +113,7 @@ func TestGatewayARP(t *testing.T) {
 			sandbox.In(t, ns, "ping", "-c1", "-W10", sandbox.HostIPv4)
 			sandbox.In(t, ns, "ping", "-c1", "-W10", sandbox.HostIPv6)
 			r.del(l, rt)
+			r.stop() // a running server restores the route
 			if removed, err := s.wirer.UnrouteGateway(); !removed || err != nil {
 				t.Errorf("UnrouteGateway: %t, %v", removed, err)
 			}
