@@ -28,6 +28,9 @@ func CheckEncryption(snap *model.Snapshot, node string) error {
 	return wireguard.CheckAdoption(snap, node)
 }
 
+// EncryptionErr returns an error if WireGuard is enabled, and its tunnel reaches no other node.
+func (d *Dataplane) EncryptionErr() error { return d.wireguard.Isolated() }
+
 // AdoptRoutes marks Calico's routes and tunnel devices as Causeway's. calico-node must have ended.
 func AdoptRoutes(cfg HandoverConfig) error { return handover.Adopt(cfg) }
 

@@ -1,6 +1,7 @@
 package wireguard
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/takeover"
@@ -39,4 +40,17 @@ func (t *tunnel) replyDelay() time.Duration {
 		return passiveKeepAlive + maxPollInterval
 	}
 	return 0
+}
+
+// Isolated returns an error if the last pass failed, or if no peer of a family replies. BGP runs outside the tunnel, so
+// its sessions do not show that.
+func (e *Encryption) Isolated() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, r := range e.reports {
+		if silent := overdue(r.silent); e.err == nil && len(silent) > 0 && len(silent) >= r.Peers {
+			return fmt.Errorf("no other node replies through %s; check that UDP port %d is open in both directions", r.Name, r.Port)
+		}
+	}
+	return e.err
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -121,5 +122,26 @@ func TestCalicoPeerJoins(t *testing.T) {
 	}
 	if got := a.Complete(cluster(2, true)); !got.Felix.WireGuard.Required || len(got.Problems) != 1 {
 		t.Errorf("required mode beside Calico: %+v", got)
+	}
+}
+
+// One silent peer may be switched off, and must not stop a takeover.
+func TestIsolated(t *testing.T) {
+	old := time.Now().Add(-2 * graceTime)
+	for name, c := range map[string]struct {
+		peers  int
+		silent map[string]time.Time
+		want   bool
+	}{
+		"no peer":            {0, nil, false},
+		"one of two":         {2, map[string]time.Time{"a": old}, false},
+		"a reply is pending": {2, map[string]time.Time{"a": old, "b": time.Now().Add(time.Hour)}, false},
+		"all":                {2, map[string]time.Time{"a": old, "b": old}, true},
+	} {
+		var e Encryption
+		e.reports[1].Peers, e.reports[1].silent = c.peers, c.silent
+		if err := e.Isolated(); (err != nil) != c.want {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
