@@ -162,3 +162,21 @@ func TestDataplane(t *testing.T) {
 		t.Errorf("Cleanup returned %q, %v and left the routes %q", done, err, routes)
 	}
 }
+
+// The speaker keeps advertising a podCIDR while the Node is missing. Without the blackhole, packets would loop.
+func TestPodCIDRWithoutNode(t *testing.T) {
+	routes, snap, podCIDR := newFakeRoutes(), testSnapshot(), netip.MustParsePrefix("10.0.0.0/25")
+	w := newWorkloads(workloadsConfig{Node: "a", Routes: routes, Policy: newFakePolicy(), Outside: func([]netip.Addr) {}, NAT: noNAT}, nil)
+	nodes := snap.Nodes
+	for _, step := range []struct {
+		nodes   []model.Node
+		podCIDR netip.Prefix
+		want    bool
+	}{{nodes, podCIDR, true}, {nil, netip.Prefix{}, true}, {nodes, netip.Prefix{}, false}} {
+		snap.Nodes, snap.Pools[0].PodCIDR = step.nodes, step.podCIDR
+		w.Set(snap)
+		if _, got := routes.have[model.OwnerBlock][podCIDR]; got != step.want {
+			t.Errorf("%+v: the blackhole exists: %t", step, got)
+		}
+	}
+}

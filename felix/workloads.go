@@ -63,6 +63,7 @@ type workloads struct {
 
 	mu         sync.Mutex     // guards the fields below; Routes, Outside and NAT are called under it to keep the order of changes
 	own        []netip.Prefix // the node's blocks
+	podCIDRs   []netip.Prefix // those that have a blackhole route
 	advertised []netip.Prefix // the blocks that are advertised as a whole
 	endpoints  map[model.AttachmentKey]model.Endpoint
 	lost       map[model.AttachmentKey]bool // endpoints that wait for Recovered
@@ -134,7 +135,10 @@ func (w *workloads) Set(snap *model.Snapshot) {
 	w.advertised = slices.DeleteFunc(slices.Clone(w.own), func(p netip.Prefix) bool { return !snap.InPool(p) })
 	w.cfg.Routes.Guard(dataplane.Guarded(snap, w.cfg.Node))
 	lent := dataplane.Lent(snap, w.cfg.Node)
-	w.cfg.Routes.Replace(model.OwnerBlock, dataplane.BlockRoutes(append(snap.WithPodCIDRs(w.cfg.Node, nil), w.own...), lent))
+	if snap.Node(w.cfg.Node) != nil { // without the Node, the speaker keeps advertising the last podCIDRs (I4)
+		w.podCIDRs = snap.WithPodCIDRs(w.cfg.Node, nil)
+	}
+	w.cfg.Routes.Replace(model.OwnerBlock, dataplane.BlockRoutes(slices.Concat(w.podCIDRs, w.own), lent))
 	w.cfg.Routes.InSync(model.OwnerBlock)
 	w.cfg.Policy.SetBlocks(w.own, lent)
 	w.findOutside()

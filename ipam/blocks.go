@@ -258,6 +258,6 @@ func (a *Allocator) readNames(ctx context.Context, fresh bool) error {
 	for cidr := range a.blocks { // the list may be older than these
 		a.claimed.add(cidr)
 	}
-	a.named, a.namedFresh = a.cfg.Now(), fresh
+	a.named, a.namedFresh, a.namedFor = a.cfg.Now(), fresh, a.podCIDRs()
 	return nil
 }

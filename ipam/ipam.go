@@ -179,6 +179,7 @@ type Allocator struct {
 	named   time.Time               // when the CIDRs of all blocks were read last; zero: never
 	// namedFresh says that this was no reading that may have been old.
 	namedFresh bool
+	namedFor   []netip.Prefix             // this node's podCIDRs at that time
 	stale      map[netip.Prefix]struct{}  // blocks to be read again before they are written
 	empty      map[netip.Prefix]time.Time // own blocks without a pod, and since when
 	lastSync   time.Time

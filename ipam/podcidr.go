@@ -114,8 +114,18 @@ func (a *Allocator) awaitsBlocks() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.snap != nil && slices.ContainsFunc(a.snap.Pools, func(p model.Pool) bool {
-		return p.PodCIDR.IsValid() && a.named.IsZero() || len(a.foreignBlocks(&p)) > 0
+		return p.PodCIDR.IsValid() && !slices.Contains(a.namedFor, p.PodCIDR) || len(a.foreignBlocks(&p)) > 0
 	})
+}
+
+// podCIDRs returns this node's parts of the pools. a.mu is held.
+func (a *Allocator) podCIDRs() (out []netip.Prefix) {
+	for i := 0; a.snap != nil && i < len(a.snap.Pools); i++ {
+		if cidr := a.snap.Pools[i].PodCIDR; cidr.IsValid() {
+			out = append(out, cidr)
+		}
+	}
+	return out
 }
 
 const foreignRemedy = "restart the pods that use them. If their Node was deleted, switch its machine off; the controller releases them after --node-grace"

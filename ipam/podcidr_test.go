@@ -113,3 +113,43 @@ func TestPodCIDRMoves(t *testing.T) {
 	n2.client.Kill()
 	n2.add(req("during an outage"))
 }
+
+// A pool that is created again from its old file lacks the annotation.
+func TestRequestForPodCIDR(t *testing.T) {
+	snap := withPodCIDRs("n1", 26, "10.0.1.0/24")
+	snap.Pools[0].UsePodCIDR, snap.Pools[0].PodCIDR = false, netip.Prefix{}
+	b, r := open(t, "n1", ipamtest.NewStore(), snap), req("a")
+	r.PodCIDR = true
+	if _, err := b.Assign(ctx, r); !errors.Is(err, ipam.ErrNoPool) || !strings.Contains(err.Error(), "pool four: the network configuration has usePodCidr") {
+		t.Errorf("without the annotation: %v", err)
+	}
+	b.Set(withPodCIDRs("n1", 26, "10.0.1.0/24"))
+	if got := b.add(r)[0]; got != "10.0.1.2" {
+		t.Errorf("with the annotation: %s", got)
+	}
+}
+
+// TestPodCIDRInLargePool annotates a pool with so many blocks that their names are read only hourly.
+func TestPodCIDRInLargePool(t *testing.T) {
+	store, plain := ipamtest.NewStore(), func(node string) *model.Snapshot {
+		snap := withPodCIDRs(node, 32)
+		snap.Pools, snap.IPAM.MaxBlocksPerHost = snap.Pools[:1], 1000
+		snap.Pools[0].UsePodCIDR = false
+		return snap
+	}
+	other, b := open(t, "n2", store, plain("n2")), open(t, "n1", store, plain("n1"))
+	claim := func(first, n int) {
+		for i := first; i < first+n; i++ {
+			r := req(fmt.Sprint(i))
+			r.Addresses = []netip.Addr{netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})}
+			other.add(r)
+		}
+	}
+	claim(10<<8, 520)
+	b.add(req("a"))
+	b.flush()
+	claim(1<<8+9, 1)
+	b.Set(withPodCIDRs("n1", 32, "10.0.1.0/24", "fd00::/64"))
+	b.flush()
+	b.wantProblem("blocks of another node, such as 10.0.1.9/32")
+}

@@ -228,6 +228,8 @@ func (a *Allocator) automaticPools(is4 bool, node *model.Node, req model.Address
 		case err != nil:
 		case p.Manual:
 			err = fmt.Errorf("pool %s: .spec.assignmentMode is Manual", p.Name)
+		case req.PodCIDR && !p.UsePodCIDR:
+			err = fmt.Errorf("pool %s: the network configuration has usePodCidr; add the annotation %s=true to the pool", p.Name, model.AnnotationUsePodCIDR)
 		case req.Key != model.AttachmentKey{}:
 			err = refuses(p, req)
 		}

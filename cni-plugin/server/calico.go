@@ -22,6 +22,7 @@ type calicoIPAM struct {
 	AssignIPv6 string   `json:"assign_ipv6"` // default "false"
 	IPv4Pools  []string `json:"ipv4_pools"`
 	IPv6Pools  []string `json:"ipv6_pools"`
+	podCIDR    bool     // the section is host-local's
 }
 
 const calicoIPAMType = "calico-ipam"
@@ -44,7 +45,7 @@ func parseCalicoIPAM(section json.RawMessage) (*calicoIPAM, error) {
 
 // restrict applies the section's IP families and pools to a request. Pools from annotations take precedence.
 func (c *calicoIPAM) restrict(req *model.AddressRequest) {
-	req.SkipIPv4, req.SkipIPv6 = c.AssignIPv4 == "false", c.AssignIPv6 == "false"
+	req.SkipIPv4, req.SkipIPv6, req.PodCIDR = c.AssignIPv4 == "false", c.AssignIPv6 == "false", c.podCIDR
 	if len(req.IPv4Pools) == 0 {
 		req.IPv4Pools = c.IPv4Pools
 	}

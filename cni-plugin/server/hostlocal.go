@@ -7,8 +7,8 @@ import (
 	"github.com/causeway-net/causeway/internal/hostlocal"
 )
 
-// parseHostLocal reads the section "ipam" of a Calico that used podCIDRs. The section selects only the families.
-// The IPPools decide whether addresses come from podCIDRs.
+// parseHostLocal reads the section "ipam" of a Calico that used podCIDRs. The section selects the families, and
+// the IPPools that use podCIDRs.
 func parseHostLocal(section json.RawMessage) (*calicoIPAM, error) {
 	var c hostlocal.Config
 	if err := json.Unmarshal(section, &c); err != nil {
@@ -18,5 +18,5 @@ func parseHostLocal(section json.RawMessage) (*calicoIPAM, error) {
 	if err != nil {
 		return nil, invalid("ipam: %v. Causeway assigns addresses from its own IPPools; remove the section, which has type %q", err, hostlocal.Type)
 	}
-	return &calicoIPAM{AssignIPv4: strconv.FormatBool(v4), AssignIPv6: strconv.FormatBool(v6)}, nil
+	return &calicoIPAM{AssignIPv4: strconv.FormatBool(v4), AssignIPv6: strconv.FormatBool(v6), podCIDR: true}, nil
 }

@@ -32,6 +32,8 @@ type AddressRequest struct {
 	SkipIPv4, SkipIPv6 bool
 	// EachFamily fails the request if a family that is not skipped has no pool.
 	EachFamily bool
+	// PodCIDR limits the automatic choice to pools that take their blocks from the Node's podCIDRs.
+	PodCIDR bool
 }
 
 // Endpoint is one attached pod interface on this node: what was promised to the pod (the

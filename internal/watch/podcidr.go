@@ -11,7 +11,7 @@ import (
 
 // AnnotationUsePodCIDR on an IPPool limits each node to the blocks inside its podCIDR. It is no field, because
 // Calico's CRD would prune one.
-const AnnotationUsePodCIDR = "causeway-net.github.io/use-pod-cidr"
+const AnnotationUsePodCIDR = model.AnnotationUsePodCIDR
 
 // usePodCIDR reads AnnotationUsePodCIDR. An invalid value disables the pool, so that running pods keep NAT and routes.
 func (c *checker) usePodCIDR(p *v3.IPPool, out *model.Pool) {
