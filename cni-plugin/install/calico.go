@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/cni-plugin/wire"
+	"github.com/causeway-net/causeway/internal/hostlocal"
 )
 
 // TakeoverFile is the network configuration of a node that was taken over from Calico. It sorts before names that begin
@@ -207,7 +208,7 @@ func (l *conflist) special() string {
 		switch {
 		case !slices.Contains(Programs, plugin):
 			return "the chained plugin " + plugin
-		case !isUnset(ipam["ipv4_pools"]) || !isUnset(ipam["ipv6_pools"]) || text(ipam["assign_ipv4"]) == "false":
+		case !isUnset(ipam["ipv4_pools"]) || !isUnset(ipam["ipv6_pools"]) || text(ipam["assign_ipv4"]) == "false" || onlyIPv6PodCIDR(p["ipam"]):
 			return "the section ipam"
 		case !isUnset(object(p["feature_control"])["ip_addrs_no_ipam"]):
 			return "ip_addrs_no_ipam"
@@ -216,6 +217,16 @@ func (l *conflist) special() string {
 		}
 	}
 	return ""
+}
+
+// onlyIPv6PodCIDR reports whether a section "ipam" of host-local assigns no IPv4 address.
+func onlyIPv6PodCIDR(section json.RawMessage) bool {
+	var c hostlocal.Config
+	if json.Unmarshal(section, &c) != nil {
+		return false
+	}
+	v4, v6, _ := c.Families() // another type has neither
+	return v6 && !v4
 }
 
 func isUnset(raw json.RawMessage) bool {
