@@ -104,3 +104,6 @@ func (c Calico) AtLeast(minor int) bool {
 	n, err := strconv.Atoi(rest)
 	return ok && err == nil && n >= minor
 }
+
+// CopyManager is the field manager with which `takeover finish` writes its copies of Calico's objects.
+const CopyManager = "causeway-takeover"

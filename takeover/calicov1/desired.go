@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 )
 
@@ -33,6 +35,9 @@ var specDefaults = map[string]any{"tier": v3.DefaultTier, "stagedAction": "Set",
 
 // ErrOtherTier is returned for a new original that would replace a policy of another tier. Its writer may lack the rights for that.
 var ErrOtherTier = errors.New("projectcalico.org/v3 has a policy of this name in another tier")
+
+// ErrOtherRange is returned for a pool that was deleted and created again with other immutable fields.
+var ErrOtherRange = errors.New("its copy has the cidr or blockSize of a deleted original")
 
 // CopyKey returns the Key of an original's copy.
 func CopyKey(original *unstructured.Unstructured) string {
@@ -77,6 +82,11 @@ func Desired(original, have *unstructured.Unstructured, crd types.UID) (*unstruc
 		return nil, fmt.Errorf("its copy is being deleted, and waits for the finalizers %v; use another name", have.GetFinalizers())
 	case last.UID != original.GetUID() && tierOf(have) != tierOf(from):
 		return nil, fmt.Errorf(".spec.tier: %w (%s); rename or delete one of the two", ErrOtherTier, tierOf(have))
+	case from.GetKind() != v3.KindIPPool:
+	case last.Name != "" && last.UID != original.GetUID() && rangeOf(have) != rangeOf(from):
+		return nil, ErrOtherRange
+	case rangeOf(have).cidr == rangeOf(from).cidr:
+		specOf(from)["cidr"] = specOf(have)["cidr"] // the CRD also refuses another spelling
 	}
 	maps.DeleteFunc(last.Overridden, func(field string, value any) bool { return !Equal(value, specOf(from)[field]) })
 	out := have.DeepCopy()
@@ -130,10 +140,14 @@ func setMetadata(o, from *unstructured.Unstructured, r Record) {
 // projectcalico.org/v3 was applied to it, so that a repository can change an apiVersion without a gap.
 func Outlives(o *unstructured.Unstructured) bool {
 	annotations := o.GetAnnotations()
-	return isBuiltin(o) || slices.ContainsFunc(toolAnnotations, func(a string) bool { return annotations[a] != "" }) ||
-		slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
-			return f.Operation == metav1.ManagedFieldsOperationApply && ownsSpec(f)
-		})
+	return isBuiltin(o) || slices.ContainsFunc(toolAnnotations, func(a string) bool { return annotations[a] != "" }) || isApplied(o)
+}
+
+// isApplied reports whether a server-side apply has written the spec.
+func isApplied(o *unstructured.Unstructured) bool {
+	return slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
+		return f.Operation == metav1.ManagedFieldsOperationApply && ownsSpec(f)
+	})
 }
 
 // dropClaims removes the marks by which Outlives recognises a file of projectcalico.org/v3, whose spec was replaced.
@@ -153,6 +167,11 @@ func Released(o *unstructured.Unstructured) *unstructured.Unstructured {
 	o = o.DeepCopy()
 	if o.GetAnnotations()[argoSync] == argoKeep && Outlives(o) && !isBuiltin(o) { // Argo CD now has a file for it
 		o.SetAnnotations(replace(o.GetAnnotations(), []string{argoSync, argoCompare}))
+	}
+	if isApplied(o) { // that file must be able to change and remove the copied fields
+		o.SetManagedFields(slices.DeleteFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
+			return f.Manager == Name || f.Manager == takeover.CopyManager
+		}))
 	}
 	dropRecord(o)
 	return o
@@ -198,6 +217,20 @@ func specOf(o *unstructured.Unstructured) map[string]any {
 func tierOf(o *unstructured.Unstructured) string {
 	tier, _ := specOf(o)["tier"].(string)
 	return cmp.Or(tier, v3.DefaultTier)
+}
+
+// poolRange has the immutable fields of a pool.
+type poolRange struct {
+	cidr      netip.Prefix
+	blockSize int64
+}
+
+func rangeOf(pool *unstructured.Unstructured) (r poolRange) {
+	text, _ := specOf(pool)["cidr"].(string)
+	r.cidr, _ = netip.ParsePrefix(text) // the API server refuses a copy with an invalid one
+	r.blockSize, _ = specOf(pool)["blockSize"].(int64)
+	r.blockSize = cmp.Or(r.blockSize, int64(r.cidr.Addr().BitLen()-6)) // 26 or 122
+	return r
 }
 
 // Equal compares two JSON values, regardless of the Go types of their numbers.

@@ -27,9 +27,6 @@ var otherManagers = []string{
 func writer(o *unstructured.Unstructured) string {
 	view := o.DeepCopy()
 	convert.View(view)
-	if view.GetAnnotations()[helmRelease] == "rke2-calico" {
-		return "" // a part of Calico's installation
-	}
 	if manager := fileManager(o.GetManagedFields()); manager != "" {
 		return manager
 	}

@@ -19,7 +19,7 @@ func TestWriter(t *testing.T) {
 		{"IPPool", "default-ipv4-ippool", library, "projectcalico.org/metadata: '{}'", ""},
 		{"FelixConfiguration", "default", "operator", "", ""},
 		{"FelixConfiguration", "default", "kubectl-patch", "", ""},
-		{"FelixConfiguration", "default", "helm", "meta.helm.sh/release-name: rke2-calico", ""},
+		{"FelixConfiguration", "default", "helm", "meta.helm.sh/release-name: rke2-calico", "helm"},
 		{"FelixConfiguration", "default", library,
 			`projectcalico.org/metadata: '{"annotations":{"kubectl.kubernetes.io/last-applied-configuration":"crd.projectcalico.org/v1"}}'`, "kubectl"},
 	} {

@@ -120,7 +120,7 @@ var installerAdvice = map[takeover.Installer]string{
 	takeover.Manifest:  "Remove Calico's manifest from your deployment tools.",
 	takeover.Operator:  "Uninstall the operator's Helm chart, or delete its manifest.",
 	takeover.Kubespray: "Set kube_network_plugin to cni in Kubespray's inventory.",
-	takeover.RKE2:      "Set `cni: none` in the configuration of RKE2's servers, or `cni: [multus, none]` to keep its Multus.",
+	takeover.RKE2:      "Set `cni: none` in the configuration of RKE2's servers, or `cni: [multus, none]` to keep its Multus. Then run `takeover finish --calico-v1=false`, unless other tools write crd.projectcalico.org/v1.",
 	takeover.KOps:      "Set spec.networking to `cni: {}` in kOps. That removes its firewall rules for IPIP and BGP, so add your own first.",
 }
 

@@ -53,6 +53,7 @@ func (f *finisher) printV1() {
 		f.printf("  keep %s working", convert.Stored)
 	case f.writers != "":
 		f.printf("  refuse %s, although it has writers (%s); --calico-v1 keeps it working", convert.Stored, f.writers)
+		f.printf("    Helm can then neither upgrade nor uninstall a release that has such objects")
 	default:
 		f.printf("  refuse %s, of which no writer was found; --calico-v1 keeps it working", convert.Stored)
 	}

@@ -12,7 +12,7 @@ func TestGenerations(t *testing.T) {
 	object := func(kind, name string, second int64, spec map[string]any) Object {
 		o := &unstructured.Unstructured{Object: map[string]any{"kind": kind, "spec": spec}}
 		o.SetName(name)
-		return Object{o, time.Unix(second, 0)}
+		return Object{Unstructured: o, created: time.Unix(second, 0)}
 	}
 	pool := func(name string, second int64, cidr string) Object {
 		return object("IPPool", name, second, map[string]any{"cidr": cidr})

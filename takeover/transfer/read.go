@@ -21,7 +21,8 @@ import (
 // Object is a converted object without the fields that the API server sets.
 type Object struct {
 	*unstructured.Unstructured
-	created time.Time // of the original
+	created  time.Time // of the original
+	managers []metav1.ManagedFieldsEntry
 }
 
 // kinds returns the kinds that are copied. Causeway reads neither BlockAffinities nor IPAMHandles.
@@ -42,7 +43,7 @@ func Read(ctx context.Context, client *detect.Client, calico takeover.Calico) ([
 		return nil, err
 	}
 	var converted []*unstructured.Unstructured
-	created := map[key]time.Time{}
+	originals := map[key]Object{}
 	for _, o := range stored {
 		if o.GetKind() == v3.KindIPAMBlock && detect.Field(o, "spec", "deleted") == "true" {
 			continue
@@ -52,12 +53,13 @@ func Read(ctx context.Context, client *detect.Client, calico takeover.Calico) ([
 			return nil, err
 		}
 		c.SetOwnerReferences(owners(o, calico))
-		converted, created[keyOf(c)] = append(converted, c), o.GetCreationTimestamp().Time
+		converted, originals[keyOf(c)] = append(converted, c), Object{created: o.GetCreationTimestamp().Time, managers: managers(o)}
 	}
 	converted, _ = convert.Settings(calico, converted)
 	out := make([]Object, len(converted))
 	for i, o := range converted {
-		out[i] = Object{creatable(o), created[keyOf(o)]}
+		out[i] = originals[keyOf(o)]
+		out[i].Unstructured = creatable(o)
 	}
 	return out, nil
 }

@@ -25,7 +25,7 @@ import (
 
 const (
 	// fieldManager marks the copies. Objects that users have created in Causeway's CRDs lack it, and are never deleted.
-	fieldManager = "causeway-takeover"
+	fieldManager = takeover.CopyManager
 	// parallel is the number of concurrent writes.
 	parallel = 16
 	// timestampStep exceeds the resolution of creationTimestamp.
@@ -89,10 +89,10 @@ func (t *Transfer) syncKind(ctx context.Context, kind convert.Kind, want []Objec
 	for _, generation := range generations(want) {
 		var writes []func() error
 		for _, o := range generation {
-			k, digest := keyOf(o.Unstructured), digestOf(o.Unstructured)
+			k, digest := keyOf(o.Unstructured), digestOf(o)
 			delete(surplus, k)
 			if last, ok := t.written[k]; !ok || last != (version{digest, have[k]}) {
-				writes = append(writes, func() error { return t.write(ctx, api.Namespace(k.namespace), o.Unstructured, have[k], digest) })
+				writes = append(writes, func() error { return t.write(ctx, api.Namespace(k.namespace), o, have[k], digest) })
 			}
 		}
 		if wrote && len(writes) > 0 {
@@ -117,7 +117,7 @@ func (t *Transfer) syncKind(ctx context.Context, kind convert.Kind, want []Objec
 }
 
 // write creates o, or replaces the object that has resourceVersion.
-func (t *Transfer) write(ctx context.Context, api dynamic.ResourceInterface, o *unstructured.Unstructured, resourceVersion string, digest [sha256.Size]byte) (err error) {
+func (t *Transfer) write(ctx context.Context, api dynamic.ResourceInterface, o Object, resourceVersion string, digest [sha256.Size]byte) (err error) {
 	// `takeover check` has reported unknown fields of the configuration. A block must lose none of its fields.
 	validation := metav1.FieldValidationIgnore
 	if o.GetKind() == v3.KindIPAMBlock {
@@ -125,9 +125,13 @@ func (t *Transfer) write(ctx context.Context, api dynamic.ResourceInterface, o *
 	}
 	var stored *unstructured.Unstructured
 	if o.SetResourceVersion(resourceVersion); resourceVersion == "" {
-		stored, err = api.Create(ctx, o, metav1.CreateOptions{FieldManager: fieldManager, FieldValidation: validation})
+		stored, err = api.Create(ctx, o.Unstructured, metav1.CreateOptions{FieldManager: fieldManager, FieldValidation: validation})
 	} else {
-		stored, err = api.Update(ctx, o, metav1.UpdateOptions{FieldManager: fieldManager, FieldValidation: validation})
+		stored, err = api.Update(ctx, o.Unstructured, metav1.UpdateOptions{FieldManager: fieldManager, FieldValidation: validation})
+	}
+	if err == nil && o.managers != nil { // only a write that changes no field keeps them
+		stored.SetManagedFields(o.managers)
+		stored, err = api.Update(ctx, stored, metav1.UpdateOptions{FieldManager: fieldManager})
 	}
 	done := version{digest: digest}
 	switch {
@@ -138,12 +142,12 @@ func (t *Transfer) write(ctx context.Context, api dynamic.ResourceInterface, o *
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.written[keyOf(o)] = done
+	t.written[keyOf(o.Unstructured)] = done
 	return nil
 }
 
-func digestOf(o *unstructured.Unstructured) [sha256.Size]byte {
-	data, _ := json.Marshal(o.Object) // cannot fail: the content was decoded from JSON
+func digestOf(o Object) [sha256.Size]byte {
+	data, _ := json.Marshal([]any{o.Object, o.managers}) // cannot fail: the content was decoded from JSON
 	return sha256.Sum256(data)
 }
 

@@ -123,7 +123,8 @@ func (p pair) write(ctx context.Context, name, rival string) error {
 	if original == nil {
 		return p.remove(ctx, have, crd)
 	}
-	if err = p.store(ctx, original, have, crd); record.Name != "" && record.UID != original.GetUID() && errors.Is(err, calicov1.ErrOtherTier) {
+	err = p.store(ctx, original, have, crd)
+	if record.Name != "" && record.UID != original.GetUID() && errors.Is(err, calicov1.ErrOtherTier) || errors.Is(err, calicov1.ErrOtherRange) {
 		return p.remove(ctx, have, crd) // the original was deleted, and a new one has its name
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -37,7 +38,14 @@ import (
 
 var config *rest.Config
 
-func TestMain(m *testing.M) { apiserver.Main(m, func(c *rest.Config) { config, c.QPS = c, -1 }) }
+// Building Helm needs the network, so it is built before Main leaves it.
+func TestMain(m *testing.M) {
+	if out, err := exec.Command(helmScript, "--path").CombinedOutput(); err != nil {
+		fmt.Fprintf(os.Stderr, "helm: %v\n%s", err, out)
+		os.Exit(1)
+	}
+	apiserver.Main(m, func(c *rest.Config) { config, c.QPS = c, -1 })
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -240,8 +248,11 @@ func TestFinish(t *testing.T) {
 		t.Fatalf("interrupted before the deletion: %v", err)
 	}
 	must(t, c.finish("", false, true))
+	c.checkServerSideApply()
 	c.checkOriginals()
 	c.checkBadOriginals()
+	c.checkHelm()
+	stopCopier = c.checkPools(stopCopier)
 	stopCopier()
 	c.checkStoppedCopier()
 	c.calicoV1 = rollout.CalicoV1Off

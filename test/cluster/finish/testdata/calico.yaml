@@ -78,11 +78,12 @@ metadata:
   name: default.deny-db
   annotations:
     projectcalico.org/metadata: '{"name":"deny-db","labels":{"team":"a"},"annotations":{"meta.helm.sh/release-name":"db"},
-      "managedFields":[{"manager":"helm"}],
+      "managedFields":[{"manager":"helm","operation":"Apply","apiVersion":"projectcalico.org/v3","fieldsType":"FieldsV1",
+      "fieldsV1":{"f:spec":{"f:selector":{},"f:types":{},"f:ingress":{}}}}],
       "ownerReferences":[{"apiVersion":"example.net/v1","kind":"Database","name":"db","uid":"2"},
       {"apiVersion":"operator.tigera.io/v1","kind":"Installation","name":"default","uid":"1"},
       {"apiVersion":"crd.projectcalico.org/v1","kind":"GlobalNetworkSet","name":"parent","uid":"3"}]}'
-spec: {selector: app == 'db', types: [Ingress]}
+spec: {selector: app == 'db', types: [Ingress], ingress: [{action: Allow}]}
 ---
 apiVersion: crd.projectcalico.org/v1
 kind: GlobalNetworkSet
