@@ -61,8 +61,12 @@ func (f *Filter) Warnings() []string {
 			out = append(out, fmt.Sprintf("FelixConfiguration: iptablesBackend changed to %q: restart the agent to apply it; connections are not interrupted", cmp.Or(string(b), "auto")))
 		}
 		if felix.AppendHooks && f.nftables {
+			remedy := "and remove the field"
+			if f.cfg.Calico {
+				remedy = "and keep the field while Calico runs other nodes"
+			}
 			out = append(out, "FelixConfiguration: chainInsertMode is Append, but this node uses nftables, where the host's ACCEPT rules "+
-				"exempt no packet from policy or natOutgoing: allow such traffic in a policy, and remove the field")
+				"exempt no packet from policy or natOutgoing: allow such traffic in a policy, "+remedy)
 		}
 		// A change to Auto may or may not change the backend. It is reported only if the mode was Enabled at the start.
 		if !f.cfg.Calico && (felix.NFTables && !f.nftables || felix.NFTablesDisabled && f.nftables || f.enabled && !felix.NFTables) {

@@ -186,6 +186,7 @@ func TestFindings(t *testing.T) {
 		"HTTP rule":       {add: stored("GlobalNetworkPolicy", "default.p", "ingress: [{action: Allow, http: {methods: [GET]}}]"), blocks: ".spec.ingress[0].http"},
 		"missing tier":    {add: stored("GlobalNetworkPolicy", "t.p", "tier: t"), blocks: ".spec.tier"},
 		"one name twice":  {add: stored("GlobalNetworkPolicy", "default.p", "") + stored("GlobalNetworkPolicy", "p", ""), blocks: "stored twice"},
+		"unrecorded name": {old: "node:v3.28.", new: "node:v3.29.", add: stored("GlobalNetworkPolicy", "default.p", ""), differs: "would create a second policy"},
 		"host profile":    {add: stored("HostEndpoint", "h", "node: n1, interfaceName: eth0, profiles: [own]"), blocks: ".spec.profiles[0]"},
 		"admin policy":    {add: "{apiVersion: policy.networking.k8s.io/v1alpha1, kind: AdminNetworkPolicy, metadata: {name: a}}", blocks: "AdminNetworkPolicy a"},
 		"cluster policy":  {installer: "operator", add: fmt.Sprintf(cnp, "networks: [10.0.0.0/8]")},

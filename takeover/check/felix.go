@@ -41,11 +41,11 @@ func (c *checker) checkFelix() {
 	}
 	for _, place := range c.felixPlaces("chainInsertMode", isNot("Insert")) {
 		c.differ("The host's iptables rules precede Calico's. On taken nodes their drops still apply, but their accepts exempt no packet from policy.",
-			"Allow such traffic in a policy before you take a node; docs/neighbours.md describes the order.", place)
+			"Allow such traffic in a policy before you take a node. After the finish, accepts bypass policy again on nodes with iptables (docs/neighbours.md).", place)
 	}
 	for _, place := range c.felixPlaces("prometheusMetricsEnabled", detect.IsTrue) {
 		c.differ("Taken nodes serve Causeway's metrics instead of Felix's, and none if Felix uses TLS.",
-			"Use the dashboard and the alerts in deploy/monitoring.", place)
+			"Scrape the same port of the pods with app.kubernetes.io/name=causeway and app.kubernetes.io/component=agent. Use the dashboard and the alerts in deploy/monitoring.", place)
 	}
 }
 

@@ -106,6 +106,12 @@ func TestMultus(t *testing.T) {
 			old: "- {name: CNI_MTU", new: "- {name: CNI_CONF_NAME, value: 99-calico.conflist}\n            - {name: CNI_MTU",
 			add: thin("--multus-conf-file=/c/70-multus.conf"), blocks: "would bypass Multus",
 		},
+		"no list": {
+			old: "- {name: CNI_MTU", new: "- {name: CNI_CONF_NAME, value: 10-calico.conf}\n            - {name: CNI_MTU",
+			add: thin("--readiness-indicator-file=/d/10-calico.conf"), blocks: "only as a .conflist",
+		},
+		"usual network name":  {add: thick(`{"chrootDir": "/h", "clusterNetwork": "k8s-pod-network"}`)},
+		"own network name":    {old: "k8s-pod-network", new: "cni0", add: thick(`{"chrootDir": "/h", "clusterNetwork": "cni0"}`), blocks: "by a name"},
 		"macvlan":             {old: db, new: attached("net"), add: network("macvlan", "whereabouts")},
 		"macvlan as default":  {add: pod("own", "annotations: {v1.multus-cni.io/default-network: net}", "198.51.100.9")},
 		"calico-ipam":         {add: network("macvlan", "calico-ipam"), blocks: "no separate IPAM plugin"},

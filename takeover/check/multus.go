@@ -18,8 +18,8 @@ import (
 
 var attachments = schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}
 
-// The name and the CNI version of the list on a node that joins after the takeover.
-const ownFile, ownVersion = "10-causeway.conflist", "1.0.0"
+// The file, the network name and the CNI version of the list on a node that joins after the takeover.
+const ownFile, ownNetwork, ownVersion = "10-causeway.conflist", "k8s-pod-network", "1.0.0"
 
 // delegate is a plugin, a list of plugins, or the configuration of Multus.
 type delegate struct {
@@ -27,6 +27,7 @@ type delegate struct {
 	IPAM                   struct{ Type string }
 	Plugins, Delegates     []delegate
 	ReadinessIndicatorFile string
+	ClusterNetwork         string
 }
 
 func parseDelegate(config string) (d delegate) {
@@ -76,12 +77,12 @@ func (c *checker) checkMultusContainer(m detect.MultusContainer) {
 	if m.ConfigFile > ownFile && m.ConfigFile < c.Calico.CNI.MultusFile {
 		c.block("The file of Multus sorts after "+ownFile+", so nodes that join later would bypass Multus.", "Name it 00-multus"+path.Ext(m.ConfigFile)+".", name+": "+m.ConfigFile)
 	}
-	indicators := []string{m.Flags["readiness-indicator-file"]}
+	indicators, networks := []string{m.Flags["readiness-indicator-file"]}, []string{m.Flags["multus-master-cni-file-name"]}
 	for _, d := range config.all() {
-		indicators = append(indicators, d.ReadinessIndicatorFile)
+		indicators, networks = append(indicators, d.ReadinessIndicatorFile), append(networks, d.ClusterNetwork)
 	}
 	if dir := path.Dir(wire.DefaultSocket); m.Daemon != nil {
-		indicators = append(indicators, m.Daemon.ReadinessIndicatorFile)
+		indicators, networks = append(indicators, m.Daemon.ReadinessIndicatorFile), append(networks, m.Daemon.ClusterNetwork)
 		mounted := func(dir string) bool { return strings.TrimPrefix(m.HostPaths[dir], "/var") == dir }
 		if m.Daemon.ChrootDir == "" && !mounted(dir) && !mounted(path.Dir(dir)) {
 			c.block("The daemon of Multus runs plugins in its container, where the agent's socket is missing.", "Set chrootDir in daemon-config.json, or mount the host's "+dir+" there.", name)
@@ -92,7 +93,21 @@ func (c *checker) checkMultusContainer(m detect.MultusContainer) {
 			c.block("Multus waits for a file that only Calico writes.", "Use "+c.Calico.CNI.MultusFile+" as the readiness indicator file.", name+": "+file)
 		}
 	}
+	c.checkMultusReferences(name, slices.Concat(indicators, networks))
 	c.checkDelegate(name, config)
+}
+
+// checkMultusReferences finds names of Calico's file or network that nodes which join later do not have.
+func (c *checker) checkMultusReferences(name string, references []string) {
+	for _, ref := range references {
+		switch file, network := c.Calico.CNI.MultusFile, c.Calico.CNI.Network; {
+		case path.Base(ref) == file && path.Ext(file) != ".conflist":
+			c.block("Multus refers to Calico's file, which nodes that join later have only as a .conflist.",
+				"Convert Calico's configuration to a list named "+strings.TrimSuffix(file, path.Ext(file))+".conflist, and refer to that.", name+": "+ref)
+		case ref == network && network != ownNetwork:
+			c.block("Multus refers to Calico's network by a name that nodes which join later do not have.", "Set clusterNetwork to the path of "+file+".", name+": "+ref)
+		}
+	}
 }
 
 // checkDelegate reports whether a configuration calls Calico's plugin.

@@ -47,6 +47,7 @@ func (c *checker) readObjects(ctx context.Context) error {
 			continue
 		}
 		c.stored[key] = o.GetName()
+		c.checkPolicyName(o, key)
 		for _, field := range convert.Unknown(o) {
 			c.addProblem(model.Problem{Object: key, Field: field, Message: unknownMessage, Ignored: true})
 		}

@@ -7,9 +7,12 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/selector"
+	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/internal/watch"
 	"github.com/causeway-net/causeway/takeover/export"
 )
@@ -17,6 +20,15 @@ import (
 func (c *checker) blockPolicy(p model.Problem) {
 	c.faulty[p.Object.Kind] = true
 	c.block("Causeway would not enforce these policies as Calico does.", "Rewrite or delete them.", p.String())
+}
+
+// checkPolicyName reports a policy whose name in its file is unknown. Calico 3.29 to 3.31 accept NAME and default.NAME
+// for one policy, and their first versions did not record the user's choice.
+func (c *checker) checkPolicyName(stored *unstructured.Unstructured, key model.Object) {
+	if recorded, _ := convert.Metadata(stored.DeepCopy().Object); recorded == "" && key.Name != stored.GetName() && c.Calico.AtLeast(29) && !c.Calico.AtLeast(32) {
+		c.differ(`After the finish these policies have no prefix "default.". A file of projectcalico.org/v3 with the prefix would create a second policy, and the old rules would stay.`,
+			"Remove the prefix from the names in those files.", key.String())
+	}
 }
 
 // policyInputs is a watch.PolicySink that keeps the enforced policies and the names of the tiers.

@@ -32,6 +32,7 @@ type MultusDaemon struct {
 	ChrootDir              string `json:"chrootDir"`
 	ConfigFile             string `json:"multusConfigFile"`
 	ReadinessIndicatorFile string `json:"readinessindicatorfile"`
+	ClusterNetwork         string `json:"clusterNetwork"`
 }
 
 // Multus reads the settings of the DaemonSets of Multus.
