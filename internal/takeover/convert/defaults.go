@@ -15,8 +15,10 @@ var ownDefaults = map[string]map[string][]string{
 	v3.KindFelixConfiguration: {
 		// tigera/operator, pkg/controller/installation/core_controller.go. The second port is OpenShift's.
 		"healthPort": {"9099", "9199"}, "programClusterRoutes": {"Disabled"},
-		// RKE2's chart repeats this default of Felix.
-		"logSeveritySys": {"Info"},
+		// RKE2's chart repeats these defaults of Felix.
+		"logSeveritySys": {"Info"}, "xdpEnabled": {"true"},
+		// Kubespray repeats this one, also without eBPF.
+		"bpfExternalServiceMode": {"Tunnel"},
 	},
 	// libcalico-go/lib/ipam, GetIPAMConfig. `takeover check` blocks if a virtual machine has a persistent address.
 	v3.KindIPAMConfiguration: {"kubeVirtVMAddressPersistence": {"Enabled"}},

@@ -22,6 +22,8 @@ func TestOwnDefaultsAreNoProblems(t *testing.T) {
 			floatingIPs: Disabled, bpfConnectTimeLoadBalancing: TCP, bpfHostNetworkedNATWithoutCTLB: Enabled, logSeverityScreen: Info,
 			reportingInterval: 0s, programClusterRoutes: Disabled`, &v3.FelixConfiguration{}, 0},
 		{"FelixConfiguration", "healthPort: 9199, nftablesMode: Auto, logSeveritySys: Info", &v3.FelixConfiguration{}, 0},
+		{"FelixConfiguration", "xdpEnabled: true, bpfExternalServiceMode: Tunnel", &v3.FelixConfiguration{}, 0},
+		{"FelixConfiguration", "bpfExternalServiceMode: DSR", &v3.FelixConfiguration{}, 1},
 		{"FelixConfiguration", "programClusterRoutes: Enabled", &v3.FelixConfiguration{}, 1},
 		{"BGPConfiguration", "logSeverityScreen: Info, serviceLoadBalancerAggregation: Enabled, programClusterRoutes: Enabled", &v3.BGPConfiguration{}, 0},
 		{"IPAMConfig", "autoAllocateBlocks: true, strictAffinity: false, kubeVirtVMAddressPersistence: Enabled", &v3.IPAMConfiguration{}, 0},

@@ -30,6 +30,13 @@ var renamed = map[string]string{
 // configured elsewhere. They are skipped without a note.
 var processParameters = []string{"health", "typha", "logseverityfile", "logseveritysys", "logfilepath", "usagereporting", "felixhostname", "datastoretype"}
 
+// installerDefaults are the values, in lower case, that Kubespray and kOps give to unsupported parameters. They change
+// nothing outside Felix's process while eBPF is off, so they get no note.
+var installerDefaults = map[string]string{
+	"awssrcdstcheck": "donothing", "bpfexternalservicemode": "tunnel", "bpfkubeproxyiptablescleanupenabled": "false", "bpfloglevel": "off",
+	"ignorelooserpf": "false", "iptableslocktimeoutsecs": "10", "kubenodeportranges": "30000:32767",
+}
+
 // enumValues are the values of the supported fields as the API spells them. Felix accepts them in any case.
 var enumValues = []string{
 	"Accept", "Drop", "Return", "Enabled", "Disabled", "Auto", "All", "Any", "Legacy", "NFT", "IPPoolsOnly", "IPPoolsAndHostIPs",
@@ -56,6 +63,12 @@ func felixOverrides(env map[string]string) (fields map[string]any, notes []strin
 			continue
 		}
 		name := names[parameter]
+		if strings.EqualFold(text, installerDefaults[parameter]) {
+			if name != "" {
+				fields[name] = nil // the variable still overrides the FelixConfigurations
+			}
+			continue
+		}
 		if name == "" {
 			notes = append(notes, fmt.Sprintf("%s=%s of calico-node has no equivalent, and is ignored", variable, text))
 			continue

@@ -16,3 +16,15 @@ func TestOperationsVariables(t *testing.T) {
 		t.Errorf("got %v with the notes %q, want %v", got, notes, want)
 	}
 }
+
+func TestInstallerDefaults(t *testing.T) {
+	got, notes := felixOverrides(map[string]string{
+		"FELIX_AWSSRCDSTCHECK": "DoNothing", "FELIX_IGNORELOOSERPF": "False", "FELIX_KUBENODEPORTRANGES": "30000:32767",
+	})
+	if want := (map[string]any{"awsSrcDstCheck": nil, "kubeNodePortRanges": nil}); !maps.Equal(got, want) || len(notes) > 0 {
+		t.Errorf("got %v with the notes %q, want %v", got, notes, want)
+	}
+	if _, notes := felixOverrides(map[string]string{"FELIX_AWSSRCDSTCHECK": "Enable"}); len(notes) != 1 {
+		t.Errorf("another value has the notes %q, want one", notes)
+	}
+}
