@@ -37,12 +37,28 @@ func NewOverrides(c takeover.Calico) *Overrides {
 	s := &Overrides{noBGP: c.NoBGP, tierInName: c.AtLeast(29) && !c.AtLeast(32), usePodCIDR: c.UsesPodCIDR()}
 	s.felix, s.notes = felixOverrides(c.Env)
 	if mtu := c.CNI.MTU; mtu != 0 {
-		s.notes = append(s.notes, fmt.Sprintf("the CNI configuration's MTU %d applies to new pods only while a pool has IPIP or VXLAN; otherwise they get the uplink's MTU", mtu))
 		if _, err := checkField("vxlanMTU", int64(mtu)); err == nil && !slices.Contains(uplinkMTUs, mtu) {
 			s.podMTU = mtu
 		}
+		s.notes = append(s.notes, s.mtuNote(mtu))
 	}
 	return s
+}
+
+// mtuNote describes the effect of the CNI configuration's MTU. Kubespray can give the tunnels another one.
+func (s *Overrides) mtuNote(mtu int) string {
+	applies := s.podMTU != 0
+	for _, name := range []string{"ipipMTU", "vxlanMTU"} {
+		if tunnel, _ := s.felix[name].(int64); tunnel != 0 {
+			if applies = tunnel == int64(mtu); !applies {
+				break
+			}
+		}
+	}
+	if !applies {
+		return fmt.Sprintf("the CNI configuration's MTU %d is not applied: new pods get the tunnel's MTU while a pool has IPIP or VXLAN, and otherwise the uplink's", mtu)
+	}
+	return fmt.Sprintf("the CNI configuration's MTU %d applies to new pods only while a pool has IPIP or VXLAN; otherwise they get the uplink's MTU", mtu)
 }
 
 // Default returns the object "default" of a kind, for a cluster that has none. It is nil if no setting needs it.
