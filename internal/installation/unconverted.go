@@ -21,22 +21,27 @@ const (
 // defaultLogging is the operator's default for .spec.logging, as fmt.Sprint prints it.
 const defaultLogging = "map[cni:map[logFileMaxAgeDays:30 logFileMaxCount:10 logFileMaxSize:100Mi logSeverity:Info]]"
 
+// rke2Tolerations are the defaults of RKE2's chart, as fmt.Sprint prints them. Causeway's controller tolerates these taints.
+const rke2Tolerations = "[map[effect:NoSchedule key:node-role.kubernetes.io/control-plane operator:Exists] " +
+	"map[effect:NoExecute key:node-role.kubernetes.io/etcd operator:Exists] " +
+	"map[effect:NoSchedule key:node.kubernetes.io/network-unavailable operator:Exists]]"
+
 // unconverted are the fields that Convert only reports. A field is not reported if it is empty or has one of
-// the harmless values, which the operator writes as defaults or which match Causeway's behaviour.
+// the harmless values, which are defaults of the operator or of RKE2, or which match Causeway's behaviour.
 var unconverted = map[string]struct {
 	message  string
 	harmless []string
 }{
-	".spec.registry":                        {noImages, []string{"UseDefault"}},
-	".spec.imagePath":                       {noImages, []string{"UseDefault"}},
-	".spec.imagePrefix":                     {noImages, []string{"UseDefault"}},
+	".spec.registry":                        {noImages, []string{"UseDefault", "docker.io", "docker.io/"}},
+	".spec.imagePath":                       {noImages, []string{"UseDefault", "rancher"}},
+	".spec.imagePrefix":                     {noImages, []string{"UseDefault", "mirrored-calico-"}},
 	".spec.imagePullSecrets":                {noImages, nil},
 	".spec.imagePullPolicy":                 {noImages, []string{"IfNotPresent"}},
 	".spec.typhaAffinity":                   {noTypha, nil},
 	".spec.typhaMetricsPort":                {noTypha, nil},
 	".spec.typhaDeployment":                 {noTypha, nil},
 	".spec.typhaPodDisruptionBudget":        {noTypha, nil},
-	".spec.flexVolumePath":                  {noCSI, []string{"None", "/usr/libexec/kubernetes/kubelet-plugins/volume/exec/"}},
+	".spec.flexVolumePath":                  {noCSI, []string{"None", "/usr/libexec/kubernetes/kubelet-plugins/volume/exec/", "/var/lib/kubelet/volumeplugins/"}},
 	".spec.kubeletVolumePluginPath":         {noCSI, []string{"None", "/var/lib/kubelet"}},
 	".spec.csiNodeDriverDaemonSet":          {noCSI, nil},
 	".spec.windowsNodes":                    {noWindows, nil},
@@ -44,7 +49,7 @@ var unconverted = map[string]struct {
 	".spec.calicoNodeWindowsDaemonSet":      {noWindows, nil},
 	".spec.calicoWindowsUpgradeDaemonSet":   {noWindows, nil},
 	".spec.componentResources":              {noOverride, nil},
-	".spec.controlPlaneTolerations":         {noOverride, nil},
+	".spec.controlPlaneTolerations":         {noOverride, []string{rke2Tolerations}},
 	".spec.calicoNodeDaemonSet":             {noOverride, nil},
 	".spec.calicoKubeControllersDeployment": {noOverride, nil},
 	".spec.calicoRunHostPath":               {noHostPath, nil},
