@@ -117,7 +117,7 @@ func (c *checker) checkInstallation(context.Context) error {
 	}
 	c.checkDaemonSet()
 	c.checkCNI()
-	if c.Calico.Installer == takeover.KOps {
+	if c.Calico.Installer == takeover.KOps && !c.Calico.NoBGP { // it has no such rules for VXLAN
 		c.differ("kOps opens the cloud's firewall for IPIP, and in some clouds for BGP, only while the cluster's networking is calico.",
 			"Add such rules of your own before you change it after `takeover finish`.")
 	}

@@ -14,6 +14,7 @@ import (
 type variant struct {
 	env, old, new, add string
 	blocks, prints     string
+	omits              string
 	method             string // the agents' IPv4 autodetection; default first-found
 }
 
@@ -32,6 +33,9 @@ func testVariants(t *testing.T, variants map[string]variant) {
 			prints, blocks, _ := strings.Cut(text, "Blocks the takeover:")
 			if len(r.Blockers) != min(len(v.blocks), 1) || !strings.Contains(blocks, v.blocks) || !strings.Contains(prints, v.prints) {
 				t.Errorf("want %q in\n%s", v.blocks+v.prints, text)
+			}
+			if v.omits != "" && strings.Contains(text, v.omits) {
+				t.Errorf("do not want %q in\n%s", v.omits, text)
 			}
 			if method, _ := export.Autodetection(r.Calico.Env, "IP"); !r.Blocked() && method != cmp.Or(v.method, "first-found") {
 				t.Errorf("the agents' method is %q", method)
@@ -72,6 +76,8 @@ func TestInstallerVariables(t *testing.T) {
 
 		"kOps":              {env: kops + "Disable", old: "vxlanMode: Always", new: "vxlanMode: CrossSubnet", prints: "installer kOps", blocks: "FELIX_AWSSRCDSTCHECK"},
 		"kOps with tunnels": {env: kops + "Disable", prints: "only within tunnels"},
+		"kOps with BGP":     {env: kops + "DoNothing", prints: "cloud's firewall"},
+		"kOps on Azure":     {env: kops + "DoNothing", old: "calico_backend: bird", new: "calico_backend: vxlan", omits: "cloud's firewall"},
 		"kOps outside AWS":  {env: kops + "DoNothing", old: "vxlanMode: Always", new: "vxlanMode: Never", add: stored("FelixConfiguration", "node.n1", "awsSrcDstCheck: Disable")},
 		"AWS by field":      {old: "vxlanMode: Always", new: "vxlanMode: Never", add: stored("FelixConfiguration", "node.n1", "awsSrcDstCheck: Disable"), blocks: ".spec.awsSrcDstCheck"},
 	})
