@@ -35,7 +35,7 @@ func Objects(ctx context.Context, cfg *rest.Config, calico takeover.Calico) (*Re
 			}
 		}
 		c.checkObjects()
-		return c.checkPolicies()
+		return c.checkPolicies(ctx)
 	})
 }
 
@@ -105,7 +105,7 @@ func (c *checker) run(ctx context.Context) (err error) {
 	}
 	c.checkAWS(snapshot.Pools)
 	c.checkWireGuard(snapshot)
-	if err := c.checkPolicies(); err != nil {
+	if err := c.checkPolicies(ctx); err != nil {
 		return err
 	}
 	c.listSame()

@@ -28,7 +28,7 @@ func TestInstallers(t *testing.T) {
 		"manifest":  {"v3.28.5, installer manifest", "VXLAN Always; BGP", "2 nodes, 2 pods", "The addresses of 2 pods in 1 block."},
 		"operator":  {"v3.32.1, installer operator", "edits the Installation", "MTU 1400"},
 		"kubespray": {"v3.26.4, installer Kubespray", "no BGP", "is a file on the nodes"},
-		"rke2":      {"v3.30.3, installer RKE2", ".spec.imagePath", "FelixConfiguration default: .spec.xdpEnabled"},
+		"rke2":      {"v3.30.3, installer RKE2", "no BGP", "edits the Installation"},
 	} {
 		r, text := run(t, detecttest.NewServer(t, detecttest.Fixture(t, "cluster", installer)))
 		t.Logf("%s:\n%s", installer, text)

@@ -22,6 +22,8 @@ type node struct {
 	taken       bool   // it has the takeover's label, so calico-node must not run
 	calicoPod   string // NAMESPACE/NAME
 	calicoReady bool
+	addresses   []netip.Addr
+	ipvs        bool // its kube-proxy runs in IPVS mode
 }
 
 // pod is a running pod with addresses of the pod network.
@@ -47,7 +49,7 @@ func (c *checker) readNodes(ctx context.Context) error {
 		}
 		c.checkNodeAddress(n)
 		_, taken := n.Labels[takeover.Label]
-		c.nodes[n.Name] = &node{taken: taken}
+		c.nodes[n.Name] = &node{taken: taken, addresses: nodeAddresses(n)}
 		c.addObject(n)
 	})
 }
@@ -58,7 +60,8 @@ func (c *checker) readPods(ctx context.Context) error {
 		return err
 	}
 	c.addresses = map[netip.Addr][]*pod{}
-	return detect.EachItem(ctx, "pods", c.client.Core.CoreV1().Pods("").List, func(p *corev1.Pod) {
+	proxies := proxyConfigs{}
+	err = detect.EachItem(ctx, "pods", c.client.Core.CoreV1().Pods("").List, func(p *corev1.Pod) {
 		n := c.nodes[p.Spec.NodeName]
 		if n == nil {
 			return
@@ -69,6 +72,7 @@ func (c *checker) readPods(ctx context.Context) error {
 				return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 			})
 		}
+		proxies.add(p, n)
 		addresses := addressesOf(p)
 		if len(addresses) == 0 {
 			return
@@ -85,6 +89,10 @@ func (c *checker) readPods(ctx context.Context) error {
 			}
 		}
 	})
+	if err != nil {
+		return err
+	}
+	return proxies.read(ctx, c.client)
 }
 
 // addressesOf returns the addresses that IPAM must have allocated to a pod. The status of a pod that is terminating or whose

@@ -216,6 +216,9 @@ func (c *checker) listSame() {
 	for _, o := range c.objects {
 		count[o.Key.Kind]++
 	}
+	if c.Calico.NoBGP { // convert.Settings creates or changes it
+		delete(count, v3.KindBGPConfiguration)
+	}
 	for _, group := range sameGroups {
 		var parts []string
 		for _, kind := range group.kinds {

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -52,7 +53,7 @@ func (in *policyInputs) Set(input model.PolicyInput) error {
 }
 
 // checkPolicies finds valid policies whose verdicts would change.
-func (c *checker) checkPolicies() error {
+func (c *checker) checkPolicies(ctx context.Context) error {
 	source := watch.NewPolicies(c.options, func(*watch.PolicyUpdate) {}, func() {})
 	for _, o := range c.objects {
 		if export.Enforced(o.Key.Kind) && o.Key.Kind != v3.KindHostEndpoint {
@@ -78,7 +79,7 @@ func (c *checker) checkPolicies() error {
 		}
 	}
 	c.checkTies(in.policies)
-	return nil
+	return c.checkIPVS(ctx, in.policies)
 }
 
 // tied is a policy with the facts that checkTies compares.
