@@ -212,7 +212,7 @@ func (s *scenario) checkNodes(ctx context.Context, taken []string) error {
 	})
 }
 
-// checkProblems returns an error if the agent of a taken node reports a problem.
+// checkProblems returns an error if the agent of a taken node reports a problem or a warning.
 func (s *scenario) checkProblems(ctx context.Context, taken []string) error {
 	return each(taken, func(node string) error {
 		text, err := s.c.Node(node).Exec(ctx, "curl", "-fsS", "--unix-socket", "/run/causeway/agent.sock", "http://agent/status")
@@ -223,10 +223,9 @@ func (s *scenario) checkProblems(ctx context.Context, taken []string) error {
 		if err := json.Unmarshal([]byte(text), &status); err != nil {
 			return fmt.Errorf("%s: status: %w", node, err)
 		}
-		if len(status.Problems) > 0 {
-			return fmt.Errorf("%s reports the problems %s", node, status.Problems)
+		if all := slices.Concat(status.Problems, status.Warnings); len(all) > 0 {
+			return fmt.Errorf("%s reports %s", node, all)
 		}
-		s.log.detail("%s reports no problems, and the warnings %s", node, status.Warnings)
 		return nil
 	})
 }
