@@ -84,7 +84,7 @@ var felixTopics = []struct {
 	{"xdp genericXDP", "Causeway does not use XDP.", "None: doNotTrack policies still apply, after the kernel has received the packet."},
 	{
 		"iptablesFilter iptablesMangle nftablesFilter nftablesMangle", "Causeway's actions for allowed and denied packets are fixed.",
-		"Test the host's own rules on the first taken node; docs/operations.md describes the order.",
+		"If the host's rules must drop packets that policy allows, set nftablesMode to Enabled before the finish (docs/neighbours.md).",
 	},
 }
 
