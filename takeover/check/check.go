@@ -113,8 +113,3 @@ func (c *checker) run(ctx context.Context) (err error) {
 		"Make sure that the kernels have nf_tables. Use `kubectl causeway status` and Causeway's metrics instead.")
 	return nil
 }
-
-// untested reports a configuration that docs/takeover.md does not list as fully tested.
-func (c *checker) untested(problem string, objects ...string) {
-	c.differ(problem, "Rehearse it in a test cluster, or take and revert a node without important pods first.", objects...)
-}

@@ -85,7 +85,6 @@ func (c *checker) checkHostLocal(ctx context.Context, snap *model.Snapshot) erro
 	}
 	if len(c.Blockers) == before {
 		c.Same = append(c.Same, fmt.Sprintf("The addresses of %s, and the route of each podCIDR. No pod restarts.", plural.Count(c.Pods, "pod", "pods")))
-		c.untested("The takeover of host-local IPAM is untested between nodes.")
 	}
 	c.differ("Causeway's IPAM replaces host-local, and applies IPReservations and the annotations that select pools or addresses.",
 		"Remove those that must not apply. Add the annotation "+watch.AnnotationUsePodCIDR+`: "true" to your IPPool manifests.`)

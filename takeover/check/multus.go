@@ -61,7 +61,7 @@ func (c *checker) checkMultus(ctx context.Context) error {
 	})
 	if len(containers) > 0 && len(c.Blockers) == blockers {
 		c.Same = append(c.Same, "Multus and its networks. The names "+c.Calico.CNI.MultusFile+" and calico stay valid.")
-		c.untested("The takeover with Multus is untested with a kubelet.")
+		c.differ("The takeover with Multus is untested with a kubelet.", "Rehearse it in a test cluster, or take and revert a node without important pods first.")
 	}
 	return err
 }

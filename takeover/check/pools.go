@@ -19,7 +19,6 @@ func (c *checker) checkPools(pools []model.Pool) {
 			encapsulation = "VXLAN " + string(p.VXLANMode)
 		} else if p.IPIPMode != model.EncapNever {
 			encapsulation = "IPIP " + string(p.IPIPMode)
-			c.untested("The takeover of IPIP pools is untested between nodes.", name)
 		}
 		if encapsulation != "none" {
 			c.differ("After the finish, a host's connection from the node's address into IPIP or VXLAN keeps that source, and its replies are not encapsulated.",

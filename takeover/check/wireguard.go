@@ -45,7 +45,6 @@ func (c *checker) checkWireGuard(snap *model.Snapshot) {
 	}
 	if len(c.Blockers) == before {
 		c.Same = append(c.Same, "WireGuard, also between taken nodes and Calico's. Each node keeps its devices and keys.")
-		c.untested("With WireGuard, a revert and `finish` are untested against a running Calico.")
 	}
 }
 
