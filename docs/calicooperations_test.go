@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	secondCell = regexp.MustCompile("(?m)^\\|[^|]*\\|([^|]*)\\|")
+	secondCell = regexp.MustCompile(`(?m)^\|[^|]*\|([^|]*)\|`)
 	codeSpan   = regexp.MustCompile("`([^`]+)`")
 	ctlCommand = regexp.MustCompile(`^(?:kubectl causeway|causewayctl)((?: [a-z][a-z-]*)*)(.*)$`)
 )
