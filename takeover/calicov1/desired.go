@@ -82,7 +82,7 @@ func Desired(original, have *unstructured.Unstructured, crd types.UID) (*unstruc
 		return nil, fmt.Errorf("its copy is being deleted, and waits for the finalizers %v; use another name", have.GetFinalizers())
 	case last.UID != original.GetUID() && tierOf(have) != tierOf(from):
 		return nil, fmt.Errorf(".spec.tier: %w (%s); rename or delete one of the two", ErrOtherTier, tierOf(have))
-	case from.GetKind() != v3.KindIPPool:
+	case from.GetKind() != v3.KindIPPool || !rangeOf(from).cidr.IsValid(): // a mistyped pool must not delete the copy
 	case last.Name != "" && last.UID != original.GetUID() && rangeOf(have) != rangeOf(from):
 		return nil, ErrOtherRange
 	case rangeOf(have).cidr == rangeOf(from).cidr:

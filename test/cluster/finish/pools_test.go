@@ -25,14 +25,21 @@ func (c *cluster) checkPools(stopCopier func()) (stop func()) {
 	c.awaitField(pools, "four", "blockSize", "24")
 
 	t.Log("A pool that is deleted and created again gets a new copy.")
+	pool("typo", "cidr: 10.5.0.0/16")
+	c.awaitField(pools, "typo", "cidr", "10.5.0.0/16")
 	stopCopier()
-	for name, spec := range map[string]string{"four": "cidr: 10.4.0.0/16, blockSize: 28", "six": "cidr: '2001:db8:43::/56'"} {
+	for name, spec := range map[string]string{"four": "cidr: 10.4.0.0/16, blockSize: 28", "six": "cidr: '2001:db8:43::/56'", "typo": "cidr: 10.5.0/16"} {
 		must(t, c.remove(stored.WithResource(pools), name))
 		pool(name, spec)
 	}
 	stop = c.startCopier()
 	c.awaitField(pools, "four", "blockSize", "28")
 	c.awaitField(pools, "six", "cidr", "2001:db8:43::/56")
+
+	t.Log("With an invalid range it keeps its last valid copy.")
+	c.awaitProblems("typo")
+	c.awaitField(pools, "typo", "cidr", "10.5.0.0/16")
+	must(t, c.remove(stored.WithResource(pools), "typo"))
 	c.awaitProblems()
 	return stop
 }
