@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/defaulttiers"
 	"github.com/causeway-net/causeway/internal/controller/hostendpoints"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
+	"github.com/causeway-net/causeway/internal/controller/podserver"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
 	"github.com/causeway-net/causeway/internal/flagenv"
 	"github.com/causeway-net/causeway/internal/kubeapi"
@@ -37,6 +38,7 @@ type controllerOptions struct {
 	logLevel       string
 	nodeGrace      time.Duration
 	defaults       ipamcontroller.Defaults
+	podStream      podserver.Options
 	takeover       bool
 }
 
@@ -69,6 +71,8 @@ func newControllerCommand() (*controllerOptions, *cobra.Command) {
 	f.StringVar(&o.metricsAddress, "metrics-address", "", "serve /metrics (Prometheus) on this address; empty: disabled")
 	f.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
 	f.DurationVar(&o.nodeGrace, "node-grace", 5*time.Minute, "time after a Node's deletion until its addresses and blocks are released")
+	f.StringVar(&o.podStream.Address, "pod-stream-address", "", "serve all pods to the agents on this IP address and port; empty: disabled")
+	f.IntVar(&o.podStream.MinNodes, "pod-stream-min-nodes", podserver.DefaultMinNodes, "number of nodes from which the pods are served")
 	f.BoolVar(&o.defaults.None, "no-default-pools", false, "create no IPPool in a new cluster")
 	poolFlags(f, "ipv4", &o.defaults.V4)
 	f.StringVar(&o.defaults.V4.IPIP, "ipv4-pool-ipip", "Never", "ipipMode of the default IPv4 pool: Never, CrossSubnet or Always")
@@ -110,7 +114,7 @@ func (o controllerOptions) check() error {
 			return fmt.Errorf("%s %q: want an address and a port, such as 127.0.0.1:9098", flag, address)
 		}
 	}
-	return nil
+	return o.podStream.Check()
 }
 
 // controllerLoops returns the loops that the leader runs.
@@ -153,6 +157,7 @@ func runController(ctx context.Context, o controllerOptions) error {
 	}
 	settings := controller.Config{
 		Clients: clients, Namespace: o.namespace, Log: log, Loops: controllerLoops(ipamLoop),
+		Services: []controller.Service{podserver.New(o.podStream, clients, o.namespace, log)},
 		// Two replicas on one host, or a container that starts again, are not the same.
 		Identity: fmt.Sprintf("%s_%d_%d", hostname, os.Getpid(), time.Now().UnixNano()),
 	}

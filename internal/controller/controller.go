@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"github.com/prometheus/client_golang/prometheus"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/tools/leaderelection"
@@ -16,6 +18,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/task"
 )
 
 // Name is the name of the Lease, the reporting controller of events and the field manager of patches.
@@ -28,15 +31,24 @@ type Config struct {
 	Identity  string           // required: unique among the replicas
 	Log       *slog.Logger     // required
 	Loops     []Loop           // run while this replica is the leader
+	Services  []Service        // run on every replica
 
 	// Lead is optional. It is called when this replica becomes the leader, and must return when ctx is cancelled. It
 	// chooses the clients and loops, and may change them without releasing the Lease. The default runs Clients and Loops.
 	Lead func(ctx context.Context, run RunFunc) error
 
-	// Leader election timing, as in client-go's LeaderElectionConfig; default 15 s, 10 s and 2 s.
+	// Leader election timing, as in client-go's LeaderElectionConfig; default 21 s, 10 s and 1 s. The leader
+	// then writes the Lease every 8 s.
 	LeaseDuration, RenewDeadline, RetryPeriod time.Duration
 
 	Now func() time.Time // optional: the clock; default time.Now
+}
+
+// Service is a task that does not depend on the Lease.
+type Service interface {
+	task.Task
+	Ready() error
+	Collect(chan<- prometheus.Metric)
 }
 
 // RunFunc runs one [Term] until ctx is cancelled or a loop fails. Calls must not overlap.
@@ -57,7 +69,7 @@ func (c *Config) defaults() error {
 		v   *time.Duration
 		def time.Duration
 	}{
-		{&c.LeaseDuration, 15 * time.Second}, {&c.RenewDeadline, 10 * time.Second}, {&c.RetryPeriod, 2 * time.Second},
+		{&c.LeaseDuration, 21 * time.Second}, {&c.RenewDeadline, 10 * time.Second}, {&c.RetryPeriod, time.Second},
 	} {
 		if *d.v == 0 {
 			*d.v = d.def
@@ -103,16 +115,28 @@ func (c *Controller) String() string { return "controller" }
 func (c *Controller) Run(ctx context.Context) error {
 	// Send client-go's log output to our logger.
 	ctx = klog.NewContext(ctx, logr.FromSlogHandler(c.cfg.Log.With("component", "client-go").Handler()))
-	for ctx.Err() == nil {
-		if err := c.runElection(ctx); err != nil {
-			return err
-		}
+	client := newLeases(c.cfg.Clients.Core.CoordinationV1().Leases(c.cfg.Namespace), c.cfg)
+	informer := NewQuietInformer(c.log, &coordinationv1.Lease{}, nil, kubeapi.Named(client, Name))
+	if err := OnChange(informer, client.observe); err != nil {
+		return err
 	}
-	return nil
+	tasks := []task.Task{
+		task.Func("watch lease", func(ctx context.Context) error { informer.RunWithContext(ctx); return nil }),
+		task.Func("election", func(ctx context.Context) (err error) {
+			for err == nil && ctx.Err() == nil {
+				err = c.runElection(ctx, client)
+			}
+			return err
+		}),
+	}
+	for _, s := range c.cfg.Services {
+		tasks = append(tasks, s)
+	}
+	return task.Run(ctx, c.log, tasks...)
 }
 
 // runElection waits for the Lease and then leads until the Lease is lost or ctx is cancelled.
-func (c *Controller) runElection(ctx context.Context) error {
+func (c *Controller) runElection(ctx context.Context, client *leases) error {
 	// The election's context outlives ctx. The Lease is released only after the loops have stopped, so two leaders
 	// never write at once.
 	lease, release := context.WithCancel(context.WithoutCancel(ctx))
@@ -127,7 +151,7 @@ func (c *Controller) runElection(ctx context.Context) error {
 		Name: Name,
 		Lock: &resourcelock.LeaseLock{
 			LeaseMeta:  metav1.ObjectMeta{Namespace: c.cfg.Namespace, Name: Name},
-			Client:     c.cfg.Clients.Core.CoordinationV1(),
+			Client:     client,
 			LockConfig: resourcelock.ResourceLockConfig{Identity: c.cfg.Identity},
 		},
 		LeaseDuration: c.cfg.LeaseDuration, RenewDeadline: c.cfg.RenewDeadline, RetryPeriod: c.cfg.RetryPeriod,
@@ -221,6 +245,11 @@ func (c *Controller) Live() error { return c.watchdog.Check(nil) }
 // Ready returns the reason why this replica is not ready, or nil. A standby replica is ready once it has read the
 // Lease.
 func (c *Controller) Ready() error {
+	for _, s := range c.cfg.Services {
+		if err := s.Ready(); err != nil {
+			return err
+		}
+	}
 	c.mu.Lock()
 	t, leaseRead, won := c.term, c.leaseRead, c.won
 	c.mu.Unlock()

@@ -10,20 +10,20 @@
 //
 //	in the controller's own namespace (Role):
 //	  coordination.k8s.io  leases                             create
-//	  coordination.k8s.io  leases causeway-controller         get, update
+//	  coordination.k8s.io  leases causeway-controller         get, list, watch, update
 //	  core                 secrets                            create
-//	  core                 secrets causeway-announce          get
+//	  core                 secrets causeway-announce          get, list, watch
 //	  apps                 daemonsets causeway-agent          list, watch
 //	in kube-system (Role):
 //	  core                 configmaps kubeadm-config, kube-proxy   get
 //	in the cluster (ClusterRole):
 //	  core                 nodes                              get, list, watch, patch
-//	  core                 pods                               list
+//	  core                 pods                               list, watch
 //	  core                 services                           list, watch
 //	  core                 services/status                    patch
 //	  causeway-net.github.io  egressgateways                  list, watch
 //	  causeway-net.github.io  egressgateways/status           update
-//	  causeway-net.github.io  nodeshards                      list, create, update, delete
+//	  causeway-net.github.io  nodeshards                      list, watch, create, update, delete
 //	  events.k8s.io        events                             create, patch
 //	  networking.k8s.io    servicecidrs                       list
 //	  networking.k8s.io    networkpolicies                    list, watch

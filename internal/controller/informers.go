@@ -2,10 +2,12 @@ package controller
 
 import (
 	"context"
+	"log/slog"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
 
@@ -73,8 +75,23 @@ func AssignIPs(kubeControllers cache.SharedIndexInformer) v3.AssignIPs {
 
 // NewInformer returns an informer that is not shared. The caller runs it, and other loops do not wait for it.
 func NewInformer(example runtime.Object, transform cache.TransformFunc, source *kubeapi.ListWatch) cache.SharedIndexInformer {
-	i := cache.NewSharedIndexInformerWithOptions(source, example, cache.SharedIndexInformerOptions{Indexers: cache.Indexers{}})
+	// An informer has no option for the timeout of its watches.
+	long := kubeapi.NewListWatch(source.ListWithContext, func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+		o.TimeoutSeconds = new(int64(wait.Jitter(kubeapi.MinWatchTimeout, 1).Seconds()))
+		return source.WatchWithContext(ctx, o)
+	})
+	i := cache.NewSharedIndexInformerWithOptions(long, example, cache.SharedIndexInformerOptions{Indexers: cache.Indexers{}})
 	if err := i.SetTransform(transform); err != nil {
+		panic(err) // fails only for a running informer
+	}
+	return i
+}
+
+// NewQuietInformer is NewInformer for a resource that the CRDs or the RBAC of an older release may lack. It logs failures
+// only at the debug level.
+func NewQuietInformer(log *slog.Logger, example runtime.Object, transform cache.TransformFunc, source *kubeapi.ListWatch) cache.SharedIndexInformer {
+	i := NewInformer(example, transform, source)
+	if err := i.SetWatchErrorHandlerWithContext(func(_ context.Context, _ *cache.Reflector, err error) { log.Debug("watch failed", "error", err) }); err != nil {
 		panic(err) // fails only for a running informer
 	}
 	return i

@@ -44,6 +44,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			l.Collect(ch)
 		}
 	}
+	for _, s := range c.c.cfg.Services {
+		s.Collect(ch)
+	}
 	if t == nil {
 		return
 	}

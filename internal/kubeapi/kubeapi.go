@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/metadata"
@@ -64,6 +65,7 @@ func Load(kubeconfig, userAgent string) (*rest.Config, error) {
 type Clients struct {
 	Core     kubernetes.Interface // protobuf
 	Metadata metadata.Interface   // objects' metadata only, of any kind, as protobuf
+	Dynamic  dynamic.Interface    // any kind, JSON
 	V3       rest.Interface       // projectcalico.org/v3, JSON
 	Egress   rest.Interface       // causeway-net.github.io/v1, JSON
 	// CalicoMinor is the minor version of Calico 3 whose objects the clients present during a takeover, or 0.
@@ -91,6 +93,10 @@ func newWith(cfg *rest.Config, h *http.Client) (*Clients, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes API: %w", err)
 	}
+	untyped, err := dynamic.NewForConfigAndClient(cfg, h)
+	if err != nil {
+		return nil, fmt.Errorf("kubernetes API: %w", err)
+	}
 	own := rest.CopyConfig(cfg)
 	own.GroupVersion = &v3.SchemeGroupVersion
 	own.APIPath = "/apis"
@@ -106,7 +112,7 @@ func newWith(cfg *rest.Config, h *http.Client) (*Clients, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes API: %w", err)
 	}
-	return &Clients{Core: core, Metadata: meta, V3: c, Egress: gateways}, nil
+	return &Clients{Core: core, Metadata: meta, Dynamic: untyped, V3: c, Egress: gateways}, nil
 }
 
 // EgressGateways returns the client of the EgressGateways in a namespace, or in all if it is empty.

@@ -3,7 +3,8 @@
 //
 // The objects "shard-0" to "shard-N" hold the nodes. The object "index" commits them: it has their number and their
 // digest, and is written last. Shards that do not match the index must not be used. The controller also rewrites the
-// index at a fixed interval, which proves that the shards are current.
+// index at a fixed interval, which proves that the shards are current. The object "replicas" is independent of the
+// index, and lists the controller replicas that serve the pods.
 package nodeshard
 
 import (
@@ -14,6 +15,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/causeway-net/causeway/internal/podstream"
 )
 
 const (
@@ -23,6 +26,8 @@ const (
 	Path = "/apis/causeway-net.github.io/v1/nodeshards"
 	// IndexName is the name of the object that has the Index.
 	IndexName = "index"
+	// ReplicasName is the name of the object that has the Replicas.
+	ReplicasName = "replicas"
 	// Format is the value of Index.Format in this release. Increase it when agents need more of a Node than before:
 	// agents ignore other formats, and watch the Nodes.
 	Format = 1
@@ -35,13 +40,20 @@ var Resource = schema.GroupVersionResource{Group: "causeway-net.github.io", Vers
 // so an agent that reads one late keeps I2.
 var OnDemand = []string{"bfdconfigurations", "stagedglobalnetworkpolicies", "stagedkubernetesnetworkpolicies", "stagednetworkpolicies"}
 
-// Object is a NodeShard. It has either Index or Nodes.
+// Object is a NodeShard. It has one of Index, Nodes and Replicas.
 type Object struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	Index *Index `json:"index,omitempty"`
-	Nodes []byte `json:"nodes,omitempty"` // see Decode
+	Index    *Index    `json:"index,omitempty"`
+	Nodes    []byte    `json:"nodes,omitempty"` // see Decode
+	Replicas []Replica `json:"replicas,omitempty"`
+}
+
+// Replica is the entry of one controller replica, which only that replica renews.
+type Replica struct {
+	podstream.Replica
+	RenewTime metav1.Time `json:"renewTime"`
 }
 
 // Index commits a set of shards.

@@ -11,8 +11,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
@@ -39,6 +38,7 @@ type publisher struct {
 	now      func() time.Time
 	interval time.Duration
 	onDemand map[string]cache.SharedIndexInformer // by resource of nodeshard.OnDemand
+	written  cache.SharedIndexInformer            // the NodeShards
 	poke     chan struct{}                        // an object of onDemand was created or deleted
 }
 
@@ -57,6 +57,8 @@ func (l Loop) Setup(t *controller.Term) error {
 		p.onDemand[resource] = informer
 		t.Go(task.Func("count "+resource, func(ctx context.Context) error { informer.RunWithContext(ctx); return nil }))
 	}
+	p.written = p.watchNames(nodeshard.Resource)
+	t.Go(task.Func("watch node shards", func(ctx context.Context) error { p.written.RunWithContext(ctx); return nil }))
 	t.Go(task.Func("node shards", p.run))
 	return nil
 }
@@ -64,16 +66,7 @@ func (l Loop) Setup(t *controller.Term) error {
 // newInformer returns an informer for the names of a resource's objects. It is not shared, because the term must not
 // wait for a resource that the RBAC of an older release forbids.
 func (p *publisher) newInformer(resource string) (cache.SharedIndexInformer, error) {
-	objects := p.clients.Metadata.Resource(v3.SchemeGroupVersion.WithResource(resource))
-	informer := controller.NewInformer(&metav1.PartialObjectMetadata{}, nameOnly, kubeapi.NewListWatch(
-		func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return objects.List(ctx, o) },
-		func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) { return objects.Watch(ctx, o) }))
-	err := informer.SetWatchErrorHandlerWithContext(func(_ context.Context, _ *cache.Reflector, err error) {
-		p.log.Debug("watch failed", "watch", resource, "error", err)
-	})
-	if err != nil {
-		return nil, err
-	}
+	informer := p.watchNames(v3.SchemeGroupVersion.WithResource(resource))
 	return informer, controller.OnChange(informer, func(old, now *metav1.PartialObjectMetadata) {
 		if old != nil && now != nil {
 			return
@@ -83,6 +76,10 @@ func (p *publisher) newInformer(resource string) (cache.SharedIndexInformer, err
 		default:
 		}
 	})
+}
+
+func (p *publisher) watchNames(resource schema.GroupVersionResource) cache.SharedIndexInformer {
+	return controller.NewQuietInformer(p.log, &metav1.PartialObjectMetadata{}, nameOnly, kubeapi.Typed(p.clients.Metadata.Resource(resource), nil))
 }
 
 func nameOnly(obj any) (any, error) {

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/nodeshard"
 )
@@ -60,8 +61,10 @@ func (s *session) run(ctx context.Context) (err error) {
 		if err := s.watch(ctx); err != nil {
 			return err
 		}
-		if err := s.store.refresh(ctx); err != nil {
-			return err
+		if !s.store.matches(controller.Objects[*metav1.PartialObjectMetadata](s.written)) {
+			if err := s.store.refresh(ctx); err != nil {
+				return err
+			}
 		}
 		if err := s.publish(ctx); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -61,6 +62,14 @@ func loadStore(ctx context.Context, clients *kubeapi.Clients) (s *store, index n
 	return s, index, nil
 }
 
+// matches reports whether the watched objects are exactly those that the store has written, so that refresh would find
+// nothing. A broken watch misses the next write of the index, and then does not match.
+func (s *store) matches(watched []*metav1.PartialObjectMetadata) bool {
+	return len(watched) == len(s.objects) && !slices.ContainsFunc(watched, func(o *metav1.PartialObjectMetadata) bool {
+		return o.Name != nodeshard.ReplicasName && s.objects[o.Name].version != o.ResourceVersion
+	})
+}
+
 // refresh finds the objects that another client changed, created or deleted. The next commit repairs them.
 func (s *store) refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
@@ -87,7 +96,7 @@ func (s *store) refresh(ctx context.Context) error {
 
 // commit writes the shards that differ and then the index, and deletes all other objects. It returns the bytes written.
 func (s *store) commit(ctx context.Context, shards []nodeshard.Shard, index *nodeshard.Index) (written int, err error) {
-	used := map[string]bool{nodeshard.IndexName: true}
+	used := map[string]bool{nodeshard.IndexName: true, nodeshard.ReplicasName: true}
 	for i, shard := range shards {
 		name := nodeshard.ShardName(i)
 		used[name] = true
@@ -116,22 +125,32 @@ func (s *store) commit(ctx context.Context, shards []nodeshard.Shard, index *nod
 
 // write creates or updates one object, and returns its size.
 func (s *store) write(ctx context.Context, name string, o nodeshard.Object) (int, error) {
+	o.Name, o.ResourceVersion = name, s.objects[name].version
+	version, size, err := Write(ctx, s.clients, o)
+	if err == nil {
+		s.objects[name] = stored{version, nodeshard.NewShard(o.Nodes).Sum}
+	}
+	return size, err
+}
+
+// Write updates a NodeShard, or creates it if it has no resourceVersion. It returns the new resourceVersion and the size.
+func Write(ctx context.Context, clients *kubeapi.Clients, o nodeshard.Object) (version string, size int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
 	defer cancel()
 	o.TypeMeta = metav1.TypeMeta{APIVersion: nodeshard.Resource.GroupVersion().String(), Kind: nodeshard.Kind}
 	o.ObjectMeta = metav1.ObjectMeta{
-		Name: name, ResourceVersion: s.objects[name].version,
+		Name: o.Name, ResourceVersion: o.ResourceVersion,
 		Labels: map[string]string{"app.kubernetes.io/name": "causeway", "app.kubernetes.io/component": "controller"},
 		// In an update, one empty entry removes the managed fields, which every agent would receive.
 		ManagedFields: []metav1.ManagedFieldsEntry{{}},
 	}
 	body, err := json.Marshal(&o)
 	if err != nil {
-		return 0, err
+		return "", 0, err
 	}
-	request := s.clients.V3.Put().AbsPath(nodeshard.Path, name)
+	request := clients.V3.Put().AbsPath(nodeshard.Path, o.Name)
 	if o.ResourceVersion == "" {
-		request = s.clients.V3.Post().AbsPath(nodeshard.Path)
+		request = clients.V3.Post().AbsPath(nodeshard.Path)
 	}
 	result := request.SetHeader("Content-Type", runtime.ContentTypeJSON).Body(body).Do(ctx)
 	var meta metav1.PartialObjectMetadata
@@ -140,10 +159,9 @@ func (s *store) write(ctx context.Context, name string, o nodeshard.Object) (int
 		err = json.Unmarshal(data, &meta)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("write NodeShard %s: %w", name, err)
+		return "", 0, fmt.Errorf("write NodeShard %s: %w", o.Name, err)
 	}
-	s.objects[name] = stored{meta.ResourceVersion, nodeshard.NewShard(o.Nodes).Sum}
-	return len(data), nil
+	return meta.ResourceVersion, len(data), nil
 }
 
 func (s *store) remove(ctx context.Context, name string) error {

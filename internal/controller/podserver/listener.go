@@ -1,0 +1,43 @@
+package podserver
+
+import (
+	"context"
+	"net"
+	"sync"
+
+	"github.com/causeway-net/causeway/internal/podstream"
+)
+
+// listener runs a podstream.Server for one key of the agents.
+type listener struct {
+	address string
+	server  *podstream.Server
+
+	bound   string // the address of the open socket, or ""
+	secret  []byte
+	stop    context.CancelFunc
+	serving sync.WaitGroup
+}
+
+func (l *listener) open(ctx context.Context, secret []byte) error {
+	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", l.address)
+	if err != nil {
+		return err
+	}
+	l.bound, l.secret = socket.Addr().String(), secret
+	ctx, l.stop = context.WithCancel(ctx)
+	l.serving.Go(func() {
+		if err := l.server.Serve(ctx, socket, secret); err != nil {
+			l.server.Log.Error("cannot serve the pods", "error", err)
+		}
+	})
+	return nil
+}
+
+func (l *listener) close() {
+	if l.bound != "" {
+		l.stop()
+		l.serving.Wait()
+		l.bound = ""
+	}
+}
