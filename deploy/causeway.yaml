@@ -697,11 +697,31 @@ spec:
               properties:
                 name:
                   type: string
-                  pattern: ^(index|shard-([0-9]|[1-9][0-9]|[1-4][0-9][0-9]|50[0-9]|51[01]))$
+                  pattern: ^(index|replicas|shard-([0-9]|[1-9][0-9]|[1-4][0-9][0-9]|50[0-9]|51[01]))$
             nodes:
               description: Names, labels, addresses and annotations of nodes, as a JSON array, compressed with gzip, in base64.
               type: string
               maxLength: 699052
+            replicas:
+              description: The controller replicas that serve the pods to the agents. Only the object "replicas" has them.
+              type: array
+              maxItems: 64
+              items:
+                type: object
+                required: [address, key, renewTime]
+                properties:
+                  address:
+                    description: An IP address and a TCP port.
+                    type: string
+                    maxLength: 64
+                  key:
+                    description: The replica's Ed25519 public key, in base64.
+                    type: string
+                    maxLength: 44
+                  renewTime:
+                    description: The time at which the replica wrote this entry.
+                    type: string
+                    format: date-time
             index:
               description: Commits the shards. Only the object "index" has it.
               type: object
@@ -8643,12 +8663,12 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # patch: the autodetection methods
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [""], resources: [pods], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services/status], verbs: [patch]}
   - {apiGroups: [causeway-net.github.io], resources: [egressgateways], verbs: [list, watch]}
   - {apiGroups: [causeway-net.github.io], resources: [egressgateways/status], verbs: [update]}
-  - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, create, update, delete]}
+  - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch, create, update, delete]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [servicecidrs], verbs: [list]}
   - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch]}
@@ -8719,9 +8739,9 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
-  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [causeway-controller], verbs: [get, update]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [causeway-controller], verbs: [get, list, watch, update]}
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
-  - {apiGroups: [""], resources: [secrets], resourceNames: [causeway-announce], verbs: [get]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [causeway-announce], verbs: [get, list, watch]}
   - {apiGroups: [apps], resources: [daemonsets], resourceNames: [causeway-agent], verbs: [list, watch]}
 ---
 # Where the cluster's pod network stands, for the first pools.
@@ -8914,6 +8934,11 @@ spec:
             - --namespace=kube-system
             - --health-address=127.0.0.1:9098
             - --log-level=info
+            - --pod-stream-address=[$(HOST_IP)]:5473
+            - --pod-stream-min-nodes=50
+          env:
+            - name: HOST_IP
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
           livenessProbe:
             httpGet: {host: "127.0.0.1", port: 9098, path: /livez}
             initialDelaySeconds: 10
@@ -8937,6 +8962,55 @@ spec:
 #
 # These policies refuse nothing. An object that sets a field that Causeway ignores is
 # stored, and kubectl prints a warning that names the field.
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: causeway-agent-watches
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+spec:
+  matchingPrecedence: 850 # before kube-system-service-accounts (900)
+  priorityLevelConfiguration: {name: causeway-agent-watches}
+  rules:
+    - subjects:
+        - kind: ServiceAccount
+          serviceAccount: {name: causeway-agent, namespace: kube-system}
+      resourceRules:
+        - {verbs: [list, watch], apiGroups: ["*"], resources: ["*"], clusterScope: true, namespaces: ["*"]}
+---
+# A CNI ADD can wait for a list of blocks, so such lists bypass that queue.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: causeway-agent-attach
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+spec:
+  matchingPrecedence: 849
+  priorityLevelConfiguration: {name: workload-high}
+  rules:
+    - subjects:
+        - kind: ServiceAccount
+          serviceAccount: {name: causeway-agent, namespace: kube-system}
+      resourceRules:
+        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
+---
+# API priority and fairness. By default the agents share one queue with the controller, and in kube-system one priority
+# level with kube-controller-manager and the scheduler. After a restart of the API server all agents list at once, so
+# their lists and watches get a level of their own. Their other requests keep the default.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: PriorityLevelConfiguration
+metadata:
+  name: causeway-agent-watches
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+spec:
+  type: Limited
+  limited:
+    nominalConcurrencyShares: 20
+    lendablePercent: 50
+    borrowingLimitPercent: 100
+    limitResponse:
+      type: Queue
+      queuing: {queues: 1, handSize: 1, queueLengthLimit: 2000} # all agents are one user
 ---
 # What ties an agent's token to its node. RBAC lets every agent write Nodes, IPAMBlocks, Events and
 # the status of CalicoNodeStatuses; these policies narrow each write to the node that the token was issued for. The
@@ -9392,7 +9466,9 @@ spec:
     - name: not-the-controller
       expression: request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller'
   validations:
-    - expression: request.operation == 'UPDATE' && dyn(object).?index == dyn(oldObject).?index && dyn(object).?nodes == dyn(oldObject).?nodes
+    - expression: >-
+        request.operation == 'UPDATE' && dyn(object).?index == dyn(oldObject).?index && dyn(object).?nodes == dyn(oldObject).?nodes &&
+        dyn(object).?replicas == dyn(oldObject).?replicas
       message: only Causeway's controller may write NodeShards; it copies them from the Nodes, so change the Node
 ---
 # The status of EgressGateways. Agents advertise its addresses by BGP, so only the controller may write it. This policy

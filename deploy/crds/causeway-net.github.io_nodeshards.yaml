@@ -35,11 +35,31 @@ spec:
               properties:
                 name:
                   type: string
-                  pattern: ^(index|shard-([0-9]|[1-9][0-9]|[1-4][0-9][0-9]|50[0-9]|51[01]))$
+                  pattern: ^(index|replicas|shard-([0-9]|[1-9][0-9]|[1-4][0-9][0-9]|50[0-9]|51[01]))$
             nodes:
               description: Names, labels, addresses and annotations of nodes, as a JSON array, compressed with gzip, in base64.
               type: string
               maxLength: 699052
+            replicas:
+              description: The controller replicas that serve the pods to the agents. Only the object "replicas" has them.
+              type: array
+              maxItems: 64
+              items:
+                type: object
+                required: [address, key, renewTime]
+                properties:
+                  address:
+                    description: An IP address and a TCP port.
+                    type: string
+                    maxLength: 64
+                  key:
+                    description: The replica's Ed25519 public key, in base64.
+                    type: string
+                    maxLength: 44
+                  renewTime:
+                    description: The time at which the replica wrote this entry.
+                    type: string
+                    format: date-time
             index:
               description: Commits the shards. Only the object "index" has it.
               type: object

@@ -137,7 +137,9 @@ spec:
     - name: not-the-controller
       expression: request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller'
   validations:
-    - expression: request.operation == 'UPDATE' && dyn(object).?index == dyn(oldObject).?index && dyn(object).?nodes == dyn(oldObject).?nodes
+    - expression: >-
+        request.operation == 'UPDATE' && dyn(object).?index == dyn(oldObject).?index && dyn(object).?nodes == dyn(oldObject).?nodes &&
+        dyn(object).?replicas == dyn(oldObject).?replicas
       message: only Causeway's controller may write NodeShards; it copies them from the Nodes, so change the Node
 ---
 apiVersion: admissionregistration.k8s.io/v1

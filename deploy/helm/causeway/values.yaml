@@ -56,6 +56,11 @@ controller:
   healthAddress: 127.0.0.1:9098
   metricsAddress: ""
   nodeGrace: "" # delay between the deletion of a Node and the release of its addresses, such as 5m; empty: the controller's default
+  # From minNodes nodes, each replica serves all pods to the agents on this TCP port of its node (docs/scale.md).
+  podStream:
+    enabled: true
+    port: 5473
+    minNodes: 50
   # The IPPools that the controller creates if the cluster has none. Omitted keys have the controller's
   # defaults. cidr defaults to the pod range of kubeadm, k3s, RKE2 or Talos; "none" creates no
   # pool of that family. Keys: cidr, blockSize, natOutgoing, ipipMode (IPv4), vxlanMode,
@@ -76,6 +81,10 @@ controller:
 policies:
   nodeBinding: true
   warnings: true
+
+# A FlowSchema and a priority level for the agents' lists and watches (docs/scale.md).
+flowControl:
+  enabled: true
 
 # Runs Causeway beside Calico, for `kubectl causeway takeover start --skip-install`. Install the chart with --skip-crds.
 # The default health ports become 9097 and 9096. Disable it after `kubectl causeway takeover finish`.

@@ -68,6 +68,8 @@ var (
 	configMaps = kind{v1("", "configmaps"), true, func(metav1.Object) bool { return false }}
 	otherKinds = []kind{
 		{v1("policy", "poddisruptionbudgets"), true, isComponent},
+		{v1("flowcontrol.apiserver.k8s.io", "flowschemas"), false, isComponent},
+		{v1("flowcontrol.apiserver.k8s.io", "prioritylevelconfigurations"), false, isComponent},
 		{v1("coordination.k8s.io", "leases"), true, func(o metav1.Object) bool { return strings.TrimSuffix(o.GetName(), "-v1") == "causeway-controller" }},
 		{v1(rbacGroup, "clusterrolebindings"), false, isComponent},
 		{v1(rbacGroup, "clusterroles"), false, func(o metav1.Object) bool { return isComponent(o) || o.GetName() == "causeway-operator-nodes" }},

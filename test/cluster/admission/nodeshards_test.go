@@ -49,6 +49,7 @@ func TestNodeShards(t *testing.T) {
 	}
 
 	refused(t, patch(c.admin, `{"nodes":"AQ=="}`), "only Causeway's controller")
+	refused(t, patch(c.admin, `{"replicas":[{"address":"192.0.2.1:5473","key":"AQ==","renewTime":"2026-01-01T00:00:00Z"}]}`), "only Causeway's controller")
 	must(t, patch(c.admin, `{"metadata":{"labels":{"backup":"no"}}}`))
 	must(t, c.admin.Metadata.Resource(nodeshard.Resource).Delete(ctx, "shard-0", metav1.DeleteOptions{}))
 }

@@ -47,7 +47,7 @@ func testReinstall(t *testing.T) {
 	stop := streams(t, crossRack(t, before)...)
 	uninstall(t)
 	if left := kubectl(t, "get", "daemonsets,deployments,poddisruptionbudgets,serviceaccounts,roles,rolebindings,clusterroles,clusterrolebindings,"+
-		"validatingadmissionpolicies,validatingadmissionpolicybindings", "-A", "-l", "app.kubernetes.io/name=causeway", "-o", "name"); left != "" {
+		"flowschemas,prioritylevelconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings", "-A", "-l", "app.kubernetes.io/name=causeway", "-o", "name"); left != "" {
 		t.Errorf("left behind:\n%s", left)
 	}
 	ping(t, ends(before), ends(before))

@@ -79,7 +79,7 @@ spec:
 	}
 	ours := regexp.MustCompile(`(?im).*(causeway|projectcalico).*`)
 	if left := ours.FindAllString(kubectl(t, "get", "-A", "-o", "name", "all,crds,configmaps,secrets,leases,poddisruptionbudgets,serviceaccounts,"+
-		"roles,rolebindings,clusterroles,clusterrolebindings,validatingadmissionpolicies,validatingadmissionpolicybindings"), -1); left != nil {
+		"flowschemas,prioritylevelconfigurations,roles,rolebindings,clusterroles,clusterrolebindings,validatingadmissionpolicies,validatingadmissionpolicybindings"), -1); left != nil {
 		t.Errorf("left in the API: %v", left)
 	}
 	if left := ours.FindAllString(kubectl(t, "get", "nodes", "-o", "jsonpath={.items[*].metadata.annotations}{.items[*].spec}{.items[*].status.conditions}"), -1); left != nil {

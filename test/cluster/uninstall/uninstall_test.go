@@ -25,7 +25,7 @@ import (
 )
 
 const allKinds = "daemonsets,deployments,jobs,pods,configmaps,secrets,leases,poddisruptionbudgets,serviceaccounts,roles,rolebindings," +
-	"clusterroles,clusterrolebindings,validatingadmissionpolicies,validatingadmissionpolicybindings,customresourcedefinitions"
+	"flowschemas,prioritylevelconfigurations,clusterroles,clusterrolebindings,validatingadmissionpolicies,validatingadmissionpolicybindings,customresourcedefinitions"
 
 // left returns the objects with one of Causeway's or Calico's names.
 func left(t *testing.T) string {

@@ -69,6 +69,13 @@ spec:
             - --log-level={{ .Values.controller.logLevel }}
             {{- if include "causeway.takeover" . }}
             - --takeover
+            {{- else }}
+            {{- /* In a takeover Typha may have the port. */}}
+            {{- $stream := .Values.controller.podStream | default dict }}
+            {{- if dig "enabled" true $stream }}
+            - --pod-stream-address=[$(HOST_IP)]:{{ dig "port" 5473 $stream }}
+            - --pod-stream-min-nodes={{ dig "minNodes" 50 $stream | int }}
+            {{- end }}
             {{- end }}
             {{- with .Values.controller.metricsAddress }}
             - --metrics-address={{ . }}
@@ -81,10 +88,12 @@ spec:
             - {{ printf "--%s-pool%s=%v" $family (get (dict "cidr" "" "blockSize" "-block-size" "natOutgoing" "-nat-outgoing" "ipipMode" "-ipip" "vxlanMode" "-vxlan" "nodeSelector" "-node-selector" "disableBGPExport" "-disable-bgp-export") $key) ($value | toString) | quote }}
             {{- end }}
             {{- end }}
-          {{- with include "causeway.apiserver" . }}
           env:
+            - name: HOST_IP
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            {{- with include "causeway.apiserver" . }}
             {{- . | nindent 12 }}
-          {{- end }}
+            {{- end }}
           livenessProbe:
             {{- include "causeway.probe" (dict "address" (include "causeway.controllerHealth" .) "path" "/livez") | nindent 12 }}
             initialDelaySeconds: 10
