@@ -44,6 +44,7 @@ var Fields = []Field{
 	{Name: "Warning", InStatus: true, Format: func(st *Status) []string { return st.Warnings }},
 	{Name: "Datastore", InStatus: true, OnPage: true, Format: formatDatastore},
 	{Name: "Other nodes", InStatus: true, Format: formatOtherNodes},
+	{Name: "Other pods", InStatus: true, Format: formatOtherPods},
 	{Name: "Addresses", InStatus: true, Format: ofNetwork(formatAddresses)},
 	{Name: "NetworkUnavailable", InStatus: true, Format: ofNetwork(func(n *Network) []string { return row("%s", n.Condition) })},
 	{InStatus: true, Format: ofNetwork(func(n *Network) []string { return rowIfSet("%s", n.Unavailable) })},
@@ -200,10 +201,16 @@ func formatDatastore(st *Status) []string {
 }
 
 func formatOtherNodes(st *Status) []string {
-	if st.Source.NodesFault != "" {
-		return row("from %s; %s", st.Source.Nodes, st.Source.NodesFault)
+	return formatSource(st.Source.Nodes, st.Source.NodesFault)
+}
+
+func formatOtherPods(st *Status) []string { return formatSource(st.Source.Pods, st.Source.PodsFault) }
+
+func formatSource(source, fault string) []string {
+	if fault != "" {
+		return row("from %s; %s", source, fault)
 	}
-	return rowIfSet("from %s", st.Source.Nodes)
+	return rowIfSet("from %s", source)
 }
 
 func formatAddresses(n *Network) []string {

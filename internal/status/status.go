@@ -63,6 +63,10 @@ type Source struct {
 	// Nodes is the kind from which the agent reads the other nodes: "NodeShards" or "Nodes". It is empty for a directory.
 	Nodes      string `json:"nodes,omitempty"`
 	NodesFault string `json:"nodesFault,omitempty"` // why the NodeShards are not used, or are not current
+	// Pods is the source of other nodes' pods: "controller ADDRESS" or "API server". It is empty while they are not needed.
+	Pods         string `json:"pods,omitempty"`
+	PodsFault    string `json:"podsFault,omitempty"`    // why the controller's pods are not used, or are not current
+	PodsOutdated bool   `json:"podsOutdated,omitempty"` // neither source is current
 }
 
 // Network says what other programs of Kubernetes are told of this node.

@@ -123,7 +123,7 @@ func (p *Policies) showRemote(k podKey, pod *Pod) {
 
 // isOf reports whether a pod's own node said it, and of this very pod.
 func (x *announcement) isOf(pod *Pod) bool {
-	return x.uid != "" && x.node == pod.Node && pod.Is(x.uid)
+	return x.uid != "" && x.node == pod.Node && (pod.Is(x.uid) || pod.Is(model.ShortUID(x.uid)))
 }
 
 func (e *expectedPod) endpoint() model.PolicyEndpoint {

@@ -18,6 +18,7 @@ func (s *Source) addAnnounceKey(tell func([]byte)) {
 	})
 	contents.moved = func(_ string, _, now *[]byte) {
 		if now != nil {
+			s.announceKey = *now
 			tell(*now)
 		}
 	}
@@ -29,5 +30,9 @@ func (s *Source) addAnnounceKey(tell func([]byte)) {
 		}
 		return &corev1.Secret{ObjectMeta: bare(&x.ObjectMeta), Data: map[string][]byte{announce.SecretKey: x.Data[announce.SecretKey]}}, nil
 	}
-	s.feeds = append(s.feeds, f)
+	f.onChange = func() {
+		s.changed()
+		s.wakePodSources()
+	}
+	s.feeds, s.keyFeed = append(s.feeds, f), f
 }

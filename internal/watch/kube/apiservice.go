@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
@@ -22,7 +23,7 @@ func (s *Source) apiService() *dynamicFeed {
 	})
 	return &dynamicFeed{forget: func() {}, feed: &feed{
 		name: "the Service of the API server", resource: "services", contents: contents, sample: &corev1.Service{}, onChange: s.changed,
-		source: typed(s.cfg.Clients.Core.CoreV1().Services(metav1.NamespaceDefault), byField("metadata.name", "kubernetes")),
+		source: kubeapi.Typed(s.cfg.Clients.Core.CoreV1().Services(metav1.NamespaceDefault), byField("metadata.name", "kubernetes")),
 	}}
 }
 

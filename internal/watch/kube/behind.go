@@ -55,6 +55,8 @@ func (s *Source) behind(now time.Time) bool {
 	case s.podFeed.gap.open: // no new pods arrive, so maxBehind need not apply
 		f.behindSince = time.Time{}
 		return true
+	case f.pods != nil && f.pods.podSource.outdated(): // the fallback to the watch ends this state
+		return true
 	case f.behindSince.IsZero():
 		f.behindSince = now
 		s.changedAfter(maxBehind)

@@ -117,7 +117,7 @@ func (s *Source) AnnouncedEgress(node string, p announce.Pod) {
 	s.mu.Lock()
 	holder := s.egress.pods != nil
 	if holder {
-		s.egress.resolver.Announced(node, model.PodName{Namespace: p.Namespace, Name: p.Name}, p.UID, p.Addresses, time.Now())
+		s.egress.resolver.Announced(node, model.PodName{Namespace: p.Namespace, Name: p.Name}, model.ShortUID(p.UID), p.Addresses, time.Now())
 	}
 	s.mu.Unlock()
 	if holder {
@@ -221,6 +221,9 @@ func (s *Source) clientPods() *dynamicFeed {
 	r := s.egress.resolver
 	contents := newTable(func(old *egressresolver.Pod, obj metav1.Object) (*egressresolver.Pod, bool) {
 		now := readEgressPod(obj.(*corev1.Pod))
+		if now != nil {
+			now.UID = model.ShortUID(now.UID)
+		}
 		if now.Equal(old) {
 			return old, false
 		}
@@ -233,13 +236,7 @@ func (s *Source) clientPods() *dynamicFeed {
 			r.RemovePod((*old).PodName, false)
 		}
 	}
-	return &dynamicFeed{
-		feed: &feed{
-			name: "egress clients on other nodes", resource: "pods", contents: contents, sample: &corev1.Pod{}, strip: stripClientPod,
-			source: typed(s.cfg.Clients.Core.CoreV1().Pods(metav1.NamespaceAll), podsElsewhere(s.cfg.Node)), onChange: s.tellPending,
-		},
-		forget: func() { contents.replace(nil) },
-	}
+	return s.remotePodFeed(&feed{name: "egress clients on other nodes", sample: &corev1.Pod{}, strip: stripClientPod, onChange: s.tellPending}, contents)
 }
 
 // readEgressPod returns nil for a pod that uses its node's network or has finished.

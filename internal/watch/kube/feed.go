@@ -47,19 +47,20 @@ type contents interface {
 //
 // Invariant: what contents holds was told by the server; no failure takes anything away.
 type feed struct {
-	s        *Source
-	name     string // the resource, and what it is narrowed to
-	resource string // "ippools.projectcalico.org"
-	needed   bool   // no snapshot is made before this was read
-	expected bool   // a missing CRD is a problem, although the feed is not needed
-	source   *kubeapi.ListWatch
-	sample   runtime.Object         // of the type that arrives
-	strip    func(any) (any, error) // cuts an object to what is used; may be nil
-	contents contents
-	onChange func() // after a change of contents; also of health for whoever waits; the mutex is held
-	lastWait time.Duration
-	demand   *demand       // nil for a feed that always runs
-	tried    chan struct{} // closed when the server answered once, or could not be reached
+	s         *Source
+	name      string // the resource, and what it is narrowed to
+	resource  string // "ippools.projectcalico.org"
+	needed    bool   // no snapshot is made before this was read
+	expected  bool   // a missing CRD is a problem, although the feed is not needed
+	source    *kubeapi.ListWatch
+	sample    runtime.Object         // of the type that arrives
+	strip     func(any) (any, error) // cuts an object to what is used; may be nil
+	contents  contents
+	onChange  func() // after a change of contents; also of health for whoever waits; the mutex is held
+	lastWait  time.Duration
+	demand    *demand       // nil for a feed that always runs
+	podSource *podSource    // nil unless the objects can also come from the controller
+	tried     chan struct{} // closed when the server answered once, or could not be reached
 
 	// The Source's mutex guards these.
 	synced       time.Time // when all objects were first read; zero: never
@@ -69,8 +70,9 @@ type feed struct {
 	failures     int       // of the reflector's attempts, in a row
 	awayCounted  bool
 	gap          gap
-	ended        bool  // nobody reads it any more
-	refusal      error // what List answers after a Watch that was refused
+	version      uint64 // the resourceVersion of the last change or list; only with podSource
+	ended        bool   // nobody reads it any more
+	refusal      error  // what List answers after a Watch that was refused
 }
 
 // refused reports whether the API server has answered, and will answer the same until
@@ -86,9 +88,12 @@ func refused(err error) bool {
 
 // run reads the server until ctx is cancelled.
 func (f *feed) run(ctx context.Context) {
-	if f.demand != nil {
+	switch {
+	case f.demand != nil:
 		f.runOnDemand(ctx)
-	} else {
+	case f.podSource != nil:
+		f.podSource.run(ctx)
+	default:
 		f.read(ctx)
 	}
 }
@@ -99,7 +104,7 @@ func (f *feed) read(ctx context.Context) {
 	ctx = klog.NewContext(ctx, logger)
 	r := cache.NewReflectorWithOptions(f, f.sample, f, cache.ReflectorOptions{
 		Logger: &logger, Name: f.name, TypeDescription: f.name, Clock: waitClock{clock.RealClock{}, ctx, f},
-		Backoff: &wait.Backoff{Duration: firstWait, Factor: 2, Jitter: 1, Steps: 10, Cap: f.lastWait},
+		Backoff: &wait.Backoff{Duration: firstWait, Factor: 2, Jitter: 1, Steps: 10, Cap: f.lastWait}, MinWatchTimeout: kubeapi.MinWatchTimeout,
 	})
 	delay := firstWait
 	for ctx.Err() == nil {
@@ -139,7 +144,8 @@ func (f *feed) wait(ctx context.Context, d time.Duration) {
 	if !refused(f.failing) && d > 2*lastWait {
 		d = lastWait + rand.N(lastWait) // lastIgnoredWait is for a refusal; after an outage the NodeShards must return in time
 	}
-	if f.gap.open && refused(f.failing) && time.Since(f.failingSince) < maxBehind {
+	neverInstalled := f.absent() && f.synced.IsZero()
+	if f.gap.open && refused(f.failing) && !neverInstalled && time.Since(f.failingSince) < maxBehind {
 		d = min(d, 2*firstWait) // a server that starts refuses what it will allow a moment later, and new pods wait for it
 	}
 	f.s.mu.Unlock()
@@ -191,6 +197,9 @@ func (f *feed) ListWithContext(ctx context.Context, o metav1.ListOptions) (runti
 		return nil, err
 	}
 	list, err := f.source.ListWithContext(ctx, o)
+	if ctx.Err() != nil { // the reflector has returned, and the feed may have another source
+		return nil, ctx.Err()
+	}
 	if err != nil {
 		f.failed(err)
 		return nil, err
@@ -201,6 +210,9 @@ func (f *feed) ListWithContext(ctx context.Context, o metav1.ListOptions) (runti
 
 // WatchWithContext opens a stream.
 func (f *feed) WatchWithContext(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {
+	if err := f.skipRequest(o); err != nil {
+		return nil, err
+	}
 	if f.wasAway() {
 		f.delayReconnect(ctx)
 	}
@@ -211,6 +223,9 @@ func (f *feed) WatchWithContext(ctx context.Context, o metav1.ListOptions) (apiw
 	if err != nil {
 		if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
 			return nil, err // the reflector lists anew
+		}
+		if f.streamingRejected(o, err) {
+			return nil, err
 		}
 		f.failed(err)
 		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) {
@@ -401,6 +416,7 @@ func (f *feed) Update(obj any) error { return f.put(obj) }
 func (f *feed) put(obj any) error {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
+	f.reached(obj.(metav1.Object).GetResourceVersion())
 	if !f.ended && f.contents.set(obj.(metav1.Object)) {
 		f.onChange()
 	}
@@ -411,6 +427,7 @@ func (f *feed) put(obj any) error {
 func (f *feed) Delete(obj any) error {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
+	f.reached(obj.(metav1.Object).GetResourceVersion())
 	if !f.ended && f.contents.remove(obj.(metav1.Object)) {
 		f.onChange()
 	}
@@ -419,12 +436,13 @@ func (f *feed) Delete(obj any) error {
 
 // Replace implements cache.ReflectorStore: the server has told all objects. What is not
 // among them is gone.
-func (f *feed) Replace(objs []any, _ string) error {
+func (f *feed) Replace(objs []any, version string) error {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
 	if f.ended {
 		return nil
 	}
+	f.reached(version)
 	changed := f.contents.replace(objs)
 	if f.gap.open {
 		f.gap.open, changed = false, true

@@ -1,14 +1,11 @@
 package kube
 
 import (
-	"context"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/runtime"
-	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/blockroutes"
@@ -56,28 +53,6 @@ func byField(field, value string) func(*metav1.ListOptions) {
 	return func(o *metav1.ListOptions) { o.FieldSelector = selector }
 }
 
-// lister is the part of a typed client that a feed needs.
-type lister[L runtime.Object] interface {
-	List(ctx context.Context, o metav1.ListOptions) (L, error)
-	Watch(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error)
-}
-
-func typed[L runtime.Object](c lister[L], narrow func(*metav1.ListOptions)) *kubeapi.ListWatch {
-	if narrow == nil {
-		narrow = func(*metav1.ListOptions) {}
-	}
-	return kubeapi.NewListWatch(
-		func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			narrow(&o)
-			return c.List(ctx, o)
-		},
-		func(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {
-			narrow(&o)
-			return c.Watch(ctx, o)
-		},
-	)
-}
-
 // addFeeds makes the feeds that every agent has.
 func (s *Source) addFeeds() {
 	core := s.cfg.Clients.Core.CoreV1()
@@ -91,7 +66,7 @@ func (s *Source) addFeeds() {
 	}
 	add(&feed{
 		name: "this node", resource: "nodes", needed: true,
-		source: typed(core.Nodes(), byField("metadata.name", s.cfg.Node)), sample: &corev1.Node{}, strip: stripNode,
+		source: kubeapi.Typed(core.Nodes(), byField("metadata.name", s.cfg.Node)), sample: &corev1.Node{}, strip: stripNode,
 		contents: entries(watch.KindNode, s.opt),
 	})
 	calico := func(kind, resource, part string, make func() metav1.Object, narrow func(*metav1.ListOptions)) *feed {
@@ -126,12 +101,12 @@ func (s *Source) addFeeds() {
 	}
 	s.podFeed = add(&feed{
 		name: "pods of this node", resource: "pods",
-		source: typed(core.Pods(metav1.NamespaceAll), ownPods(s.cfg.Node)), sample: &corev1.Pod{}, strip: stripPod,
+		source: kubeapi.Typed(core.Pods(metav1.NamespaceAll), ownPods(s.cfg.Node)), sample: &corev1.Pod{}, strip: stripPod,
 		contents: s.pods, onChange: s.localPodsChanged,
 	})
 	s.nsFeed = add(&feed{
 		name: "namespaces", resource: "namespaces",
-		source: typed(core.Namespaces(), nil), sample: &corev1.Namespace{}, strip: stripNamespace,
+		source: kubeapi.Typed(core.Namespaces(), nil), sample: &corev1.Namespace{}, strip: stripNamespace,
 		contents: s.namespaces, onChange: s.wakeWaiting,
 	})
 }
@@ -142,7 +117,7 @@ func (s *Source) secretFeed(name string) *feed {
 	return &feed{
 		s: s, lastWait: lastWait, tried: make(chan struct{}), onChange: s.changed,
 		name: "secret " + s.cfg.SecretNamespace + "/" + name, resource: "secrets", needed: true,
-		source: typed(s.cfg.Clients.Core.CoreV1().Secrets(s.cfg.SecretNamespace), byField("metadata.name", name)),
+		source: kubeapi.Typed(s.cfg.Clients.Core.CoreV1().Secrets(s.cfg.SecretNamespace), byField("metadata.name", name)),
 		sample: &corev1.Secret{}, strip: stripSecret, contents: entries(watch.KindSecret, s.opt),
 	}
 }

@@ -3,12 +3,15 @@ package kube
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/causeway-net/causeway/internal/nodeshard"
+	"github.com/causeway-net/causeway/internal/podstream"
 )
 
 // shardCommit is an index with the shards that match it. It is immutable.
@@ -32,6 +35,8 @@ type shardSet struct {
 	shards map[string]nodeshard.Shard // by name
 	commit *shardCommit               // the last consistent state; nil if there was none
 	fault  error                      // why the current objects are not consistent
+	// replicas serve the pods. They do not depend on the index.
+	replicas []podstream.Replica
 }
 
 func (t *shardSet) len() int { return len(t.shards) }
@@ -49,7 +54,7 @@ func (t *shardSet) remove(obj metav1.Object) bool {
 }
 
 func (t *shardSet) replace(objs []any) bool {
-	t.index, t.shards = nil, map[string]nodeshard.Shard{}
+	t.index, t.replicas, t.shards = nil, nil, map[string]nodeshard.Shard{}
 	for _, obj := range objs {
 		t.store(obj.(metav1.Object))
 	}
@@ -64,14 +69,23 @@ func (t *shardSet) store(obj metav1.Object) {
 		t.drop(obj.GetName())
 	case o.Name == nodeshard.IndexName:
 		t.index = o.Index
+	case o.Name == nodeshard.ReplicasName:
+		t.replicas = nil
+		for _, r := range o.Replicas {
+			t.replicas = append(t.replicas, r.Replica)
+		}
+		slices.SortFunc(t.replicas, func(a, b podstream.Replica) int { return strings.Compare(a.Address, b.Address) })
 	default:
 		t.shards[o.Name] = nodeshard.NewShard(o.Nodes)
 	}
 }
 
 func (t *shardSet) drop(name string) {
-	if name == nodeshard.IndexName {
+	switch name {
+	case nodeshard.IndexName:
 		t.index = nil
+	case nodeshard.ReplicasName:
+		t.replicas = nil
 	}
 	delete(t.shards, name)
 }

@@ -32,7 +32,8 @@ const (
 	// and the controller then list again, and a Node watch from each agent would prolong that overload.
 	recoveryPerNode, maxRecovery = 200 * time.Millisecond, 5 * time.Minute
 	// shardsTimeout is how long a starting agent waits for the list of the shards while the API server is reachable.
-	shardsTimeout = 15 * time.Second
+	// It exceeds the 15 s for which a request can wait in a queue of the API server.
+	shardsTimeout = 20 * time.Second
 	// commitTimeout is how long a starting agent waits for the controller to finish a write.
 	commitTimeout = 2 * time.Second
 )
@@ -91,6 +92,7 @@ func (n *otherNodes) step(now time.Time) (next time.Time) {
 		next = n.applied.late() // for behind; it precedes the deadline
 	}
 	n.s.updateOnDemand()
+	n.s.wakePodSources()
 	if n.s.policy != nil {
 		n.s.tellPending()
 	}
@@ -133,19 +135,30 @@ func (n *otherNodes) deadline(now time.Time) time.Time {
 		return now
 	case n.reachable.IsZero(): // the controller cannot renew the index either
 		return time.Time{}
+	case n.source == noSource && apierrors.IsTooManyRequests(f.failing):
+		return n.reachable.Add(maxRecovery)
 	case n.source == noSource:
 		return n.reachable.Add(shardsTimeout)
 	}
 	since, intervals := n.applied.renewed, staleAfter
+	// While the agent's own list of the shards is pending, the controller may have renewed them. A list of the Nodes would
+	// wait in the same queue.
+	recovering := n.shardFeed.gap.open && !refused(n.shardFeed.failing)
 	if n.reachable.After(since) {
-		if since = n.reachable; n.hadOutage && !n.wantIPs { // with wantIPs, new pods wait for current nodes
-			since = since.Add(min(time.Duration(n.table.len())*recoveryPerNode, maxRecovery))
-		}
+		since, recovering = n.reachable, recovering || n.hadOutage && !n.wantIPs // with wantIPs, new pods wait for current nodes
+	}
+	if recovering {
+		since = since.Add(n.recovery())
 	}
 	if n.wantIPs {
 		intervals = staleAfterForPolicy
 	}
 	return since.Add(time.Duration(intervals*float64(n.applied.index.Interval())) + n.s.spread(switchSpread, maxSwitchSpread))
+}
+
+// recovery returns the time that all lists may take after an outage.
+func (n *otherNodes) recovery() time.Duration {
+	return min(time.Duration(n.table.len())*recoveryPerNode, maxRecovery)
 }
 
 func (n *otherNodes) stopWatch() {

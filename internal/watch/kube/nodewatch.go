@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/nodeshard"
 )
 
@@ -42,7 +43,7 @@ func (n *otherNodes) newWatch() *nodeWatch {
 		},
 	}
 	if w.withStatus {
-		w.source, w.sample, w.strip = typed(s.cfg.Clients.Core.CoreV1().Nodes(), narrow), &corev1.Node{}, stripNode
+		w.source, w.sample, w.strip = kubeapi.Typed(s.cfg.Clients.Core.CoreV1().Nodes(), narrow), &corev1.Node{}, stripNode
 	}
 	return w
 }

@@ -12,6 +12,7 @@ import (
 	cnpv1alpha2 "sigs.k8s.io/network-policy-api/apis/v1alpha2"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
 )
@@ -144,7 +145,7 @@ func (s *Source) addPolicy(publish func(*watch.PolicyUpdate)) {
 	}
 	add(&feed{
 		name: "networkpolicies.networking.k8s.io", resource: "networkpolicies.networking.k8s.io", needed: true,
-		source: typed(s.cfg.Clients.Core.NetworkingV1().NetworkPolicies(metav1.NamespaceAll), nil), sample: &networkingv1.NetworkPolicy{}, strip: stripPolicy,
+		source: kubeapi.Typed(s.cfg.Clients.Core.NetworkingV1().NetworkPolicies(metav1.NamespaceAll), nil), sample: &networkingv1.NetworkPolicy{}, strip: stripPolicy,
 	}, string(model.PolicyKubernetes))
 	own := func(kind, resource string, make func() metav1.Object) {
 		name := resource + "." + v3.GroupName
@@ -287,11 +288,11 @@ func (s *Source) watchPolicy(ctx context.Context, running *sync.WaitGroup) {
 	switch {
 	case f.wantsPods && f.pods == nil:
 		f.pods = start(s.otherPods())
-		s.log.Info("watching the pods of all nodes, because a policy on this node selects peers by pod")
+		s.log.Info("reading the pods of all nodes, because a policy on this node selects peers by pod")
 	case !f.wantsPods && f.pods != nil && time.Since(f.unwanted) >= podsLinger:
 		end(f.pods)
 		f.pods = nil
-		s.log.Info("stopped watching the pods of other nodes, because no policy on this node selects peers by pod")
+		s.log.Info("stopped reading the pods of other nodes, because no policy on this node selects peers by pod")
 	}
 	switch {
 	case accounts && f.accounts == nil:

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
 )
@@ -42,6 +43,7 @@ func (t *remotePods) set(obj metav1.Object) bool {
 			defer t.annotated(p.Node, early)
 		}
 	}
+	p.UID = model.ShortUID(p.UID)
 	hash := t.hash(&p) &^ 1
 	if len(p.Addresses) > 0 {
 		hash |= 1
@@ -80,6 +82,16 @@ func (t *remotePods) replace(objs []any) bool {
 		seen[rowKey(obj.GetNamespace(), obj.GetName())] = true
 		changed = t.set(obj) || changed
 	}
+	return t.retain(seen) || changed
+}
+
+func (t *remotePods) has(key string) bool {
+	_, ok := t.told[key]
+	return ok
+}
+
+// retain drops the objects whose keys are not in seen.
+func (t *remotePods) retain(seen map[string]bool) (changed bool) {
 	for key := range t.told {
 		if !seen[key] {
 			changed = t.drop(key) || changed
@@ -132,18 +144,7 @@ func podsElsewhere(node string) func(*metav1.ListOptions) {
 // otherPods makes the feed of the pods of other nodes.
 func (s *Source) otherPods() *dynamicFeed {
 	contents := &remotePods{policies: s.policy.policies, seed: maphash.MakeSeed(), told: map[string]uint64{}, annotated: s.cfg.AnnotatedPod}
-	return &dynamicFeed{
-		feed: &feed{
-			name: "pods of other nodes", resource: "pods", needed: true, contents: contents, sample: &corev1.Pod{},
-			source: typed(s.cfg.Clients.Core.CoreV1().Pods(metav1.NamespaceAll), podsElsewhere(s.cfg.Node)),
-			strip:  s.stripRemotePod,
-		},
-		forget: func() {
-			for key := range contents.told {
-				contents.drop(key)
-			}
-		},
-	}
+	return s.remotePodFeed(&feed{name: "pods of other nodes", needed: true, sample: &corev1.Pod{}, strip: s.stripRemotePod}, contents)
 }
 
 // serviceAccounts makes the feed of the labels of service accounts.
@@ -205,7 +206,7 @@ func (s *Source) serviceSlices(id model.ServiceID) *dynamicFeed {
 		feed: &feed{
 			name: "endpointslices of " + id.Namespace + "/" + id.Name, resource: "endpointslices.discovery.k8s.io", needed: true,
 			contents: contents, sample: &discoveryv1.EndpointSlice{},
-			source: typed(s.cfg.Clients.Core.DiscoveryV1().EndpointSlices(id.Namespace), narrow),
+			source: kubeapi.Typed(s.cfg.Clients.Core.DiscoveryV1().EndpointSlices(id.Namespace), narrow),
 		},
 		forget: func() { contents.replace(nil) },
 	}

@@ -9,6 +9,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
@@ -66,11 +67,11 @@ func (s *Source) newServiceFeeds(stop context.CancelFunc) *serviceFeeds {
 	}
 	core := s.cfg.Clients.Core
 	add(watch.KindService, &feed{
-		name: "services", resource: "services", source: typed(core.CoreV1().Services(metav1.NamespaceAll), nil), sample: &corev1.Service{}, strip: stripService,
+		name: "services", resource: "services", source: kubeapi.Typed(core.CoreV1().Services(metav1.NamespaceAll), nil), sample: &corev1.Service{}, strip: stripService,
 	})
 	add(watch.KindEndpointSlice, &feed{
 		name: "endpointslices", resource: "endpointslices.discovery.k8s.io", sample: &discoveryv1.EndpointSlice{}, strip: stripSlice,
-		source: typed(core.DiscoveryV1().EndpointSlices(metav1.NamespaceAll), nil),
+		source: kubeapi.Typed(core.DiscoveryV1().EndpointSlices(metav1.NamespaceAll), nil),
 	})
 	return out
 }

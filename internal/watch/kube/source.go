@@ -11,6 +11,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/podstream"
 	"github.com/causeway-net/causeway/internal/watch"
 )
 
@@ -66,6 +68,8 @@ type Config struct {
 	AnnotatedPod func(node string, p announce.Pod)
 	// Egress is called with each egress update, one at a time. It needs Policy. Optional.
 	Egress func(*model.EgressUpdate)
+	// Dial connects to the controller's pod stream, which also needs AnnounceKey. Optional.
+	Dial podstream.DialFunc
 	// EgressBefore is watch.Publisher.EgressBefore.
 	EgressBefore model.EgressConfig
 }
@@ -88,6 +92,7 @@ type Source struct {
 	policy     *policyFeeds // nil without Config.Policy
 	egress     *egressFeeds // nil without Config.Egress
 	nodes      *otherNodes
+	keyFeed    *feed   // nil without Config.AnnounceKey
 	onDemand   []*feed // of feeds and policy.static
 	offset     float64 // from 0 to 1: this agent's position in each spread period
 
@@ -103,6 +108,9 @@ type Source struct {
 	back      chan struct{} // closed when one of them gets an answer again
 	urgedAt   time.Time     // of the last call of Workload
 	urged     chan struct{} // closed at the next one
+
+	announceKey         []byte
+	streamingRejectedAt time.Time
 }
 
 // New makes a Source. It sends nothing yet.
@@ -123,6 +131,9 @@ func New(cfg Config) (*Source, error) {
 	}
 	if cfg.PodWait == 0 {
 		cfg.PodWait = defaultPodWait
+	}
+	if cfg.Dial == nil {
+		cfg.Dial = new(net.Dialer).DialContext
 	}
 	if cfg.SecretNamespace == "" {
 		cfg.SecretNamespace = watch.DefaultSecretNamespace

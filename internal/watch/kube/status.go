@@ -22,7 +22,19 @@ type Status struct {
 	Nodes string `json:"nodes,omitempty"`
 	// NodesFault is why the NodeShards are not used, or are not current.
 	NodesFault string `json:"nodesFault,omitempty"`
+	// Pods is the source of other nodes' pods: PodsFromController with the replica's address, or PodsFromWatch. It is empty
+	// while they are not needed.
+	Pods string `json:"pods,omitempty"`
+	// PodsFault is why the controller's pods are not used, or are not current. PodsOutdated is set if no source is current.
+	PodsFault    string `json:"podsFault,omitempty"`
+	PodsOutdated bool   `json:"podsOutdated,omitempty"`
 }
+
+// The values of Status.Pods.
+const (
+	PodsFromController = "controller"
+	PodsFromWatch      = "API server"
+)
 
 // The values of Status.Nodes.
 const (
@@ -40,6 +52,8 @@ type WatchStatus struct {
 	Failing      string    `json:"failing,omitempty"`
 	FailingSince time.Time `json:"failingSince,omitzero"`
 	Failures     int       `json:"failures,omitempty"` // in a row
+	// Interrupted is set until the missed events have arrived.
+	Interrupted bool `json:"interrupted,omitempty"`
 }
 
 // Status may be called at any time, also before Run.
@@ -60,6 +74,9 @@ func (s *Source) Status() Status {
 		}
 	}
 	s.nodes.addStatus(&out)
+	for _, p := range s.podSources() {
+		p.addStatus(&out)
+	}
 	if s.allBlocks != nil {
 		out.Watches = append(out.Watches, s.allBlocks.status())
 	}
@@ -73,7 +90,7 @@ func (s *Source) Status() Status {
 func (f *feed) status() WatchStatus {
 	out := WatchStatus{
 		Name: f.name, Needed: f.needed, Synced: f.synced, Objects: f.contents.len(),
-		FailingSince: f.failingSince, Failures: f.failures,
+		FailingSince: f.failingSince, Failures: f.failures, Interrupted: f.missedEvents(time.Now()),
 	}
 	if f.failing != nil {
 		out.Failing = f.failing.Error()

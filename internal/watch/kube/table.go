@@ -71,6 +71,16 @@ func (t *table[T]) replace(objs []any) bool {
 		seen[rowKey(obj.GetNamespace(), obj.GetName())] = true
 		changed = t.set(obj) || changed
 	}
+	return t.retain(seen) || changed
+}
+
+func (t *table[T]) has(key string) bool {
+	_, ok := t.rows[key]
+	return ok
+}
+
+// retain drops the objects whose keys are not in seen.
+func (t *table[T]) retain(seen map[string]bool) (changed bool) {
 	for key := range t.rows {
 		if !seen[key] {
 			changed = t.drop(key) || changed

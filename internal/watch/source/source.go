@@ -193,6 +193,7 @@ func (s *Source) SetRemotePod(node string, p announce.Pod) {
 	s.policies.Announced(node, p.Namespace, p.Name, p.UID, p.Addresses)
 	// During a takeover egress addresses are off, and Subscriber.AnnotatedPod leads here while the watch holds its lock.
 	if s.kube != nil && !s.cfg.CalicoNodes {
+		s.kube.Reassigned(node, p)
 		s.kube.AnnouncedEgress(node, p)
 	}
 }
@@ -272,16 +273,29 @@ func (s *Source) AddStatus(st *status.Status, _ bool) {
 	if s.kube != nil {
 		watches := s.kube.Status()
 		st.Source.Nodes, st.Source.NodesFault = watches.Nodes, watches.NodesFault
+		st.Source.Pods, st.Source.PodsFault, st.Source.PodsOutdated = watches.Pods, watches.PodsFault, watches.PodsOutdated
 	}
 	if err := s.Err(); err != nil {
 		st.Source.Error = err.Error()
 	}
 }
 
-// Warnings reports an unreachable datastore.
+// Warnings reports an unreachable datastore, and a pod stream that is outdated or unreachable.
 func (s *Source) Warnings() []string {
-	if err := s.Err(); err != nil {
+	if s.kube == nil {
+		return nil
+	}
+	return warnings(s.kube.Status())
+}
+
+func warnings(st kube.Status) []string {
+	switch err := watchError(st); {
+	case err != nil:
 		return []string{"the datastore is unavailable, so its last state stays applied: " + err.Error()}
+	case st.PodsOutdated:
+		return []string{"the pods of other nodes may be outdated, so their last state stays applied (" + st.Pods + "): " + st.PodsFault}
+	case st.PodsFault != "":
+		return []string{"the agent watches all pods, which loads the API server; check the controller, and allow TCP from this node to its port: " + st.PodsFault}
 	}
 	return nil
 }

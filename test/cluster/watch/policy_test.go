@@ -35,6 +35,9 @@ type enforcing struct {
 	removed   int // changes that take something away
 	whole     bool
 	pending   [][]string
+
+	removedPods int
+	behind      bool
 }
 
 // counting counts what is taken away, and passes everything on.
@@ -54,6 +57,9 @@ func (c counting) Remove(key model.Object) {
 	if strings.HasSuffix(key.Kind, "Policy") || key.Kind == "Pod" || key.Kind == "HostEndpoint" {
 		c.e.removed++
 	}
+	if key.Kind == "Pod" {
+		c.e.removedPods++
+	}
 	for s := range c.e.endpoints {
 		if strings.HasPrefix(s, key.String()+" ") {
 			delete(c.e.endpoints, s)
@@ -62,11 +68,14 @@ func (c counting) Remove(key model.Object) {
 	c.Engine.Remove(key)
 }
 
-func enforce(t *testing.T, cfg *rest.Config) *enforcing {
+func enforce(t *testing.T, cfg *rest.Config, set ...func(*kube.Config)) *enforcing {
 	t.Helper()
 	e := &enforcing{engine: policy.New(policy.Config{}), program: policy.NewProgram(), endpoints: map[string]bool{}}
 	e.mu.Lock() // until running is set
 	e.running = start(t, cfg, func(c *kube.Config) {
+		for _, f := range set {
+			f(c)
+		}
 		c.Interface = func(_, pod string) string { return "cali" + pod }
 		c.Policy = func(u *watch.PolicyUpdate) {
 			e.mu.Lock()
@@ -75,7 +84,7 @@ func enforce(t *testing.T, cfg *rest.Config) *enforcing {
 			if err := e.program.Apply(e.engine.Flush()); err != nil {
 				t.Error(err)
 			}
-			e.pending = append(e.pending, u.Pending)
+			e.pending, e.behind = append(e.pending, u.Pending), u.Behind
 			e.whole = e.Needs(e.engine.NeedsRemotePods(), e.engine.NeedsService) && len(u.Pending) == 0
 		}
 	})
