@@ -32,7 +32,7 @@ const (
 
 // Kinds returns the names of all kinds of fault.
 func Kinds() (names []string) {
-	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults) {
+	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, podStreamFaults) {
 		names = append(names, k.name)
 	}
 	return names
@@ -40,7 +40,10 @@ func Kinds() (names []string) {
 
 // Run builds a lab and applies the faults in rounds. The seed determines the faults and their planned times.
 func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
-	kinds := slices.Concat(faultKinds, choose(cfg.WireGuard, wireGuardFaults, nil), choose(cfg.Egress, egressFaults, nil))
+	if cfg.PodStream && cfg.API == nil {
+		return totals, errors.New("pod-stream: choose a lab with Kubernetes")
+	}
+	kinds := slices.Concat(faultKinds, choose(cfg.WireGuard, wireGuardFaults, nil), choose(cfg.Egress, egressFaults, nil), choose(cfg.PodStream, podStreamFaults, nil))
 	kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return len(cfg.Kinds) > 0 && !slices.Contains(cfg.Kinds, k.name) })
 	if len(kinds) < len(cfg.Kinds) {
 		return totals, fmt.Errorf("kinds %q: choose from %q", cfg.Kinds, Kinds())
@@ -143,6 +146,7 @@ func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) er
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
 		func(ctx context.Context) error { return b.checkFreshAgent(ctx, fresh) },
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
+		b.checkPodStream,
 		b.checkCaptures,
 		b.checkSources,
 		func(context.Context) error { return b.failed.err() },

@@ -33,6 +33,9 @@ func editPolicy(ctx context.Context, f *fault) error {
 const switchedOpen = "allowed"
 
 func switchPolicy(ctx context.Context, f *fault) error {
+	if f.PodStream {
+		return switchLabels(ctx, f)
+	}
 	return f.edit(ctx, func(s *settings) (object, string) {
 		s.switchedOpen = !s.switchedOpen
 		return s.serverPolicy(), choose(s.switchedOpen, switchedOpen, "denied")

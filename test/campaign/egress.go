@@ -54,7 +54,7 @@ func egressObjects(directory bool) []object {
 	}
 }
 
-// startEgress creates the gateway. With Kubernetes it also annotates the namespaces, and starts the controller.
+// startEgress creates the gateway. With Kubernetes it also annotates the namespaces.
 func (b *testbed) startEgress(ctx context.Context) error {
 	if !b.Egress {
 		return nil
@@ -73,16 +73,6 @@ func (b *testbed) startEgress(ctx context.Context) error {
 			return err
 		}
 	}
-	daemon, err := b.kubernetes.Controller(ctx, b.lab.Node("outside"), holders[0])
-	if err != nil {
-		return err
-	}
-	controller := &process{daemon: daemon}
-	if err := controller.start(ctx); err != nil {
-		return err
-	}
-	// The controller exits if it cannot renew its Lease during an outage.
-	b.background.Go(func() { controller.supervise(ctx, func(time.Time, string) {}) })
 	return nil
 }
 

@@ -45,6 +45,8 @@ const (
 	repairTime = 2 * time.Second
 	// nodeQuiet and fabricQuiet are the times without a wrong packet after which a node's or the fabric's repair is complete.
 	nodeQuiet, fabricQuiet = time.Second / 2, time.Second
+	// streamSilence is the time after which an agent reports a silent pod stream (docs/scale.md).
+	streamSilence = 3 * time.Second
 	// setPollInterval is the interval at which the agent looks for flushed ipsets.
 	setPollInterval = 2 * time.Second
 	// bfdTolerance is the absence of the BFD process that no peer may notice: the detection time of 3 s, minus one
@@ -106,7 +108,7 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return excuse{loss: true, scope: choose(e.strict, reversePathScope, holderScope), until: converged, grace: repairTime}, true
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
-		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime}, true
+		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime + choose(e.podStream, streamSilence, 0)}, true
 	case downgrade:
 		// The agents of 3af8cfb and 0035af7 can open all pods for a moment while they start.
 		return excuse{forbidden: true, scope: nodeScope, until: converged, grace: repairTime}, true

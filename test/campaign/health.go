@@ -84,6 +84,8 @@ func levelOf(st status.Status, bfd bool) (level, error) {
 		return down, errors.New(st.NotReady)
 	case st.Source.Error != "":
 		return down, errors.New(st.Source.Error)
+	case st.Source.PodsOutdated:
+		return down, errors.New(st.Source.PodsFault)
 	case !st.Policy.Synced || st.Policy.Waiting || st.Policy.Error != "":
 		return down, fmt.Errorf("policy is not applied: %s %s", st.Policy.Missing, st.Policy.Error)
 	case len(st.Peers) != sessions:

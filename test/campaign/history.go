@@ -25,7 +25,8 @@ type event struct {
 	// terminates is set if the fault sent SIGTERM to the agent.
 	terminates bool
 	// strict is set if the nodes have a strict rp_filter.
-	strict bool
+	strict    bool
+	podStream bool // Setup.PodStream
 }
 
 type family int

@@ -30,6 +30,7 @@ type settings struct {
 	wireGuard    bool
 	optional     bool // WireGuard is enabled, and not required
 	egress       bool
+	podStream    bool // the servers' policy selects the clients' pods
 	egressFirst  bool // the routing rules of egress addresses precede the foreign ones
 	switchedOpen bool // the policy allows portSwitched
 	policy       int  // variant of the servers' policy
@@ -126,11 +127,14 @@ func (s settings) sources() object {
 // in some variants, and the end of the tier in the others.
 func (s settings) serverPolicy() object {
 	rule := func(action, protocol string, port int) string {
-		return fmt.Sprintf(`{action: %s, protocol: %s, source: {%s}, destination: {ports: [%d]}}`,
-			action, protocol, choose(s.anySource, "", `selector: "role == 'sources'"`), port)
+		source := choose(s.anySource, "", `selector: "role == 'sources'"`)
+		if s.podStream && protocol == "UDP" {
+			source = choose(port == portSwitched, `selector: "switched == 'true'"`, `selector: "projectcalico.org/namespace == 'client'"`)
+		}
+		return fmt.Sprintf(`{action: %s, protocol: %s, source: {%s}, destination: {ports: [%d]}}`, action, protocol, source, port)
 	}
 	rules := []string{rule("Allow", "UDP", portAllowed), rule("Allow", "TCP", portAllowed), rule("Allow", "UDP", portEgressDenied)}
-	if s.switchedOpen {
+	if s.switchedOpen || s.podStream {
 		rules = append(rules, rule("Allow", "UDP", portSwitched))
 	}
 	if s.policy%2 == 1 {

@@ -45,6 +45,8 @@ type Setup struct {
 	WireGuard bool
 	// Egress gives the pods egress addresses, and checks the source of the packets that reach a host outside.
 	Egress bool
+	// PodStream makes the policies select remote pods, which two replicas of the controller serve. It needs API.
+	PodStream bool
 	// Surroundings are the names of the surroundings of the lab; see ChooseSurroundings.
 	Surroundings []string
 	LogDir       string // optional: receives the logs of all daemons after a failure
@@ -68,6 +70,7 @@ type testbed struct {
 	standing map[string]bool // the lines of `problems` that the lab has without an outage
 
 	kubernetes *kubernetes // nil with a directory
+	replicas   []*process  // of the controller
 
 	settingsMu   sync.Mutex
 	settings     settings
@@ -85,7 +88,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 	}
 	defer os.RemoveAll(dir)
 	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables, flowOffload: s.FlowOffload, wireGuard: s.WireGuard, egress: s.Egress}}
-	b.settings.optional = b.has(optionalEncryption)
+	b.settings.optional, b.settings.podStream = b.has(optionalEncryption), s.PodStream
 	topology, err := b.writeTopology(dir)
 	if err != nil {
 		return err
@@ -118,10 +121,11 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	}
 	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Resync": lab.Slow(resync), "UnusualRoutes": b.has(unusualRoutes)}
 	surrounded := len(b.Surroundings) > 0
-	values["Outside"], values["Summaries"], values["Routes"] = b.Egress || surrounded, surrounded, choose(surrounded, extraRoutes(), nil)
+	outside := b.Egress || b.PodStream || surrounded
+	values["Outside"], values["Summaries"], values["Routes"] = outside, surrounded, choose(surrounded, extraRoutes(), nil)
 	// The nodes have no default route, and a reply from a second address needs a route to the egress address (docs/egress.md).
 	values["EgressSummary"] = b.Egress && b.has(secondAddress)
-	values["Hosts"] = slices.Concat(nodeNumbers, choose(b.Egress || surrounded, []int{outsideNumber}, nil))
+	values["Hosts"] = slices.Concat(nodeNumbers, choose(outside, []int{outsideNumber}, nil))
 	for _, t := range templates.Templates() {
 		var text strings.Builder
 		if err := t.Execute(&text, values); err != nil {
@@ -165,6 +169,9 @@ func (b *testbed) start(ctx context.Context) (err error) {
 	if err := b.startEgress(ctx); err != nil {
 		return err
 	}
+	if err := b.startController(ctx); err != nil {
+		return err
+	}
 	for _, h := range b.hosts {
 		if err := h.start(ctx, b); err != nil {
 			return err
@@ -179,6 +186,9 @@ func (b *testbed) start(ctx context.Context) (err error) {
 		}
 	}
 	if err := b.installSurroundings(ctx); err != nil {
+		return err
+	}
+	if err := b.checkPodStream(ctx); err != nil {
 		return err
 	}
 	if b.probes, err = startProbes(ctx, b); err != nil {

@@ -58,33 +58,50 @@ func (c *Cluster) Join(ctx context.Context, n *lab.Node, node *corev1.Node) erro
 
 // Controller returns the controller's process, which the caller starts. It runs on n, which must not have an agent, so
 // that faults of nodes do not affect it. Its Pod is bound to the Node of the given name.
-func (c *Cluster) Controller(ctx context.Context, n *lab.Node, node string) (*lab.Daemon, error) {
-	return n.NewDaemon("controller", "causeway", "controller", "--kubeconfig", kubeconfig, "--no-default-pools"),
-		c.connect(ctx, n, node, "causeway-controller")
+func (c *Cluster) Controller(ctx context.Context, n *lab.Node, node string, flags ...string) (*lab.Daemon, error) {
+	return Replica(n, "controller", flags...), c.connect(ctx, n, node, "causeway-controller")
 }
 
-// connect creates a Pod of a service account, writes its token into n, and forwards n's connections to the API server.
+// Replica returns a further process of the controller, on the node that was passed to Controller.
+func Replica(n *lab.Node, name string, flags ...string) *lab.Daemon {
+	return n.NewDaemon(name, append([]string{"causeway", "controller", "--kubeconfig", kubeconfig, "--no-default-pools"}, flags...)...)
+}
+
+// connect writes the token of a new Pod into n, and forwards n's connections to the API server.
 func (c *Cluster) connect(ctx context.Context, n *lab.Node, node, account string) error {
+	token, err := c.Token(ctx, node, account)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(n.Path(kubeconfig), Kubeconfig(token), 0o600); err != nil {
+		return err
+	}
+	return c.proxy.listen(ctx, n)
+}
+
+// Token creates a Pod of a service account in kube-system, and returns a token that is bound to it.
+func (c *Cluster) Token(ctx context.Context, node, account string) (string, error) {
 	pod := NewPod(node, "kube-system", account+"-"+node)
 	pod.Spec.ServiceAccountName, pod.Spec.HostNetwork = account, true
 	uid, err := c.CreatePod(ctx, pod)
 	if err != nil {
-		return err
+		return "", err
 	}
 	token, err := c.Core.ServiceAccounts(pod.Namespace).CreateToken(ctx, account, &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{
 		ExpirationSeconds: new(int64(7 * 24 * 3600)),
 		BoundObjectRef:    &authenticationv1.BoundObjectReference{Kind: "Pod", APIVersion: "v1", Name: pod.Name, UID: types.UID(uid)},
 	}}, metav1.CreateOptions{})
 	if err != nil {
-		return err
+		return "", err
 	}
-	err = os.WriteFile(n.Path(kubeconfig), fmt.Appendf(nil, `{apiVersion: v1, kind: Config, current-context: c,
+	return token.Status.Token, nil
+}
+
+// Kubeconfig returns a kubeconfig file with a token.
+func Kubeconfig(token string) []byte {
+	return fmt.Appendf(nil, `{apiVersion: v1, kind: Config, current-context: c,
 clusters: [{name: c, cluster: {server: "https://%s", insecure-skip-tls-verify: true}}],
-users: [{name: u, user: {token: %q}}], contexts: [{name: c, context: {cluster: c, user: u}}]}`, apiAddress, token.Status.Token), 0o600)
-	if err != nil {
-		return err
-	}
-	return c.proxy.listen(ctx, n)
+users: [{name: u, user: {token: %q}}], contexts: [{name: c, context: {cluster: c, user: u}}]}`, apiAddress, token)
 }
 
 // SetReachable with false closes the connections of the lab to the API server, and refuses new ones.

@@ -36,6 +36,7 @@ var (
 	keepGoing = flag.Bool("keep-going", false, "go on after a round with unexcused packets")
 	offload   = flag.Bool("flow-offload", false, "enable nftablesFlowTableOffload; needs a kernel with a flowtable")
 	wireGuard = flag.Bool("wireguard", false, "require WireGuard, add its faults, and fail if a ToR sees a clear packet between pods")
+	podStream = flag.Bool("pod-stream", false, "select remote pods that the controller serves, and add the controller's faults; needs Kubernetes")
 	egress    = flag.Bool("egress", false, "use egress addresses, add their faults, and fail if a packet leaves with another source")
 	surround  = flag.String("surroundings", "random", "random (from the seed), all, none, or some of: "+strings.Join(campaign.Surroundings(), ","))
 	bin       = flag.String("bin", "bin", "directory of the binaries")
@@ -66,7 +67,7 @@ func main() {
 }
 
 // labFlags are the flags that one lab can set for itself.
-var labFlags = []string{"wireguard", "egress", "flow-offload", "kinds", "except", "surroundings"}
+var labFlags = []string{"wireguard", "egress", "pod-stream", "flow-offload", "kinds", "except", "surroundings"}
 
 // parseLab splits NAME+FLAG+FLAG=VALUE into the name and the flags, which replace those of the command line.
 func parseLab(spec string) (name string, flags []string, err error) {
@@ -178,7 +179,7 @@ func runOne(ctx context.Context) error {
 	cfg := campaign.Config{
 		Setup: campaign.Setup{
 			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
-			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress,
+			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress, PodStream: *podStream,
 		},
 		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, KeepGoing: *keepGoing,
 		Kinds: splitList(*kinds), Except: splitList(*except),
