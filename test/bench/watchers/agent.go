@@ -3,15 +3,14 @@ package main
 import (
 	"context"
 	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
 	"sync/atomic"
-	"time"
 
-	"k8s.io/client-go/rest"
-
-	"github.com/causeway-net/causeway/internal/controller"
-	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/podstream"
 	"github.com/causeway-net/causeway/internal/watch"
 	"github.com/causeway-net/causeway/internal/watch/kube"
 )
@@ -26,19 +25,22 @@ const probeLabel = "example.org/probe"
 type agentState struct {
 	complete atomic.Bool  // all objects for policy are read and current, so a new pod would not wait
 	probe    atomic.Value // the value of probeLabel
+
+	selecting                 atomic.Bool // its policies need the pods of other nodes
+	watchedNodes, watchedPods atomic.Bool
 }
 
 // newSource returns the watches of an agent, with those for policy.
-func (st *agentState) newSource(clients *kubeapi.Clients, node string, selecting bool) (s *kube.Source, err error) {
+func (st *agentState) newSource(clients *kubeapi.Clients, node string, dial podstream.DialFunc) (s *kube.Source, err error) {
 	s, err = kube.New(kube.Config{
-		Clients: clients, Node: node, Log: slog.New(slog.DiscardHandler), AnnounceKey: func([]byte) {},
+		Clients: clients, Node: node, Log: slog.New(slog.DiscardHandler), AnnounceKey: func([]byte) {}, Dial: dial,
 		Publish: func(snap *model.Snapshot) {
 			if n := snap.Node(nodeName(0)); n != nil {
 				st.probe.Store(n.Labels[probeLabel])
 			}
 		},
 		Policy: func(u *watch.PolicyUpdate) {
-			known := s.Needs(selecting, func(model.ServiceID) bool { return false })
+			known := s.Needs(st.selecting.Load(), noServices)
 			st.complete.Store(known && len(u.Pending) == 0 && !u.Behind)
 		},
 	})
@@ -56,29 +58,58 @@ func (a *agents) await(ctx context.Context, what string, ok func(*agentState, *k
 	})
 }
 
-// watchingNodes returns the number of agents that watch all Nodes.
-func (a *agents) watchingNodes() (n int) {
-	for _, s := range a.sources {
-		if s.Status().Nodes != kube.NodesFromShards {
-			n++
-		}
+// current reports whether no watch or stream has missed events.
+func current(st *agentState, s *kube.Source) bool {
+	if !st.complete.Load() {
+		return false
 	}
-	return n
+	status := s.Status()
+	return status.Answering && !slices.ContainsFunc(status.Watches, func(w kube.WatchStatus) bool { return w.Interrupted })
 }
 
-// runController publishes the NodeShards until ctx is cancelled.
-func runController(ctx context.Context, cfg *rest.Config) error {
-	clients, err := kubeapi.New(cfg)
-	if err != nil {
-		return err
-	}
-	c, err := controller.New(controller.Config{
-		Clients: clients, Namespace: "kube-system", Identity: "bench", Log: slog.New(slog.DiscardHandler), Loops: []controller.Loop{nodeshards.Loop{}},
-		// The controller shares this process with all agents, and must not lose its Lease to their load.
-		LeaseDuration: 5 * time.Minute, RenewDeadline: 4 * time.Minute,
-	})
-	if err != nil {
-		return err
-	}
-	return c.Run(ctx)
+// observed passes an agent's requests to the API server.
+type observed struct {
+	http.RoundTripper
+	state *agentState
 }
+
+// RoundTrip records a fallback at its first request, even if the API server never answers it.
+func (o observed) RoundTrip(r *http.Request) (*http.Response, error) {
+	switch selector := r.URL.Query().Get("fieldSelector"); {
+	case r.URL.Path == "/api/v1/nodes" && selector == "":
+		o.state.watchedNodes.Store(true)
+	case r.URL.Path == "/api/v1/pods" && strings.Contains(selector, "spec.nodeName!="):
+		o.state.watchedPods.Store(true)
+	}
+	return o.RoundTripper.RoundTrip(r)
+}
+
+// fallbacks returns the numbers of agents that have ever requested all Nodes, and all pods.
+func (a *agents) fallbacks() (nodes, pods int) {
+	for i := range a.states {
+		if a.states[i].watchedNodes.Load() {
+			nodes++
+		}
+		if a.states[i].watchedPods.Load() {
+			pods++
+		}
+	}
+	return nodes, pods
+}
+
+// selectPods makes all agents need the pods of other nodes, startBatch at a time.
+func (a *agents) selectPods(ctx context.Context) error {
+	for i, s := range a.sources {
+		a.states[i].selecting.Store(true)
+		a.states[i].complete.Store(false)
+		s.Needs(true, noServices)
+		if n := i + 1; n%startBatch == 0 || n == len(a.sources) {
+			if err := a.synced(ctx, n); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func noServices(model.ServiceID) bool { return false }

@@ -12,6 +12,7 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -33,15 +34,17 @@ func main() {
 	var o options
 	flag.IntVar(&o.agents, "agents", 1000, "agents in the large cluster; the small one has a tenth")
 	flag.IntVar(&o.pods, "pods", 10000, "pods in the rollout")
-	flag.IntVar(&o.selecting, "selecting", 20, "agents whose policies select the pods of other nodes")
 	flag.DurationVar(&o.rest, "rest", time.Minute, "duration of the measurement at rest; a minute has one bookmark for each watch")
 	flag.IntVar(&o.times, "times", 50, "how often each single event is repeated")
-	flag.BoolVar(&o.controller, "controller", true, "publish NodeShards; without them the agents watch all Nodes")
+	flag.BoolVar(&o.controller, "controller", true, "run the controller; without it the agents watch all Nodes and all pods")
+	flag.BoolVar(&o.flowControl, "flow-control", true, "keep the FlowSchema of the manifests")
+	flag.BoolVar(&o.verbose, "verbose", false, "print the controller's logs")
+	flag.StringVar(&o.program, "program", "bin/causeway", "path of the controller's binary")
 	flag.StringVar(&o.write, "write", "", "document in which to replace the results; empty: only print")
-	flag.StringVar(&o.crds, "crds", "deploy/crds", "directory of the CRDs")
+	flag.StringVar(&o.deploy, "deploy", "deploy", "directory of the manifests")
 	flag.Parse()
-	if o.agents < 20 || o.pods < 50 || o.selecting < 1 || o.rest <= 0 || o.times < 1 || flag.NArg() > 0 {
-		fmt.Fprintln(os.Stderr, "watchers: --agents must be at least 20, --pods at least 50, and --selecting, --rest and --times positive; there are no arguments")
+	if o.agents < 20 || o.pods < 50 || o.rest <= 0 || o.times < 1 || flag.NArg() > 0 {
+		fmt.Fprintln(os.Stderr, "watchers: --agents must be at least 20, --pods at least 50, and --rest and --times positive; there are no arguments")
 		os.Exit(2)
 	}
 	if os.Getenv(inside) == "" {
@@ -75,10 +78,10 @@ func enter() int {
 }
 
 type options struct {
-	agents, pods, selecting, times int
-	rest                           time.Duration
-	controller                     bool
-	crds, write                    string
+	agents, pods, times              int
+	rest                             time.Duration
+	controller, flowControl, verbose bool
+	deploy, program, write           string
 }
 
 func nodeName(i int) string { return fmt.Sprintf("node-%04d", i) }
@@ -132,17 +135,20 @@ type agents struct {
 }
 
 // startAgents starts them, startBatch at a time, and returns when all are synced; wait ends them and returns when they
-// have ended. With selecting, their policies need the pods of other nodes.
-func startAgents(ctx context.Context, cfg *rest.Config, n int, selecting bool) (a *agents, wait func(), err error) {
+// have ended. There is one agent for each token.
+func startAgents(ctx context.Context, cfg *rest.Config, tokens []string) (a *agents, wait func(), err error) {
+	n := len(tokens)
 	a = &agents{received: make([]atomic.Int64, n), states: make([]agentState, n)}
 	for i := range n {
 		own := rest.CopyConfig(cfg)
 		own.QPS, own.Burst = 100, 200 // as kubeapi.Load has it
+		own.BearerToken = tokens[i]
+		own.Wrap(func(next http.RoundTripper) http.RoundTripper { return observed{next, &a.states[i]} })
 		own.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-			if a.refused.Load() {
+			if a.refused.Load() && "https://"+address == cfg.Host {
 				return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", unix.ECONNREFUSED)}
 			}
-			c, err := (&net.Dialer{}).DialContext(ctx, network, address)
+			c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 1, byte(i/250), byte(i%250+1))}}).DialContext(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}
@@ -152,7 +158,7 @@ func startAgents(ctx context.Context, cfg *rest.Config, n int, selecting bool) (
 		if err != nil {
 			return nil, nil, err
 		}
-		s, err := a.states[i].newSource(clients, nodeName(i), selecting)
+		s, err := a.states[i].newSource(clients, nodeName(i), own.Dial)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -53,12 +53,20 @@ type row struct {
 func rows(o options, small, large *figures) []row {
 	line := func(value func(*figures) cost) cost { return extrapolate(small, large, value) }
 	linear := func(name string, value func(*figures) cost) row { return row{name, value, line(value)} }
-	// The lists of one agent grow with the cluster, so a start is extrapolated for one agent.
-	start := line(func(f *figures) cost { return f.start.per(f.agents) }).times(targetNodes)
-	pod := line(func(f *figures) cost { return f.pod })
-	// In a restart each agent also lists its own pods.
-	restart := line(func(f *figures) cost { return f.restart.minus(f.listedPod.times(float64(o.pods))).per(f.agents) })
-	restart = restart.times(targetNodes).plus(large.listedPod.times(targetPods))
+	// The lists of one agent grow with the cluster, so these are extrapolated for one agent.
+	perAgent := func(name string, value func(*figures) cost) row {
+		return row{name, value, line(func(f *figures) cost { return value(f).per(f.agents) }).times(targetNodes)}
+	}
+	perPod := func(name string, value func(*figures) cost) row {
+		return row{name, func(f *figures) cost { return value(f).times(float64(o.pods)) }, line(value).times(targetPods)}
+	}
+	// The small cluster has smaller batches, so the line through both sizes would understate the bytes.
+	selected := perPod("the same if all agents select remote pods", func(f *figures) cost { return f.selectedPod })
+	selected.target.bytes = large.selectedPod.per(large.agents).times(targetNodes * targetPods).bytes
+	selection := perPod("all agents read the remote pods", func(f *figures) cost { return f.selection.per(o.pods) })
+	if o.controller { // the API server sends no pod
+		selection.target.cpu = line(selection.measured).cpu
+	}
 	return []row{
 		linear("at rest, per second", func(f *figures) cost { return f.rest }),
 		{
@@ -66,21 +74,12 @@ func rows(o options, small, large *figures) []row {
 			line(func(f *figures) cost { return f.heartbeat }).times(targetNodes),
 		},
 		linear("a Node's label changes", func(f *figures) cost { return f.label }),
-		{"rollout of all pods", func(f *figures) cost { return f.pod.times(float64(o.pods)) }, pod.times(targetPods)},
-		{
-			"the same if all agents select remote pods",
-			func(f *figures) cost {
-				return f.pod.plus(f.selectedPod.times(float64(f.agents))).times(float64(o.pods))
-			},
-			pod.plus(large.selectedPod.times(targetNodes)).times(targetPods),
-		},
-		{"all agents start, without pods", func(f *figures) cost { return f.start }, start},
-		{"API server restart", func(f *figures) cost { return f.restart }, restart},
-		{
-			"the same if all agents select remote pods",
-			func(f *figures) cost { return f.restart.plus(f.listedPod.times(float64(f.agents * o.pods))) },
-			restart.plus(large.listedPod.times(targetNodes * targetPods)),
-		},
+		perPod("rollout of all pods", func(f *figures) cost { return f.pod }),
+		selected,
+		perAgent("all agents start, without pods", func(f *figures) cost { return f.start }),
+		selection,
+		perAgent("API server restart", func(f *figures) cost { return f.restart.cost }),
+		perAgent("the same if all agents select remote pods", func(f *figures) cost { return f.selectedRestart.cost }),
 	}
 }
 
@@ -96,11 +95,21 @@ func report(o options, small, large *figures) string {
 	}
 	memory := extrapolate(small, large, func(f *figures) cost { return cost{bytes: f.memory} })
 	fmt.Fprintf(&b, "| API server memory for %d watches per agent | %s | %s | %s |\n", large.watches/large.agents, size(small.memory), size(large.memory), size(memory.bytes))
-	fmt.Fprintf(&b, "| recovery after the restart | %s | %s | |\n", seconds(small.recovery.Seconds()), seconds(large.recovery.Seconds()))
-	fmt.Fprintf(&b, "| agents that watched all Nodes | %d | %d | |\n\n", small.watchingNodes, large.watchingNodes)
-	fmt.Fprintf(&b, "The model extends the cost of one event, or of one agent's start, linearly through both sizes, and multiplies it by the\n"+
-		"number of events or agents. Kubelets report every %.0f minutes. The rows for remote pods are scaled from %d agents and %d new pods.\n",
-		heartbeatPeriod.Minutes(), min(o.selecting, large.agents), o.pods/selectedShare)
+	measured := func(name string, value func(*figures) string) {
+		fmt.Fprintf(&b, "| %s | %s | %s | |\n", name, value(small), value(large))
+	}
+	measured("recovery after the restart", func(f *figures) string { return seconds(f.restart.took.Seconds()) })
+	measured("the same if all agents select remote pods", func(f *figures) string { return seconds(f.selectedRestart.took.Seconds()) })
+	if o.controller {
+		measured("recovery after a controller replica freezes", func(f *figures) string { return seconds(f.failover.Seconds()) })
+		measured("controller in the rollout: memory of a replica / CPU time of both", func(f *figures) string {
+			return size(f.controllerMemory) + " / " + seconds(f.controllerPod*float64(o.pods))
+		})
+	}
+	measured("agents that ever requested all Nodes / all pods", func(f *figures) string { return fmt.Sprint(f.watchedNodes, " / ", f.watchedPods) })
+	fmt.Fprintf(&b, "\nThe model extends the cost of one event, or of one agent's start, linearly through both sizes, and multiplies it by the\n"+
+		"number of events or agents. Its restarts keep the measured number of pods. Kubelets report every %.0f minutes.\n"+
+		"The rollout with remote pods is scaled from %d new pods; its model has the large cluster's bytes per pod.\n", heartbeatPeriod.Minutes(), o.pods/selectedShare)
 	return b.String()
 }
 

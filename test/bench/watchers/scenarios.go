@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,15 +17,15 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/nodeshard"
 	"github.com/causeway-net/causeway/internal/watch/kube"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
+	"github.com/causeway-net/causeway/test/lab/kubelab"
 )
 
 const (
 	// podsPerBlockWrite is the number of ADDs that share one write of an IPAMBlock in a rollout.
 	podsPerBlockWrite = 5
-	// selectedShare is the divisor of --pods for the second rollout, which every selecting agent receives.
+	// selectedShare is the divisor of --pods for the second rollout, which every agent receives.
 	selectedShare = 5
 	labelChanges  = 3
 	minHeartbeats = 500
@@ -41,28 +42,38 @@ func (c cost) minus(d cost) cost    { return cost{max(0, c.bytes-d.bytes), max(0
 // figures are the results for one cluster size. The cost of an event includes the write itself, and excludes the
 // cost at rest.
 type figures struct {
-	agents, watches int
-	memory          float64 // the growth of the API server's resident memory at the agents' start, in bytes
-	start           cost    // of all agents
-	rest            cost    // per second
-	heartbeat       cost    // of one status update of a kubelet
-	label           cost    // of one label change of a Node
-	pod             cost    // of one pod in the rollout
-	listedPod       cost    // of one existing pod for one selecting agent at its start
-	selectedPod     cost    // of one new pod for one selecting agent, in addition to pod
-	restart         cost    // of all agents, from the time at which the API server is ready
-	recovery        time.Duration
-	watchingNodes   int    // the most agents that watched all Nodes after any scenario
-	events          string // the table of single events
+	agents, watches           int
+	memory                    float64 // the growth of the API server's resident memory at the agents' start, in bytes
+	start                     cost    // of all agents
+	rest                      cost    // per second
+	heartbeat                 cost    // of one status update of a kubelet
+	label                     cost    // of one label change of a Node
+	pod                       cost    // of one pod in the rollout
+	selection                 cost    // of all agents, when their policies begin to select remote pods
+	selectedPod               cost    // pod, while they do
+	restart, selectedRestart  recovery
+	failover                  time.Duration // until the agents of a frozen replica use the other one
+	controllerPod             float64       // the controller's CPU time for selectedPod, in seconds
+	controllerMemory          float64       // of the larger replica, in bytes
+	watchedNodes, watchedPods int           // agents that fell back in any scenario
+	events                    string        // the table of single events
+}
+
+// recovery is the result of a restart, from the time at which the API server is ready.
+type recovery struct {
+	cost
+	took time.Duration
 }
 
 // bench is one cluster under measurement.
 type bench struct {
 	options
 	*cluster
-	server *apiserver.Server
-	all    *agents
-	f      figures
+	server       *apiserver.Server
+	installation *kubelab.Cluster
+	controllers  controllers
+	all          *agents
+	f            figures
 }
 
 // measureCluster runs all scenarios on a new cluster of n nodes.
@@ -77,25 +88,28 @@ func measureCluster(ctx context.Context, o options, n int) (*figures, error) {
 		return nil, fmt.Errorf("kube-apiserver: %w", err)
 	}
 	defer b.server.Stop()
-	if err := apiserver.Apply(ctx, b.server.Config, o.crds); err != nil {
+	if b.installation, err = kubelab.Install(ctx, b.server, o.deploy); err != nil {
 		return nil, err
 	}
 	if b.cluster, err = newCluster(ctx, b.server.Config, n); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel(nil)
-	if o.controller {
-		running.Go(func() { cancel(runController(ctx, b.server.Config)) })
-		err := poll(ctx, "the NodeShard index", func() bool {
-			_, err := b.clients.Metadata.Resource(nodeshard.Resource).Get(ctx, nodeshard.IndexName, metav1.GetOptions{})
-			return err == nil
-		})
-		if err != nil {
-			return nil, errors.Join(err, context.Cause(ctx))
+	if !o.flowControl {
+		if err := b.clients.Core.FlowcontrolV1().FlowSchemas().Delete(ctx, "causeway-agent-watches", metav1.DeleteOptions{}); err != nil {
+			return nil, err
 		}
+	}
+	tokens := make([]string, n)
+	err = parallel(n, func(i int) (err error) {
+		tokens[i], err = b.installation.Token(ctx, nodeName(i), "causeway-agent")
+		return err
+	})
+	if err == nil && o.controller {
+		err = b.startControllers(ctx, dir)
+		defer b.controllers.stop()
+	}
+	if err != nil {
+		return nil, err
 	}
 
 	before, err := b.meter(ctx, nil)
@@ -103,7 +117,7 @@ func measureCluster(ctx context.Context, o options, n int) (*figures, error) {
 		return nil, err
 	}
 	var stop func()
-	if b.all, stop, err = startAgents(ctx, b.server.Config, n, false); err != nil {
+	if b.all, stop, err = startAgents(ctx, b.server.Config, tokens); err != nil {
 		return nil, err
 	}
 	defer stop()
@@ -118,22 +132,23 @@ func measureCluster(ctx context.Context, o options, n int) (*figures, error) {
 		run  func(context.Context) error
 	}{
 		{"at rest", b.atRest}, {"heartbeats", b.heartbeats}, {"labels", b.labels}, {"single events", b.singleEvents},
-		{"rollout", b.rollout}, {"rollout with selecting agents", b.selectedRollout}, {"API server restart", b.restart},
+		{"rollout", b.rollout}, {"API server restart", b.restart(&b.f.restart)}, {"agents select pods", b.selectPods},
+		{"rollout with selecting agents", b.selectedRollout}, {"restart with selecting agents", b.restart(&b.f.selectedRestart)}, {"frozen replica", b.freeze},
 	} {
 		begin := time.Now()
 		if err := scenario.run(ctx); err != nil {
 			return nil, fmt.Errorf("%d agents, %s: %w", n, scenario.name, err)
 		}
-		b.f.watchingNodes = max(b.f.watchingNodes, b.all.watchingNodes())
-		fmt.Fprintf(os.Stderr, "%d agents, %s: %.0f s\n", n, scenario.name, time.Since(begin).Seconds())
+		b.f.watchedNodes, b.f.watchedPods = b.all.fallbacks()
+		fmt.Fprintf(os.Stderr, "%d agents, %s: %.0f s; %d have watched all Nodes, %d all pods\n", n, scenario.name, time.Since(begin).Seconds(), b.f.watchedNodes, b.f.watchedPods)
 	}
 	f := b.f
 	return &f, nil
 }
 
-// costOf returns the cost of do for the agents a.
-func (b *bench) costOf(ctx context.Context, a *agents, do func() error) (cost, error) {
-	before, err := b.meter(ctx, a)
+// costOf returns the cost of do.
+func (b *bench) costOf(ctx context.Context, do func() error) (cost, error) {
+	before, err := b.meter(ctx, b.all)
 	if err != nil {
 		return cost{}, err
 	}
@@ -141,12 +156,11 @@ func (b *bench) costOf(ctx context.Context, a *agents, do func() error) (cost, e
 	if err := do(); err != nil {
 		return cost{}, err
 	}
-	if err := a.quiet(ctx); err != nil {
+	if err := b.all.quiet(ctx); err != nil {
 		return cost{}, err
 	}
 	idle := b.f.rest.times(time.Since(begin).Seconds())
-	idle.bytes *= float64(len(a.sources)) / float64(b.f.agents)
-	after, err := b.meter(ctx, a)
+	after, err := b.meter(ctx, b.all)
 	return cost{float64(after.bytes - before.bytes), after.cpu - before.cpu}.minus(idle), err
 }
 
@@ -168,7 +182,7 @@ func parallel(n int, do func(i int) error) error {
 
 func (b *bench) atRest(ctx context.Context) error {
 	begin := time.Now()
-	c, err := b.costOf(ctx, b.all, func() error {
+	c, err := b.costOf(ctx, func() error {
 		select {
 		case <-ctx.Done():
 		case <-time.After(b.rest):
@@ -182,7 +196,7 @@ func (b *bench) atRest(ctx context.Context) error {
 // heartbeats lets every kubelet update its Node's status at least once.
 func (b *bench) heartbeats(ctx context.Context) error {
 	n := max(b.f.agents, minHeartbeats)
-	c, err := b.costOf(ctx, b.all, func() error {
+	c, err := b.costOf(ctx, func() error {
 		return parallel(n, func(i int) error {
 			patch := fmt.Sprintf(`{"status":{"conditions":[{"type":"Ready","lastHeartbeatTime":%q}]}}`, time.Unix(int64(1600000000+i), 0).UTC().Format(time.RFC3339))
 			_, err := b.clients.Core.CoreV1().Nodes().Patch(ctx, nodeName(i%b.f.agents), types.StrategicMergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
@@ -195,7 +209,7 @@ func (b *bench) heartbeats(ctx context.Context) error {
 
 // labels changes a label of a Node, and waits until every agent has it.
 func (b *bench) labels(ctx context.Context) error {
-	c, err := b.costOf(ctx, b.all, func() error {
+	c, err := b.costOf(ctx, func() error {
 		for i := range labelChanges {
 			value := strconv.Itoa(i)
 			patch := fmt.Sprintf(`{"metadata":{"labels":{%q:%q}}}`, probeLabel, value)
@@ -259,51 +273,82 @@ func (b *bench) createPods(ctx context.Context, app string, n int) error {
 }
 
 func (b *bench) rollout(ctx context.Context) error {
-	c, err := b.costOf(ctx, b.all, func() error { return b.createPods(ctx, "first", b.pods) })
+	c, err := b.costOf(ctx, func() error { return b.createPods(ctx, "first", b.pods) })
 	b.f.pod = c.per(b.pods)
 	return err
 }
 
-// selectedRollout adds a few agents that watch all pods. The cost of each is independent of the others, and 1,000 of
-// them would need more CPU time than the whole benchmark has.
-func (b *bench) selectedRollout(ctx context.Context) error {
-	n, pods := min(b.selecting, b.f.agents), b.pods/selectedShare
-	before, err := b.meter(ctx, nil)
-	if err != nil {
-		return err
-	}
-	selecting, stop, err := startAgents(ctx, b.server.Config, n, true)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	after, err := b.meter(ctx, selecting)
-	if err != nil {
-		return err
-	}
-	b.f.listedPod = cost{float64(after.bytes), after.cpu - before.cpu}.per(n).minus(b.f.start.per(b.f.agents)).per(b.pods)
-	c, err := b.costOf(ctx, selecting, func() error { return b.createPods(ctx, "second", pods) })
-	b.f.selectedPod = c.per(pods).minus(cost{cpu: b.f.pod.cpu}).per(n)
+func (b *bench) selectPods(ctx context.Context) (err error) {
+	b.f.selection, err = b.costOf(ctx, func() error { return b.all.selectPods(ctx) })
 	return err
 }
 
-// restart kills the API server and waits until no agent would delay a new pod.
-func (b *bench) restart(ctx context.Context) error {
-	b.all.refused.Store(true)
-	b.server.StopAPI()
-	if err := b.all.await(ctx, "the outage", func(st *agentState, _ *kube.Source) bool { return !st.complete.Load() }); err != nil {
+// selectedRollout ends when every agent has every pod.
+func (b *bench) selectedRollout(ctx context.Context) error {
+	known := func(s *kube.Source) (n int) {
+		for _, w := range s.Status().Watches {
+			if strings.HasPrefix(w.Name, "pods of ") {
+				n += w.Objects
+			}
+		}
+		return n
+	}
+	pods, want := b.pods/selectedShare, map[*kube.Source]int{}
+	for _, s := range b.all.sources {
+		want[s] = known(s) + pods
+	}
+	before, _, err := b.controllers.usage()
+	if err != nil {
 		return err
 	}
-	if err := b.server.StartAPI(); err != nil {
-		return err
-	}
-	var err error
-	b.f.restart, err = b.costOf(ctx, b.all, func() error {
-		begin := time.Now()
-		b.all.refused.Store(false)
-		err := b.all.await(ctx, "the recovery", func(st *agentState, s *kube.Source) bool { return st.complete.Load() && s.Status().Answering })
-		b.f.recovery = time.Since(begin)
-		return err
+	c, err := b.costOf(ctx, func() error {
+		if err := b.createPods(ctx, "second", pods); err != nil {
+			return err
+		}
+		return b.all.await(ctx, "the new pods", func(_ *agentState, s *kube.Source) bool { return known(s) == want[s] })
 	})
+	if err != nil {
+		return err
+	}
+	after, memory, err := b.controllers.usage()
+	b.f.selectedPod, b.f.controllerPod, b.f.controllerMemory = c.per(pods), (after-before)/float64(pods), memory
+	return err
+}
+
+// restart returns the scenario that kills the API server and waits until all agents are current.
+func (b *bench) restart(result *recovery) func(context.Context) error {
+	return func(ctx context.Context) (err error) {
+		b.all.refused.Store(true)
+		b.server.StopAPI()
+		if err := b.all.await(ctx, "the outage", func(st *agentState, _ *kube.Source) bool { return !st.complete.Load() }); err != nil {
+			return err
+		}
+		if err := b.server.StartAPI(); err != nil {
+			return err
+		}
+		result.cost, err = b.costOf(ctx, func() error {
+			begin := time.Now()
+			b.all.refused.Store(false)
+			err := b.all.await(ctx, "the recovery", current)
+			result.took = time.Since(begin)
+			return err
+		})
+		return err
+	}
+}
+
+// freeze stops one replica for the rest of the run.
+func (b *bench) freeze(ctx context.Context) error {
+	if !b.controller {
+		return nil
+	}
+	begin := time.Now()
+	if err := b.controllers[0].Process.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	err := b.all.await(ctx, "the failover", func(st *agentState, s *kube.Source) bool {
+		return current(st, s) && !strings.HasSuffix(s.Status().Pods, streamAddress(0))
+	})
+	b.f.failover = time.Since(begin)
 	return err
 }
