@@ -69,6 +69,13 @@ func (s *joinSide) write(file, format string, args ...any) error {
 	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(temporary, fmt.Appendf(nil, format, args...), 0o644), os.Rename(temporary, path))
 }
 
+// discardHandshakes routes the simulated nodes to an unused MAC address. Handshakes that wait for ARP would fill the
+// socket buffer of wireguard-go, which then blocks its configuration socket.
+func (s *joinSide) discardHandshakes(ctx context.Context) error {
+	_, err := s.node.Exec(ctx, "sh", "-c", "ip neighbour add 10.70.0.2 lladdr 02:00:00:00:00:02 dev eth1 && ip route add 10.70.0.0/17 via 10.70.0.2")
+	return err
+}
+
 // addNode writes a Node with a key and a block, and returns the block.
 func (s *joinSide) addNode() (netip.Prefix, error) {
 	s.nodes++
@@ -122,7 +129,7 @@ func (b *bench) wireGuardJoin(ctx context.Context) error {
 	defer cancel()
 	many, few := &joinSide{node: l.Node("many")}, &joinSide{node: l.Node("few")}
 	for s, count := range map[*joinSide]int{many: 1000, few: 10} {
-		err := errors.Join(s.node.ProvideWireGuard(ctx, "wireguard.cali"), s.write("cluster.yaml", `
+		err := errors.Join(s.discardHandshakes(ctx), s.node.ProvideWireGuard(ctx, "wireguard.cali"), s.write("cluster.yaml", `
 {apiVersion: v1, kind: Node, metadata: {name: self, annotations: {projectcalico.org/IPv4Address: 10.70.0.1/16}}}
 ---
 {apiVersion: projectcalico.org/v3, kind: BGPConfiguration, metadata: {name: default}, spec: {nodeToNodeMeshEnabled: false}}
