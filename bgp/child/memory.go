@@ -20,7 +20,7 @@ type Memory struct {
 }
 
 const (
-	// defaultSoft lets 200,000 routes come and go at the full pace of heap.PercentOfMuch.
+	// defaultSoft is above the heap of 500,000 routes at heap.PercentOfRIB.
 	defaultSoft = 512 << 20
 	// AgentShare is left to the agent where both share a limit, and where it begins to spare memory.
 	AgentShare = 192 << 20

@@ -40,8 +40,8 @@ func TestFlapping(t *testing.T) {
 	}
 	peak := memory(t, pid, "VmHWM")
 	t.Logf("after they came and went twice: %d MB, at most %d MB", memory(t, pid, "VmRSS"), peak)
-	// The soft limit, and what is not heap. Without the limit it is 900 MB for 200,000.
-	if most := 640 + max(0, *flapping-200_000)/1000; peak > most {
+	// About 310 MB for 200,000. A heap that grows up to the soft limit takes 520 MB.
+	if most := 460 + max(0, *flapping-200_000)/1000; peak > most {
 		t.Errorf("the speaker took %d MB, want at most %d MB", peak, most)
 	}
 }

@@ -55,7 +55,7 @@ func Run(ctx context.Context, opts Options) error {
 		return err
 	}
 
-	heap.PaceWithin(heap.Limit(in.Memory))
+	heap.PaceRIBWithin(heap.Limit(in.Memory))
 
 	listen := "unix://" + child.SocketName
 	if in.TCPAddr != "" {

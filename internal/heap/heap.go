@@ -17,7 +17,12 @@ import (
 // agent. While a large table comes in, collections are what costs most.
 const (
 	PercentOfLittle = 40
-	PercentOfMuch   = 400
+	PercentOfMuch   = 200
+	// PercentOfRIB replaces PercentOfMuch in the speaker. GoBGP allocates five times as much as it keeps, so each table
+	// and each soft reset fills the heap up to the percentage.
+	PercentOfRIB = 50
+	// burstHeap is the size in bytes below which PercentOfRIB does not apply. It saves collections while a table grows.
+	burstHeap = 64 << 20
 	// Much is from where on a heap is large, in bytes in use. From here on the first collections of
 	// a heap that grows fast are all done.
 	Much = 16 << 20
@@ -37,6 +42,8 @@ func percentForRate(bytes uint64) int {
 
 // pacer selects the percentage from the size of the heap and the allocation rate.
 type pacer struct {
+	limit int    // the highest percentage above burstHeap
+	live  int64  // bytes in use at the last collection
 	large bool   // the heap has reached Much, and has not fallen below 3/4 of it since
 	start uint64 // bytes allocated before the current window
 	level int    // percentForRate of the previous window, or of the current one if that is higher
@@ -44,17 +51,18 @@ type pacer struct {
 }
 
 // newPacer treats the start of the process as a burst.
-func newPacer() *pacer { return &pacer{level: PercentOfMuch, burst: true} }
+func newPacer(limit int) *pacer { return &pacer{limit: limit, level: PercentOfMuch, burst: true} }
 
 func (p *pacer) percent() int {
 	if p.large {
-		return p.level
+		return min(p.level, max(p.limit, int(100*(burstHeap-p.live)/p.live)))
 	}
 	return PercentOfLittle
 }
 
 // collected records a collection. allocated counts all bytes since the start of the process.
 func (p *pacer) collected(live int64, allocated uint64) {
+	p.live = live
 	p.large = live >= Much || p.large && live >= Much/4*3
 	p.level = max(p.level, percentForRate(allocated-p.start))
 }
@@ -67,14 +75,12 @@ func (p *pacer) windowEnded(allocated uint64) (release bool) {
 	return release
 }
 
-// Pace adapts the percentage for the life of the process. After each burst, such as the start or a list of all pods, it
+// pace adapts the percentage for the life of the process. After each burst, such as the start or a list of all pods, it
 // returns the unused heap to the kernel; an idle runtime would keep it for minutes. With a large heap that takes up to
-// a second, so it waits for an idle window. Pace is called once.
-func Pace() { pace(window) }
-
-func pace(window time.Duration) {
+// a second, so it waits for an idle window. pace is called once.
+func pace(window time.Duration, limit int) {
 	var mu sync.Mutex
-	p := newPacer()
+	p := newPacer(limit)
 	debug.SetGCPercent(p.percent())
 	update := func(f func()) {
 		mu.Lock()

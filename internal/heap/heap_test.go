@@ -12,7 +12,7 @@ import (
 func TestPacer(t *testing.T) {
 	const mb = 1 << 20
 	const windowEnds = -1
-	p := newPacer()
+	p := newPacer(PercentOfMuch)
 	var total uint64
 	for _, step := range []struct {
 		what      string
@@ -53,9 +53,18 @@ func TestPacer(t *testing.T) {
 	}
 }
 
+func TestPacerLimit(t *testing.T) {
+	p := newPacer(PercentOfRIB)
+	for live, want := range map[int64]int{Much: PercentOfMuch, burstHeap / 2: 100, burstHeap: PercentOfRIB, 10 * burstHeap: PercentOfRIB} {
+		if p.collected(live, 100*idleBytes); p.percent() != want {
+			t.Errorf("a busy heap of %d bytes has %d %%, want %d %%", live, p.percent(), want)
+		}
+	}
+}
+
 // TestPace checks with the real runtime that an idle process returns a burst's memory to the kernel.
 func TestPace(t *testing.T) {
-	pace(500 * time.Millisecond)
+	pace(500*time.Millisecond, PercentOfMuch)
 	table := make([]byte, 2*Much)
 	percent := func() uint64 { return metric("/gc/gogc:percent") }
 	wait := sandbox.Wait{Timeout: 20 * time.Second}

@@ -17,9 +17,14 @@ type Limit struct {
 	Ceiling int64
 }
 
-// PaceWithin calls Pace, and updates the runtime's memory limit after each garbage collection.
-func PaceWithin(l Limit) {
-	Pace()
+// PaceWithin adapts GOGC, up to PercentOfMuch, and the runtime's memory limit for the life of the process.
+func PaceWithin(l Limit) { paceWithin(l, PercentOfMuch) }
+
+// PaceRIBWithin is PaceWithin with PercentOfRIB for large heaps.
+func PaceRIBWithin(l Limit) { paceWithin(l, PercentOfRIB) }
+
+func paceWithin(l Limit, percent int) {
+	pace(window, percent)
 	set := func() { debug.SetMemoryLimit(l.above(Live())) }
 	set()
 	AfterEachCollection(set)
