@@ -53,6 +53,7 @@ type life struct {
 	martianAt time.Time                    // when a martian route was last logged; emit's alone
 	linkLocal map[netip.Addr]linkLocalPeer // link-local peers, with their links; emit's alone
 	parallel  map[netip.Prefix][]*api.Path // see trackParallel; emit's alone
+	decoded   []change                     // the buffer of take
 	retention retention
 	egress    egressRoutes
 
@@ -347,6 +348,7 @@ func (l *life) emit(ctx context.Context, events <-chan *api.WatchEventResponse, 
 }
 
 // take keeps the books for one event, and returns what changed among the learned routes.
+// The result is valid until the next call.
 func (l *life) take(ctx context.Context, ev *api.WatchEventResponse) []change {
 	if p := ev.GetPeer(); p != nil {
 		if a, err := netip.ParseAddr(p.Peer.GetState().GetNeighborAddress()); err == nil && linkLocal(a) {
@@ -361,8 +363,9 @@ func (l *life) take(ctx context.Context, ev *api.WatchEventResponse) []change {
 		return nil
 	}
 	l.trackParallel(paths)
-	changes := decode(paths, l.linksOf)
-	for _, c := range changes {
+	clear(l.decoded)
+	l.decoded = decode(l.decoded[:0], paths, l.linksOf)
+	for _, c := range l.decoded {
 		if c.martian && time.Since(l.martianAt) >= time.Minute {
 			l.martianAt = time.Now()
 			l.log.Warn("received a route to a martian prefix (loopback, link-local, multicast); such routes are not installed",
@@ -378,7 +381,7 @@ func (l *life) take(ctx context.Context, ev *api.WatchEventResponse) []change {
 			l.mu.Unlock()
 		}
 	}
-	return changes
+	return l.decoded
 }
 
 // isLocal is called from the goroutine that alone changes locals.

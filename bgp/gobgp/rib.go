@@ -24,13 +24,12 @@ type change struct {
 	path    *api.Path // the first of the prefix in the event; of a withdrawal, the one that was best
 }
 
-// decode turns a table event into changes. With multipath on, an event holds the best paths of
+// decode appends the changes of a table event to out. With multipath on, an event holds the best paths of
 // each changed prefix, together and complete; what left the set is not mentioned.
 //
 // links tells, of a path from a link-local peer, which links that may be on and whether it is an
 // internal one.
-func decode(paths []*api.Path, links func(*api.Path) ([]string, bool)) []change {
-	var out []change
+func decode(out []change, paths []*api.Path, links func(*api.Path) ([]string, bool)) []change {
 	var c change
 	for prefix, set := range pathSets(paths) {
 		if c.path != set[0] || c.martian || martian(prefix) { // else packed prefixes share their next hops

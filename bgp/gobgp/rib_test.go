@@ -112,7 +112,7 @@ func TestDecode(t *testing.T) {
 		if c.links == nil {
 			c.links = on()
 		}
-		got := decode(c.paths, c.links)
+		got := decode(nil, c.paths, c.links)
 		for i := range got {
 			got[i].path = nil
 		}
@@ -161,7 +161,7 @@ func BenchmarkDecode(b *testing.B) {
 	hop, _ := anypb.New(&api.NextHopAttribute{NextHop: "10.0.0.9"})
 	paths := []*api.Path{{Family: familyOf(false), NeighborIp: "10.0.0.9", Nlri: nlri, Pattrs: []*anypb.Any{hop}}}
 	for b.Loop() {
-		if len(decode(paths, nil)) != 1 {
+		if len(decode(nil, paths, nil)) != 1 {
 			b.Fatal()
 		}
 	}
@@ -184,7 +184,7 @@ func TestDecodePacked(t *testing.T) {
 		other := learned(t, "203.0.113.0/24", hop)
 		plain, packed = append(plain, other), append(packed, other)
 	}
-	got, want := decode(packed, nil), decode(plain, nil)
+	got, want := decode(nil, packed, nil), decode(nil, plain, nil)
 	if len(want) != 12 || !slices.EqualFunc(got, want, func(a, b change) bool {
 		return a.prefix == b.prefix && a.martian == b.martian && slices.Equal(a.hops, b.hops)
 	}) {

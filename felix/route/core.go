@@ -50,6 +50,7 @@ type core struct {
 	dirtySets  []*nextHopSet
 	key        []byte          // scratch
 	hopScratch []model.NextHop // of diverted
+	ops        []op            // the last result of next
 	staleCount int
 
 	queue, urgent []*entry
@@ -183,6 +184,15 @@ func (c *core) drop(e *entry) {
 	}
 }
 
+// push is append for the lists that can have all routes. It doubles their capacity. append adds only a quarter, which
+// leaves four times the final size as garbage.
+func push[T any](list []T, x T) []T {
+	if len(list) == cap(list) {
+		list = append(make([]T, 0, max(1, 2*len(list))), list...)
+	}
+	return append(list, x)
+}
+
 func (c *core) enqueue(e *entry) {
 	if !e.queued {
 		e.queued = true
@@ -226,7 +236,7 @@ func (c *core) set(o ownerIndex, r model.Route) {
 		*at = k
 		own := &c.owners[o]
 		k.inOwner = int32(len(own.cands))
-		own.cands = append(own.cands, k)
+		own.cands = push(own.cands, k)
 		c.use(k)
 		c.judge(k)
 		k.served = c.serves(k)

@@ -109,7 +109,7 @@ func (c *core) internSet(hops []model.NextHop) *nextHopSet {
 func (c *core) use(k *cand) {
 	if s := k.set; s != nil {
 		k.inSet = int32(len(s.users))
-		s.users = append(s.users, k)
+		s.users = push(s.users, k)
 	}
 }
 

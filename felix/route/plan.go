@@ -84,11 +84,13 @@ func (e *entry) conflict(metric uint32) *fibEntry {
 }
 
 // next hands out the writes that are due, at most about limit; sets come before deletes.
+// The result is valid until the next call.
 func (c *core) next(limit int) []op {
 	if !c.ready {
 		return nil
 	}
-	ops := make([]op, 0, min(limit, c.pending))
+	clear(c.ops)
+	ops := c.ops[:0]
 	for _, f := range c.evict {
 		if f.group != nil { // still there
 			ops = append(ops, deletion(f))
@@ -122,6 +124,7 @@ func (c *core) next(limit int) []op {
 		c.queue = nil
 	}
 	slices.SortStableFunc(ops, func(a, b op) int { return int(bit(a.verb == opDelete)) - int(bit(b.verb == opDelete)) })
+	c.ops = ops
 	return ops
 }
 

@@ -213,7 +213,7 @@ func (c *core) regroup(f *fibEntry, g *group) {
 	g.refs++
 	c.ungroup(f)
 	f.group, f.inGrp = g, int32(len(g.routes))
-	g.routes = append(g.routes, f)
+	g.routes = push(g.routes, f)
 }
 
 func (c *core) ungroup(f *fibEntry) {
