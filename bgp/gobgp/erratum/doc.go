@@ -25,6 +25,7 @@
 //   - multipath.go: ECMP compares MEDs only within one neighbour AS, and omits stale paths.
 //   - weight.go: the node's own route wins against learned paths.
 //   - unknown.go: withdrawals of unknown prefixes use no memory.
+//   - listpath.go: ListPath sends a table in batches.
 //   - adjribout.go: the routes that were sent to each peer are recorded.
 //   - prefixlimit.go: prefix limits cost no time for each UPDATE.
 //

@@ -103,7 +103,7 @@ func (r *Routes) Stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerIn
 	if info.FullMethod == "/apipb.GobgpApi/ListPath" && len(metadata.ValueFromIncomingContext(ss.Context(), SentKey)) > 0 {
 		return r.listSent(ss)
 	}
-	return next(srv, restoringStream{ss, r})
+	return next(srv, restoringStream{batchingStream{ss}, r})
 }
 
 type restoringStream struct {
