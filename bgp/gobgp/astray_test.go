@@ -56,6 +56,43 @@ func TestAddressesOfNodes(t *testing.T) {
 	}
 }
 
+// TestNearWithoutInternalPeers checks that a node with only eBGP peers keeps its policy when a node joins (I8), and that
+// its first iBGP peer still gets no route to that node's address.
+func TestNearWithoutInternalPeers(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	ext, internal := l.router(65001), l.router(ownASN)
+	const near, plain, block = "192.0.2.7/32", "192.0.2.9/32", "198.51.100.0/26"
+	both := l.want.Peers
+	l.want.Peers = both[:1]
+	l.start()
+	ext.bird([]string{near, plain}, "")
+	l.eventually("both routes are learned", func() bool { return l.routes.len() == 2 })
+	policy := func() *evaluator {
+		q, err := l.node.newExplainer(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return q.evaluator
+	}
+	before := policy()
+	l.want.Near = []netip.Addr{netip.MustParsePrefix(near).Addr()}
+	l.advertise(block)
+	l.set()
+	l.eventually("the change is applied", func() bool { return ext.has(block) })
+	if policy() != before {
+		t.Error("the policy was replaced")
+	}
+
+	l.want.Peers = both
+	l.set()
+	internal.bird(nil, "")
+	l.eventually("the other routes are advertised", func() bool { return internal.has(plain) && internal.has(block) })
+	if internal.has(near) {
+		t.Error("the route to a node's address was advertised")
+	}
+}
+
 // TestNoAdvertise: what an eBGP peer marks NO_ADVERTISE is used and passed on to nobody (RFC
 // 1997).
 func TestNoAdvertise(t *testing.T) {

@@ -289,11 +289,30 @@ func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 	return sets, policy
 }
 
+// withoutUnusedNear removes Near unless the node has both eBGP and iBGP peers, including those that are about to be
+// removed. Near only keeps routes of the former from the latter. Without it, a node that joins the subnet needs no
+// new policy (I8).
+func (l *life) withoutUnusedNear(want *bgp.Speaker) *bgp.Speaker {
+	var internal, external bool
+	for _, p := range want.Peers {
+		internal, external = internal || p.IBGP(), external || !p.IBGP()
+	}
+	for _, p := range l.peers {
+		internal, external = internal || p.IBGP(), external || !p.IBGP()
+	}
+	if internal && external {
+		return want
+	}
+	s := *want
+	s.Near = nil
+	return &s
+}
+
 // applyPolicy makes the policy match the desired peers. A change of the sets bounces nothing:
 // who is internal changes only with a new session, and whose next hop mode changed is sent the
 // routes again.
 func (l *life) applyPolicy(ctx context.Context, want *bgp.Speaker) error {
-	c := classify(want)
+	c := classify(l.withoutUnusedNear(want))
 	p := &l.policy
 	l.keepFiltersOfRemovedPeers(want, &c.filters)
 	c.pods = l.withRemovedPods(want, c.pods)
