@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
@@ -76,17 +77,18 @@ func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, 
 	b := builder{Input: in, opt: opt, s: &model.Snapshot{IPAM: defaultIPAM}, secrets: map[string]secret{}, passwords: map[passwordKey]string{}}
 	b.s.Problems = slices.Clone(in.Problems)
 	b.sortIn()
+	b.nodes()
 	b.pools()
 	b.addresses()
 	b.s.Blocks = b.blocks()
 	homes := b.keepPools()
 	s := b.s
 	s.BlocksKnown = !in.BlocksPending
-	slices.SortFunc(s.Nodes, func(a, b model.Node) int { return cmp.Compare(a.Name, b.Name) })
 	b.podCIDRs()
 	b.tunnels()
 	b.wireGuardKeys()
 	b.egressPorts()
+	slices.SortFunc(b.peerObjects, byName) // for the order of Peers and BGP.Elsewhere
 	b.bgp()
 	b.peers()
 	b.bfd()
@@ -95,7 +97,6 @@ func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, 
 	egress := b.egress()
 
 	slices.SortFunc(s.Pools, func(a, b model.Pool) int { return cmp.Compare(a.Name, b.Name) })
-	slices.SortFunc(s.Peers, func(a, b model.BGPPeer) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Reservations, comparePrefix)
 	s.Reservations = slices.Compact(s.Reservations)
 	slices.SortFunc(s.Problems, compareProblem)
@@ -136,7 +137,6 @@ func (b *builder) sortIn() {
 		}
 		switch v := o.value.(type) {
 		case model.Node:
-			b.s.Nodes = append(b.s.Nodes, v)
 			b.nodeObjects = append(b.nodeObjects, o)
 		case wireGuardEnds:
 			b.keyObjects = append(b.keyObjects, o)
@@ -175,6 +175,15 @@ func (b *builder) sortIn() {
 	}
 }
 
+// nodes sorts nodeObjects by name, and copies them to the snapshot in that order.
+func (b *builder) nodes() {
+	slices.SortFunc(b.nodeObjects, byName)
+	b.s.Nodes = slices.Grow(b.s.Nodes, len(b.nodeObjects))
+	for _, o := range b.nodeObjects {
+		b.s.Nodes = append(b.s.Nodes, o.value.(model.Node))
+	}
+}
+
 // problem notes that o is not in force (or, if ignored, that one field of it is not).
 func (b *builder) problem(o Sourced, ignored bool, field, format string, args ...any) {
 	b.s.Problems = append(b.s.Problems, model.Problem{
@@ -185,7 +194,7 @@ func (b *builder) problem(o Sourced, ignored bool, field, format string, args ..
 // pools puts the pools in force: of those that overlap, the one created first; of those
 // created together, the first by name.
 func (b *builder) pools() {
-	slices.SortFunc(b.poolObjects, func(x, y Sourced) int { return cmp.Compare(x.Key.Name, y.Key.Name) })
+	slices.SortFunc(b.poolObjects, byName)
 	cidr := func(o Sourced) netip.Prefix { return o.value.(model.Pool).CIDR }
 	// Files do not tell which of two pools was there first. The one that holds more blocks
 	// is in use, and of two that hold the same the wider one leaves none without a pool.
@@ -241,20 +250,19 @@ func overlapping(pools []Sourced, cidr func(Sourced) netip.Prefix) (out []Source
 // address of two nodes is reported at all but the first of them by name, with whom the
 // others have their session. One in a pool is reserved: no pod must ever get it.
 func (b *builder) addresses() {
-	slices.SortFunc(b.nodeObjects, func(x, y Sourced) int { return cmp.Compare(x.Key.Name, y.Key.Name) })
-	owners := map[netip.Addr]string{}
-	for _, o := range b.nodeObjects {
-		n := o.value.(model.Node)
+	owners := make(map[netip.Addr]*model.Node, len(b.s.Nodes))
+	for i, o := range b.nodeObjects {
+		n := &b.s.Nodes[i]
 		for _, p := range []netip.Prefix{n.IPv4, n.IPv6} {
 			a := p.Addr()
 			if !a.IsValid() {
 				continue
 			}
 			if first, taken := owners[a]; taken {
-				b.problem(o, true, "", "has the address %s, which is that of Node %s too; each needs its own, or sessions with both will fail", a, first)
+				b.problem(o, true, "", "has the address %s, which is that of Node %s too; each needs its own, or sessions with both will fail", a, first.Name)
 				continue
 			}
-			owners[a] = n.Name
+			owners[a] = n
 			if slices.ContainsFunc(b.s.Pools, func(q model.Pool) bool { return q.CIDR.Contains(a) }) {
 				b.s.Reservations = append(b.s.Reservations, netip.PrefixFrom(a, a.BitLen()))
 			}
@@ -271,16 +279,20 @@ type claim struct {
 // blocks returns the blocks sorted. Of blocks that overlap, which only someone's hand can
 // bring about, the one claimed first is in force, so that an address has one owner.
 func (b *builder) blocks() []model.Block {
-	claims := make([]claim, 0, len(b.blockObjects)+len(b.Others))
+	all := make([]claim, 0, len(b.blockObjects)+len(b.Others))
 	for _, o := range b.blockObjects {
 		if v := o.value.(block); !v.deleted {
-			claims = append(claims, claim{OtherBlock{v.Block, v.claimed}, o})
+			all = append(all, claim{OtherBlock{v.Block, v.claimed}, o})
 		}
 	}
 	for _, x := range b.Others {
-		claims = append(claims, claim{OtherBlock: x})
+		all = append(all, claim{OtherBlock: x})
 	}
-	slices.SortFunc(claims, func(x, y claim) int { return comparePrefix(x.CIDR, y.CIDR) })
+	claims := make([]*claim, len(all)) // a claim is too large to copy for each comparison
+	for i := range all {
+		claims[i] = &all[i]
+	}
+	slices.SortFunc(claims, func(x, y *claim) int { return comparePrefix(x.CIDR, y.CIDR) })
 	out := make([]model.Block, 0, len(claims))
 	for len(claims) > 0 {
 		// Sorted as they are, all blocks that overlap the first one follow it.
@@ -301,8 +313,8 @@ func (b *builder) blocks() []model.Block {
 	return out
 }
 
-func (b *builder) firstClaims(claims []claim) []model.Block {
-	byClaim := slices.SortedFunc(slices.Values(claims), func(x, y claim) int {
+func (b *builder) firstClaims(claims []*claim) []model.Block {
+	byClaim := slices.SortedFunc(slices.Values(claims), func(x, y *claim) int {
 		return cmp.Or(x.Claimed.Compare(y.Claimed), cmp.Compare(v3.BlockName(x.CIDR), v3.BlockName(y.CIDR)))
 	})
 	var out []model.Block
@@ -339,6 +351,9 @@ func (b *builder) tunnels() {
 		addrs, macs := map[netip.Addr]string{}, map[string]string{}
 		for i := range b.s.Nodes { // in the order of nodeObjects: by name
 			n, end := &b.s.Nodes[i], &b.s.Nodes[i].Tunnels[t]
+			if !end.Addr.IsValid() && end.MAC == "" {
+				continue
+			}
 			if first, taken := addrs[end.Addr]; taken && end.Addr.IsValid() {
 				b.problem(b.nodeObjects[i], true, annotation(tunnelAnnotations[t].addr), "is %q, the address of Node %s, too; each node needs its own", end.Addr, first)
 				end.Addr = netip.Addr{}
@@ -475,9 +490,14 @@ func (b *builder) leaveOut(p bgpPeer) {
 	}
 }
 
+func byName(x, y Sourced) int { return strings.Compare(x.Key.Name, y.Key.Name) }
+
 // comparePrefix orders by address, then the shorter prefix first.
 func comparePrefix(a, b netip.Prefix) int {
-	return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
+	if c := a.Addr().Compare(b.Addr()); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Bits(), b.Bits())
 }
 
 func compareProblem(a, b model.Problem) int {

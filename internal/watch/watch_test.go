@@ -680,8 +680,11 @@ func TestOrder(t *testing.T) {
 		secretObject("", "s", "k", "v"), blockObject("10.1.0.0/26", "host:n1"), blockObject("10.1.0.0/24", "host:n2"),
 		&v3.BGPPeer{ObjectMeta: meta("p")}, &v3.BGPPeer{ObjectMeta: meta("q"), Spec: v3.BGPPeerSpec{PeerIP: "10.0.0.1", ASNumber: 1, Password: ref("s", "k")}},
 	}
+	for _, router := range []string{"10.0.0.2", "10.0.0.3"} { // for BGP.Elsewhere
+		objects = append(objects, &v3.BGPPeer{ObjectMeta: meta(router), Spec: v3.BGPPeerSpec{Node: "n2", PeerIP: router, ASNumber: 1, Password: ref("s", "k")}})
+	}
 	want := build(objects...)
-	if len(want.Nodes) != 2 || len(want.Pools) != 2 || len(want.Peers) != 1 || len(want.Blocks) != 1 || len(want.Problems) != 5 || want.Node("n2") == nil {
+	if len(want.BGP.Elsewhere) != 2 || len(want.Nodes) != 2 || len(want.Pools) != 2 || len(want.Peers) != 1 || len(want.Blocks) != 1 || len(want.Problems) != 5 || want.Node("n2") == nil {
 		t.Fatalf("%+v\n%s", want, problems(want))
 	}
 	for range 20 {

@@ -113,10 +113,10 @@ func (j *joined) takeChanged() map[model.Object]bool {
 	return changed
 }
 
-// input returns the objects and problems for watch.Build, and resets stale.
+// input returns the objects and problems for watch.Build, and resets stale. The objects have no order.
 func (j *joined) input() watch.Input {
 	j.stale = false
-	in := watch.Input{Objects: sorted(j.shown)}
+	in := watch.Input{Objects: slices.AppendSeq(make([]watch.Sourced, 0, len(j.shown)), maps.Values(j.shown))}
 	for _, name := range slices.SortedFunc(maps.Keys(j.faulty), compareNames) {
 		in.Problems = append(in.Problems, j.files[name].problems...)
 	}
@@ -144,11 +144,7 @@ func (j *joined) all() []watch.Sourced {
 	for k := range j.holders {
 		all[k], _ = j.effective(k)
 	}
-	return sorted(all)
-}
-
-func sorted(objects map[model.Object]watch.Sourced) []watch.Sourced {
-	return slices.SortedFunc(maps.Values(objects), func(a, b watch.Sourced) int { return compareKey(a.Key, b.Key) })
+	return slices.SortedFunc(maps.Values(all), func(a, b watch.Sourced) int { return compareKey(a.Key, b.Key) })
 }
 
 func compareKey(a, b model.Object) int {
