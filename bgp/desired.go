@@ -131,7 +131,7 @@ func (b *builder) near() []netip.Addr {
 		if n.Name == b.self.Name {
 			continue
 		}
-		for _, a := range addresses(n) {
+		for _, a := range [...]netip.Addr{n.IPv4.Addr(), n.IPv6.Addr()} {
 			if b.self.IPv4.Contains(a) || b.self.IPv6.Contains(a) {
 				out = append(out, a)
 			}

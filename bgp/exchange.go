@@ -17,12 +17,14 @@ func (b *builder) exchange() *Exchange {
 	e.Inside = slices.Compact(e.Inside)
 
 	toward := map[Range]struct{}{}
+	var last [2]netip.Prefix // by family; most nodes are in the subnet of the previous one
 	for i := range b.Snapshot.Nodes {
 		n := &b.Snapshot.Nodes[i]
-		for _, p := range []netip.Prefix{n.IPv4, n.IPv6} {
-			if !p.IsValid() {
+		for f, p := range []netip.Prefix{n.IPv4, n.IPv6} {
+			if !p.IsValid() || p.Masked() == last[f] {
 				continue
 			}
+			last[f] = p.Masked()
 			// Match the node's subnet and all prefixes inside it. Also match each covering prefix up to the default
 			// route, because routers aggregate.
 			r := Range{p.Masked(), p.Addr().BitLen()}

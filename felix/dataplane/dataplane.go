@@ -61,9 +61,10 @@ func Lent(snap *model.Snapshot, node string) []netip.Addr {
 		}
 	}
 	own := OwnBlocks(snap, node)
-	for _, n := range snap.Nodes {
+	for i := range snap.Nodes {
+		n := &snap.Nodes[i]
 		add := func(a netip.Addr) {
-			if slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(a) }) {
+			if a.IsValid() && slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(a) }) {
 				lent = append(lent, a)
 			}
 		}

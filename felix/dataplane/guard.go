@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -9,6 +10,7 @@ import (
 // Guarded lists the addresses that no learned route may lead astray: this node's own, and
 // those of the other nodes and of the peers that sessions are configured with.
 func Guarded(snap *model.Snapshot, node string) (own, others []netip.Addr) {
+	others = slices.Grow(others, len(snap.Nodes)+len(snap.Peers))
 	for i := range snap.Nodes {
 		n := &snap.Nodes[i]
 		for _, p := range []netip.Prefix{n.IPv4, n.IPv6} {

@@ -63,7 +63,12 @@ type overlayPool struct {
 type overlayNode struct {
 	name   string
 	addr   [families]netip.Addr
-	shares [families]bool              // its address is in this node's own subnet
+	shares [families]bool // its address is in this node's own subnet
+	*nodeHops
+}
+
+// nodeHops are the next hops to another node. Without tunnels all nodes share one empty value.
+type nodeHops struct {
 	hop    [model.Tunnels]netip.Addr   // what routes through the tunnel lead to; the zero Addr: it has no address of the family
 	mac    [model.Tunnels]string       // as its annotations say; empty: derived from its name
 	direct [families]([]model.NextHop) // made once, since many routes share them
@@ -178,20 +183,26 @@ func (o *Overlay) pool(p netip.Prefix) *overlayPool {
 // addNodes takes the other nodes. What two of them claim, a node's address or that of its
 // tunnel, belongs to the first by name, so that no packet for one goes to the other.
 func (o *Overlay) addNodes(snap *model.Snapshot) {
-	o.nodes, o.byAddr = make([]overlayNode, 0, len(snap.Nodes)), make(map[netip.Addr]int32, 2*len(snap.Nodes))
+	o.nodes, o.byAddr = make([]overlayNode, 0, len(snap.Nodes)), make(map[netip.Addr]int32, len(snap.Nodes))
+	none, tunnels := &nodeHops{}, slices.Contains(o.wants[:], true)
 	for i := range snap.Nodes {
 		n := &snap.Nodes[i]
 		if n.Name == o.node {
 			continue
 		}
-		w := overlayNode{name: n.Name}
+		w := overlayNode{name: n.Name, nodeHops: none}
+		if tunnels {
+			w.nodeHops = &nodeHops{}
+		}
 		for f := range families {
 			a := n.Address(f == 1)
 			if !a.IsValid() || a == o.own[f].Addr() {
 				continue // of this node's own address nothing is believed
 			}
 			w.addr[f], w.shares[f] = a, o.own[f].IsValid() && o.own[f].Contains(a)
-			w.direct[f] = []model.NextHop{{Addr: a}}
+			if tunnels {
+				w.direct[f] = []model.NextHop{{Addr: a}}
+			}
 			if _, taken := o.byAddr[a]; !taken {
 				o.byAddr[a] = int32(len(o.nodes))
 			}

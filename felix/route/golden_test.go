@@ -430,7 +430,11 @@ func walk(t *testing.T, seed uint64, steps int) {
 				default:
 					continue
 				}
-				g.own, g.others = u.addresses(), u.addresses()
+				if u.r.IntN(2) == 0 { // nodes join
+					g.others = slices.Insert(slices.Clone(g.others), u.r.IntN(len(g.others)+1), u.addresses()...)
+				} else {
+					g.own, g.others = u.addresses(), u.addresses()
+				}
 				story = append(story, fmt.Sprintf("guard %v %v", g.own, g.others))
 				c.setGuard(g.own, g.others)
 			case 0, 1:

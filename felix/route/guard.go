@@ -30,6 +30,8 @@ type guarded struct {
 // guard is the core's knowledge of guarded addresses.
 type guard struct {
 	addrs bart.Table[*guarded] // by the address as a prefix of one
+	// own and others are the last arguments of setGuard.
+	own, others []netip.Addr
 	// subnets counts the addresses on each: few, whatever the number of nodes.
 	subnets map[netip.Prefix]int
 	dirty   []*guarded
@@ -41,7 +43,14 @@ type guard struct {
 func single(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
 
 // setGuard makes own and others the guarded addresses; own ones may stand in others too.
+// It keeps both slices.
 func (c *core) setGuard(own, others []netip.Addr) {
+	added, grown := inserted(c.guard.others, others)
+	grown = grown && slices.Equal(own, c.guard.own)
+	c.guard.own, c.guard.others = own, others
+	if grown { // nodes have joined, or nothing has changed (I8)
+		others = added
+	}
 	want := make(map[netip.Addr]bool, len(own)+len(others))
 	for _, a := range others {
 		want[a.Unmap().WithZone("")] = false
@@ -50,16 +59,8 @@ func (c *core) setGuard(own, others []netip.Addr) {
 		want[a.Unmap().WithZone("")] = true
 	}
 	delete(want, netip.Addr{})
-	var gone []*guarded
-	for _, g := range c.guard.addrs.All() {
-		if _, ok := want[g.addr]; !ok {
-			gone = append(gone, g)
-		}
-	}
-	for _, g := range gone {
-		c.guard.addrs.Delete(single(g.addr))
-		c.onSubnet(g, netip.Prefix{})
-		c.recheck(g.addr)
+	if !grown {
+		c.pruneGuard(want)
 	}
 	for a, mine := range want {
 		g, ok := c.guard.addrs.Get(single(a))
@@ -72,6 +73,33 @@ func (c *core) setGuard(own, others []netip.Addr) {
 		g.own = mine
 		c.lookAgain(g)
 		c.recheck(a)
+	}
+}
+
+// inserted returns the addresses that now adds to old. ok is false unless now has all of old, in the same order.
+func inserted(old, now []netip.Addr) (added []netip.Addr, ok bool) {
+	for _, a := range now {
+		if len(old) > 0 && old[0] == a {
+			old = old[1:]
+		} else {
+			added = append(added, a)
+		}
+	}
+	return added, len(old) == 0
+}
+
+// pruneGuard removes the guarded addresses that are not keys of want.
+func (c *core) pruneGuard(want map[netip.Addr]bool) {
+	var gone []*guarded
+	for _, g := range c.guard.addrs.All() {
+		if _, ok := want[g.addr]; !ok {
+			gone = append(gone, g)
+		}
+	}
+	for _, g := range gone {
+		c.guard.addrs.Delete(single(g.addr))
+		c.onSubnet(g, netip.Prefix{})
+		c.recheck(g.addr)
 	}
 }
 

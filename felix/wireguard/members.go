@@ -30,22 +30,29 @@ type history struct {
 // addPeers decides which nodes are peers. If nodes with different addresses publish one key, the node that is configured
 // with it keeps it, so that copying a key cannot end the encryption to its owner.
 func (p *plan) addPeers(snap *model.Snapshot, family int, h history) {
-	owner, copied := make(map[wgtypes.Key]netip.Addr, len(snap.Nodes)), map[wgtypes.Key]bool{}
-	p.peers = make(map[string]peer, len(snap.Nodes))
+	size := len(snap.Nodes)
+	if !p.addr.IsValid() { // required mode also plans a family that the cluster lacks
+		size = 0
+	}
+	owner, copied := make(map[wgtypes.Key]*model.Node, size), map[wgtypes.Key]bool{}
+	p.peers = make(map[string]peer, size)
 	for i := range snap.Nodes {
 		n := &snap.Nodes[i]
 		addr := n.Address(family == 1)
+		if !addr.IsValid() {
+			continue
+		}
 		if p.inPods(addr) {
 			p.hosts = append(p.hosts, addr)
 		}
 		key, err := wgtypes.ParseKey(n.WireGuard[family].Key)
-		if err == nil && addr.IsValid() {
-			if other, seen := owner[key]; seen && other != addr {
+		if err == nil {
+			if other, seen := owner[key]; seen && other.Address(family == 1) != addr {
 				copied[key] = true
 			}
-			owner[key] = addr
+			owner[key] = n
 		}
-		if n.Name == p.self || !addr.IsValid() {
+		if n.Name == p.self {
 			continue
 		}
 		if p.nodes++; err != nil || addr == p.addr {
@@ -68,7 +75,7 @@ func (p *plan) addPeers(snap *model.Snapshot, family int, h history) {
 
 // holdKeys keeps the peers of nodes that still have blocks, but no key in the datastore. A Node that is deleted, or is
 // registered again without its annotations, then does not return to clear text. published has the keys of all nodes.
-func (p *plan) holdKeys(snap *model.Snapshot, family int, h history, published map[wgtypes.Key]netip.Addr) {
+func (p *plan) holdKeys(snap *model.Snapshot, family int, h history, published map[wgtypes.Key]*model.Node) {
 	p.missing = map[string]bool{}
 	for _, c := range p.claims {
 		if _, isPeer := p.peers[c.node]; isPeer || c.node == p.self {
@@ -106,14 +113,17 @@ func (p *plan) shareAddresses(h history) {
 		}
 		return slices.Compare(a.key[:], b.key[:]) < 0
 	}
-	best := make(map[netip.Addr]peer, len(p.peers))
-	for _, q := range p.peers {
-		if other, taken := best[q.addr]; !taken || better(q, other) {
-			best[q.addr] = q
+	best := make(map[netip.Addr]string, len(p.peers))
+	for node, q := range p.peers {
+		if other, taken := best[q.addr]; !taken || better(q, p.peers[other]) {
+			best[q.addr] = node
 		}
 	}
+	if len(best) == len(p.peers) {
+		return
+	}
 	for node, q := range p.peers {
-		if q.key != best[q.addr].key {
+		if q.key != p.peers[best[q.addr]].key {
 			q.standby, p.unsettled = true, true
 			p.peers[node] = q
 		}

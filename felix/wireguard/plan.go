@@ -79,7 +79,6 @@ func (p *plan) inPods(a netip.Addr) bool {
 }
 
 func (p *plan) addBlocks(snap *model.Snapshot, v6 bool, subnets []netip.Prefix) {
-	p.claims = make([]claim, 0, len(snap.Blocks))
 	for i := range snap.Blocks {
 		b := &snap.Blocks[i]
 		if b.CIDR.Addr().Is6() == v6 && (b.Node != "" || len(b.Lent) > 0) && !p.inPods(b.CIDR.Addr()) { // its pool was deleted
@@ -89,6 +88,10 @@ func (p *plan) addBlocks(snap *model.Snapshot, v6 bool, subnets []netip.Prefix) 
 			}
 		}
 	}
+	if len(p.pods) == 0 {
+		return
+	}
+	p.claims = make([]claim, 0, len(snap.Blocks))
 	slices.SortFunc(p.pods, dataplane.ComparePrefix)
 	slices.SortFunc(p.shared, dataplane.ComparePrefix)
 	subnets = slices.DeleteFunc(subnets, func(s netip.Prefix) bool { return !slices.ContainsFunc(p.pods, s.Overlaps) })

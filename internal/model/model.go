@@ -119,10 +119,15 @@ func (s *Snapshot) Subnets() []netip.Prefix {
 	for _, p := range out {
 		seen[p] = struct{}{}
 	}
+	var last [2]netip.Prefix // by family; most nodes are in the subnet of the previous one
 	for i := range s.Nodes {
-		for _, p := range [...]netip.Prefix{s.Nodes[i].IPv4, s.Nodes[i].IPv6} {
+		for f, p := range [...]netip.Prefix{s.Nodes[i].IPv4, s.Nodes[i].IPv6} {
+			if !p.IsValid() || p.IsSingleIP() || p.Bits() == last[f].Bits() && last[f].Contains(p.Addr()) {
+				continue
+			}
 			p = p.Masked()
-			if _, known := seen[p]; p.IsValid() && !p.IsSingleIP() && !known {
+			last[f] = p
+			if _, known := seen[p]; !known {
 				seen[p] = struct{}{}
 				out = append(out, p)
 			}
