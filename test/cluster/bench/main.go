@@ -25,6 +25,7 @@ import (
 	"github.com/causeway-net/causeway/test/bench/revision"
 	"github.com/causeway-net/causeway/test/cluster"
 	"github.com/causeway-net/causeway/test/cluster/bench/driver"
+	"github.com/causeway-net/causeway/test/cluster/bench/results"
 )
 
 // size is how much is measured.
@@ -93,7 +94,7 @@ func run(ctx context.Context, o options) (err error) {
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build ./test/bench/hello: %w: %s", err, out)
 	}
-	r := Report{Command: o.command, Commit: revision.Describe(), Pairs: z.pairs, Machine: machine(c.Dir())}
+	r := Report{Command: o.command, Commit: revision.Describe(), Pairs: z.pairs, Machine: results.Machine(c.Dir())}
 	m := &measurement{cluster: c, size: z, began: began, plugins: []string{"/opt/cni/bin", o.bin, dir}}
 	if err := m.prepare(ctx); err != nil {
 		return errors.Join(err, m.end())
@@ -106,7 +107,7 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	fmt.Print(r.Markdown(), r.breakdown())
 	if o.size == "full" {
-		return r.writeDocs(o.docs)
+		return results.Write(o.docs, "bench-cluster", r.Markdown())
 	}
 	return nil
 }

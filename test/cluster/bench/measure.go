@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-net/causeway/test/cluster"
 	"github.com/causeway-net/causeway/test/cluster/bench/driver"
 	"github.com/causeway-net/causeway/test/cluster/bench/requests"
+	"github.com/causeway-net/causeway/test/cluster/bench/results"
 )
 
 const (
@@ -169,8 +170,8 @@ func (m *measurement) latencies(ctx context.Context, n *cluster.Node) (out []Lat
 			if l.Agent, err = m.tookOf(ctx, n.Name(), since, ids); err != nil {
 				return nil, err
 			}
-			m.say("ADD, %s: %.1f ms against %.1f ms", l.Name(), percentile(l.gross(func(p Pair) []float64 { return p.Causeway }), 50),
-				percentile(l.gross(func(p Pair) []float64 { return p.Peer }), 50))
+			m.say("ADD, %s: %.1f ms against %.1f ms", l.Name(), results.Percentile(l.gross(func(p Pair) []float64 { return p.Causeway }), 50),
+				results.Percentile(l.gross(func(p Pair) []float64 { return p.Peer }), 50))
 			out = append(out, l)
 		}
 	}
@@ -247,7 +248,7 @@ func (m *measurement) tookOf(ctx context.Context, node string, since time.Time, 
 	if len(all) < len(ids) {
 		return 0, fmt.Errorf("the agent of %s logged %d lines \"pod attached\" of %d containers", node, len(all), len(ids))
 	}
-	return percentile(all, 50), nil
+	return results.Percentile(all, 50), nil
 }
 
 // costs counts what an address costs the API server, on all nodes at once: in bursts, and

@@ -2,14 +2,10 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"runtime"
-	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/causeway-net/causeway/test/cluster/bench/requests"
+	"github.com/causeway-net/causeway/test/cluster/bench/results"
 )
 
 // Latency is the latency of ADD in one way of calling it.
@@ -56,12 +52,6 @@ type Report struct {
 	Costs                    []Cost
 }
 
-// Marks in the document between which results stand.
-const (
-	beginMark = "<!-- results: written by make bench-cluster -->"
-	endMark   = "<!-- end of results of make bench-cluster -->"
-)
-
 // Markdown returns the tables of docs/benchmarks.md.
 func (r *Report) Markdown() string {
 	var b strings.Builder
@@ -72,7 +62,7 @@ func (r *Report) Markdown() string {
 		for _, l := range r.Latencies {
 			for _, p := range []float64{50, 99} {
 				x := ratioOf(l.Pairs, p)
-				fmt.Fprintf(&b, "| %s | %v | %s | %s | **%.2f** | %.2f–%.2f |\n", l.Name(), p, number(x.Causeway), number(x.Peer), x.Value, x.Low, x.High)
+				fmt.Fprintf(&b, "| %s | %v | %s | %s | **%.2f** | %.2f–%.2f |\n", l.Name(), p, results.Number(x.Causeway), results.Number(x.Peer), x.Value, x.Low, x.High)
 			}
 		}
 		b.WriteByte('\n')
@@ -94,84 +84,8 @@ func (r *Report) breakdown() string {
 	var b strings.Builder
 	b.WriteString("Parts of an ADD (medians, ms):\n\n| ADD | whole call | caller's own cost | agent | whole call of ptp + host-local | ratio of whole calls |\n|---|--:|--:|--:|--:|--:|\n")
 	for _, l := range r.Latencies {
-		ours, peer := percentile(l.gross(func(p Pair) []float64 { return p.Causeway }), 50), percentile(l.gross(func(p Pair) []float64 { return p.Peer }), 50)
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %.2f |\n", l.Name(), number(ours), number(percentile(l.gross(func(p Pair) []float64 { return p.Floor }), 50)), number(l.Agent), number(peer), ours/peer)
+		ours, peer := results.Percentile(l.gross(func(p Pair) []float64 { return p.Causeway }), 50), results.Percentile(l.gross(func(p Pair) []float64 { return p.Peer }), 50)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %.2f |\n", l.Name(), results.Number(ours), results.Number(results.Percentile(l.gross(func(p Pair) []float64 { return p.Floor }), 50)), results.Number(l.Agent), results.Number(peer), ours/peer)
 	}
 	return b.String()
-}
-
-// number shows about three digits that count.
-func number(x float64) string {
-	switch {
-	case x >= 100:
-		return strconv.FormatFloat(x, 'f', 0, 64)
-	case x >= 10:
-		return strconv.FormatFloat(x, 'f', 1, 64)
-	}
-	return strconv.FormatFloat(x, 'f', 2, 64)
-}
-
-// writeDocs puts the tables between the marks of a document.
-func (r *Report) writeDocs(path string) error {
-	old, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	text, err := between(string(old), r.Markdown())
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return os.WriteFile(path, []byte(text), 0o644)
-}
-
-// between replaces what stands between the marks of a document.
-func between(document, results string) (string, error) {
-	head, rest, ok := strings.Cut(document, beginMark)
-	_, tail, ok2 := strings.Cut(rest, endMark)
-	if !ok || !ok2 {
-		return "", fmt.Errorf("want the lines %q and %q, in this order", beginMark, endMark)
-	}
-	return head + beginMark + "\n\n" + results + endMark + tail, nil
-}
-
-// machine says where the figures come from; dir is on the disk that holds journals and
-// host-local's records.
-func machine(dir string) string {
-	disk := "another file system"
-	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) == nil {
-		switch int64(fs.Type) {
-		case unix.EXT4_SUPER_MAGIC:
-			disk = "ext4"
-		case unix.XFS_SUPER_MAGIC:
-			disk = "xfs"
-		case unix.BTRFS_SUPER_MAGIC:
-			disk = "btrfs"
-		case unix.TMPFS_MAGIC:
-			disk = "tmpfs, where fsync costs nothing"
-		}
-	}
-	release := "unknown"
-	var u unix.Utsname
-	if unix.Uname(&u) == nil {
-		release = unix.ByteSliceToString(u.Release[:])
-	}
-	var kib float64
-	fmt.Sscan(field("/proc/meminfo", "MemTotal"), &kib) // zero shows that it is unknown
-	return fmt.Sprintf("%s, %d cores, %.0f GiB, Linux %s, %s, %s", field("/proc/cpuinfo", "model name"),
-		runtime.NumCPU(), kib/(1<<20), release, runtime.Version(), disk)
-}
-
-// field returns the value of the first line "name : value" of a file.
-func field(path, name string) string {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return "unknown"
-	}
-	for line := range strings.Lines(string(b)) {
-		if key, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(key) == name {
-			return strings.TrimSpace(value)
-		}
-	}
-	return "unknown"
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"math"
 	"strings"
 	"testing"
 
@@ -21,14 +20,9 @@ func TestRatio(t *testing.T) {
 	if r.Low > r.Value || r.High < r.Value || r != ratioOf(pairs, 50) {
 		t.Errorf("interval %v to %v around %v, want it to hold the ratio, and the same again", r.Low, r.High, r.Value)
 	}
-	for p, want := range map[float64]float64{0: 1, 25: 2, 90: 4.6, 100: 5} {
-		if got := percentile([]float64{5, 3, 1, 4, 2}, p); math.Abs(got-want) > 1e-9 {
-			t.Errorf("percentile %v is %v, want %v", p, got, want)
-		}
-	}
 }
 
-// TestMarkdown checks the rows, and that text outside the marks stays.
+// TestMarkdown checks the rows.
 func TestMarkdown(t *testing.T) {
 	slow := Pair{Causeway: []float64{9}, Peer: []float64{10}, Floor: []float64{0}}
 	r := Report{Command: "make bench-cluster", Latencies: []Latency{{Burst: true, Known: true, Pairs: []Pair{slow}}},
@@ -41,12 +35,5 @@ func TestMarkdown(t *testing.T) {
 		if !strings.Contains(text, want) {
 			t.Errorf("lacks %q:\n%s", want, text)
 		}
-	}
-	out, err := between("before\n"+beginMark+"\nold\n"+endMark+"\nafter\n", text)
-	if err != nil || !strings.HasPrefix(out, "before\n"+beginMark) || !strings.HasSuffix(out, endMark+"\nafter\n") || strings.Contains(out, "old") {
-		t.Errorf("%v: %s", err, out)
-	}
-	if _, err := between("no marks", text); err == nil {
-		t.Error("a document without marks is no error")
 	}
 }

@@ -1,25 +1,10 @@
 package main
 
 import (
-	"math"
 	"math/rand/v2"
-	"slices"
-)
 
-// percentile returns the p-th percentile (0 to 100) of xs, interpolated between its two
-// neighbours; NaN of none.
-func percentile(xs []float64, p float64) float64 {
-	if len(xs) == 0 {
-		return math.NaN()
-	}
-	s := slices.Sorted(slices.Values(xs))
-	at := p / 100 * float64(len(s)-1)
-	low := int(math.Floor(at))
-	if low+1 >= len(s) {
-		return s[len(s)-1]
-	}
-	return s[low] + (at-float64(low))*(s[low+1]-s[low])
-}
+	"github.com/causeway-net/causeway/test/cluster/bench/results"
+)
 
 // Pair is what was measured of both sides, and of a plugin that does nothing, in one
 // stretch of time; ms.
@@ -30,7 +15,7 @@ type Pair struct {
 // net returns both sides' figures without the driver's own cost, which is the median of
 // its floor in the same pair.
 func (p Pair) net() (causeway, peer []float64) {
-	floor := percentile(p.Floor, 50)
+	floor := results.Percentile(p.Floor, 50)
 	less := func(xs []float64) []float64 {
 		out := make([]float64, len(xs))
 		for i, x := range xs {
@@ -62,7 +47,7 @@ func ratioOf(pairs []Pair, p float64) Ratio {
 		for i := range all {
 			a, b = append(a, all[pick(i)].causeway...), append(b, all[pick(i)].peer...)
 		}
-		return percentile(a, p), percentile(b, p)
+		return results.Percentile(a, p), results.Percentile(b, p)
 	}
 	var r Ratio
 	r.Causeway, r.Peer = at(func(i int) int { return i })
@@ -77,6 +62,6 @@ func ratioOf(pairs []Pair, p float64) Ratio {
 		a, b := at(func(j int) int { return drawn[j] })
 		values[i] = a / b
 	}
-	r.Low, r.High = percentile(values, 2.5), percentile(values, 97.5)
+	r.Low, r.High = results.Percentile(values, 2.5), results.Percentile(values, 97.5)
 	return r
 }
