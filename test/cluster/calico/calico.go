@@ -1,4 +1,4 @@
-// Package calico installs Calico on the test cluster, from Calico's own manifests/calico.yaml or with the tigera operator.
+// Package calico installs Calico on the test cluster, from Calico's own manifests or with the tigera operator.
 // BIRD and runit are Debian's. All other programs are Calico's.
 package calico
 
@@ -75,6 +75,9 @@ func (r *Release) Install(ctx context.Context, c *cluster.Cluster, cfg Config) (
 		}
 		images = append(images, r.operatorImages(operatorImage, m.nodeImage)...)
 	}
+	if r.typha {
+		images = append(images, r.componentImage(m.nodeImage, "typha", "calico-typha"))
+	}
 	if err := loadImages(ctx, c, images); err != nil {
 		return nil, err
 	}
@@ -96,6 +99,9 @@ func (r *Release) AwaitReady(ctx context.Context, c *cluster.Cluster) error {
 	workloads := []string{"daemonset/calico-node", "deployment/calico-kube-controllers"}
 	if r.operator != "" {
 		workloads = append(workloads, "deployment/calico-typha", "deployment/calico-apiserver", "deployment/goldmane")
+	}
+	if r.typha {
+		workloads = append(workloads, "deployment/calico-typha")
 	}
 	for _, w := range workloads {
 		waits = append(waits, "wait --for=create "+w, "rollout status "+w)

@@ -53,6 +53,20 @@ func (r *Release) controllersImage(name string) *image.Image {
 	return img
 }
 
+// programImage returns an image with one program.
+func programImage(name, program string) *image.Image {
+	path := "/usr/bin/" + filepath.Base(program)
+	img := &image.Image{Names: []string{name}, Config: image.Config{Entrypoint: []string{path}, Env: []string{image.Path}, User: "10001:10001"}}
+	img.Copy(path, program, 0o755)
+	img.Dir("/tmp", 0o1777)
+	return img
+}
+
+// componentImage returns the image of one of Calico's programs, with the registry and tag of nodeImage.
+func (r *Release) componentImage(nodeImage, name, program string) *image.Image {
+	return programImage(strings.Replace(nodeImage, "/node:", "/"+name+":", 1), filepath.Join(r.bin, program))
+}
+
 // krtTunnel matches the assignment of an attribute that only Calico's fork of BIRD has. IPIP pools need it.
 var krtTunnel = regexp.MustCompile(`krt_tunnel = "[^"]*";`)
 

@@ -31,6 +31,9 @@ var nodeEnv = []corev1.EnvVar{
 
 func (r *Release) manifest(cfg Config) (*manifest, error) {
 	file := filepath.Join(r.source, manifestFile)
+	if r.typha {
+		file = filepath.Join(r.source, typhaManifest)
+	}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err

@@ -113,19 +113,9 @@ func customResources(cfg Config) (string, error) {
 	return fmt.Sprintf(resourcesFormat, ipam, enabled[cfg.BGP], strings.Join(pools, ", ")), nil
 }
 
-// operatorImages returns the images that only the operator's installation needs. Calico's have the registry and tag of nodeImage.
+// operatorImages returns the images that only the operator's installation needs.
 func (r *Release) operatorImages(operatorImage, nodeImage string) []*image.Image {
-	single := func(name, program string) *image.Image {
-		path := "/usr/bin/" + filepath.Base(program)
-		img := &image.Image{Names: []string{name}, Config: image.Config{Entrypoint: []string{path}, Env: []string{image.Path}, User: "10001:10001"}}
-		img.Copy(path, program, 0o755)
-		img.Dir("/tmp", 0o1777)
-		return img
-	}
-	component := func(name, program string) *image.Image {
-		return single(strings.Replace(nodeImage, "/node:", "/"+name+":", 1), filepath.Join(r.bin, program))
-	}
-	typha, goldmane := component("typha", "calico-typha"), component("goldmane", "goldmane")
+	typha, goldmane := r.componentImage(nodeImage, "typha", "calico-typha"), r.componentImage(nodeImage, "goldmane", "goldmane")
 	goldmane.Copy("/health", filepath.Join(r.bin, "health"), 0o755)
-	return []*image.Image{single(operatorImage, r.operator), typha, goldmane, component("apiserver", "apiserver")}
+	return []*image.Image{programImage(operatorImage, r.operator), typha, goldmane, r.componentImage(nodeImage, "apiserver", "apiserver")}
 }

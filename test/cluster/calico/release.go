@@ -17,9 +17,10 @@ const PrebuiltVar = "CAUSEWAY_CALICO_PREBUILT"
 
 // The files of Calico's repository that an installation uses.
 const (
-	manifestFile = "manifests/calico.yaml"
-	nodeFiles    = "node/filesystem"
-	confdFiles   = "confd/etc"
+	manifestFile  = "manifests/calico.yaml"
+	typhaManifest = "manifests/calico-typha.yaml"
+	nodeFiles     = "node/filesystem"
+	confdFiles    = "confd/etc"
 )
 
 var requiredFiles = []string{manifestFile, nodeFiles, confdFiles,
@@ -32,6 +33,7 @@ type Release struct {
 	root   string // Causeway's repository
 
 	operator string // the operator's program; empty for an installation from the manifest
+	typha    bool   // the manifest is typhaManifest
 }
 
 func cacheDir() string { return filepath.Join(filepath.Dir(filepath.Dir(apiserver.Bin())), "calico") }
@@ -47,6 +49,28 @@ func Open() (*Release, error) {
 		return nil, err
 	}
 	return &Release{source: dir, bin: filepath.Join(dir, "bin"), root: root}, nil
+}
+
+// OpenTypha returns the release of Open, to be installed from its manifest with Typha. Typha has no usage reporting.
+func OpenTypha() (*Release, error) {
+	r, err := Open()
+	if err != nil {
+		return nil, err
+	}
+	if err := checkFiles(r.source, []string{typhaManifest, "bin/calico-typha"}); err != nil {
+		return nil, fmt.Errorf("%s=%s: %w; add them for Typha (test/cluster/README.md)", PrebuiltVar, r.source, err)
+	}
+	r.typha = true
+	return r, nil
+}
+
+// Version returns the tag of calico-node's image in the manifest.
+func (r *Release) Version() (string, error) {
+	m, err := r.manifest(Config{})
+	if err != nil {
+		return "", err
+	}
+	return m.nodeImage[strings.LastIndex(m.nodeImage, ":")+1:], nil
 }
 
 func checkFiles(dir string, files []string) error {
