@@ -18,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption
-.PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster conformance tier tiers
+.PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
 all: build
@@ -132,6 +132,12 @@ test-tunnels: deps build kubernetes-api
 ## bench-cluster: measure CNI ADD and API server load on the test cluster, and update docs/benchmarks.md (5 minutes)
 bench-cluster: kubernetes-nodes image plugins
 	$(GO) run ./test/cluster/bench --command 'make bench-cluster'
+
+## bench-calico: compare Causeway with the Calico in CAUSEWAY_CALICO_PREBUILT, and update docs/comparison.md; ARGS=-help for the options
+bench-calico:
+	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "bench-calico: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/cluster/README.md)" >&2; exit 1; }
+	@$(MAKE) --no-print-directory plugins kubernetes-nodes image
+	$(GO) run ./test/cluster/bench/compare $(ARGS)
 
 ## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/benchmarks.md (12 minutes, 12 GB)
 bench-watchers: kubernetes-api

@@ -8,6 +8,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,6 +44,8 @@ type Config struct {
 	// Apart gives the plugins a network namespace of their own as the host's, with
 	// nothing in it but loopback: a node without an agent.
 	Apart bool
+	// Log receives the standard error of the plugins. Default: that of this process.
+	Log *os.File
 }
 
 // Pod is whom a call is for.
@@ -101,7 +104,7 @@ func Start(ctx context.Context, cfg Config) (*Driver, error) {
 	d.cmd = exec.CommandContext(ctx, "/proc/self/exe")
 	d.cmd.Args = []string{workerName, cfg.Name}
 	d.cmd.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "CNI_PATH=" + strings.Join(cfg.Plugins, ":")}
-	d.cmd.Stderr = os.Stderr
+	d.cmd.Stderr = cmp.Or(cfg.Log, os.Stderr)
 	if cfg.Apart {
 		d.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET}
 	}

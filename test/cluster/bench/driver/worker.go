@@ -127,12 +127,15 @@ func (w *worker) do(c call) ([]netip.Addr, time.Duration, error) {
 	return addrs, took, nil
 }
 
+// NetNS returns the path of a sandbox's network namespace on the node, for the Driver with this Config.Name.
+func NetNS(name, sandbox string) string { return filepath.Join("/run/netns", name+"-"+sandbox) }
+
 // sandbox returns the path of a network namespace, which it makes when it is not there.
 func (w *worker) sandbox(name string) (string, error) {
 	w.mu.Lock()
 	s := w.sandboxes[name]
 	if s == nil {
-		s = &sandbox{path: filepath.Join("/run/netns", w.name+"-"+name)}
+		s = &sandbox{path: NetNS(w.name, name)}
 		w.sandboxes[name] = s
 	}
 	w.mu.Unlock()

@@ -1,6 +1,6 @@
 // Package requests counts what an API server was asked, and by whom, out of its audit log
-// (one JSON event a line, level Metadata at least). It owns nothing but the place in the
-// log up to which it has read.
+// (one JSON event a line, level Metadata at least). It keeps its position in the log,
+// and the watches that are open there.
 package requests
 
 import (
@@ -35,8 +35,9 @@ func (r Request) Write() bool {
 
 // Log is an audit log that is being written.
 type Log struct {
-	path string
-	at   int64
+	path    string
+	at      int64
+	watches map[string]Request // open ones, by audit ID
 }
 
 // Open returns the log from its present end on. It holds nothing open.
@@ -45,7 +46,7 @@ func Open(path string) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("audit log: %w", err)
 	}
-	return &Log{path: path, at: f.Size()}, nil
+	return &Log{path: path, at: f.Size(), watches: map[string]Request{}}, nil
 }
 
 // Next returns the requests that were recorded since Open or the last Next.
@@ -67,7 +68,7 @@ func (l *Log) Next() ([]Request, error) {
 			return nil, fmt.Errorf("audit log: %w", err)
 		}
 		l.at += int64(len(line))
-		r, ok, err := parse(line)
+		r, ok, err := l.parse(line)
 		if err != nil {
 			return nil, fmt.Errorf("audit log %s, before byte %d: %w", l.path, l.at, err)
 		}
@@ -79,6 +80,7 @@ func (l *Log) Next() ([]Request, error) {
 
 // event is what is used of audit.k8s.io/v1 Event.
 type event struct {
+	AuditID    string `json:"auditID"`
 	Stage      string `json:"stage"`
 	RequestURI string `json:"requestURI"`
 	Verb       string `json:"verb"`
@@ -96,7 +98,7 @@ type event struct {
 
 // parse returns the request of an event that counts it: of a watch, which lasts, the one
 // that tells of its begin, of all others the one that tells of their end.
-func parse(line []byte) (Request, bool, error) {
+func (l *Log) parse(line []byte) (Request, bool, error) {
 	var e event
 	if err := json.Unmarshal(bytes.TrimSpace(line), &e); err != nil {
 		return Request{}, false, err
@@ -108,6 +110,11 @@ func parse(line []byte) (Request, bool, error) {
 	r := Request{User: e.User.Username, Verb: e.Verb, Resource: e.ObjectRef.Resource, URI: e.RequestURI, Code: e.ResponseStatus.Code}
 	if e.ObjectRef.Subresource != "" {
 		r.Resource += "/" + e.ObjectRef.Subresource
+	}
+	if e.Verb == "watch" && e.Stage == counts {
+		l.watches[e.AuditID] = r
+	} else {
+		delete(l.watches, e.AuditID)
 	}
 	return r, e.Stage == counts || e.Stage == "Panic", nil
 }
