@@ -47,6 +47,7 @@ type options struct {
 	announcePort     uint16
 	cniConfDir       string
 	cniConfAlias     string
+	cniChainDir      string
 	ipv4, ipv6       string // autodetection methods
 	proxyHealth      string
 	podForwarding    bool
@@ -128,6 +129,7 @@ func newAgentCommand() (*options, *cobra.Command) {
 	f.StringVar(&o.metricsAddress, "metrics-address", "", "serve /metrics for Prometheus on this address, as :9091")
 	f.Uint16Var(&o.announcePort, "announce-port", announce.DefaultPort, "UDP port on which agents notify each other of new pods' addresses; the same on all nodes")
 	f.StringVar(&o.cniConfDir, "cni-conf-dir", "", "directory for the CNI configuration 10-causeway.conflist; the agent writes it once it is ready and does not remove it")
+	f.StringVar(&o.cniChainDir, "cni-chain-dir", "/host/cni-plugins", "the container runtime's plugin directory; if it has causeway-chain, the CNI configuration uses that plugin")
 	f.StringVar(&o.cniConfAlias, "cni-conf-alias", "", "second name of the CNI configuration, such as 10-calico.conflist, for a Multus whose settings name that file")
 	f.StringVar(&o.proxyHealth, "service-proxy-health", "auto",
 		"kube-proxy's health check; Services are advertised only while it passes. A URL, none for no check, or auto: "+kubeProxyHealth+" with Kubernetes, none with a directory")

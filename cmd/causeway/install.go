@@ -20,8 +20,8 @@ func installCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "install",
 		Short: "Install the CNI plugin binaries on the host",
-		Long: "Install the CNI plugin binaries on the host: causeway-cni, portmap, bandwidth and loopback.\n\n" +
-			"causeway-cni is always replaced. An existing portmap or bandwidth stays if it has the same or a newer version, or\n" +
+		Long: "Install the CNI plugin binaries on the host: causeway-cni, causeway-chain, portmap, bandwidth and loopback.\n\n" +
+			"The first two are always replaced. An existing portmap or bandwidth stays if it has the same or a newer version, or\n" +
 			"an unknown version that supports the CNI version in use. Otherwise it is renamed as a backup. An existing loopback stays.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -188,7 +188,7 @@ func (a *agent) newCNI() (err error) {
 	}
 	if a.o.cniConfDir != "" {
 		a.conflist = install.NewConflist(a.o.cniConfDir, cfg.Socket, cfg.Ready, a.log)
-		a.conflist.Alias = a.o.cniConfAlias
+		a.conflist.Alias, a.conflist.BinDir = a.o.cniConfAlias, a.o.cniChainDir
 		if a.node != nil {
 			a.conflist.Runtime = a.node.ContainerRuntime
 		}

@@ -1,6 +1,6 @@
 // Package client is the CNI plugin's half: it hands the runtime's request and the pod's
-// network namespace to the agent and prints what the agent answers. It decides nothing but
-// what to say while no agent answers.
+// network namespace to the agent and prints what the agent answers. It also handles an absent
+// agent, and executes portmap and bandwidth for an entry of type wire.ChainPlugin.
 //
 // The executable starts once for every pod, so the package uses system calls where package
 // net would cost start-up time.
@@ -34,6 +34,7 @@ const retry = 20 * time.Millisecond
 // conf is what the plugin itself reads of the network configuration.
 type conf struct {
 	CNIVersion string `json:"cniVersion"`
+	Type       string `json:"type"`
 	// Socket is where the agent listens; empty means wire.DefaultSocket.
 	Socket string `json:"socket"`
 }
@@ -112,7 +113,13 @@ func (c Config) run(command string, cf *conf) ([]byte, error) {
 	if ns >= 0 {
 		defer syscall.Close(ns)
 	}
-	return ask(command, socket, frame, ns, func() ([]byte, bool, error) { return c.delegate(command, stdin) })
+	agent := func() ([]byte, error) {
+		return ask(command, socket, frame, ns, func() ([]byte, bool, error) { return c.delegate(command, stdin) })
+	}
+	if cf.Type == wire.ChainPlugin {
+		return c.runChain(command, socket, stdin, agent)
+	}
+	return agent()
 }
 
 // versions answers VERSION, which needs no agent (CNI spec 1.1.0, section 2, "VERSION").

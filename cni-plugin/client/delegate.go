@@ -1,11 +1,9 @@
 package client
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/causeway-net/causeway/cni-plugin/wire"
@@ -32,8 +30,10 @@ func (c Config) delegate(command string, stdin []byte) (out []byte, done bool, e
 		if err != nil {
 			return nil, true, fmt.Errorf("%s: %w", filepath.Join(dir, wire.DelegateFile), err)
 		}
-		out, err = c.runPlugin(filepath.Join(dir, "calico"), conf)
-		return out, true, err
+		if out, err = c.runPlugin(filepath.Join(dir, "calico"), conf); err != nil {
+			return nil, true, fmt.Errorf("this node was returned to Calico, and its %w", err)
+		}
+		return out, true, nil
 	}
 	return nil, false, nil
 }
@@ -53,21 +53,4 @@ func calicoConf(section, stdin []byte) ([]byte, error) {
 		}
 	}
 	return json.Marshal(conf)
-}
-
-func (c Config) runPlugin(path string, conf []byte) ([]byte, error) {
-	cmd := exec.Command(path)
-	cmd.Env = append(os.Environ(), delegatedVar+"=1")
-	for _, name := range []string{"CNI_COMMAND", "CNI_CONTAINERID", "CNI_NETNS", "CNI_IFNAME", "CNI_ARGS", "CNI_PATH"} {
-		cmd.Env = append(cmd.Env, name+"="+c.Getenv(name))
-	}
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(conf), c.Stderr
-	out, err := cmd.Output()
-	if err == nil {
-		return bytes.TrimSpace(out), nil
-	}
-	if failure := new(wire.Error); json.Unmarshal(out, failure) == nil && failure.Msg != "" {
-		return nil, failure
-	}
-	return nil, fmt.Errorf("this node was returned to Calico, and its plugin %s failed: %w", path, err)
 }

@@ -49,11 +49,7 @@ func Content(socket string) []byte {
 		DisableGC   bool             `json:"disableGC"`
 		Name        string           `json:"name"`
 		Plugins     []map[string]any `json:"plugins"`
-	}{cniVersion, cniVersions, true, Network, []map[string]any{
-		plugin,
-		{"type": "portmap", "snat": true, "capabilities": map[string]bool{"portMappings": true}},
-		{"type": "bandwidth", "capabilities": map[string]bool{"bandwidth": true}},
-	}}, "", "  ")
+	}{cniVersion, cniVersions, true, Network, []map[string]any{plugin, wire.Portmap.Entry(), wire.Bandwidth.Entry()}}, "", "  ")
 	if err != nil {
 		panic(err) // strings and booleans
 	}
@@ -67,6 +63,8 @@ type Conflist struct {
 	Runtime func() (version string, known bool)
 	// Alias is a second name of the file: see ValidAlias. Optional; set it before Run.
 	Alias string
+	// BinDir is the runtime's plugin directory, which is only read: see Collapse. Optional; set it before Run.
+	BinDir string
 
 	dir     string
 	content []byte
@@ -242,6 +240,9 @@ func (c *Conflist) write() (bool, error) {
 		c.last = l
 	}
 	want := merge(c.content, c.last, c.oldRuntime())
+	if c.canCollapse() {
+		want = Collapse(want)
+	}
 	if sameJSON(have, want) {
 		return false, nil
 	}

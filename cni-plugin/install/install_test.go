@@ -108,7 +108,7 @@ func TestPlace(t *testing.T) {
 	place("", "portmap: kept: version ")
 
 	done, err := Remove(source, bin)
-	if err != nil || len(done) != 3 {
+	if err != nil || len(done) != 4 {
 		t.Fatal(done, err)
 	}
 	if get(t, bin, "bandwidth") != mute {
@@ -122,7 +122,7 @@ func TestPlace(t *testing.T) {
 	}
 
 	os.Remove(filepath.Join(source, "bandwidth"))
-	if done, err := Place(context.Background(), source, bin); err == nil || !strings.Contains(err.Error(), "bandwidth") || len(done) != 3 {
+	if done, err := Place(context.Background(), source, bin); err == nil || !strings.Contains(err.Error(), "bandwidth") || len(done) != 4 {
 		t.Error("a missing source:", done, err)
 	}
 }

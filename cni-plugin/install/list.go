@@ -52,6 +52,7 @@ func parseConflist(path string, data []byte) (*conflist, error) {
 	if err != nil {
 		return nil, fmt.Errorf("network configuration %s: %w", path, err)
 	}
+	l.expand()
 	return l, nil
 }
 

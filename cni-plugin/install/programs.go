@@ -26,15 +26,15 @@ import (
 )
 
 // Plugin is Causeway's own program; the others come with it.
-const Plugin = "causeway-cni"
+const Plugin = wire.Plugin
 
 // Programs are all that the network configuration list names.
-var Programs = []string{Plugin, "portmap", "bandwidth"}
+var Programs = []string{Plugin, wire.Portmap.Type, wire.Bandwidth.Type}
 
 // aside is added to the name of another's program that had to make way.
 const aside = ".before-causeway"
 
-// Place copies Programs and loopback from the folder source to the folder bin, and returns what it did,
+// Place copies Programs, wire.ChainPlugin and loopback from the folder source to the folder bin, and returns what it did,
 // a sentence for each program. It is idempotent.
 //
 // Causeway's own plugin becomes source's whatever was there: it and the agent belong
@@ -70,6 +70,13 @@ func placeAll(ctx context.Context, source, bin string, keep bool) (done []string
 			continue
 		}
 		done = append(done, name+": "+what)
+	}
+	if !keep { // a takeover uses Calico's list
+		if what, err := placeChain(source, bin); err != nil {
+			errs = append(errs, installError(wire.ChainPlugin, bin, err))
+		} else {
+			done = append(done, wire.ChainPlugin+": "+what)
+		}
 	}
 	if what, err := placeLoopback(source, bin); err != nil {
 		errs = append(errs, installError(loopback, bin, err))
@@ -200,11 +207,11 @@ func Remove(source, bin string) (done []string, err error) {
 	if c := (Calico{BinDir: bin}); c.diverted() {
 		errs, done = append(errs, os.Remove(c.plugin())), append(done, "link "+c.plugin()+" removed")
 	}
-	for _, name := range Programs {
+	for _, name := range append([]string{wire.ChainPlugin}, Programs...) {
 		at := filepath.Join(bin, name)
 		if _, err := os.Lstat(at); err == nil {
 			fresh, err := os.ReadFile(filepath.Join(source, name))
-			if name != Plugin && (!copied || err != nil || !same(at, fresh)) {
+			if name != Plugin && name != wire.ChainPlugin && (!copied || err != nil || !same(at, fresh)) {
 				continue
 			}
 			if err := os.Remove(at); err != nil {

@@ -281,6 +281,7 @@ spec:
             - {name: cni-conf, mountPath: /host/etc/cni/net.d}
             - {name: sysctl-net, mountPath: /host/proc/sys/net}
             - {name: xtables-lock, mountPath: /run/xtables.lock}
+            - {name: cni-bin, mountPath: /host/cni-plugins, readOnly: true} # the default of --cni-chain-dir
       volumes:
         - {name: run, hostPath: {path: /run/causeway, type: DirectoryOrCreate}}
         - {name: state, hostPath: {path: /var/lib/causeway, type: DirectoryOrCreate}}

@@ -42,7 +42,8 @@ func cleanupPod(ds *appsv1.DaemonSet) (*corev1.PodSpec, error) {
 			c.Args = append(c.Args, "--"+flag+"="+value)
 		}
 	}
-	mounts := agent.VolumeMounts
+	// The cleanup gets the plugin directory from the init container, whose mount is writable.
+	mounts := slices.DeleteFunc(slices.Clone(agent.VolumeMounts), func(m corev1.VolumeMount) bool { return m.Name == "cni-bin" && m.ReadOnly })
 	for _, install := range of.InitContainers {
 		if install.Name == "install" {
 			c.Args = append(c.Args, "--cni-bin-dir="+cmp.Or(setting(install, "bin-dir"), "/host/opt/cni/bin"))

@@ -86,7 +86,7 @@ spec:
 		t.Errorf("left in the Nodes: %v", left)
 	}
 	for _, n := range c.Nodes() {
-		for _, path := range []string{"/etc/cni/net.d/10-causeway.conflist", "/opt/cni/bin/causeway-cni", "/run/causeway/agent.sock"} {
+		for _, path := range []string{"/etc/cni/net.d/10-causeway.conflist", "/opt/cni/bin/causeway-cni", "/opt/cni/bin/causeway-chain", "/run/causeway/agent.sock"} {
 			if _, err := os.Lstat(n.Path(path)); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("%s: %s: %v, want it removed", n, path, err)
 			}

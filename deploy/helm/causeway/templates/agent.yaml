@@ -131,6 +131,8 @@ spec:
             {{- if include "causeway.takeover" . }}
             - {name: cni-bin, mountPath: /host/opt/cni/bin}
             - {name: host-local, mountPath: /var/lib/cni/networks}
+            {{- else }}
+            - {name: cni-bin, mountPath: /host/cni-plugins, readOnly: true} # the default of --cni-chain-dir
             {{- end }}
             {{- if .Values.agent.mountNetNS }}
             - {name: netns, mountPath: /run/netns, readOnly: true, mountPropagation: HostToContainer}
