@@ -59,11 +59,26 @@ func (s *ruleset) hosts() {
 		}
 		s.put("/hosts", chains)
 	}
-	base := s.printChains(f.Base(has))
+	base := s.printChains(acceptEstablished(f.Base(has), has))
 	if s.guarding { // RawPrerouting is the first; the next rule leaves it
 		base[0].rules = append([]rule{{text: "meta l4proto != 6 jump " + encapGuard}}, base[0].rules...)
 	}
 	s.put("/frame", base)
+}
+
+// acceptEstablished adds a rule to the forward chain that accepts established connections on all interfaces, directly
+// after the forbidden ones are dropped. Most packets then need no interface name and no map lookup.
+//
+// Without forward policies of host endpoints no verdict changes: the chain accepts the other interfaces' packets at
+// its end. In iptables the same rule would bypass the host's firewall.
+func acceptEstablished(base []frame.Chain, has frame.Features) []frame.Chain {
+	if has.Forward {
+		return base
+	}
+	c := &base[slices.IndexFunc(base, func(c frame.Chain) bool { return c.Name.Kind == frame.Forward })]
+	tracked := slices.IndexFunc(c.Rules, func(r frame.Rule) bool { return r.Do == frame.Tracked })
+	c.Rules = slices.Insert(c.Rules, tracked, frame.Rule{State: frame.Established, Do: frame.Accept})
+	return base
 }
 
 func (s *ruleset) hostEndpoints() []policy.Endpoint {
