@@ -68,6 +68,9 @@ func (b *bench) attachBench(ctx context.Context) error {
 	if err := b.addWithDAD(workers["dual"], workers["base"]); err != nil {
 		return fmt.Errorf("ADD with duplicate address detection: %w", err)
 	}
+	if err := b.chainLatency(workers["v4"], workers["base"]); err != nil {
+		return err
+	}
 	return b.startUp(workers["base"])
 }
 

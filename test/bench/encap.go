@@ -104,13 +104,12 @@ func (b *bench) onPath(ctx context.Context, f *fabric.Fabric, p path) (err error
 		}
 		defer stop()
 	}
-	const versus = "ip link, ip route"
 	untracked := func() error { return track(ctx, f.Lab, false) }
-	sides := []side{{wire: ours}, {wire: plain, name: versus, prepare: untracked}}
+	sides := []side{{wire: ours}, {wire: plain, name: plainRouting, prepare: untracked}}
 	if p.device == nil {
 		sides = append(sides, side{wire: hosts, name: "host to host, without pods", prepare: untracked, limit: true})
 	}
-	tracked := side{wire: plain, name: versus + ", connections tracked", prepare: func() error { return track(ctx, f.Lab, true) }}
+	tracked := side{wire: plain, name: trackedRouting, prepare: func() error { return track(ctx, f.Lab, true) }}
 	measure := func(sides []side, name, unit string, least float64, one func(*wire) (float64, error)) error {
 		var cs []*Comparison
 		for _, s := range sides[1:] {
@@ -254,16 +253,24 @@ func (w *wire) throughput(ctx context.Context, streams int, d time.Duration) (fl
 	return v.End.Received.BitsPerSecond / 1e9, err
 }
 
-// causewayPods brings the path about by the pool's modes, and a pod on each node.
-func (b *bench) causewayPods(ctx context.Context, f *fabric.Fabric, p path) (*wire, func() error, error) {
-	down := func() error { return nil }
-	folder := f.Shared("manifests")
+// configure writes the path's IPPool and FelixConfiguration.
+func (p path) configure(l *lab.Lab) error {
+	folder := l.Shared("manifests")
 	pool := "apiVersion: projectcalico.org/v3\nkind: IPPool\nmetadata: {name: pods}\nspec: {cidr: 10.62.0.0/16, " + p.pool + ", natOutgoing: false}\n"
 	felix := "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {" + p.felix + "}\n"
 	for file, text := range map[string]string{"pool.yaml": pool, "felix.yaml": felix} {
 		if err := os.WriteFile(filepath.Join(folder, file), []byte(text), 0o644); err != nil {
-			return nil, down, err
+			return err
 		}
+	}
+	return nil
+}
+
+// causewayPods brings the path about by the pool's modes, and a pod on each node.
+func (b *bench) causewayPods(ctx context.Context, f *fabric.Fabric, p path) (*wire, func() error, error) {
+	down := func() error { return nil }
+	if err := p.configure(f.Lab); err != nil {
+		return nil, down, err
 	}
 	for _, n := range f.Agents() {
 		err := b.poll(ctx, lab.Slow(30*time.Second), n.Name()+" has the mode "+p.name, func() error {

@@ -191,10 +191,11 @@ func (r *policyRun) wipe(ctx context.Context, n *lab.Node) error {
 			return err
 		}
 	}
+	// Flushing a legacy table that does not exist would create it, and every packet would traverse it from then on.
 	const script = `set -e
 nft flush ruleset
-for p in iptables-legacy ip6tables-legacy; do
-  for t in raw mangle nat filter; do $p -t $t -F; $p -t $t -X; done
+for p in ip ip6; do
+  for t in $(cat /proc/net/${p}_tables_names 2>/dev/null); do ${p}tables-legacy -t $t -F; ${p}tables-legacy -t $t -X; done
 done
 ipset destroy`
 	_, err := n.Exec(ctx, "sh", "-c", script)

@@ -63,7 +63,7 @@ func (r *policyRun) traffic(ctx context.Context, k backend) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := r.compareLanes(ctx, k.name+", pods without policy", "ip link, ip route", free, plain); err != nil {
+	if err := r.compareLanes(ctx, k.name+", pods without policy", plainRouting, free, plain); err != nil {
 		return err
 	}
 	for _, ln := range chosen {
@@ -178,9 +178,8 @@ func (r *policyRun) compareLanes(ctx context.Context, name, versus string, ours,
 	return nil
 }
 
-// listen accepts connections in the target and closes them, until stop is called.
-func (w *wire) listen(port int) (stop func(), err error) {
-	var fd int
+// listener returns a listening socket in the target.
+func (w *wire) listener(port int) (fd int, err error) {
 	err = w.to.Do(func() (err error) {
 		if fd, err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0); err != nil {
 			return err
@@ -188,19 +187,33 @@ func (w *wire) listen(port int) (stop func(), err error) {
 		return errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.Bind(fd, &unix.SockaddrInet4{Port: port}), unix.Listen(fd, 4096))
 	})
 	if err != nil {
-		return nil, fmt.Errorf("pod %s: listen on port %d: %w", w.to, port, err)
+		return -1, fmt.Errorf("pod %s: listen on port %d: %w", w.to, port, err)
+	}
+	return fd, nil
+}
+
+// acceptOnce accepts a connection and closes it.
+func acceptOnce(listener int) error {
+	for {
+		c, _, err := unix.Accept4(listener, unix.SOCK_CLOEXEC)
+		if err == nil {
+			return unix.Close(c)
+		}
+		if err != unix.EINTR && err != unix.ECONNABORTED {
+			return err
+		}
+	}
+}
+
+// listen accepts connections in the target and closes them, until stop is called.
+func (w *wire) listen(port int) (stop func(), err error) {
+	fd, err := w.listener(port)
+	if err != nil {
+		return nil, err
 	}
 	var done sync.WaitGroup
 	done.Go(func() {
-		for {
-			c, _, err := unix.Accept4(fd, unix.SOCK_CLOEXEC)
-			if err == unix.EINTR || err == unix.ECONNABORTED {
-				continue
-			}
-			if err != nil { // shut down
-				return
-			}
-			unix.Close(c)
+		for acceptOnce(fd) == nil { // until the shutdown
 		}
 	})
 	return func() {

@@ -37,10 +37,11 @@ type task struct {
 
 // round attaches pods by libcni and detaches them again.
 type round struct {
-	Network  json.RawMessage `json:"network"` // configuration list
-	Pods     int             `json:"pods"`
-	Parallel bool            `json:"parallel"` // all at once
-	DAD      bool            `json:"dad"`      // leave the pods duplicate address detection for IPv6
+	Network   json.RawMessage `json:"network"` // configuration list
+	Pods      int             `json:"pods"`
+	Parallel  bool            `json:"parallel"`  // all at once
+	DAD       bool            `json:"dad"`       // leave the pods duplicate address detection for IPv6
+	HostPorts bool            `json:"hostPorts"` // each pod has one host port
 }
 
 // execRound executes programs in turn with CNI_COMMAND=VERSION.
@@ -173,6 +174,9 @@ func (r *containerRuntime) round(ctx context.Context, q round) (answer, error) {
 		}
 		pods[i].Args = [][2]string{{"IgnoreUnknown", "1"}, {"K8S_POD_NAMESPACE", "bench"}, {"K8S_POD_NAME", "pod-" + strconv.Itoa(i)},
 			{"K8S_POD_INFRA_CONTAINER_ID", pods[i].ContainerID}}
+		if q.HostPorts {
+			pods[i].CapabilityArgs = map[string]any{"portMappings": []map[string]any{{"hostPort": 20000 + i, "containerPort": 80, "protocol": "tcp"}}}
+		}
 	}
 	a := answer{Pods: make([]podTimes, q.Pods)}
 	a.AddAll, err = each(pods, q.Parallel, func(i int) error {
