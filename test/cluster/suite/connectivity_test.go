@@ -196,6 +196,11 @@ spec: {clusterIP: None, ipFamilyPolicy: RequireDualStack, selector: {app: web}, 
 func TestHostPort(t *testing.T) {
 	ns := namespace(t)
 	const port = 18080
+	for _, n := range c.Nodes() {
+		if list, err := n.Exec(t.Context(), "cat", "/etc/cni/net.d/10-causeway.conflist"); err != nil || !strings.Contains(list, "causeway-chain") {
+			t.Errorf("%s does not use causeway-chain: %s, %v", n, list, err)
+		}
+	}
 	web := daemonSet(t, ns, "web", fmt.Sprintf("ports: [{containerPort: 8080, hostPort: %d}]", port))
 	ping(t, ends(web), nodeEnds()) // the ways are there; what follows is of ports
 	for i, p := range web {
