@@ -95,7 +95,7 @@ func (b *bench) policyBench(ctx context.Context) (err error) {
 	if err := b.ownProgram(ctx, r.w1, "causeway"); err != nil {
 		return err
 	}
-	if err := errors.Join(r.c.addPolicies(ctx), r.c.create(ctx, probeSpace, probePolicies), r.c.grow(ctx, fewPods), r.benchPods(ctx)); err != nil {
+	if err := errors.Join(r.startController(ctx), r.c.addPolicies(ctx), r.c.create(ctx, probeSpace, probePolicies), r.c.grow(ctx, fewPods), r.benchPods(ctx)); err != nil {
 		return err
 	}
 	b.say("the API server has %d policies and %d pods", tenants*perTenant, fewPods)
@@ -109,7 +109,7 @@ func (b *bench) policyBench(ctx context.Context) (err error) {
 				return err
 			}
 		}
-		if err := r.inForce(ctx, k, r.w1); err != nil {
+		if err := errors.Join(r.inForce(ctx, k, r.w1), r.awaitPodStream(ctx)); err != nil {
 			return err
 		}
 		if err := r.changes(ctx, k, fewPods); err != nil {
@@ -142,7 +142,7 @@ func (r *policyRun) full(ctx context.Context, k backend) error {
 	if err := r.use(ctx, k, r.w1); err != nil {
 		return err
 	}
-	if err := r.inForce(ctx, k, r.w1); err != nil {
+	if err := errors.Join(r.inForce(ctx, k, r.w1), r.awaitPodStream(ctx)); err != nil {
 		return err
 	}
 	if err := r.changes(ctx, k, manyPods); err != nil {
