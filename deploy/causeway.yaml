@@ -9011,7 +9011,7 @@ spec:
     borrowingLimitPercent: 100
     limitResponse:
       type: Queue
-      queuing: {queues: 1, handSize: 1, queueLengthLimit: 2000} # all agents are one user
+      queuing: {queues: 1, handSize: 1, queueLengthLimit: 6000} # all agents are one user, with one request each
 ---
 # What ties an agent's token to its node. RBAC lets every agent write Nodes, IPAMBlocks, Events and
 # the status of CalicoNodeStatuses; these policies narrow each write to the node that the token was issued for. The

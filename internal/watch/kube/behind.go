@@ -61,5 +61,5 @@ func (s *Source) behind(now time.Time) bool {
 		f.behindSince = now
 		s.changedAfter(maxBehind)
 	}
-	return now.Sub(f.behindSince) < maxBehind
+	return now.Sub(f.behindSince) < maxBehind || s.turns.backlog
 }

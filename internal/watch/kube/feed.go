@@ -196,7 +196,9 @@ func (f *feed) ListWithContext(ctx context.Context, o metav1.ListOptions) (runti
 	if err != nil {
 		return nil, err
 	}
+	answered := f.takeTurn(ctx)
 	list, err := f.source.ListWithContext(ctx, o)
+	answered()
 	if ctx.Err() != nil { // the reflector has returned, and the feed may have another source
 		return nil, ctx.Err()
 	}
@@ -219,6 +221,7 @@ func (f *feed) WatchWithContext(ctx context.Context, o metav1.ListOptions) (apiw
 	f.s.mu.Lock()
 	f.gap.begin(time.Now())
 	f.s.mu.Unlock()
+	defer f.takeTurn(ctx)()
 	w, err := f.source.WatchWithContext(ctx, o)
 	if err != nil {
 		if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
@@ -257,7 +260,9 @@ func (f *feed) opened(o metav1.ListOptions) {
 	f.gap.opened(time.Now(), o)
 	if missed && !f.ended {
 		f.onChange()
-		f.s.changedAfter(catchUpTime)
+		if !f.gap.open {
+			f.s.changedAfter(catchUpTime)
+		}
 	}
 }
 

@@ -141,14 +141,15 @@ func (n *otherNodes) deadline(now time.Time) time.Time {
 		return n.reachable.Add(shardsTimeout)
 	}
 	since, intervals := n.applied.renewed, staleAfter
-	// While the agent's own list of the shards is pending, the controller may have renewed them. A list of the Nodes would
-	// wait in the same queue.
-	recovering := n.shardFeed.gap.open && !refused(n.shardFeed.failing)
 	if n.reachable.After(since) {
-		since, recovering = n.reachable, recovering || n.hadOutage && !n.wantIPs // with wantIPs, new pods wait for current nodes
+		since = n.reachable
 	}
-	if recovering {
+	switch recovered := n.reachable.Add(n.recovery()); {
+	case n.shardFeed.gap.open && !refused(n.shardFeed.failing):
+		// The controller may have renewed the shards, and a list of the Nodes would wait in the same queue as their list.
 		since = since.Add(n.recovery())
+	case n.hadOutage && !n.wantIPs && recovered.After(since): // with wantIPs, new pods wait for current nodes
+		since = recovered
 	}
 	if n.wantIPs {
 		intervals = staleAfterForPolicy

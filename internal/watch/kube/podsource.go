@@ -29,6 +29,9 @@ const (
 	maxRedial = 30 * time.Second
 	// replicaGrace is the time that a running replica gets to confirm its pods while the API server works.
 	replicaGrace = 5 * time.Second
+	// absencePerNode times the number of nodes, maxAbsence at most, is the time in which a replica may restart or accept
+	// the agents of another one. It does not apply while a new pod waits.
+	absencePerNode, maxAbsence = 20 * time.Millisecond, 20 * time.Second
 	// maxUrgentWait is how long an agent with a waiting pod or policy leaves the list of the pods to the replicas.
 	maxUrgentWait = time.Minute
 	// promptAnswer is the response time above which the API server counts as overloaded.
@@ -233,6 +236,7 @@ func (p *podSource) mustWatch(ctx context.Context) bool {
 	s.mu.Lock()
 	reachable, first, urgent := s.nodes.reachable, p.synced.IsZero(), time.Since(s.urgedAt) < urgentFor
 	spread, recovery := s.spread(switchSpread, maxSwitchSpread), 2*replicaGrace+s.nodes.recovery()
+	absence := min(time.Duration(s.nodes.table.len())*absencePerNode, maxAbsence)
 	afterOutage := s.nodes.hadOutage && time.Since(reachable) < recovery
 	s.mu.Unlock()
 	stale, runs := min(time.Since(p.staleAt), time.Since(reachable)), replicaRuns(p.fault)
@@ -243,7 +247,7 @@ func (p *podSource) mustWatch(ctx context.Context) bool {
 		return true
 	case (errors.Is(p.fault, errListing) || runs && afterOutage) && (!urgent && !first || stale < maxUrgentWait):
 		return false
-	case !urgent && stale < spread:
+	case !urgent && stale < absence+spread:
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, promptAnswer)

@@ -55,10 +55,10 @@ func TestFallbackTime(t *testing.T) {
 		waitingPod, outage bool
 		overload, seconds  int
 	}{
-		{name: "frozen", fault: errSilent, seconds: 5},
+		{name: "frozen", fault: errSilent, seconds: 25},
 		{name: "frozen, and a pod waits", fault: errSilent, waitingPod: true, seconds: 0},
 		{name: "frozen, and the API server is overloaded", fault: errSilent, overload: 31, seconds: 31},
-		{name: "disconnected", fault: errDisconnected, seconds: 10},
+		{name: "disconnected", fault: errDisconnected, seconds: 30},
 		{name: "etcd stalls", fault: errDisconnected, overload: 61, seconds: 66},
 		{name: "the API server stays slow", fault: errDisconnected, overload: 3600, seconds: 215},
 		{name: "after an outage", fault: errDisconnected, outage: true, seconds: 215},

@@ -94,6 +94,7 @@ type Source struct {
 	nodes      *otherNodes
 	keyFeed    *feed   // nil without Config.AnnounceKey
 	onDemand   []*feed // of feeds and policy.static
+	turns      turns
 	offset     float64 // from 0 to 1: this agent's position in each spread period
 
 	mu      sync.Mutex // guards what follows, and the state of all feeds and tables
@@ -146,6 +147,7 @@ func New(cfg Config) (*Source, error) {
 	s.opt.CalicoMinor = cfg.Clients.CalicoMinor
 	s.publisher = &watch.Publisher{Options: s.opt, Log: s.log, Publish: cfg.Publish, EgressBefore: cfg.EgressBefore}
 	s.offset, s.urged = rand.Float64(), make(chan struct{})
+	s.turns.token = make(chan struct{}, 1)
 	s.addFeeds()
 	s.nodes = s.newOtherNodes()
 	if cfg.AnnounceKey != nil {
@@ -211,7 +213,9 @@ func (s *Source) Run(ctx context.Context) error {
 		case <-s.wake:
 		default:
 		}
-		s.update(ctx, &running)
+		if !s.postponeSnapshot() {
+			s.update(ctx, &running)
+		}
 	}
 }
 

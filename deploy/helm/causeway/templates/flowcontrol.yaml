@@ -15,7 +15,7 @@ spec:
     borrowingLimitPercent: 100
     limitResponse:
       type: Queue
-      queuing: {queues: 1, handSize: 1, queueLengthLimit: 2000} # all agents are one user
+      queuing: {queues: 1, handSize: 1, queueLengthLimit: 6000} # all agents are one user, with one request each
 ---
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
