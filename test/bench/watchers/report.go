@@ -32,6 +32,8 @@ func seconds(s float64) string {
 		return fmt.Sprintf("%.1f s", s)
 	case s >= 1e-3:
 		return fmt.Sprintf("%.1f ms", s*1e3)
+	case s == 0: // below the variation of the cost at rest
+		return "not measurable"
 	}
 	return fmt.Sprintf("%.0f µs", s*1e6)
 }

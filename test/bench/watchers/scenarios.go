@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -135,6 +136,7 @@ func measureCluster(ctx context.Context, o options, n int) (*figures, error) {
 		{"rollout", b.rollout}, {"API server restart", b.restart(&b.f.restart)}, {"agents select pods", b.selectPods},
 		{"rollout with selecting agents", b.selectedRollout}, {"restart with selecting agents", b.restart(&b.f.selectedRestart)}, {"frozen replica", b.freeze},
 	} {
+		runtime.GC() // all agents share this heap, and a collection under load stalls them for seconds
 		begin := time.Now()
 		if err := scenario.run(ctx); err != nil {
 			return nil, fmt.Errorf("%d agents, %s: %w", n, scenario.name, err)
