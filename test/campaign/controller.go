@@ -27,7 +27,7 @@ var podStreamFaults = []faultKind{
 // startController starts the controller on the outside host, if the lab needs it. With Setup.PodStream it has two
 // replicas, which the agents reach through the fabric: one by IPv4 and one by IPv6.
 func (b *testbed) startController(ctx context.Context) error {
-	if b.kubernetes == nil || !b.Egress && !b.PodStream {
+	if b.kubernetes == nil || !b.Egress && !b.PodStream || b.PodStream && b.oldRelease {
 		return nil
 	}
 	flags := func(replica int) []string {
@@ -75,7 +75,7 @@ func freezeController(ctx context.Context, f *fault) error {
 	return f.replicas[0].frozen(ctx, func() error {
 		return f.replicas[1].frozen(ctx, func() error {
 			defer f.begin(ctx, nil, "")()
-			return f.awaitPodSource(ctx, kube.PodsFromWatch)
+			return f.awaitPodSource(ctx, kube.PodsFromWatch, f.hosts...)
 		})
 	})
 }
@@ -90,9 +90,9 @@ func (p *process) frozen(ctx context.Context, meanwhile func() error) error {
 	return errors.Join(meanwhile(), p.daemon.Signal(ctx, syscall.SIGCONT))
 }
 
-func (b *testbed) awaitPodSource(ctx context.Context, source string) error {
+func (b *testbed) awaitPodSource(ctx context.Context, source string, hosts ...*host) error {
 	return await(ctx, "pods from the "+source, func() error {
-		for _, h := range b.hosts {
+		for _, h := range hosts {
 			st, err := fabric.Status(ctx, h.node)
 			if err != nil {
 				return err
@@ -107,10 +107,10 @@ func (b *testbed) awaitPodSource(ctx context.Context, source string) error {
 
 // checkPodStream waits until all agents receive the pods from the controller.
 func (b *testbed) checkPodStream(ctx context.Context) error {
-	if !b.PodStream {
+	if !b.PodStream || b.oldRelease {
 		return nil
 	}
-	return b.awaitPodSource(ctx, kube.PodsFromController)
+	return b.awaitPodSource(ctx, kube.PodsFromController, b.hosts...)
 }
 
 // switchLabels allows or denies portSwitched by a label of the clients, which reaches the other nodes in the pod stream.

@@ -51,6 +51,8 @@ type Setup struct {
 	Surroundings []string
 	LogDir       string // optional: receives the logs of all daemons after a failure
 	Out          io.Writer
+
+	oldRelease bool // the first binaries have no pod stream
 }
 
 // testbed is a running lab with its pods, its probes and the history of its faults.

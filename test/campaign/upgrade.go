@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/causeway-net/causeway/internal/watch/kube"
 )
 
 // The kinds of the events that replace an agent.
@@ -16,9 +18,10 @@ const upgrade, downgrade = "upgrade", "downgrade"
 
 // Upgrade starts a lab with the binaries in oldBin, replaces them node by node with those of s.BinDir, and goes back
 // the same way. The probes run all the time, and no loss is excused. Each release deletes pods that the other one added.
-// A lab with egress addresses does not go back.
+// A lab with egress addresses does not go back. With s.PodStream the new controller starts first, and stays.
 func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err error) {
 	newBin := s.BinDir
+	s.oldRelease = true
 	if s.BinDir, err = os.MkdirTemp("", "causeway-upgrade-"); err != nil {
 		return totals, err
 	}
@@ -50,12 +53,24 @@ func (b *testbed) rollOut(ctx context.Context, kind, bin string) error {
 	if err := install(bin, b.BinDir); err != nil {
 		return err
 	}
+	streams := b.PodStream && kind == upgrade
+	if streams {
+		b.oldRelease = false
+		if err := b.startController(ctx); err != nil {
+			return err
+		}
+	}
 	for _, h := range b.hosts {
 		if err := b.replaceAgent(ctx, h, kind, "true"); err != nil {
 			return err
 		}
 		if err := b.awaitConverged(ctx, 0); err != nil {
 			return err
+		}
+		if streams {
+			if err := b.awaitPodSource(ctx, kube.PodsFromController, h); err != nil {
+				return err
+			}
 		}
 		for range transientPods {
 			if err := b.replacePod(ctx, h); err != nil {

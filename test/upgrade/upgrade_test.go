@@ -71,6 +71,7 @@ func TestUpgradeAndBack(t *testing.T) {
 						LogDir: filepath.Join(os.TempDir(), "causeway-upgrade-logs", release+"-"+datastore+"-"+backend), Out: t.Output(),
 						// Recent kernels refuse this release's nftables rules for sets of prefixes.
 						AnySource: release == "3af8cfb" && backend == "nftables",
+						PodStream: release == "d06be91" && datastore == "kubernetes" && backend == "nftables",
 					}
 					if datastore == "kubernetes" {
 						apiPort.Lock()
