@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/controller/podserver"
 	"github.com/causeway-net/causeway/internal/watch/kube"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // The addresses of the controller's replicas.
@@ -68,11 +69,16 @@ type stalling struct {
 
 func (s stalling) Read(b []byte) (int, error) {
 	n, err := s.ReadCloser.Read(b)
-	for s.stalled.Load() {
-		if time.Sleep(5 * time.Millisecond); s.ended() {
-			return 0, net.ErrClosed
+	_ = sandbox.Wait{Timeout: sandbox.NoTimeout, Interval: 5 * time.Millisecond}.Poll(context.Background(), func() error {
+		switch {
+		case !s.stalled.Load():
+		case s.ended():
+			n, err = 0, net.ErrClosed
+		default:
+			return io.ErrNoProgress
 		}
-	}
+		return nil
+	})
 	return n, err
 }
 
