@@ -32,6 +32,9 @@ const (
 	// absencePerNode times the number of nodes, maxAbsence at most, is the time in which a replica may restart or accept
 	// the agents of another one. It does not apply while a new pod waits.
 	absencePerNode, maxAbsence = 20 * time.Millisecond, 20 * time.Second
+	// stayPerNode times the number of nodes, maxStay at most, is the time after an outage of the API server in which an
+	// agent keeps a connection that is not current. It does not apply while a new pod waits.
+	stayPerNode, maxStay = 50 * time.Millisecond, time.Minute
 	// maxUrgentWait is how long an agent with a waiting pod or policy leaves the list of the pods to the replicas.
 	maxUrgentWait = time.Minute
 	// promptAnswer is the response time above which the API server counts as overloaded.
@@ -148,7 +151,7 @@ func (p *podSource) run(ctx context.Context) {
 			tried, dialAt, failures = access, time.Now().Add(spread), 0
 			continue
 		case !time.Now().Before(dialAt):
-			if !p.connect(ctx, access) && p.stopWatch == nil && p.mustWatch(ctx) {
+			if !p.keepsReplica() && !p.connect(ctx, access) && p.stopWatch == nil && p.mustWatch(ctx) {
 				p.startWatch(ctx)
 			}
 			if dialAt = time.Now().Add(podstream.Heartbeat + spread); p.stopWatch != nil {
@@ -189,6 +192,17 @@ func (p *podSource) check() (access streamAccess, spread time.Duration, needed b
 	// If neither the agent nor its replica reaches the API server, another replica is unlikely to.
 	outage := s.nodes.reachable.IsZero() && (p.stream == nil || replicaRuns(p.stream.fault))
 	return access, spread, read && !outage
+}
+
+// keepsReplica reports whether the agent waits for its replica to recover from an outage of the API server. Otherwise the
+// first replica that recovers would have to send all pods to the agents of the others.
+func (p *podSource) keepsReplica() bool {
+	s := p.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	connected := p.stream != nil && (replicaRuns(p.stream.fault) || errors.Is(p.stream.fault, errSilent))
+	stay := min(time.Duration(s.nodes.table.len())*stayPerNode, maxStay)
+	return connected && s.nodes.hadOutage && time.Since(s.nodes.reachable) < stay && time.Since(s.urgedAt) >= urgentFor
 }
 
 // connect tries the replicas in random order, and reports whether it adopted a stream.

@@ -13,7 +13,10 @@ import (
 
 	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/podstream"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
+
+var eachSecond = sandbox.Wait{Timeout: time.Hour, Interval: time.Second}
 
 // versionServer answers every request with an empty list at resourceVersion 100, but not before promptAt.
 type versionServer struct{ promptAt time.Time }
@@ -68,19 +71,46 @@ func TestFallbackTime(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p, start := failedStream(t, tc.fault, time.Duration(tc.overload)*time.Second), time.Now()
-				for p.s.nodes.hadOutage = tc.outage; time.Since(start) < time.Hour; time.Sleep(time.Second) {
+				p.s.nodes.hadOutage = tc.outage
+				eachSecond.Until(t, "the watch starts", func() bool {
 					if tc.waitingPod {
 						p.s.urge()
 					}
 					if !p.s.behind(time.Now()) || !p.s.Status().PodsOutdated {
 						t.Fatalf("after %v new pods do not wait, or the status omits the fault", time.Since(start))
 					}
-					if p.mustWatch(t.Context()) {
-						break
-					}
-				}
+					return p.mustWatch(t.Context())
+				})
 				if got := int(time.Since(start).Seconds()); got != tc.seconds {
 					t.Errorf("the watch starts after %d s, want %d", got, tc.seconds)
+				}
+			})
+		})
+	}
+}
+
+func TestKeepsReplica(t *testing.T) {
+	for _, tc := range []struct {
+		name               string
+		fault              error
+		waitingPod, outage bool
+		seconds            int
+	}{
+		{name: "listing after an outage", fault: errListing, outage: true, seconds: 50},
+		{name: "silent after an outage", fault: errSilent, outage: true, seconds: 50},
+		{name: "the connection has ended", fault: io.EOF, outage: true},
+		{name: "a pod waits", fault: errListing, outage: true, waitingPod: true},
+		{name: "no outage", fault: errListing},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p, start := failedStream(t, tc.fault, 0), time.Now()
+				if p.s.nodes.hadOutage = tc.outage; tc.waitingPod {
+					p.s.urge()
+				}
+				eachSecond.Until(t, "the agent tries other replicas", func() bool { return !p.keepsReplica() })
+				if got := int(time.Since(start).Seconds()); got != tc.seconds {
+					t.Errorf("the agent keeps its replica for %d s, want %d", got, tc.seconds)
 				}
 			})
 		})
