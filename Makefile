@@ -139,7 +139,7 @@ bench-calico:
 	@$(MAKE) --no-print-directory plugins kubernetes-nodes image
 	$(GO) run ./test/cluster/bench/compare $(ARGS)
 
-## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/benchmarks.md (16 minutes, 20 GB)
+## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/benchmarks.md (14 minutes, 22 GB)
 bench-watchers: build kubernetes-api
 	$(GO) run ./test/bench/watchers --write docs/benchmarks.md $(ARGS)
 
