@@ -27,6 +27,7 @@ var rules = []rule{
 	{"ipam", []string{"bgp", "felix", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
 	{"felix", []string{"bgp", "ipam", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
 	{"cni-plugin", []string{"bgp", "ipam", "felix", "cmd", "test"}, nil, "the top-level components are independent"},
+	{"flows", []string{"bgp", "ipam", "cni-plugin", "cmd", "test"}, nil, "flow records read the dataplane and the datastore"},
 	{"takeover", []string{"cmd", "test"}, nil, "imports point down"},
 	{"takeover", []string{"felix/*"}, nil, "package felix is the dataplane's front"},
 	{"takeover", []string{"bgp"}, []string{"bgp/bfd/control"}, "the agent runs BGP"},
@@ -60,7 +61,7 @@ var exact = []rule{
 // soleImporters names, for an outside module, the only packages that may import it.
 var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
-	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/ctl/uninstall", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "takeover", "cmd/causeway", "cmd/causewayctl", "test"},
+	"k8s.io/client-go":              {"internal/kubeapi", "internal/ctl/fleet", "internal/ctl/uninstall", "internal/watch/kube", "ipam/kube", "internal/node", "ipam/controller", "internal/controller", "takeover", "flows/query", "flows/policycmd", "cmd/causeway", "cmd/causewayctl", "test"},
 	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/handover", "test"},
 	"github.com/google/nftables":    {"felix/nftables", "test"},
 	"github.com/coreos/go-iptables": {"felix/iptables", "test"},
@@ -70,7 +71,8 @@ var soleImporters = map[string][]string{
 // restricted lists, for a directory of this module, the only packages outside of it that may import from it.
 var restricted = map[string][]string{
 	"felix/diag":          {"felix", "felix/felixtest/kerneltest"},
-	"internal/ctl":        {"cmd/causewayctl"},
+	"internal/ctl":        {"cmd/causewayctl", "flows/query", "flows/flowscmd", "flows/policycmd", "flows/servicemap"},
+	"flows":               {"cmd/causeway", "cmd/causewayctl"},
 	"bgp/controlplane":    {"cmd/causeway"},
 	"takeover":            {"cmd/causeway", "cmd/causewayctl"},
 	"takeover/supervisor": {"cmd/causeway"},

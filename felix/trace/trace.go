@@ -160,6 +160,8 @@ type Result struct {
 	Untracked bool // an untracked policy allowed it, and its connection is not tracked
 	Stages    []Stage
 	Near      []Miss // as Near lists them, where who traced asked for it
+	// SourcePort is set if another source port could match other rules.
+	SourcePort bool
 }
 
 func (r Result) String() string {
@@ -201,7 +203,7 @@ func Trace(prog *policy.Program, p Packet) Result {
 	if !allowed {
 		addCauses(prog, p, &w.stages[len(w.stages)-1])
 	}
-	return Result{Allowed: allowed, Untracked: w.untracked && (p.In == "" || p.Out == ""), Stages: w.stages}
+	return Result{Allowed: allowed, Untracked: w.untracked && (p.In == "" || p.Out == ""), Stages: w.stages, SourcePort: w.sourcePort}
 }
 
 // Allowed is Trace's answer without the reasons, at less cost.

@@ -16,6 +16,8 @@ type way struct {
 	untracked bool // an untracked policy allowed it
 	record    bool
 	stages    []Stage
+
+	sourcePort bool // Result.SourcePort
 }
 
 // end is an interface on the packet's way, as dispatch sees it.

@@ -76,6 +76,16 @@ type Felix struct {
 
 	WireGuard WireGuard    `json:"WireGuard,omitzero"`
 	Egress    EgressConfig `json:"Egress,omitzero"`
+	FlowLogs  FlowLogs     `json:"FlowLogs,omitzero"`
+}
+
+// FlowLogs holds the flowLogs fields of a FelixConfiguration.
+type FlowLogs struct {
+	Enabled bool `json:"Enabled,omitempty"`
+	// File also writes the records as JSON lines (flowLogsFileEnabled).
+	File bool `json:"File,omitempty"`
+	// FlushInterval is the time between writes to disk (flowLogsFlushInterval); 0 means one minute.
+	FlushInterval time.Duration `json:"FlushInterval,omitempty"`
 }
 
 // ServiceLoopAction applies to forwarded packets for unused addresses of advertised Service ranges.

@@ -1,0 +1,103 @@
+package flows
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"regexp"
+	"strings"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// Type is the kind of an end.
+type Type string
+
+// The types.
+const (
+	Workload   Type = "workload"
+	Node       Type = "node"       // a host, with its host-network pods
+	NetworkSet Type = "networkset" // an outside address in a NetworkSet or GlobalNetworkSet
+	Network    Type = "network"    // any other outside address; Name is Public, Private or Others
+	UnknownPod Type = "unknown"    // an address of an IP pool that no node has a lease for
+)
+
+// The names of the type Network. The first two are Calico's.
+const (
+	Public  = "pub"
+	Private = "pvt"
+	Others  = "other" // addresses above a limit, as in a flood; they may be pods'
+)
+
+// Identity is an end as policy selects it. Pods of one workload have several identities if their labels differ.
+type Identity struct {
+	Type           Type                 `json:"type"`
+	Namespace      string               `json:"namespace,omitempty"`
+	Name           string               `json:"name"` // see WorkloadName
+	Labels         map[string]string    `json:"labels,omitempty"`
+	ServiceAccount string               `json:"serviceAccount,omitempty"`
+	Ports          []model.EndpointPort `json:"ports,omitempty"`
+}
+
+// ID is a hash of an Identity or a Verdict. It is never 0.
+type ID uint64
+
+// IDOf returns the hash of a value.
+func IDOf[T *Identity | *Verdict](v T) ID {
+	text, _ := json.Marshal(v) // both types always encode
+	sum := sha256.Sum256(text)
+	return ID(binary.BigEndian.Uint64(sum[:]) | 1)
+}
+
+// Title returns the name for tables, such as "shop/web", "node n1" or "public network".
+func (i *Identity) Title() string {
+	name := strings.TrimPrefix(i.Namespace+"/"+i.Name, "/")
+	switch {
+	case i.Type == Workload:
+		return name
+	case i.Type == UnknownPod:
+		return "unknown pod"
+	case i.Type != Network:
+		return string(i.Type) + " " + name
+	case name == Public:
+		return "public network"
+	case name == Private:
+		return "private network"
+	}
+	return "other addresses"
+}
+
+// Kubernetes cuts a generateName to 58 characters and appends five characters of this alphabet
+// (k8s.io/apiserver/pkg/storage/names, k8s.io/apimachinery/pkg/util/rand).
+const (
+	maxGeneratedName = 63
+	randomLength     = 5
+)
+
+var (
+	randomSuffix  = regexp.MustCompile(`-[bcdfghjklmnpqrstvwxz2456789]{5}$`)
+	ordinalSuffix = regexp.MustCompile(`-\d+$`)
+	minuteSuffix  = regexp.MustCompile(`-\d{8}$`) // a CronJob appends the minutes since 1970
+)
+
+// WorkloadName returns the name of a pod's Deployment, StatefulSet, DaemonSet, CronJob or Job, or else its own name
+// without a generated suffix.
+func WorkloadName(pod string, labels map[string]string) string {
+	for _, key := range []string{"batch.kubernetes.io/job-name", "job-name"} {
+		if job := labels[key]; job != "" {
+			return minuteSuffix.ReplaceAllString(job, "")
+		}
+	}
+	if labels["statefulset.kubernetes.io/pod-name"] != "" {
+		return ordinalSuffix.ReplaceAllString(pod, "")
+	}
+	hash := labels["pod-template-hash"] + labels["rollouts-pod-template-hash"]
+	name := randomSuffix.ReplaceAllString(pod, "")
+	if name == pod && len(pod) == maxGeneratedName && hash+labels["controller-revision-hash"] != "" {
+		name = pod[:maxGeneratedName-randomLength]
+	}
+	if at := strings.LastIndexByte(name, '-'); at > 0 && hash != "" && strings.HasPrefix(hash, name[at+1:]) {
+		return name[:at]
+	}
+	return name
+}

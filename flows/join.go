@@ -1,0 +1,204 @@
+package flows
+
+import (
+	"cmp"
+	"math/bits"
+	"net/netip"
+	"slices"
+)
+
+// Join names the remote ends of the segments' rows, and sums the rows of equal identities. The segments are not changed.
+// The report's period spans the segments and their gaps. Records are ordered by node and then by their first row.
+func Join(segments []*Segment, dir Directory) *Report {
+	segments = slices.Clone(segments)
+	slices.SortStableFunc(segments, func(a, b *Segment) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.From, b.From)) })
+	j := &joiner{resolver: newResolver(segments, dir), index: map[recordKey]int{}, report: &Report{Nodes: []string{}, Gaps: []Gap{}, Records: []Record{}}}
+	for _, s := range segments {
+		j.cover(s)
+		for i := range s.Rows {
+			j.resolve(s, &s.Rows[i])
+		}
+	}
+	j.divideShared()
+	j.report.Nodes, j.report.Gaps = slices.Compact(j.report.Nodes), MergeGaps(j.report.Gaps)
+	return j.report
+}
+
+type joiner struct {
+	*resolver
+	report         *Report
+	index          map[recordKey]int // into report.Records
+	shared         []sharedRow
+	sources, dests []*Identity // buffers of resolve
+}
+
+// pair is a flow without its node and verdict.
+type pair struct {
+	source, dest *Identity
+	port         Port
+}
+
+type recordKey struct {
+	pair
+	node               string
+	reporter           Reporter
+	service            netip.AddrPort
+	verdict            ID
+	ipv6, snat, denied bool
+}
+
+// sharedRow is a row whose remote address had several owners. The first and the last pair certainly had traffic.
+type sharedRow struct {
+	segment *Segment
+	row     *Row
+	pairs   []pair
+}
+
+// cover adds a segment's node, period and gaps to the report.
+func (j *joiner) cover(s *Segment) {
+	r := j.report
+	from, recording := s.From.Time(), true
+	for _, g := range s.Gaps {
+		g.Node = s.Node
+		r.Gaps = append(r.Gaps, g)
+		recording = recording && g.Kind != Disabled && g.Kind != NoAnswer
+		if g.Kind == NoHistory {
+			from = earlier(from, g.From)
+		}
+	}
+	if !recording {
+		return
+	}
+	if len(r.Nodes) == 0 {
+		r.Since = from
+	}
+	r.Nodes, r.Since, r.Until = append(r.Nodes, s.Node), earlier(r.Since, from), later(r.Until, s.To.Time())
+}
+
+func (j *joiner) resolve(s *Segment, row *Row) {
+	j.sources = j.candidates(j.sources[:0], row, row.Source, row.SourceID, row.DestID)
+	j.dests = j.candidates(j.dests[:0], row, row.Dest, row.DestID, row.SourceID)
+	if len(j.sources) == 1 && len(j.dests) == 1 {
+		j.add(s, row, pair{j.sources[0], j.dests[0], row.Port}, false)
+		return
+	}
+	var pairs []pair
+	for i := range max(len(j.sources), len(j.dests)) {
+		pairs = append(pairs, pair{j.sources[min(i, len(j.sources)-1)], j.dests[min(i, len(j.dests)-1)], row.Port})
+	}
+	j.shared = append(j.shared, sharedRow{s, row, pairs})
+}
+
+func (j *joiner) candidates(out []*Identity, row *Row, addr netip.Addr, local, other ID) []*Identity {
+	if local != 0 {
+		return append(out, j.identities[local])
+	}
+	var namespace string
+	if other != 0 {
+		namespace = j.identities[other].Namespace
+	}
+	return slices.Compact(j.owners(out, addr, row, namespace))
+}
+
+// divideShared divides each shared row between the owners whose own nodes also recorded the flow, in the proportion of
+// those nodes' connections.
+func (j *joiner) divideShared() {
+	if len(j.shared) == 0 {
+		return
+	}
+	type side struct {
+		pair
+		fromSource bool
+	}
+	seen := map[side]uint64{}
+	for i := range j.report.Records {
+		r := &j.report.Records[i]
+		seen[side{pair{r.Source.Identity, r.Dest.Identity, r.Port}, r.Reporter == Src}] += max(r.Started, 1)
+	}
+	for _, s := range j.shared {
+		for _, p := range s.pairs {
+			seen[side{p, s.row.SourceID != 0}] += max(s.row.Started/uint64(len(s.pairs)), 1)
+		}
+	}
+	for _, s := range j.shared {
+		weights, total := map[pair]uint64{}, uint64(0)
+		for i, p := range s.pairs {
+			weight := seen[side{p, s.row.SourceID == 0}]
+			if i == 0 || i == len(s.pairs)-1 {
+				weight = max(weight, 1)
+			}
+			if weight > 0 && weights[p] == 0 {
+				weights[p], total = weight, total+weight
+			}
+		}
+		rest, estimated := s.row.Counters, len(weights) > 1
+		for _, p := range s.pairs {
+			if weight := weights[p]; weight > 0 {
+				part := *s.row
+				part.Counters = rest.take(weight, total)
+				j.add(s.segment, &part, p, estimated)
+				weights[p], total = 0, total-weight
+			}
+		}
+	}
+}
+
+// take removes the share weight/total from c and returns it.
+func (c *Counters) take(weight, total uint64) (part Counters) {
+	to := part.fields()
+	for i, v := range c.fields() {
+		high, low := bits.Mul64(*v, weight)
+		*to[i], _ = bits.Div64(high, low, max(total, weight))
+		*v -= *to[i]
+	}
+	return part
+}
+
+// add adds a row to the records of its reporters.
+func (j *joiner) add(s *Segment, row *Row, p pair, estimated bool) {
+	verdict := s.Verdicts[row.Verdict]
+	report := func(reporter Reporter, denied bool, decisions []Decision) {
+		key := recordKey{p, s.Node, reporter, row.Service, row.Verdict, row.Source.Is6(), row.SNAT, denied}
+		at, ok := j.index[key]
+		if !ok {
+			at = len(j.report.Records)
+			j.index[key] = at
+			j.report.Records = append(j.report.Records, Record{
+				Node: s.Node, Reporter: reporter, Source: End{Identity: p.source}, Dest: End{Identity: p.dest}, IPv6: key.ipv6, Port: p.port,
+				Service: j.service(row.Service, p.port.Protocol), SNAT: row.SNAT, In: verdict.In, Out: verdict.Out,
+				Denied: denied, Decisions: decisions, First: row.First.Time(),
+			})
+		}
+		r := &j.report.Records[at]
+		r.Source.addAddress(row.Source)
+		r.Dest.addAddress(row.Dest)
+		r.Add(&row.Counters)
+		r.First, r.Last, r.Estimated = earlier(r.First, row.First.Time()), later(r.Last, row.Last.Time()), r.Estimated || estimated
+	}
+	all := verdict.Decisions
+	switch {
+	case row.SourceID == 0 && row.DestID == 0:
+		report(Fwd, row.Denied, all)
+	case row.SourceID == 0:
+		report(Dst, row.Denied, all)
+	case row.DestID == 0, len(all) > 0 && all[0].Egress && all[0].Denied:
+		report(Src, row.Denied, all)
+	case len(all) > 0 && all[0].Egress:
+		report(Src, false, all[:1:1])
+		report(Dst, row.Denied, all[1:])
+	default:
+		report(Src, false, nil)
+		report(Dst, row.Denied, all)
+	}
+}
+
+func (e *End) addAddress(a netip.Addr) {
+	at, found := slices.BinarySearchFunc(e.Addresses, a, netip.Addr.Compare)
+	switch {
+	case found:
+	case a.IsUnspecified() || len(e.Addresses) == MaxAddresses:
+		e.More = true
+	default:
+		e.Addresses = slices.Insert(e.Addresses, at, a)
+	}
+}

@@ -1,0 +1,33 @@
+// Package verdict converts the result of felix/trace to the decisions of a flow record.
+package verdict
+
+import (
+	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/flows"
+)
+
+// Decisions returns a decision for each endpoint that allowed or denied the packet. written converts the index of a rule
+// as policy.Engine.WrittenIndex does.
+func Decisions(r *trace.Result, written func(policy.ChainID, int) int) (out []flows.Decision) {
+	for i := range r.Stages {
+		s := &r.Stages[i]
+		denied := s.Decision == policy.Deny
+		if s.Decision == 0 || !denied && (s.Point == trace.SourceCheck || s.Point == trace.ToHost) {
+			continue
+		}
+		d := flows.Decision{Place: s.Point.String(), Egress: egress[s.Point], Denied: denied, Reason: s.Reason.String(), Tier: s.Tier}
+		if s.Reason == trace.ByRule {
+			hit := s.Hits[len(s.Hits)-1]
+			d.Policy, d.Rule = hit.Chain.Policy, written(hit.Chain, hit.Index)
+		} else if len(s.Isolating) > 0 {
+			d.Policy = s.Isolating[0]
+		}
+		out = append(out, d)
+	}
+	return out
+}
+
+var egress = map[trace.Point]bool{
+	trace.SourceCheck: true, trace.WorkloadEgress: true, trace.ForwardEgress: true, trace.UntrackedEgress: true, trace.HostEgress: true,
+}
