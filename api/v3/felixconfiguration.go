@@ -477,16 +477,18 @@ type FelixConfigurationSpec struct {
 	PrometheusProcessMetricsEnabled *bool `json:"prometheusProcessMetricsEnabled,omitempty"`
 	// PrometheusWireGuardMetricsEnabled adds metrics of WireGuard.
 	PrometheusWireGuardMetricsEnabled *bool `json:"prometheusWireGuardMetricsEnabled,omitempty"`
-	// FlowLogsFlushInterval is how often flows are reported.
+	// FlowLogsFlushInterval is the time between writes of flow records to disk.
 	//
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Pattern=`^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$`
 	FlowLogsFlushInterval *metav1.Duration `json:"flowLogsFlushInterval,omitempty"`
 	// FlowLogsCollectorDebugTrace logs the work of the flow collector.
 	FlowLogsCollectorDebugTrace *bool `json:"flowLogsCollectorDebugTrace,omitempty"`
-	// FlowLogsGoldmaneServer is where flows are reported to.
+	// FlowLogsGoldmaneServer enables flow records if it is set. Nothing is sent to the address.
 	FlowLogsGoldmaneServer string `json:"flowLogsGoldmaneServer,omitempty"`
-	// FlowLogsLocalReporter serves flows on a socket of the node.
+	// FlowLogsFileEnabled enables flow records, and also writes them to a file as JSON lines.
+	FlowLogsFileEnabled *bool `json:"flowLogsFileEnabled,omitempty"`
+	// FlowLogsLocalReporter enables flow records.
 	//
 	// +kubebuilder:validation:Enum=Disabled;Enabled
 	FlowLogsLocalReporter *string `json:"flowLogsLocalReporter,omitempty"`

@@ -41,7 +41,7 @@ var deliberate = []struct {
 }
 
 // enterprise are the fields that Calico Enterprise has and Calico has not, and our own.
-var enterprise = re(`^(BFDConfiguration|EgressGatewayPolicy)( |$)|^FelixConfiguration .spec.egressIP|^BGPPeer .spec.(failureDetectionMode|peerInterface)$`)
+var enterprise = re(`^(BFDConfiguration|EgressGatewayPolicy)( |$)|^FelixConfiguration .spec.(egressIP|flowLogsFileEnabled$)|^BGPPeer .spec.(failureDetectionMode|peerInterface)$`)
 
 func re(s string) *regexp.Regexp { return regexp.MustCompile(s) }
 

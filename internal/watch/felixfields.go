@@ -19,6 +19,7 @@ type felixSettings struct {
 	nftablesMode  string
 	offloadBroken string
 	logBurst      int
+	goldmane      bool
 	metrics       metricsListener
 }
 
@@ -65,6 +66,11 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 		bind("egressIPVXLANPort", s.EgressIPVXLANPort, intParser(1, 65535, "4790"), &d.Egress.Port),
 		bind("egressIPVXLANVNI", s.EgressIPVXLANVNI, intParser(1, maxEgressVNI, "4097"), &d.Egress.VNI),
 		bind("egressIPRoutingRulePriority", s.EgressIPRoutingRulePriority, intParser(1, 32765, "100"), &d.Egress.RulePriority),
+
+		bind("flowLogsLocalReporter", s.FlowLogsLocalReporter, parseLocalReporter, &d.FlowLogs.Enabled),
+		bind("flowLogsGoldmaneServer", s.FlowLogsGoldmaneServer, parseGoldmaneServer, &out.goldmane),
+		bind("flowLogsFileEnabled", s.FlowLogsFileEnabled, parseBool, &d.FlowLogs.File),
+		bind("flowLogsFlushInterval", s.FlowLogsFlushInterval, parseFlushInterval, &d.FlowLogs.FlushInterval),
 
 		bind("featureDetectOverride", s.FeatureDetectOverride, parseChecksumOffload, &out.offloadBroken),
 		bind("iptablesBackend", s.IptablesBackend, parseIPTablesBackend, &d.IPTables),
@@ -114,6 +120,9 @@ func mergeFelixConfigurations(configs map[string]felixConfiguration, node string
 	out.dataplane.NFTables, out.dataplane.NFTablesDisabled = out.nftablesMode == "Enabled", out.nftablesMode == "Disabled"
 	out.dataplane.ChecksumOffload, out.dataplane.ChecksumOffloadBroken = out.offloadBroken == "false", out.offloadBroken == "true"
 	out.dataplane.Metrics.Address = out.metrics.address()
+	if out.goldmane || out.dataplane.FlowLogs.File {
+		out.dataplane.FlowLogs.Enabled = true
+	}
 	if out.host.LogLimit != "" {
 		out.host.LogBurst = clampLogBurst(out.host.LogLimit, out.logBurst)
 	}
