@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/causeway-net/causeway/flows/query"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/pending"
 	"github.com/causeway-net/causeway/internal/model"
@@ -35,6 +36,7 @@ func (c *cluster) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Kubeconfig, "kubeconfig", "", "kubeconfig of the cluster to query (default outside a node: the same as kubectl)")
 	f.StringVar(&c.Context, "context", "", "kubeconfig context to use")
 	f.StringVar(&c.Namespace, "namespace", "kube-system", "namespace of the agents")
+	f.StringVar(&c.Namespace, "agent-namespace", "kube-system", "namespace of the agents, also in commands whose --namespace selects workloads")
 	f.DurationVar(&c.Each, "timeout", 4*time.Second, "timeout for each node of a cluster")
 }
 
@@ -42,8 +44,8 @@ func (c *cluster) flags(f *pflag.FlagSet) {
 // Otherwise, unless --socket is set, it is the case for the kubectl plugin and on a host without the agent's run
 // directory.
 func (c *cluster) isSelected(f *pflag.FlagSet) bool {
-	for _, name := range []string{"node", "kubeconfig", "context", "namespace", "timeout"} {
-		if f.Changed(name) {
+	for _, name := range []string{"node", "kubeconfig", "context", "namespace", "agent-namespace", "timeout"} {
+		if f.Changed(name) && f.Lookup(name).Shorthand != "n" { // a command's own -n, --namespace selects workloads
 			return true
 		}
 	}
@@ -52,6 +54,15 @@ func (c *cluster) isSelected(f *pflag.FlagSet) bool {
 	}
 	_, err := os.Stat(filepath.Dir(*c.socket))
 	return c.plugin || errors.Is(err, os.ErrNotExist)
+}
+
+// flowSource is the query.Open of the selected cluster or local agent.
+func (c *cluster) flowSource(cmd *cobra.Command) (query.Source, error) {
+	if !c.isSelected(cmd.Flags()) {
+		return query.Source{Socket: *c.socket}, nil
+	}
+	f, err := fleet.Open(c.Config, "causewayctl/"+release.Version(version))
+	return query.Source{Fleet: f}, err
 }
 
 // wrap makes the commands run against the cluster if one is selected.

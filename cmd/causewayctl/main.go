@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"k8s.io/klog/v2"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/flows/query"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/release"
@@ -33,6 +35,10 @@ func main() {
 	plugin := strings.HasPrefix(filepath.Base(os.Args[0]), "kubectl-causeway")
 	if err := command(plugin).ExecuteContext(context.Background()); err != nil {
 		fmt.Fprintln(os.Stderr, "causewayctl:", err)
+		var coded interface{ ExitCode() int }
+		if errors.As(err, &coded) {
+			os.Exit(coded.ExitCode())
+		}
 		os.Exit(1)
 	}
 }
@@ -79,7 +85,7 @@ func command(plugin bool) *cobra.Command {
 	fleet.wrap(root.Commands()...)
 	root.AddCommand(testCommand(fleet), probeCommand(), exportCommand(fleet))
 	root.AddCommand(ipamCommand(fleet), explainCommand(fleet), hopCommand(&socket), bundleCommand(fleet), fabricCommand(fleet))
-	root.AddCommand(egressCommand(fleet))
+	root.AddCommand(egressCommand(fleet), query.RawCommand(&socket))
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
 	root.AddCommand(uninstallCommand(fleet), takeoverCommand(fleet))
 	return root

@@ -38,7 +38,7 @@ interruption. Stop a GitOps controller from reinstalling Causeway first.`,
 			if timeout <= 0 {
 				return fmt.Errorf("--timeout %v: use a positive duration, such as 10m", timeout)
 			}
-			if cmd.Flags().Changed("namespace") {
+			if cmd.Flags().Changed("namespace") || cmd.Flags().Changed("agent-namespace") {
 				cfg.Namespace = c.Namespace
 			}
 			f, err := fleet.Open(c.Config, "causewayctl/"+release.Version(version))

@@ -37,6 +37,29 @@ func (f *Fleet) QueryNode(ctx context.Context, n Node, args []string, into any) 
 	return f.query(ctx, n.agent, args, into)
 }
 
+// Copy runs causewayctl on one node and copies its output, without a limit of size or time. As for Stream, the command
+// must exit when its standard input closes. A connection that breaks may look like a success.
+func (f *Fleet) Copy(ctx context.Context, n Node, args []string, out io.Writer) error {
+	if n.Down != "" {
+		return errors.New(n.Down)
+	}
+	in, closeIn := io.Pipe()
+	defer closeIn.Close()
+	var stderr bounded
+	err := f.exec(ctx, n.agent.pod, args, in, out, &stderr)
+	if err == nil || ctx.Err() != nil { // after a cancellation, stderr may still be written
+		return err
+	}
+	return failure(&stderr, err)
+}
+
+// AllNodes returns a fleet without Config.Node, and that node's name.
+func (f *Fleet) AllNodes() (all *Fleet, selected string) {
+	other := *f
+	other.cfg.Node = ""
+	return &other, f.cfg.Node
+}
+
 // Stream runs causewayctl on one node until ctx is cancelled and calls onLine for each output line. onLine must not
 // retain the slice. The command must exit when its standard input closes, because the container runtime does not stop
 // it when the client disconnects.
