@@ -3172,15 +3172,18 @@ spec:
                 flowLogsCollectorDebugTrace:
                   description: FlowLogsCollectorDebugTrace logs the work of the flow collector.
                   type: boolean
+                flowLogsFileEnabled:
+                  description: FlowLogsFileEnabled enables flow records, and also writes them to a file as JSON lines.
+                  type: boolean
                 flowLogsFlushInterval:
-                  description: FlowLogsFlushInterval is how often flows are reported.
+                  description: FlowLogsFlushInterval is the time between writes of flow records to disk.
                   pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
                   type: string
                 flowLogsGoldmaneServer:
-                  description: FlowLogsGoldmaneServer is where flows are reported to.
+                  description: FlowLogsGoldmaneServer enables flow records if it is set. Nothing is sent to the address.
                   type: string
                 flowLogsLocalReporter:
-                  description: FlowLogsLocalReporter serves flows on a socket of the node.
+                  description: FlowLogsLocalReporter enables flow records.
                   enum:
                     - Disabled
                     - Enabled
@@ -9883,14 +9886,8 @@ spec:
       message: spec.prometheusMetricsKeyFile is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.prometheusMetricsClientAuth) && size(object.spec.prometheusMetricsClientAuth) > 0)'
       message: spec.prometheusMetricsClientAuth is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.flowLogsFlushInterval))'
-      message: spec.flowLogsFlushInterval is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsCollectorDebugTrace) && object.spec.flowLogsCollectorDebugTrace)'
       message: spec.flowLogsCollectorDebugTrace is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.flowLogsGoldmaneServer) && size(object.spec.flowLogsGoldmaneServer) > 0)'
-      message: spec.flowLogsGoldmaneServer is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.flowLogsLocalReporter) && size(object.spec.flowLogsLocalReporter) > 0)'
-      message: spec.flowLogsLocalReporter is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsPolicyEvaluationMode) && size(object.spec.flowLogsPolicyEvaluationMode) > 0)'
       message: spec.flowLogsPolicyEvaluationMode is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.debugDisableLogDropping) && object.spec.debugDisableLogDropping)'

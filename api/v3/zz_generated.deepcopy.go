@@ -2058,6 +2058,11 @@ func (in *FelixConfigurationSpec) DeepCopyInto(out *FelixConfigurationSpec) {
 		*out = new(bool)
 		**out = **in
 	}
+	if in.FlowLogsFileEnabled != nil {
+		in, out := &in.FlowLogsFileEnabled, &out.FlowLogsFileEnabled
+		*out = new(bool)
+		**out = **in
+	}
 	if in.FlowLogsLocalReporter != nil {
 		in, out := &in.FlowLogsLocalReporter, &out.FlowLogsLocalReporter
 		*out = new(string)

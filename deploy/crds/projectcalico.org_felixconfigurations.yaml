@@ -453,15 +453,18 @@ spec:
                 flowLogsCollectorDebugTrace:
                   description: FlowLogsCollectorDebugTrace logs the work of the flow collector.
                   type: boolean
+                flowLogsFileEnabled:
+                  description: FlowLogsFileEnabled enables flow records, and also writes them to a file as JSON lines.
+                  type: boolean
                 flowLogsFlushInterval:
-                  description: FlowLogsFlushInterval is how often flows are reported.
+                  description: FlowLogsFlushInterval is the time between writes of flow records to disk.
                   pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
                   type: string
                 flowLogsGoldmaneServer:
-                  description: FlowLogsGoldmaneServer is where flows are reported to.
+                  description: FlowLogsGoldmaneServer enables flow records if it is set. Nothing is sent to the address.
                   type: string
                 flowLogsLocalReporter:
-                  description: FlowLogsLocalReporter serves flows on a socket of the node.
+                  description: FlowLogsLocalReporter enables flow records.
                   enum:
                     - Disabled
                     - Enabled

@@ -251,14 +251,8 @@ spec:
       message: spec.prometheusMetricsKeyFile is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.prometheusMetricsClientAuth) && size(object.spec.prometheusMetricsClientAuth) > 0)'
       message: spec.prometheusMetricsClientAuth is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.flowLogsFlushInterval))'
-      message: spec.flowLogsFlushInterval is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsCollectorDebugTrace) && object.spec.flowLogsCollectorDebugTrace)'
       message: spec.flowLogsCollectorDebugTrace is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.flowLogsGoldmaneServer) && size(object.spec.flowLogsGoldmaneServer) > 0)'
-      message: spec.flowLogsGoldmaneServer is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.flowLogsLocalReporter) && size(object.spec.flowLogsLocalReporter) > 0)'
-      message: spec.flowLogsLocalReporter is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsPolicyEvaluationMode) && size(object.spec.flowLogsPolicyEvaluationMode) > 0)'
       message: spec.flowLogsPolicyEvaluationMode is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.debugDisableLogDropping) && object.spec.debugDisableLogDropping)'

@@ -21,8 +21,8 @@ var operatorKinds = map[string]string{
 	"APIServer":    "Causeway serves projectcalico.org/v3 by CRDs",
 	"ImageSet":     "Causeway has one image, which the Helm values name",
 	"TigeraStatus": "`causewayctl status` shows the state of a node",
-	"Goldmane":     "Causeway has no flow logs; `causewayctl denied` lists denied packets",
-	"Whisker":      "Causeway has no flow logs; `causewayctl fabric` shows the nodes and their peers",
+	"Goldmane":     "the agents record flows if the FelixConfiguration has flowLogsLocalReporter: Enabled",
+	"Whisker":      "`causewayctl flows` lists the flows, and `causewayctl fabric` has a service map",
 
 	"ApplicationLayer": "", "Authentication": "", "Compliance": "", "GatewayAPI": "", "IntrusionDetection": "",
 	"Istio": "", "LogCollector": "", "LogStorage": "", "ManagementCluster": "", "ManagementClusterConnection": "", "Manager": "",
