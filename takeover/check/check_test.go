@@ -172,6 +172,10 @@ func TestFindings(t *testing.T) {
 			installer: "kubespray", old: `METRICSENABLED, value: "False"}`, blocks: "FelixConfiguration node.n1",
 			new: "METRICSENABLED, value: 'True'}\n            - {name: FELIX_PROMETHEUSMETRICSHOST, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}",
 		},
+		"Goldmane": {
+			installer: "kubespray", old: `METRICSENABLED, value: "False"}`, differs: "Goldmane and Whisker",
+			new: "METRICSENABLED, value: 'False'}\n            - {name: FELIX_FLOWLOGSGOLDMANESERVER, value: 'goldmane:7443'}",
+		},
 		"metrics": {add: stored("FelixConfiguration", "node.n1", "prometheusMetricsEnabled: true"), differs: "serve Causeway's metrics"},
 
 		"overlapping pools": {add: stored("IPPool", "second", "cidr: 10.244.1.0/24"), blocks: "IPPool second"},

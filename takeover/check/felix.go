@@ -43,6 +43,10 @@ func (c *checker) checkFelix() {
 		c.differ("The host's iptables rules precede Calico's. On taken nodes their drops still apply, but their accepts exempt no packet from policy.",
 			"Allow such traffic in a policy before you take a node. After the finish, accepts bypass policy again on nodes with iptables (docs/neighbours.md).", place)
 	}
+	for _, place := range c.felixPlaces("flowLogsGoldmaneServer", isNot("none")) {
+		c.differ("Taken nodes record their flows on their own disks, so Goldmane and Whisker show nothing for them.",
+			"Use `kubectl causeway flows` and the service map of `kubectl causeway fabric` instead of Whisker (docs/flows.md).", place)
+	}
 	for _, place := range c.felixPlaces("prometheusMetricsEnabled", detect.IsTrue) {
 		c.differ("Taken nodes serve Causeway's metrics instead of Felix's, and none if Felix uses TLS.",
 			"Scrape the same port of the pods with app.kubernetes.io/name=causeway and app.kubernetes.io/component=agent. Use the dashboard and the alerts in deploy/monitoring.", place)
@@ -80,7 +84,7 @@ var felixTopics = []struct {
 		"log health prometheus", "These settings of Felix for logs, health checks and metrics are ignored.",
 		"Use the Helm values agent.logLevel, agent.healthAddress and agent.metricsAddress.",
 	},
-	{"flowLogs", "Causeway has no flow logs, so Goldmane and Whisker show nothing for taken nodes.", "`kubectl causeway denied` lists denied flows."},
+	{"flowLogs", "These settings of Felix's flow logs are ignored.", "docs/flows.md has the settings of flow records."},
 	{"xdp genericXDP", "Causeway does not use XDP.", "None: doNotTrack policies still apply, after the kernel has received the packet."},
 	{
 		"iptablesFilter iptablesMangle nftablesFilter nftablesMangle", "Causeway's actions for allowed and denied packets are fixed.",

@@ -123,6 +123,7 @@ func (s *scenario) checkpoint(ctx context.Context, state string, taken ...string
 		func() error { return s.checkNodes(ctx, taken) },
 		func() error { return s.checkAddresses(ctx, taken) },
 		func() error { return s.checkProblems(ctx, taken) },
+		func() error { return s.checkFlows(ctx, taken) },
 		s.checkDiscovery,
 	} {
 		if err := (sandbox.Wait{Timeout: 30 * time.Second, Interval: time.Second}).Poll(ctx, check); err != nil {
