@@ -4,7 +4,9 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
@@ -12,6 +14,11 @@ import (
 
 // AddHandlers sets the status server's handlers of the dataplane's diagnostic queries.
 func (d *Dataplane) AddHandlers(to *status.Config) { d.diag.AddHandlers(to) }
+
+// FlowSources returns the applied policy and the denied packets, for flow records.
+func (d *Dataplane) FlowSources() (*enforce.Enforcer, *denied.Listener) {
+	return d.policy, d.diag.Listener()
+}
 
 // RoutePrefixes returns the prefixes of the route table that match a query.
 func (d *Dataplane) RoutePrefixes(q model.RouteQuery) []netip.Prefix { return d.routes.Prefixes(q) }

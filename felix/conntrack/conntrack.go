@@ -49,6 +49,8 @@ type Flow struct {
 	orig, reply []byte
 	master      []byte // content of CTA_TUPLE_MASTER; nil unless a helper expected the flow
 	protoInfo   []byte // content of CTA_PROTOINFO; nil in a clone
+	attributes  []byte // all of the message; nil in a clone
+	started     bool   // the message is a NEW event
 }
 
 func (f *Flow) String() string {
@@ -70,7 +72,7 @@ func (f *Flow) Expected() bool { return f.master != nil }
 func (f *Flow) Clone() Flow {
 	c := *f
 	c.orig, c.reply, c.master = slices.Clone(f.orig), slices.Clone(f.reply), slices.Clone(f.master)
-	c.protoInfo = nil
+	c.protoInfo, c.attributes = nil, nil
 	return c
 }
 

@@ -32,6 +32,8 @@ type Judge struct {
 	lost    bool                                         // prog is not what the kernel has
 	tunnels [2]model.EncapGuard                          // of IPv4 and IPv6
 
+	generation uint64 // counts the deltas
+
 	// Made from prog's endpoints.
 	owners  map[netip.Addr]string // interface of the workload with that address
 	granted []netip.Prefix        // that workloads send from beside their addresses
@@ -115,6 +117,7 @@ func (j *Judge) Apply(d *policy.Delta) (Concern, error) {
 	}
 	// What host endpoints that went had a say on is nobody's to find.
 	hostGone := slices.ContainsFunc(d.GoneEndpoints, func(i string) bool { return j.prog.Endpoints[i].ID.Kind == model.EndpointHost })
+	j.generation++
 	if err := j.prog.Apply(d); err != nil {
 		j.lost = true
 		return Concern{}, fmt.Errorf("cannot evaluate connections: %w", err)
@@ -187,13 +190,8 @@ func (j *Judge) Verdict(f *Flow) Verdict {
 	if j.encapsulates(f, in, out) {
 		return Pass
 	}
-	p := trace.Packet{
-		Src: f.Source.Addr(), Dst: f.Destination.Addr(), SrcPort: f.Source.Port(), DstPort: f.Destination.Port(),
-		Protocol: f.Protocol, ICMPType: f.ICMPType, ICMPCode: f.ICMPCode, In: in, Out: out,
-	}
-	if f.First != f.Destination {
-		p.FirstDst, p.FirstDstPort = f.First.Addr(), f.First.Port()
-	}
+	p := f.Packet()
+	p.In, p.Out = in, out
 	if trace.Allowed(j.prog, p) {
 		return Pass
 	}

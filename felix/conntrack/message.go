@@ -123,9 +123,13 @@ func (f *Flow) parse(body []byte) error {
 	if len(body) < nfHeader {
 		return errors.New("netlink: short conntrack message")
 	}
-	*f = Flow{}
+	return f.parseAttributes(body[nfHeader:])
+}
+
+func (f *Flow) parseAttributes(attributes []byte) error {
+	*f = Flow{attributes: attributes}
 	var orig, reply tuple
-	for typ, v := range nlmsg.Attributes(body[nfHeader:]) {
+	for typ, v := range nlmsg.Attributes(attributes) {
 		switch typ {
 		case attrOrig:
 			f.orig = v

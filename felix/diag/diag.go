@@ -69,7 +69,7 @@ func New(cfg Config) *Diagnostics {
 func (d *Diagnostics) HasNFLOG() bool { return d.listener.Supported() }
 
 // Listener returns the task that receives denied packets.
-func (d *Diagnostics) Listener() task.Task { return d.listener }
+func (d *Diagnostics) Listener() *denied.Listener { return d.listener }
 
 // DropWatcher returns the task that watches the drops of a strict rp_filter.
 func (d *Diagnostics) DropWatcher() task.Task { return &d.drops }

@@ -84,6 +84,8 @@ type Enforcer struct {
 	wake   chan struct{} // capacity 1: standing has something
 	dirty  chan struct{} // capacity 1: so has clearance
 
+	programmed chan struct{} // see Programmed
+
 	mu       sync.Mutex // guards what follows
 	engine   *policy.Engine
 	pods     *pods   // gives engine its things
@@ -125,7 +127,7 @@ func New(cfg Config) (*Enforcer, error) {
 	e := &Enforcer{
 		cfg: cfg, judge: conntrack.NewJudge(cfg.Flows.Route), engine: engine, pods: newPods(engine, cfg.Objects),
 		start: make(chan struct{}), wake: make(chan struct{}, 1), dirty: make(chan struct{}, 1), news: make(chan struct{}), addrs: newClearance(),
-		gate: newGate(),
+		gate: newGate(), programmed: make(chan struct{}),
 	}
 	e.pods.unidentified = cfg.Unidentified
 	var err error
@@ -407,6 +409,7 @@ func (e *Enforcer) follow(ctx context.Context, backend Backend, retire func(cont
 		if synced && !begun {
 			begun = true
 			e.cutter.InSync()
+			close(e.programmed)
 		}
 		if begun && !retired {
 			// What stays knows no new pod, and lets nothing of it pass.

@@ -30,6 +30,7 @@ type pods struct {
 	dscpHosts map[model.Object]model.PolicyEndpoint
 	// unidentified is Config.Unidentified.
 	unidentified func(model.Endpoint) bool
+	observer     func(model.PolicyEndpointID, []model.PolicyEndpoint) // see ObservePods
 }
 
 // localPod is a pod of this node.
@@ -179,7 +180,11 @@ func (p *pods) update(id model.PolicyEndpointID, x *localPod) error {
 	}
 	var errs []error
 	var inEngine []model.PolicyEndpointID
-	for _, ep := range p.endpoints(id, x) {
+	endpoints := p.endpoints(id, x)
+	if p.observer != nil {
+		p.observer(id, endpoints)
+	}
+	for _, ep := range endpoints {
 		inEngine = append(inEngine, ep.ID)
 		errs = append(errs, p.to.Set(ep))
 	}

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/frame"
+	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
@@ -24,11 +26,13 @@ const (
 	cfgCommand = 1
 	cfgMode    = 2
 	cfgTimeout = 4
+	cfgFlags   = 6
 
-	attrIn      = 4
-	attrOut     = 5
-	attrPayload = 9
-	attrPrefix  = 10
+	attrIn         = 4
+	attrOut        = 5
+	attrPayload    = 9
+	attrPrefix     = 10
+	attrConnection = 18
 )
 
 // ErrUnsupported is returned if the kernel has no nfnetlink_log (NFLOG).
@@ -41,6 +45,9 @@ type Listener struct {
 	within func(func() error) error
 	names  map[int]string // interface names by index
 	number uint16         // nfnetlink subsystem ID; tests change it
+
+	observing sync.Mutex
+	observer  func(trace.Denial)
 }
 
 // NewListener returns a Listener. within runs its argument in the host's network namespace; nil means the current one.
@@ -141,11 +148,10 @@ func (l *Listener) bind() (s *nlmsg.Socket, err error) {
 		return nil, err
 	}
 	var e nlmsg.Encoder
-	at := e.Begin(l.number<<8|msgConfig, 0, 1)
-	e.Buf = append(e.Buf, unix.AF_UNSPEC, 0, byte(frame.NFLOGGroup>>8), byte(frame.NFLOGGroup&0xff)) // struct nfgenmsg
-	e.Bytes(cfgCommand, 1)                                                                           // NFULNL_CFG_CMD_BIND
-	e.Bytes(cfgMode, 0, 0, 0, snap, 2, 0)                                                            // NFULNL_COPY_PACKET
-	e.Big32(cfgTimeout, 50)                                                                          // hundredths of a second
+	at := l.beginConfig(&e)
+	e.Bytes(cfgCommand, 1)                // NFULNL_CFG_CMD_BIND
+	e.Bytes(cfgMode, 0, 0, 0, snap, 2, 0) // NFULNL_COPY_PACKET
+	e.Big32(cfgTimeout, 50)               // hundredths of a second
 	e.End(at)
 	e.RequestAck(at)
 	if err = s.Send(e.Buf); err == nil {
@@ -155,6 +161,14 @@ func (l *Listener) bind() (s *nlmsg.Socket, err error) {
 			}
 			return nil
 		})
+	}
+	if err == nil {
+		// The packet's connection has the address before DNAT. A kernel without this flag responds with an error, which
+		// handle ignores.
+		at = l.beginConfig(&e)
+		e.Big16(cfgFlags, 4) // NFULNL_CFG_F_CONNTRACK
+		e.End(at)
+		err = s.Send(e.Buf[at:])
 	}
 	if err == nil {
 		return s, nil
@@ -169,15 +183,21 @@ func (l *Listener) bind() (s *nlmsg.Socket, err error) {
 	return nil, err
 }
 
+func (l *Listener) beginConfig(e *nlmsg.Encoder) (at int) {
+	at = e.Begin(l.number<<8|msgConfig, 0, 1)
+	e.Buf = append(e.Buf, unix.AF_UNSPEC, 0, byte(frame.NFLOGGroup>>8), byte(frame.NFLOGGroup&0xff)) // struct nfgenmsg
+	return at
+}
+
 // handle adds the packet in an NFLOG message to the Log.
 func (l *Listener) handle(m nlmsg.Message) {
 	if m.Type != subsystem<<8|msgPacket || len(m.Body) < 4 {
 		return
 	}
 	var (
-		in, out int
-		payload []byte
-		staged  bool
+		in, out             int
+		payload, connection []byte
+		staged              bool
 	)
 	for typ, v := range nlmsg.Attributes(m.Body[4:]) {
 		switch typ {
@@ -187,6 +207,8 @@ func (l *Listener) handle(m nlmsg.Message) {
 			out = int(nlmsg.Big(v))
 		case attrPayload:
 			payload = v
+		case attrConnection:
+			connection = v
 		case attrPrefix:
 			staged = string(v) == frame.StagedPrefix+"\x00"
 		}
@@ -197,6 +219,9 @@ func (l *Listener) handle(m nlmsg.Message) {
 	}
 	p.In, p.Out = l.name(in), l.name(out)
 	l.to.add(p, staged, time.Now())
+	if !staged {
+		l.notify(p, payload, connection)
+	}
 }
 
 // name returns the name of an interface, or a placeholder if it was deleted. Names can be cached, because the kernel
