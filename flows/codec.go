@@ -24,7 +24,8 @@ const (
 // ErrVersion is returned for a segment of a newer release.
 var ErrVersion = errors.New("flow records have a newer format")
 
-var errDamaged = errors.New("flow records are damaged")
+// ErrDamaged is returned for data that is no segment.
+var ErrDamaged = errors.New("flow records are damaged")
 
 // Encode returns the stored form of the segment.
 func (s *Segment) Encode() []byte {
@@ -45,7 +46,7 @@ func (s *Segment) Encode() []byte {
 func Decode(data []byte) (*Segment, error) {
 	data, ok := bytes.CutPrefix(data, []byte(magic))
 	if !ok || len(data) == 0 {
-		return nil, errDamaged
+		return nil, ErrDamaged
 	}
 	if data[0] != Version {
 		return nil, fmt.Errorf("%w: version %d, but this release reads version %d", ErrVersion, data[0], Version)
@@ -60,14 +61,14 @@ func Decode(data []byte) (*Segment, error) {
 		err = json.Unmarshal(head, s)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errDamaged, err)
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	d := decoder{rest: rows, failed: len(data) == maxDecoded}
 	for len(d.rest) > 0 && !d.failed {
 		s.Rows = append(s.Rows, d.row(s.From))
 	}
 	if d.failed || !s.consistent() {
-		return nil, errDamaged
+		return nil, ErrDamaged
 	}
 	return s, nil
 }
@@ -97,12 +98,12 @@ func (s *Segment) Line() []byte {
 func ParseLine(line []byte) (*Segment, error) {
 	var data []byte
 	if err := json.Unmarshal(line, &data); err != nil {
-		return nil, fmt.Errorf("%w: %w", errDamaged, err)
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return Decode(data)
 }
 
-func (r *Row) flags() [3]*bool { return [...]*bool{&r.Port.Other, &r.SNAT, &r.Denied} }
+func (r *Row) flags() [4]*bool { return [...]*bool{&r.Port.Other, &r.SNAT, &r.Denied, &r.Answered} }
 
 // append writes three addresses, each after its length, and then the other fields as varints.
 func (r *Row) append(b []byte, base Millis) []byte {

@@ -200,6 +200,8 @@ type Record struct {
 	Denied    bool       `json:"denied,omitempty"`
 	Decisions []Decision `json:"decisions,omitempty"` // of this reporter, in order
 	Counters
+	// Answered is set if an established connection had packets in the period. It may have begun earlier.
+	Answered bool `json:"answered,omitempty"`
 	// Estimated is set if the counters were divided between several pods that had the remote address in turn.
 	Estimated bool      `json:"estimated,omitempty"`
 	First     time.Time `json:"first"`

@@ -173,6 +173,7 @@ func (j *joiner) add(s *Segment, row *Row, p pair, estimated bool) {
 		r.Source.addAddress(row.Source)
 		r.Dest.addAddress(row.Dest)
 		r.Add(&row.Counters)
+		r.Answered = r.Answered || row.Answered
 		r.First, r.Last, r.Estimated = earlier(r.First, row.First.Time()), later(r.Last, row.Last.Time()), r.Estimated || estimated
 	}
 	all := verdict.Decisions

@@ -18,6 +18,7 @@ type Flow struct {
 	Denied    bool       `json:"denied"`
 	Decisions []Decision `json:"decisions,omitempty"` // a denied flow has only the denying ones
 	Counters
+	Answered  bool      `json:"answered,omitempty"`
 	Estimated bool      `json:"estimated,omitempty"`
 	First     time.Time `json:"first"`
 	Last      time.Time `json:"last"`
@@ -58,7 +59,7 @@ func Merge(records []Record) []Flow {
 // sum is the total of the allowed records of one side.
 type sum struct {
 	Counters
-	present, estimated bool
+	present, estimated, answered bool
 }
 
 // mergeGroup returns the allowed and the denied flow of records with the same ends and port.
@@ -85,13 +86,13 @@ func mergeGroup(records []*Record) (out []Flow) {
 			translated.Add(&r.Counters)
 		}
 		side.Add(&r.Counters)
-		side.present, side.estimated = true, side.estimated || r.Estimated
+		side.present, side.estimated, side.answered = true, side.estimated || r.Estimated, side.answered || r.Answered
 	}
 	dest.Add(&translated)
 	best := dest
 	for _, side := range []sum{source, forwarded} {
 		if deniedLater { // the earlier nodes also counted the attempts that were denied
-			side.present, side.Started = side.Established > 0, min(side.Started, side.Established)
+			side.present, side.Started = side.answered, min(side.Started, side.Established)
 		}
 		if side.better(&best) {
 			best = side
@@ -128,6 +129,7 @@ func (f *Flow) include(r *Record) {
 	}
 	f.Source.include(r.Source)
 	f.Dest.include(r.Dest)
+	f.Answered = f.Answered || r.Answered
 	f.First, f.Last = earlier(f.First, r.First), later(f.Last, r.Last)
 	if r.Service.Address.IsValid() && !slices.ContainsFunc(f.Services, r.Service.same) {
 		f.Services = append(f.Services, r.Service)

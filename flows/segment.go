@@ -30,6 +30,7 @@ type Key struct {
 type Row struct {
 	Key
 	Counters
+	Answered bool // as in Record
 	// First and Owned are the first and the last time at which the ends of a connection are known to have had their
 	// addresses. Last is the last time at which packets were counted.
 	First, Owned, Last Millis

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-net/causeway/cni-plugin/install"
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/felix"
+	"github.com/causeway-net/causeway/flows/recorder"
 	"github.com/causeway-net/causeway/internal/node"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/watch/source"
@@ -52,6 +53,7 @@ func runCleanup(ctx context.Context, o options, out io.Writer) error {
 		report(install.Remove(o.cniSourceDir, o.cniBinDir))
 	}
 	report(veth.Cleanup(o.procSys))
+	report(recorder.RestoreSysctls(o.runDir, o.procSys))
 	report(felix.Cleanup(ctx, log, o.procSys))
 	if o.datastore == kubernetes {
 		report(clearNode(ctx, o))

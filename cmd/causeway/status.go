@@ -21,7 +21,7 @@ func (a *agent) statusTasks() []task.Task {
 		Node: a.o.nodeName, Version: version, Started: time.Now(),
 		// Unlike the CNI STATUS, this fails while policy cannot be written. It has no effect on the Node.
 		Ready: status.All(a.data.Ready, a.ipam.Operational, a.felix.Healthy),
-		Parts: []status.Part{a.data.Source, a.ipam, a.felix, a.bgp, otherParts{a}},
+		Parts: []status.Part{a.data.Source, a.ipam, a.felix, a.bgp, a.flows, otherParts{a}},
 	}
 	probes := slices.Concat(a.felix.Probes(), a.bgp.Probes(), []task.Probe{task.Responds("ipam", a.ipam.Ready), {Name: "cni", Check: a.cni.Ping}})
 	if a.announce != nil {
@@ -31,7 +31,7 @@ func (a *agent) statusTasks() []task.Task {
 	cfg := status.Config{
 		Socket: a.run.Path(rundir.AgentSocket), Health: a.o.healthAddress, Metrics: a.o.metricsAddress, Exporter: a.metrics,
 		Read: collector.Status, Ready: collector.Ready, Live: liveness.Err,
-		Service: a.bgp.ExplainService, Routes: a.explainRoutes, Drain: a.drain.SetCommand,
+		Service: a.bgp.ExplainService, Routes: a.explainRoutes, Drain: a.drain.SetCommand, Flows: a.flows,
 		RotateKeys: status.All(a.data.Reachable, a.felix.RotateKeys),
 	}
 	a.felix.AddHandlers(&cfg)

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-net/causeway/cni-plugin/server"
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/felix"
+	"github.com/causeway-net/causeway/flows/recorder"
 	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/drain"
 	"github.com/causeway-net/causeway/internal/model"
@@ -38,6 +39,7 @@ type agent struct {
 	pods     *inventory
 	ipam     *ipam.Allocator
 	felix    *felix.Dataplane
+	flows    *recorder.Recorder
 	drain    *drain.Drain
 	bgp      *controlplane.ControlPlane
 	cni      *server.Server
@@ -61,8 +63,10 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 			return nil, err
 		}
 	}
+	policy, denials := a.felix.FlowSources()
+	a.flows = recorder.New(recorder.Config{Log: log, Node: o.nodeName, StateDir: o.stateDir, RunDir: run.Path(), ProcSys: o.procSys, Policy: policy, Denials: denials})
 	a.metrics = status.NewExporter(log, o.metricsAddress)
-	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress}
+	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress}
 	subscriber := source.Subscriber{Dataplane: a.felix, Services: a.bgp}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)
@@ -200,7 +204,7 @@ func (a *agent) newCNI() (err error) {
 // stages returns the tasks in the order in which they stop. An ADD in flight needs routes, rules, addresses and the
 // datastore until it completes.
 func (a *agent) stages() [][]task.Task {
-	rest := slices.Concat(a.felix.Tasks(), a.bgp.Tasks(), a.data.Tasks(), a.statusTasks(), []task.Task{task.Func("ipam", a.ipam.Run), a.run})
+	rest := slices.Concat(a.felix.Tasks(), a.bgp.Tasks(), a.data.Tasks(), a.statusTasks(), []task.Task{task.Func("ipam", a.ipam.Run), a.run, a.flows})
 	if a.data.clients != nil {
 		rest = append(rest, a.node, a.announce, nodestatus.New(nodestatus.Config{
 			Clients: a.data.clients, Node: a.o.nodeName, Log: a.log, Facts: a.nodeStatusFacts, Event: a.node.WarningEvent,

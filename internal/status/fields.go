@@ -78,6 +78,7 @@ var Fields = []Field{
 	{Name: "Egress", InStatus: true, OnPage: true, Format: formatEgress},
 	{InStatus: true, Fault: Warned, Format: formatEgressFaults},
 	{Name: "Flow offload", InStatus: true, Format: formatFlowOffload},
+	{Name: "Flow records", InStatus: true, Format: formatFlowRecords},
 	{Name: "Problems", Column: 6, Format: func(st *Status) []string { return row("%d", len(st.Problems)) }},
 }
 

@@ -55,7 +55,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descTableEntries, descTableLimit, descTableFull} {
 		ch <- d
 	}
-	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs) {
+	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs, flowDescs) {
 		ch <- d
 	}
 }
@@ -124,6 +124,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collectTables(ch, st.KernelTables)
 	collectPolicy(ch, st.Policy)
 	collectWireGuard(ch, st.Node, st.WireGuard)
+	collectFlowRecords(ch, st.FlowRecords)
 	collectEgress(ch, st.Node, st.Egress)
 	if c.policy != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), counting)

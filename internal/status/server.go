@@ -48,6 +48,8 @@ type Config struct {
 	// Find is what /find says of a name; required with Hop. ok: somebody has it.
 	Hop  func(context.Context, explain.HopRequest) (*explain.Hop, error)
 	Find func(name string) (p explain.Place, ok bool)
+	// Flows serves /flows. Optional.
+	Flows http.Handler
 	// Drain begins and ends a drain of this node; optional.
 	Drain func(on bool) error
 	// RotateKeys replaces the node's private WireGuard keys; optional.
@@ -172,6 +174,9 @@ func (s *Server) handler() http.Handler {
 	if s.cfg.Hop != nil {
 		mux.HandleFunc("GET /hop", s.hop)
 		mux.HandleFunc("GET /find", s.find)
+	}
+	if s.cfg.Flows != nil {
+		mux.Handle("GET /flows", s.cfg.Flows)
 	}
 	if s.cfg.Drain != nil {
 		mux.HandleFunc("PUT /drain", s.drain)

@@ -48,6 +48,7 @@ type Status struct {
 	Policy        Policy        `json:"policy,omitzero"`
 
 	FlowOffload *FlowOffload `json:"flowOffload,omitempty"` // nil: disabled
+	FlowRecords *FlowRecords `json:"flowRecords,omitempty"` // nil: disabled
 	WireGuard   *WireGuard   `json:"wireGuard,omitempty"`   // nil: disabled
 	Egress      *Egress      `json:"egress,omitempty"`      // nil: disabled
 

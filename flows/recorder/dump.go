@@ -1,0 +1,69 @@
+package recorder
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/internal/sysctl"
+)
+
+const (
+	// Dumps count the packets of long connections. The pause between two is dumpPause times as long as the last one took,
+	// within these limits.
+	minDumpInterval = 30 * time.Second
+	maxDumpInterval = 3 * time.Minute
+	dumpPause       = 200
+	// cheapDump is the size of the conntrack table up to which a query and the agent's stop cause a dump.
+	cheapDump = 50_000
+)
+
+type dumper struct {
+	sync.Mutex // held during a dump
+	due        time.Time
+}
+
+func (s *session) dumpIfDue(ctx context.Context) {
+	s.dumper.Lock()
+	defer s.dumper.Unlock()
+	if time.Now().After(s.dumper.due) {
+		s.dump(ctx)
+	}
+}
+
+func (s *session) dumpIfCheap(ctx context.Context) {
+	entries, err := strconv.Atoi(sysctl.Dir{Root: s.cfg.ProcSys}.Read("net/netfilter/nf_conntrack_count"))
+	if err != nil || entries > cheapDump {
+		return
+	}
+	s.dumper.Lock()
+	defer s.dumper.Unlock()
+	s.dump(ctx)
+}
+
+func (s *session) dump(ctx context.Context) {
+	began := time.Now()
+	s.mu.Lock()
+	s.receive()
+	s.connections.beginDump()
+	s.mu.Unlock()
+	err := conntrack.NewTable().Flows(ctx, nil, func(f *conntrack.Flow) {
+		if recorded(f) {
+			u, now := f.Usage(), millis()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.connections.dumped(f, u, now)
+		}
+	})
+	s.mu.Lock()
+	s.receive()
+	s.connections.endDump(flows.MillisOf(began), err == nil)
+	s.mu.Unlock()
+	if ctx.Err() == nil {
+		s.dumpFault.set(err)
+	}
+	s.dumper.due = began.Add(min(max(dumpPause*time.Since(began), minDumpInterval), maxDumpInterval))
+}

@@ -1,0 +1,271 @@
+package recorder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/flows/store"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+const (
+	// batchDelay lets events accumulate, and lets the evaluated rules catch up with the kernel's.
+	batchDelay    = 10 * time.Millisecond
+	checkInterval = 5 * time.Second
+	defaultFlush  = time.Minute
+	// stopTimeout limits the wait for the last write.
+	stopTimeout = 2 * time.Second
+	// lossWarning is how long lost events are reported as a warning.
+	lossWarning = 5 * time.Minute
+)
+
+// session is one uninterrupted recording. Separate goroutines receive events, dump the table and write to the disk.
+type session struct {
+	cfg      Config
+	store    *store.Store
+	settings func() *settings
+	events   *conntrack.Events
+	denied   chan trace.Denial
+	status   atomic.Pointer[status.FlowRecords]
+	dumper   dumper
+
+	diskFault, kernelFault, dumpFault, lossFault fault
+
+	mu sync.Mutex // guards the fields below
+	*collector
+	err       error // why the session ends; no event is received afterwards
+	received  time.Time
+	lost      [2]uint64 // by conntrack.EventKind
+	lastLoss  time.Time
+	followers map[chan *flows.Segment]struct{}
+}
+
+var errStopped = errors.New("the recording has stopped")
+
+func millis() flows.Millis { return flows.MillisOf(time.Now()) }
+
+func startSession(cfg Config, history *store.Store, settings func() *settings) (*session, error) {
+	_, sysctlErr := setSysctls(&cfg)
+	subscribed := time.Now()
+	events, err := conntrack.Subscribe()
+	if err != nil {
+		return nil, err
+	}
+	s := &session{
+		cfg: cfg, store: history, settings: settings, events: events, denied: make(chan trace.Denial, 1024), received: subscribed,
+		collector: newCollector(cfg.Node, cfg.Policy, millis()), followers: map[chan *flows.Segment]struct{}{},
+	}
+	s.kernelFault.set(errors.Join(sysctlErr, s.leases.readHost(cfg.Node, millis())))
+	cfg.Policy.ObservePods(func(pod model.PolicyEndpointID, endpoints []model.PolicyEndpoint) {
+		s.leases.setPod(pod, endpoints, millis())
+	})
+	cfg.Denials.Observe(func(d trace.Denial) {
+		select {
+		case s.denied <- d:
+			events.Wake()
+		default: // the queued packets exceed the rate limit, so they cause a gap
+		}
+	})
+	// No pod is attached without the agent, so the pods are the same as when it stopped.
+	resumed := flows.MillisOf(subscribed)
+	if _, stopped, _ := history.Usage(); stopped != 0 {
+		resumed = min(max(stopped+1, resumed-linger), resumed)
+	}
+	s.leases.backdate(resumed)
+	s.connections.resumed, s.connections.subscribed = resumed.Time().UnixNano(), subscribed.UnixNano()
+	s.tick()
+	return s, nil
+}
+
+// run records until ctx is cancelled or the events fail. It then writes the last segment.
+func (s *session) run(parent context.Context) error {
+	ctx, cancel := context.WithCancel(parent)
+	var tasks sync.WaitGroup
+	tasks.Go(func() { s.checkKernel(ctx) })
+	tasks.Go(func() {
+		<-ctx.Done()
+		s.events.Wake()
+	})
+	last, written := make(chan *flows.Segment, 1), make(chan struct{})
+	go func() {
+		defer close(written)
+		s.flushPeriodically(ctx)
+		if err := s.write(<-last); err != nil {
+			s.cfg.Log.Warn("the last flow records are lost", "error", err)
+		}
+	}()
+	err := s.receiveEvents(ctx)
+	cancel()
+	tasks.Wait()
+	s.cfg.Denials.Observe(nil)
+	s.cfg.Policy.ObservePods(nil)
+	s.dumpIfCheap(context.WithoutCancel(parent))
+	last <- s.stop()
+	select {
+	case <-written:
+	case <-time.After(stopTimeout):
+		if parent.Err() == nil { // the next session uses the same store
+			<-written
+		}
+	}
+	return err
+}
+
+func (s *session) stop() *flows.Segment {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	segment := s.flush()
+	s.err = errStopped
+	s.events.Close()
+	for f := range s.followers {
+		s.dropFollower(f)
+	}
+	return segment
+}
+
+func (s *session) receiveEvents(ctx context.Context) (err error) {
+	for next := time.Now().Add(time.Second); err == nil && ctx.Err() == nil; {
+		s.events.Wait(time.Until(next))
+		time.Sleep(batchDelay)
+		s.mu.Lock()
+		if s.receive(); time.Now().After(next) {
+			next = time.Now().Add(time.Second)
+			s.tick()
+		}
+		err = s.err
+		s.mu.Unlock()
+	}
+	return err
+}
+
+// receive handles the queued events. s.mu must be held.
+func (s *session) receive() {
+	if s.err != nil {
+		return
+	}
+	s.verdicts.generation, s.verdicts.beyondPods = s.cfg.Policy.Generation()
+	began := time.Now()
+	now := flows.MillisOf(began)
+	for range len(s.denied) {
+		o, sampled := s.denials.observe(<-s.denied, now)
+		if s.record(o); sampled {
+			s.addGap(flows.Gap{Kind: flows.Sampled, From: min(now-rateWindow, flows.MillisOf(s.received)).Time(), To: (now + 1000).Time()})
+		}
+	}
+	for kind, handler := range [...]struct {
+		handle func(*conntrack.Flow, conntrack.Usage, flows.Millis)
+		gap    flows.GapKind
+	}{conntrack.Started: {s.connections.started, flows.LostStarts}, conntrack.Ended: {s.connections.destroyed, flows.LostEnds}} {
+		lost, err := s.events.Receive(conntrack.EventKind(kind), func(f *conntrack.Flow) {
+			if recorded(f) {
+				handler.handle(f, f.Usage(), now)
+			}
+		})
+		if s.err = cmp.Or(s.err, err); lost > 0 {
+			s.lost[kind] += lost
+			s.lastLoss = began
+			s.addGap(flows.Gap{Kind: handler.gap, From: s.received.UTC(), To: time.Now().UTC(), Count: lost})
+		}
+	}
+	s.received = began
+}
+
+// recorded excludes the second entry that the holder of an egress address has in its own zone.
+func recorded(f *conntrack.Flow) bool { return f.Zone == 0 }
+
+// tick does the work of each second. s.mu must be held.
+func (s *session) tick() {
+	s.verdicts.spent = 0
+	s.current.SetPools(s.settings().pools)
+	s.denials.prune(millis())
+	s.publish()
+	from, _, bytes := s.store.Usage()
+	s.status.Store(&status.FlowRecords{
+		Since: cmp.Or(from, s.current.from).Time(), StoredBytes: bytes, LostStarts: s.lost[conntrack.Started], LostEnds: s.lost[conntrack.Ended], Totals: s.listTotals(),
+	})
+	var loss error
+	if time.Since(s.lastLoss) < lossWarning {
+		loss = errors.New("conntrack events were lost in the last 5 minutes: give the agent more CPU time if this recurs")
+	}
+	s.lossFault.set(loss)
+}
+
+// checkKernel reads the host's addresses, repairs the sysctls and dumps the connections, until ctx is cancelled.
+func (s *session) checkKernel(ctx context.Context) {
+	for checked := time.Now(); ; {
+		s.dumpIfDue(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(checkInterval):
+		}
+		wereOff, err := setSysctls(&s.cfg)
+		s.kernelFault.set(errors.Join(err, s.leases.readHost(s.cfg.Node, flows.MillisOf(checked))))
+		details := status.Messages(s.kernelFault.get(), s.dumpFault.get(), s.cfg.Denials.Err())
+		for _, name := range wereOff {
+			details = append(details, "another program has set "+name+" to 0")
+		}
+		now := time.Now()
+		s.mu.Lock()
+		for _, detail := range details {
+			s.addGap(flows.Gap{Kind: flows.Degraded, From: checked.UTC(), To: now.UTC(), Detail: detail})
+		}
+		s.mu.Unlock()
+		checked = now
+	}
+}
+
+// flush moves the current period to the store's memory, and returns it. s.mu must be held.
+func (s *session) flush() *flows.Segment {
+	s.receive()
+	s.publish()
+	segment := s.rotate(millis())
+	s.store.Append(segment)
+	return segment
+}
+
+func (s *session) flushPeriodically(ctx context.Context) {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for waited := time.Second; ; waited += time.Second {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if waited < cmp.Or(s.settings().FlushInterval, defaultFlush) {
+			continue
+		}
+		waited = 0
+		s.mu.Lock()
+		if s.err != nil {
+			s.mu.Unlock()
+			return
+		}
+		segment := s.flush()
+		s.mu.Unlock()
+		if err := cmp.Or(s.write(segment), s.store.Compact(ctx, time.Now())); ctx.Err() == nil {
+			s.diskFault.set(err)
+		}
+	}
+}
+
+// write saves the store, and logs its newest segment.
+func (s *session) write(segment *flows.Segment) error {
+	if err := s.store.Sync(); err != nil {
+		return fmt.Errorf("new records are kept only in memory: %w", err)
+	}
+	if !s.settings().File {
+		return nil
+	}
+	return s.store.Log(flows.Join([]*flows.Segment{segment}, flows.Directory{}))
+}

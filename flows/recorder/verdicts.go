@@ -1,0 +1,101 @@
+package recorder
+
+import (
+	"hash/maphash"
+	"slices"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/flows/verdict"
+)
+
+const (
+	maxCachedKeys = 28_000
+	maxVerdicts   = 4096
+	// evaluationBudget is the time per second for the keys of unanswered connections, which a flood produces. Other keys
+	// are evaluated up to three times as long.
+	evaluationBudget = 150 * time.Millisecond
+)
+
+var seed = maphash.MakeSeed()
+
+type hashedVerdict struct {
+	id flows.ID
+	flows.Verdict
+}
+
+type cachedVerdict struct {
+	*hashedVerdict
+	generation uint64
+}
+
+// verdicts evaluates each key once for each generation of the rules.
+type verdicts struct {
+	policy     Policy
+	generation uint64
+	beyondPods bool
+	spent      time.Duration               // in this second
+	byKey      map[uint64]cachedVerdict    // by the hash of the key
+	known      map[uint64][]*hashedVerdict // by the hash of the decisions
+}
+
+// of returns the verdict of an observation. The later packets of a connection keep the last verdict of their key, even
+// if the rules have changed since.
+func (v *verdicts) of(o *observation, source, dest local) *hashedVerdict {
+	hash := maphash.Comparable(seed, o.Key)
+	cached, ok := v.byKey[hash]
+	if ok && (cached.generation == v.generation || o.closing) {
+		return cached.hashedVerdict
+	}
+	if v.spent > 3*evaluationBudget || v.spent > evaluationBudget && !ok && !o.Answered && !o.Denied {
+		return v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.NotEvaluated}}})
+	}
+	began := time.Now()
+	defer func() { v.spent += time.Since(began) }()
+	e := v.policy.Evaluate(o.packet, source.is(flows.Node), dest.is(flows.Node))
+	// The evaluated rules follow the kernel's a moment later, and the pod may be gone by now.
+	if e.Allowed == o.Denied || !o.Denied && !meetsPods(&e.Result, source, dest) {
+		if ok {
+			return cached.hashedVerdict
+		}
+		return v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.ByChangedRules}}})
+	}
+	out := v.intern(flows.Verdict{Decisions: verdict.Decisions(&e.Result, v.policy.WrittenIndex), In: e.In, Out: e.Out})
+	if e.SourcePort {
+		delete(v.byKey, hash)
+		return out
+	}
+	if !ok && len(v.byKey) >= maxCachedKeys {
+		clear(v.byKey)
+	}
+	v.byKey[hash] = cachedVerdict{out, v.generation}
+	return out
+}
+
+// meetsPods reports whether an allowed packet has passed the policies of its local pods.
+func meetsPods(r *trace.Result, source, dest local) bool {
+	passed := func(point trace.Point) bool {
+		return slices.ContainsFunc(r.Stages, func(s trace.Stage) bool { return s.Point == point })
+	}
+	return (!source.is(flows.Workload) || passed(trace.WorkloadEgress)) && (!dest.is(flows.Workload) || source.is(flows.Node) || passed(trace.WorkloadIngress))
+}
+
+func (v *verdicts) intern(verdict flows.Verdict) *hashedVerdict {
+	var hash uint64
+	for _, d := range verdict.Decisions {
+		hash += maphash.Comparable(seed, d)
+	}
+	for _, known := range v.known[hash] {
+		if known.In == verdict.In && known.Out == verdict.Out && slices.Equal(known.Decisions, verdict.Decisions) {
+			return known
+		}
+	}
+	if len(v.known) >= maxVerdicts {
+		clear(v.known)
+	}
+	out := &hashedVerdict{Verdict: verdict}
+	out.id = flows.IDOf(&out.Verdict)
+	v.known[hash] = append(v.known[hash], out)
+	return out
+}
