@@ -21,6 +21,7 @@ import (
 	"k8s.io/klog/v2"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/flows/flowscmd"
 	"github.com/causeway-net/causeway/flows/query"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
@@ -85,7 +86,7 @@ func command(plugin bool) *cobra.Command {
 	fleet.wrap(root.Commands()...)
 	root.AddCommand(testCommand(fleet), probeCommand(), exportCommand(fleet))
 	root.AddCommand(ipamCommand(fleet), explainCommand(fleet), hopCommand(&socket), bundleCommand(fleet), fabricCommand(fleet))
-	root.AddCommand(egressCommand(fleet), query.RawCommand(&socket))
+	root.AddCommand(egressCommand(fleet), flowscmd.Command(fleet.flowSource, &asJSON), query.RawCommand(&socket))
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
 	root.AddCommand(uninstallCommand(fleet), takeoverCommand(fleet))
 	return root

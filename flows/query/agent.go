@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 )
 
 const (
-	// rawCommand prints an empty line, the agent's response, and endLine if the response was complete.
+	// rawCommand prints the node's time in Unix milliseconds, the agent's response, and endLine if the response was complete.
 	rawCommand = "flow-segments"
 	endLine    = "end"
 	// maxLine limits one encoded segment. A node's whole store is smaller.
@@ -45,14 +46,22 @@ func RawCommand(socket *string) *cobra.Command {
 				defer cancel()
 				_, _ = io.Copy(io.Discard, cmd.InOrStdin())
 			}()
-			return copyResponse(ctx, *socket, args[0], cmd.OutOrStdout())
+			if err := copyResponse(ctx, *socket, args[0], cmd.OutOrStdout()); err != nil {
+				return err
+			}
+			// An exit can discard the output that a slow client has not read yet.
+			select {
+			case <-ctx.Done():
+			case <-time.After(5 * time.Minute):
+			}
+			return nil
 		},
 	}
 }
 
 // copyResponse writes the output of rawCommand.
 func copyResponse(ctx context.Context, socket, query string, out io.Writer) error {
-	fmt.Fprintln(out)
+	fmt.Fprintln(out, time.Now().UnixMilli())
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://agent"+flows.Path+"?"+query, nil)
 	if err != nil {
 		return err
@@ -95,12 +104,13 @@ func localAgent(socket string) agent {
 
 // Segments queries the agent at a socket with the parameters of flows.Path.
 func Segments(ctx context.Context, socket string, v url.Values) (out []*flows.Segment, err error) {
-	err = localAgent(socket).stream(ctx, v, func(s *flows.Segment) { out = append(out, s) })
+	err = localAgent(socket).stream(ctx, v, func(s *flows.Segment, _ bool) { out = append(out, s) })
 	return out, err
 }
 
-// stream passes each segment to receive. It returns nil only if the response was complete.
-func (a agent) stream(ctx context.Context, v url.Values, receive func(*flows.Segment)) error {
+// stream passes each segment to receive; live is set if it ends after the request began.
+// It returns nil only if the response was complete.
+func (a agent) stream(ctx context.Context, v url.Values, receive func(s *flows.Segment, live bool)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	query := v.Encode()
@@ -112,18 +122,20 @@ func (a agent) stream(ctx context.Context, v url.Values, receive func(*flows.Seg
 	go func() { out.CloseWithError(cmp.Or(a.run(ctx, query, out), errCutOff)) }()
 	lines := bufio.NewScanner(&timedPipe{in, out, a.timeout, a.timeout + maxSilence})
 	lines.Buffer(nil, maxLine)
+	var start int64
 	for lines.Scan() {
 		if string(lines.Bytes()) == endLine {
 			return nil
 		}
-		if len(lines.Bytes()) == 0 {
+		if len(lines.Bytes()) == 0 || lines.Bytes()[0] != '"' {
+			start, _ = strconv.ParseInt(lines.Text(), 10, 64) // without a time, every segment is live
 			continue
 		}
 		s, err := flows.ParseLine(lines.Bytes())
 		if err != nil {
 			return cmp.Or(lines.Err(), err) // a failed read leaves a partial line
 		}
-		receive(s)
+		receive(s, s.To >= flows.Millis(start))
 	}
 	err := cmp.Or(lines.Err(), errCutOff)
 	if strings.Contains(err.Error(), "unknown command") {

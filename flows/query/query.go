@@ -33,6 +33,15 @@ type Request struct {
 	// FilterAbove is the number of nodes up to which Namespace is ignored. The agents' filter saves transfer, but omits
 	// the Service and the rule that the other end's node recorded.
 	FilterAbove int
+	// Keep selects rows before the join sums their addresses; optional.
+	Keep func(*flows.Row) bool
+}
+
+func (r Request) filter(s *flows.Segment) *flows.Segment {
+	if r.Keep != nil {
+		s.Rows = slices.Clone(slices.DeleteFunc(s.Rows, func(row flows.Row) bool { return !r.Keep(&row) }))
+	}
+	return s
 }
 
 func (r Request) values(nodes int) url.Values {
@@ -66,9 +75,9 @@ func (s Source) Read(ctx context.Context, r Request) (*flows.Report, error) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			receive := func(segment *flows.Segment) { responses[i] = append(responses[i], segment) }
+			receive := func(segment *flows.Segment, _ bool) { responses[i] = append(responses[i], r.filter(segment)) }
 			if err := a.stream(ctx, r.values(len(agents)), receive); err != nil {
-				receive(noAnswer(a.node, err))
+				receive(noAnswer(a.node, err), true)
 			}
 		})
 	}
@@ -95,8 +104,10 @@ func noRecords(gaps []flows.Gap) error {
 	return fmt.Errorf("no flow records are available\n  %s", strings.Join(gapLines(gaps), "\n  "))
 }
 
-// isSilent reports whether a gap stands for all records and leases of its node.
-func isSilent(g flows.Gap) bool { return g.Kind == flows.NoAnswer || g.Kind == flows.Disabled }
+// isSilent reports whether a gap means that its node has no current rows and leases.
+func isSilent(g flows.Gap) bool {
+	return g.Kind == flows.NoAnswer || g.Kind == flows.Disabled || g.Kind == flows.NotRecording && g.From.IsZero()
+}
 
 // keepSelected removes the nodes that gave only leases. Gaps that leave their pods unnamed stay.
 func (s Source) keepSelected(r *flows.Report) {

@@ -60,7 +60,7 @@ func (f *Fleet) WhyNotAdvertised(ctx context.Context, a netip.Addr) (service str
 }
 
 // serviceAt returns the NAMESPACE/NAME of a Service that has an address, or "". It tries the IPAMBlocks first, because
-// deploy/operator.yaml does not allow listing Services.
+// an older deploy/operator.yaml does not allow listing Services.
 func (f *Fleet) serviceAt(ctx context.Context, a netip.Addr) string {
 	blocks, _ := f.Blocks(ctx) // on failure the Services remain
 	for i := range blocks {

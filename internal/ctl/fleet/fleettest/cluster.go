@@ -45,6 +45,8 @@ type Cluster struct {
 	Pods      []corev1.Pod
 	Services  []corev1.Service
 	Slices    []discoveryv1.EndpointSlice
+	// Lists has further responses by their paths. A nil value is forbidden.
+	Lists map[string]any
 	// Forbidden denies pods/exec, while listing is still allowed.
 	Forbidden bool
 	// Unreached lists the nodes whose kubelet the API server cannot reach.
@@ -84,6 +86,15 @@ func (c *Cluster) Start(t testing.TB) string {
 	mux.HandleFunc("GET /apis/causeway-net.github.io/v1/egressgateways", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, egress.EgressGatewayList{Items: c.Gateways})
 	})
+	for path, list := range c.Lists {
+		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
+			if list == nil {
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
+			writeJSON(w, http.StatusOK, list)
+		})
+	}
 	srv := httptest.NewServer(mux)
 	t.Cleanup(srv.Close)
 	t.Cleanup(srv.CloseClientConnections)
