@@ -2,7 +2,6 @@ package flows
 
 import (
 	"cmp"
-	"math/bits"
 	"net/netip"
 	"slices"
 )
@@ -45,13 +44,6 @@ type recordKey struct {
 	service            netip.AddrPort
 	verdict            ID
 	ipv6, snat, denied bool
-}
-
-// sharedRow is a row whose remote address had several owners. The first and the last pair certainly had traffic.
-type sharedRow struct {
-	segment *Segment
-	row     *Row
-	pairs   []pair
 }
 
 // cover adds a segment's node, period and gaps to the report.
@@ -98,60 +90,6 @@ func (j *joiner) candidates(out []*Identity, row *Row, addr netip.Addr, local, o
 		namespace = j.identities[other].Namespace
 	}
 	return slices.Compact(j.owners(out, addr, row, namespace))
-}
-
-// divideShared divides each shared row between the owners whose own nodes also recorded the flow, in the proportion of
-// those nodes' connections.
-func (j *joiner) divideShared() {
-	if len(j.shared) == 0 {
-		return
-	}
-	type side struct {
-		pair
-		fromSource bool
-	}
-	seen := map[side]uint64{}
-	for i := range j.report.Records {
-		r := &j.report.Records[i]
-		seen[side{pair{r.Source.Identity, r.Dest.Identity, r.Port}, r.Reporter == Src}] += max(r.Started, 1)
-	}
-	for _, s := range j.shared {
-		for _, p := range s.pairs {
-			seen[side{p, s.row.SourceID != 0}] += max(s.row.Started/uint64(len(s.pairs)), 1)
-		}
-	}
-	for _, s := range j.shared {
-		weights, total := map[pair]uint64{}, uint64(0)
-		for i, p := range s.pairs {
-			weight := seen[side{p, s.row.SourceID == 0}]
-			if i == 0 || i == len(s.pairs)-1 {
-				weight = max(weight, 1)
-			}
-			if weight > 0 && weights[p] == 0 {
-				weights[p], total = weight, total+weight
-			}
-		}
-		rest, estimated := s.row.Counters, len(weights) > 1
-		for _, p := range s.pairs {
-			if weight := weights[p]; weight > 0 {
-				part := *s.row
-				part.Counters = rest.take(weight, total)
-				j.add(s.segment, &part, p, estimated)
-				weights[p], total = 0, total-weight
-			}
-		}
-	}
-}
-
-// take removes the share weight/total from c and returns it.
-func (c *Counters) take(weight, total uint64) (part Counters) {
-	to := part.fields()
-	for i, v := range c.fields() {
-		high, low := bits.Mul64(*v, weight)
-		*to[i], _ = bits.Div64(high, low, max(total, weight))
-		*v -= *to[i]
-	}
-	return part
 }
 
 // add adds a row to the records of its reporters.

@@ -1,0 +1,120 @@
+package recorder
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/flows"
+)
+
+const epoch flows.Millis = 1_790_000_000_000
+
+var flow = &conntrack.Flow{
+	Protocol: 6, Source: netip.MustParseAddrPort("10.0.0.1:40000"), ReplyTo: netip.MustParseAddrPort("10.0.0.1:40000"),
+	Destination: netip.MustParseAddrPort("10.0.1.1:80"), First: netip.MustParseAddrPort("10.0.1.1:80"),
+}
+
+// counting sums the observations. The previous agent has stopped 10 s before epoch.
+type counting struct {
+	connections
+	total        flows.Counters
+	observations int
+}
+
+func newCounting() *counting {
+	c := new(counting)
+	c.connections = connections{tracked: map[uint64]tracked{}, resumed: int64(epoch-10_000) * 1e6, subscribed: int64(epoch) * 1e6, record: func(o observation) bool {
+		c.total.Add(&o.Counters)
+		c.observations++
+		return true
+	}}
+	return c
+}
+
+func (c *counting) dumpAll(now flows.Millis, table ...conntrack.Usage) {
+	c.beginDump()
+	for _, u := range table {
+		c.dumped(flow, u, now)
+	}
+	c.endDump(now, true)
+}
+
+// TestEachPacketCountsOnce interleaves events with dumps that list outdated and repeated entries, and skip some.
+func TestEachPacketCountsOnce(t *testing.T) {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random, c, now := rand.New(rand.NewPCG(seed, 0)), newCounting(), epoch
+	var want flows.Counters
+	var table []conntrack.Usage
+	destroy := func(i int) {
+		c.destroyed(flow, table[i], now)
+		table[i], table = table[len(table)-1], table[:len(table)-1]
+		want.Completed++
+	}
+	for round := range 12 {
+		for i := range random.IntN(maxTracked / 2) {
+			u := conntrack.Usage{ID: random.Uint32N(100), Start: int64(now)*1e6 + int64(i), Packets: [2]uint64{1}}
+			c.started(flow, u, now)
+			u.Answered, u.Open = true, random.IntN(4) > 0
+			table, want.Started, want.Established, want.Packets = append(table, u), want.Started+1, want.Established+1, want.Packets+1
+		}
+		for i := range table {
+			if n := random.Uint64N(3); table[i].Open {
+				table[i].Packets[1], want.ReplyPackets = table[i].Packets[1]+n, want.ReplyPackets+n
+			}
+		}
+		now += 10_000
+		c.beginDump()
+		for _, u := range slices.Clone(table) {
+			if random.IntN(10) == 0 {
+				destroy(random.IntN(len(table)))
+			}
+			for range round%2 + random.IntN(2) {
+				c.dumped(flow, u, now)
+			}
+		}
+		if c.endDump(now, true); len(c.tracked) > maxTracked {
+			t.Fatalf("%d connections are tracked", len(c.tracked))
+		}
+	}
+	for len(table) > 0 {
+		destroy(0)
+	}
+	if c.total != want || len(c.tracked) > 0 {
+		t.Errorf("got %+v with %d tracked connections, want %+v", c.total, len(c.tracked), want)
+	}
+}
+
+func TestRestart(t *testing.T) {
+	c := newCounting()
+	long := conntrack.Usage{ID: 1, Start: c.resumed - 1, Packets: [2]uint64{1000}, Open: true}
+	closed := conntrack.Usage{ID: 2, Start: c.resumed - 1, Packets: [2]uint64{100}}
+	missed := conntrack.Usage{ID: 3, Start: c.resumed + 1, Packets: [2]uint64{10}}
+	c.dumpAll(epoch, long, closed, missed)
+	long.Packets[0]++
+	c.dumpAll(epoch+1000, long, closed, missed)
+	for _, u := range []conntrack.Usage{long, closed, missed} {
+		c.destroyed(flow, u, epoch+2000)
+	}
+	if c.total.Started != 1 || c.total.Packets != 11 {
+		t.Errorf("got %+v, want 1 new connection and 11 packets", c.total)
+	}
+}
+
+// A connection from before the recording has no counters. It appears whenever its timeout was refreshed.
+func TestConnectionWithoutCounters(t *testing.T) {
+	c := newCounting()
+	for i, step := range []struct{ timeout, want int }{{1000, 1}, {970, 1}, {995, 2}} {
+		c.dumpAll(epoch+flows.Millis(i)*30_000, conntrack.Usage{Open: true, Timeout: uint32(step.timeout)})
+		if c.observations != step.want {
+			t.Errorf("dump %d: got %d observations, want %d", i, c.observations, step.want)
+		}
+	}
+	c.dumpAll(epoch + 90_000)
+	if c.dumpAll(epoch + 120_000); len(c.tracked) != 0 {
+		t.Error("a connection without a DESTROY event stays tracked")
+	}
+}
