@@ -25,7 +25,7 @@ type Counters struct {
 	// Established counts the connections that were seen with a finished TCP handshake, or with a reply in other protocols.
 	// It may lag behind Started until the connection ends.
 	Established uint64 `json:"established"`
-	// Midstream counts TCP connections whose first tracked packet was no SYN. Their direction may be reversed.
+	// Midstream counts how often TCP connections were seen whose first tracked packet was no SYN. They may be reversed.
 	Midstream uint64 `json:"midstream,omitempty"`
 	// Packets and Bytes are sent by the source, ReplyPackets and ReplyBytes by the destination.
 	Packets      uint64 `json:"packets"`

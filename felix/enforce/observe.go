@@ -2,6 +2,7 @@ package enforce
 
 import (
 	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -21,6 +22,9 @@ func (e *Enforcer) ObservePods(f func(model.PolicyEndpointID, []model.PolicyEndp
 
 // Programmed returns a channel that is closed when Evaluate has the kernel's rules for the first time.
 func (e *Enforcer) Programmed() <-chan struct{} { return e.programmed }
+
+// Marks returns the bits of the packet and connection marks.
+func (e *Enforcer) Marks() policy.Marks { return e.cfg.Marks }
 
 // Evaluate is conntrack.Judge.Evaluate for the programmed rules.
 func (e *Enforcer) Evaluate(p trace.Packet, fromHost, toHost bool) conntrack.Evaluation {

@@ -55,6 +55,7 @@ type tracked struct {
 	expires        uint32       // Unix time; it shows the activity of a connection without counters
 	dump           uint16       // the last dump that had the connection
 	answered       bool
+	forbidden      bool // policy has cut the connection
 }
 
 // connections turns conntrack's events and dumps into observations. It keeps no state for a connection that begins and
@@ -65,15 +66,23 @@ type connections struct {
 	// The previous agent has counted the connections that began before resumed. Events count those since subscribed.
 	// The first dump counts those in between. Both are Unix times in nanoseconds.
 	resumed, subscribed int64
+	forbiddenMark       uint32
+	establishedTimeout  flows.Millis // nf_conntrack_tcp_timeout_established
 
-	tracked  map[uint64]tracked
-	dump     uint16
-	lastDump flows.Millis        // the start of the last finished dump; 0 before the first
-	ended    map[uint64]struct{} // during the running dump, which may still list them; nil without one
+	midstream map[int64]struct{} // by eventID
+	tracked   map[uint64]tracked
+	dump      uint16
+	lastDump  flows.Millis        // the start of the last finished dump; 0 before the first
+	ended     map[uint64]struct{} // during the running dump, which may still list them; nil without one
+}
+
+// eventID identifies a connection in all events. A later connection between the same ports can have it too.
+func eventID(f *conntrack.Flow, u *conntrack.Usage) int64 {
+	return int64(u.ID)<<16 | int64(f.Source.Port())
 }
 
 func identify(f *conntrack.Flow, u *conntrack.Usage) uint64 {
-	return maphash.Comparable(seed, [2]int64{int64(u.ID)<<16 | int64(f.Source.Port()), u.Start})
+	return maphash.Comparable(seed, [2]int64{eventID(f, u), u.Start})
 }
 
 // startOf returns the start of a connection, or now if it is unknown.
@@ -88,8 +97,12 @@ func startOf(u *conntrack.Usage, now flows.Millis) flows.Millis {
 func (c *connections) started(f *conntrack.Flow, u conntrack.Usage, now flows.Millis) {
 	o := observeConnection(f, startOf(&u, now))
 	if u.Open && f.Protocol == model.ProtocolTCP { // nf_conntrack_tcp_loose has picked it up
-		o.Midstream = 1
+		if c.midstream == nil || len(c.midstream) >= maxTracked {
+			c.midstream = map[int64]struct{}{}
+		}
+		o.Midstream, c.midstream[eventID(f, &u)] = 1, struct{}{}
 	} else {
+		delete(c.midstream, eventID(f, &u))
 		o.Started = 1
 	}
 	c.record(o)
@@ -102,21 +115,35 @@ func (c *connections) destroyed(f *conntrack.Flow, u conntrack.Usage, now flows.
 		c.ended[id] = struct{}{}
 	}
 	before, known := c.tracked[id]
-	delete(c.tracked, id)
-	if !known && c.inherited(&u) {
+	defer delete(c.midstream, eventID(f, &u))
+	if delete(c.tracked, id); !known && c.inherited(&u) {
 		return
 	}
-	owned := max(startOf(&u, now), now-linger)
-	if known && u.Packets == before.packets {
-		if owned = before.owned; owned < now-linger {
-			return // the entry of an idle connection has expired, and its addresses may have other owners
-		}
-	} else if known {
-		owned = max(before.owned, c.lastDump)
+	state := c.stateOf(f, &u, now)
+	if state.owned = max(startOf(&u, now), now-linger); known {
+		state.owned = c.owned(f, &before, &state, false)
 	}
-	o := increment(f, &u, &before, owned)
+	if state.owned < now-linger {
+		return // the connection was idle, and its addresses may have other owners by now
+	}
+	o := c.increment(f, &u, &before, &state)
 	o.Completed, o.closing = 1, true
 	c.record(o)
+}
+
+func (c *connections) stateOf(f *conntrack.Flow, u *conntrack.Usage, now flows.Millis) tracked {
+	return tracked{u.Packets, u.Bytes, startOf(u, now), uint32(now/1000) + u.Timeout, c.dump, u.Answered, f.Mark&c.forbiddenMark != 0}
+}
+
+// owned returns the last time at which both ends certainly had their addresses. The entry of a TCP connection can outlive
+// a remote pod by days. A keepalive, and the reset from the address's next owner, therefore prove nothing.
+func (c *connections) owned(f *conntrack.Flow, before, state *tracked, open bool) flows.Millis {
+	exchanged := min(grown(before.packets[0], state.packets[0]), grown(before.packets[1], state.packets[1]))
+	alive := exchanged > 1 || open && (exchanged > 0 || state.packets[0] == 0 || state.forbidden)
+	if alive || f.Protocol != model.ProtocolTCP && state.packets != before.packets {
+		return max(before.owned, c.lastDump)
+	}
+	return before.owned
 }
 
 // inherited reports whether the previous agent may have counted packets of the connection.
@@ -124,19 +151,25 @@ func (c *connections) inherited(u *conntrack.Usage) bool {
 	return u.Start < c.resumed && (u.Start != 0 || c.lastDump == 0)
 }
 
-// increment returns the growth of a connection's counters.
-func increment(f *conntrack.Flow, u *conntrack.Usage, before *tracked, owned flows.Millis) observation {
-	grown := func(from, to uint64) uint64 {
-		if to < from { // conntrack -z has reset the counter
-			return to
-		}
-		return to - from
+func grown(from, to uint64) uint64 {
+	if to < from { // conntrack -z has reset the counter
+		return to
 	}
-	o := observeConnection(f, owned)
+	return to - from
+}
+
+// increment returns the growth of a connection's counters.
+func (c *connections) increment(f *conntrack.Flow, u *conntrack.Usage, before, state *tracked) observation {
+	o := observeConnection(f, state.owned)
 	o.Packets, o.ReplyPackets = grown(before.packets[0], u.Packets[0]), grown(before.packets[1], u.Packets[1])
 	o.Bytes, o.ReplyBytes = grown(before.bytes[0], u.Bytes[0]), grown(before.bytes[1], u.Bytes[1])
-	if o.Answered = u.Answered; u.Answered && !before.answered {
+	// Conntrack also counts the dropped packets of a connection that policy has cut.
+	o.Denied = before.forbidden && state.forbidden && o.Packets+o.ReplyPackets > 0
+	if o.Answered = u.Answered && !o.Denied; o.Answered && !before.answered {
 		o.Established = 1
+	}
+	if _, ok := c.midstream[eventID(f, u)]; ok {
+		o.Midstream = 1
 	}
 	return o
 }
@@ -152,41 +185,40 @@ func (c *connections) dumped(f *conntrack.Flow, u conntrack.Usage, now flows.Mil
 	if _, ended := c.ended[id]; ended {
 		return
 	}
-	start := startOf(&u, now)
-	open := u.Open || f.Protocol != model.ProtocolTCP && (u.Start == 0 || now-start > longDatagrams)
-	// Packets have passed since the last dump, so both ends still had their addresses then.
-	state := tracked{u.Packets, u.Bytes, max(start, c.lastDump), uint32(now/1000) + u.Timeout, c.dump, u.Answered}
+	state := c.stateOf(f, &u, now)
+	open := u.Open || f.Protocol != model.ProtocolTCP && (u.Start == 0 || now-state.owned > longDatagrams)
 	before, known := c.tracked[id]
 	room := known || len(c.tracked) < maxTrackedShort || open && len(c.tracked) < maxTracked
 	missed := !known && c.lastDump == 0 && u.Start >= c.resumed && u.Start < c.subscribed
+	active := true
 	switch {
 	case known && state.idleSince(&before):
-		before.dump = c.dump
-		c.tracked[id] = before
-		return
-	case !known && c.inherited(&u):
+		active, state.owned, state.expires = false, before.owned, before.expires
+	case known:
+		state.owned = c.owned(f, &before, &state, open)
+	case c.inherited(&u) || !room && !missed:
+		// The counters are not added now. The connection only appears, if it is in use.
 		before, state.owned = state, now
-		if !open {
-			if room && u.Start == 0 { // without a timestamp, only this entry marks the connection as counted
-				c.tracked[id] = tracked{packets: u.Packets, bytes: u.Bytes, expires: state.expires, dump: c.dump, answered: u.Answered}
-			}
-			return
+		if u.Open && !f.Offloaded {
+			state.owned -= max(c.establishedTimeout-flows.Millis(u.Timeout)*1000, 0)
 		}
-	case !room && !open && !missed:
-		return
+		active = open && !state.forbidden
 	case !room:
 		before = state
-	case !known && !open:
-		state.owned = start
+	case open:
+		state.owned = max(state.owned, c.lastDump)
 	}
-	o := increment(f, &u, &before, state.owned)
-	if o.closing = !open; open {
-		o.Last = max(now, o.Last)
+	if active && state.owned >= now-linger {
+		o := c.increment(f, &u, &before, &state)
+		if o.closing = !open || state.forbidden && !o.Denied; !o.closing {
+			o.Last = max(now, o.Last)
+		}
+		if missed {
+			o.Started = 1
+		}
+		room = (c.record(o) || known) && room
 	}
-	if missed {
-		o.Started = 1
-	}
-	if c.record(o) && room {
+	if room {
 		c.tracked[id] = state
 	}
 }

@@ -94,7 +94,7 @@ func TestRestart(t *testing.T) {
 	closed := conntrack.Usage{ID: 2, Start: c.resumed - 1, Packets: [2]uint64{100}}
 	missed := conntrack.Usage{ID: 3, Start: c.resumed + 1, Packets: [2]uint64{10}}
 	c.dumpAll(epoch, long, closed, missed)
-	long.Packets[0]++
+	long.Packets = [2]uint64{1001, 1}
 	c.dumpAll(epoch+1000, long, closed, missed)
 	for _, u := range []conntrack.Usage{long, closed, missed} {
 		c.destroyed(flow, u, epoch+2000)
@@ -116,5 +116,23 @@ func TestConnectionWithoutCounters(t *testing.T) {
 	c.dumpAll(epoch + 90_000)
 	if c.dumpAll(epoch + 120_000); len(c.tracked) != 0 {
 		t.Error("a connection without a DESTROY event stays tracked")
+	}
+}
+
+// The remote pod of an idle connection may be gone, and another workload may have its address.
+func TestStaleEntry(t *testing.T) {
+	c := newCounting()
+	c.establishedTimeout = 86_400_000
+	reset := conntrack.Usage{ID: 1, Start: 1, Packets: [2]uint64{9, 9}, Open: true, Timeout: 80_000}
+	resumed := conntrack.Usage{ID: 2, Start: 1, Packets: [2]uint64{9, 9}, Open: true, Timeout: 80_000}
+	c.dumpAll(epoch, reset, resumed)
+	reset.Packets, reset.Open = [2]uint64{10, 10}, false
+	c.dumpAll(epoch+1000, reset, resumed)
+	if c.destroyed(flow, reset, epoch+2000); c.observations != 0 {
+		t.Errorf("a keepalive and its reset are recorded as %+v", c.total)
+	}
+	resumed.Packets = [2]uint64{20, 20}
+	if c.destroyed(flow, resumed, epoch+2000); c.total.Packets != 11 {
+		t.Errorf("11 packets after a pause are recorded as %+v", c.total)
 	}
 }

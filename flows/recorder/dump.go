@@ -34,20 +34,27 @@ func (s *session) dumpIfDue(ctx context.Context) {
 	}
 }
 
-func (s *session) dumpIfCheap(ctx context.Context) {
-	entries, err := strconv.Atoi(sysctl.Dir{Root: s.cfg.ProcSys}.Read("net/netfilter/nf_conntrack_count"))
-	if err != nil || entries > cheapDump {
-		return
+// sysctl returns a number of conntrack, or 0.
+func (s *session) sysctl(name string) int {
+	n, _ := strconv.Atoi(sysctl.Dir{Root: s.cfg.ProcSys}.Read("net/netfilter/nf_conntrack_" + name))
+	return n
+}
+
+func (s *session) dumpIfCheap(ctx context.Context) (dumped bool) {
+	if s.sysctl("count") > cheapDump {
+		return false
 	}
 	s.dumper.Lock()
 	defer s.dumper.Unlock()
 	s.dump(ctx)
+	return true
 }
 
 func (s *session) dump(ctx context.Context) {
 	began := time.Now()
 	s.mu.Lock()
 	s.receive()
+	s.connections.establishedTimeout = flows.Millis(s.sysctl("tcp_timeout_established")) * 1000
 	s.connections.beginDump()
 	s.mu.Unlock()
 	err := conntrack.NewTable().Flows(ctx, nil, func(f *conntrack.Flow) {

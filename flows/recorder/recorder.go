@@ -1,5 +1,5 @@
 // Package recorder records a node's flows in the agent. Allowed connections come from conntrack, and denied packets from
-// NFLOG. While recording is off, it has no socket, timer or open file.
+// NFLOG. While recording is off, it has no socket or open file.
 package recorder
 
 import (
@@ -41,6 +41,8 @@ type Config struct {
 	StateDir, RunDir, ProcSys string
 	Policy                    Policy
 	Denials                   Denials
+	// ForbiddenMark is the bit of the connection mark with which policy cuts a connection.
+	ForbiddenMark uint32
 }
 
 type settings struct {
@@ -120,7 +122,9 @@ func (r *Recorder) Run(ctx context.Context) error {
 			err = r.record(ctx)
 		}
 		if !r.enabled() {
-			r.store.Store(nil)
+			if r.store.Store(nil); r.expire(ctx) {
+				retry = time.After(time.Hour)
+			}
 			_, err = RestoreSysctls(r.cfg.RunDir, r.cfg.ProcSys)
 		}
 		if r.failure.set(err); err != nil {
@@ -129,10 +133,25 @@ func (r *Recorder) Run(ctx context.Context) error {
 	}
 }
 
+func (r *Recorder) openStore() (*store.Store, error) {
+	return store.Open(filepath.Join(r.cfg.StateDir, "flows"), store.MaxBytes)
+}
+
+// expire ages the history of an earlier recording, and reports whether some remains.
+func (r *Recorder) expire(ctx context.Context) bool {
+	history, err := r.openStore()
+	if err != nil {
+		return false
+	}
+	err = history.Compact(ctx, time.Now())
+	_, _, bytes := history.Usage()
+	return bytes > 0 || err != nil
+}
+
 // record runs one session until it fails, recording is switched off or ctx is cancelled.
 func (r *Recorder) record(ctx context.Context) error {
 	if r.store.Load() == nil {
-		history, err := store.Open(filepath.Join(r.cfg.StateDir, "flows"), store.MaxBytes)
+		history, err := r.openStore()
 		if err != nil {
 			return err
 		}

@@ -17,7 +17,7 @@ const (
 	maxFollowers = 16
 	// followQueue is the number of segments by which a follower may fall behind before its response is aborted.
 	followQueue  = 8
-	writeTimeout = 30 * time.Second
+	writeTimeout = 10 * time.Second
 )
 
 var errFollowers = fmt.Errorf("%d clients already follow this node's flows: end one of them", maxFollowers)

@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/store"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -21,7 +25,8 @@ const (
 	// batchDelay lets events accumulate, and lets the evaluated rules catch up with the kernel's.
 	batchDelay    = 10 * time.Millisecond
 	checkInterval = 5 * time.Second
-	defaultFlush  = time.Minute
+	// countedFile, in the run directory, means that the last session has ended with a dump.
+	countedFile = "flows-counted"
 	// stopTimeout limits the wait for the last write.
 	stopTimeout = 2 * time.Second
 	// lossWarning is how long lost events are reported as a warning.
@@ -37,6 +42,7 @@ type session struct {
 	denied   chan trace.Denial
 	status   atomic.Pointer[status.FlowRecords]
 	dumper   dumper
+	logged   flows.Millis // the end of the last segment in flows.log
 
 	diskFault, kernelFault, dumpFault, lossFault fault
 
@@ -77,11 +83,16 @@ func startSession(cfg Config, history *store.Store, settings func() *settings) (
 	})
 	// No pod is attached without the agent, so the pods are the same as when it stopped.
 	resumed := flows.MillisOf(subscribed)
-	if _, stopped, _ := history.Usage(); stopped != 0 {
-		resumed = min(max(stopped+1, resumed-linger), resumed)
+	counted := os.Remove(filepath.Join(cfg.RunDir, countedFile)) == nil
+	if oldest, stopped, _ := history.Usage(); stopped != 0 {
+		s.logged, resumed = stopped, min(max(stopped+1, resumed-linger), resumed)
+		if !counted {
+			s.addGap(flows.Gap{Kind: flows.LostEnds, From: max(oldest, stopped-flows.Millis(maxDumpInterval.Milliseconds())).Time(), To: stopped.Time()})
+		}
 	}
 	s.leases.backdate(resumed)
 	s.connections.resumed, s.connections.subscribed = resumed.Time().UnixNano(), subscribed.UnixNano()
+	s.connections.forbiddenMark = cfg.ForbiddenMark
 	s.tick()
 	return s, nil
 }
@@ -108,7 +119,9 @@ func (s *session) run(parent context.Context) error {
 	tasks.Wait()
 	s.cfg.Denials.Observe(nil)
 	s.cfg.Policy.ObservePods(nil)
-	s.dumpIfCheap(context.WithoutCancel(parent))
+	if s.dumpIfCheap(context.WithoutCancel(parent)) {
+		_ = rundir.Save(filepath.Join(s.cfg.RunDir, countedFile), nil) // without it, the next session reports a gap
+	}
 	last <- s.stop()
 	select {
 	case <-written:
@@ -214,6 +227,9 @@ func (s *session) checkKernel(ctx context.Context) {
 		for _, name := range wereOff {
 			details = append(details, "another program has set "+name+" to 0")
 		}
+		if _, err := netlink.LinkByName("nodelocaldns"); err == nil {
+			details = append(details, "allowed queries to NodeLocal DNSCache bypass conntrack")
+		}
 		now := time.Now()
 		s.mu.Lock()
 		for _, detail := range details {
@@ -222,50 +238,4 @@ func (s *session) checkKernel(ctx context.Context) {
 		s.mu.Unlock()
 		checked = now
 	}
-}
-
-// flush moves the current period to the store's memory, and returns it. s.mu must be held.
-func (s *session) flush() *flows.Segment {
-	s.receive()
-	s.publish()
-	segment := s.rotate(millis())
-	s.store.Append(segment)
-	return segment
-}
-
-func (s *session) flushPeriodically(ctx context.Context) {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for waited := time.Second; ; waited += time.Second {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		if waited < cmp.Or(s.settings().FlushInterval, defaultFlush) {
-			continue
-		}
-		waited = 0
-		s.mu.Lock()
-		if s.err != nil {
-			s.mu.Unlock()
-			return
-		}
-		segment := s.flush()
-		s.mu.Unlock()
-		if err := cmp.Or(s.write(segment), s.store.Compact(ctx, time.Now())); ctx.Err() == nil {
-			s.diskFault.set(err)
-		}
-	}
-}
-
-// write saves the store, and logs its newest segment.
-func (s *session) write(segment *flows.Segment) error {
-	if err := s.store.Sync(); err != nil {
-		return fmt.Errorf("new records are kept only in memory: %w", err)
-	}
-	if !s.settings().File {
-		return nil
-	}
-	return s.store.Log(flows.Join([]*flows.Segment{segment}, flows.Directory{}))
 }
