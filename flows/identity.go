@@ -39,6 +39,8 @@ type Identity struct {
 	Ports          []model.EndpointPort `json:"ports,omitempty"`
 }
 
+func (i *Identity) outside() bool { return i.Type != Workload && i.Type != Node }
+
 // ID is a hash of an Identity or a Verdict. It is never 0.
 type ID uint64
 

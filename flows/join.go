@@ -44,6 +44,8 @@ type recordKey struct {
 	service            netip.AddrPort
 	verdict            ID
 	ipv6, snat, denied bool
+	// answered is set only with an outside end. The addresses of a flood then have their own record.
+	answered bool
 }
 
 // cover adds a segment's node, period and gaps to the report.
@@ -96,7 +98,7 @@ func (j *joiner) candidates(out []*Identity, row *Row, addr netip.Addr, local, o
 func (j *joiner) add(s *Segment, row *Row, p pair, estimated bool) {
 	verdict := s.Verdicts[row.Verdict]
 	report := func(reporter Reporter, denied bool, decisions []Decision) {
-		key := recordKey{p, s.Node, reporter, row.Service, row.Verdict, row.Source.Is6(), row.SNAT, denied}
+		key := recordKey{p, s.Node, reporter, row.Service, row.Verdict, row.Source.Is6(), row.SNAT, denied, row.Answered && (p.source.outside() || p.dest.outside())}
 		at, ok := j.index[key]
 		if !ok {
 			at = len(j.report.Records)

@@ -42,10 +42,13 @@ func Merge(records []Record) []Flow {
 		port         Port
 	}
 	groups := map[key][]*Record{}
-	for i := range records {
-		r := &records[i]
-		k := key{nameOf(r.Source), nameOf(r.Dest), r.Port}
-		groups[k] = append(groups[k], r)
+	for _, answered := range []bool{true, false} { // the first records fill the sets of addresses
+		for i := range records {
+			if r := &records[i]; r.Answered == answered {
+				k := key{nameOf(r.Source), nameOf(r.Dest), r.Port}
+				groups[k] = append(groups[k], r)
+			}
+		}
 	}
 	out := make([]Flow, 0, len(groups))
 	for _, k := range slices.SortedFunc(maps.Keys(groups), func(a, b key) int {

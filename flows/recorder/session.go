@@ -214,11 +214,10 @@ func (s *session) tick() {
 
 // checkKernel reads the host's addresses, repairs the sysctls and dumps the connections, until ctx is cancelled.
 func (s *session) checkKernel(ctx context.Context) {
-	for checked := time.Now(); ; {
+	for checked := time.Now(); ctx.Err() == nil; {
 		s.dumpIfDue(ctx)
 		select {
-		case <-ctx.Done():
-			return
+		case <-ctx.Done(): // the last seconds are checked too
 		case <-time.After(checkInterval):
 		}
 		wereOff, err := setSysctls(&s.cfg)
