@@ -113,7 +113,7 @@ func TestWeek(t *testing.T) {
 				}
 			}
 			r.expect(r.view(), r.now.Add(-flows.Retention), 7*24, 9*24, c.gaps...)
-			if from, _, _ := r.Usage(); r.now.Sub(from.Time()) > 9*24*time.Hour {
+			if from, _, _ := r.Usage(); from < flows.MillisOf(r.now.AddDate(0, 0, -9)) {
 				t.Errorf("records of %s remain at %s", from.Time(), r.now)
 			}
 		})
