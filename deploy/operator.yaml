@@ -40,6 +40,29 @@ rules:
     resources: [validatingadmissionpolicybindings] # causewayctl problems, after a takeover
     resourceNames: [causeway-calico-removed, causeway-calico-own-crds]
     verbs: [get]
+  # causewayctl flows, the service map, and policy preview, suggest and unused
+  - apiGroups: [""]
+    resources: [namespaces, pods, serviceaccounts, services]
+    verbs: [list]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list]
+  - apiGroups: [policy.networking.k8s.io]
+    resources: [clusternetworkpolicies]
+    verbs: [list]
+  - apiGroups: [projectcalico.org]
+    resources:
+      - felixconfigurations
+      - globalnetworkpolicies
+      - globalnetworksets
+      - hostendpoints
+      - networkpolicies
+      - networksets
+      - stagedglobalnetworkpolicies
+      - stagedkubernetesnetworkpolicies
+      - stagednetworkpolicies
+      - tiers
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

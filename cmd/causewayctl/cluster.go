@@ -132,6 +132,9 @@ func (c *cluster) remoteArgs(cmd *cobra.Command) []string {
 			words = append(words, "--"+f.Name+"="+f.Value.String())
 		}
 	})
+	if cmd.HasSubCommands() && cmd.ArgsLenAtDash() >= 0 { // a policy may have the name of a subcommand
+		words = append(words, "--")
+	}
 	return words
 }
 

@@ -22,6 +22,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/flows/flowscmd"
+	"github.com/causeway-net/causeway/flows/policycmd"
 	"github.com/causeway-net/causeway/flows/query"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
@@ -78,7 +79,8 @@ func command(plugin bool) *cobra.Command {
 		}
 		root.AddCommand(c)
 	}
-	root.AddCommand(policyCommands(&socket, &asJSON)...)
+	policy, endpoint, trace := policyCommands(&socket, &asJSON)
+	root.AddCommand(policy, endpoint, trace)
 	root.AddCommand(serviceCommand(&socket, &asJSON), deniedCommand(&socket, &asJSON), routesCommand(&socket, &asJSON))
 	root.AddCommand(drainCommand(&socket, &asJSON), rotateKeyCommand(&socket, &asJSON), nodesCommand())
 	fleet := &cluster{socket: &socket, json: &asJSON, plugin: plugin}
@@ -86,7 +88,10 @@ func command(plugin bool) *cobra.Command {
 	fleet.wrap(root.Commands()...)
 	root.AddCommand(testCommand(fleet), probeCommand(), exportCommand(fleet))
 	root.AddCommand(ipamCommand(fleet), explainCommand(fleet), hopCommand(&socket), bundleCommand(fleet), fabricCommand(fleet))
-	root.AddCommand(egressCommand(fleet), flowscmd.Command(fleet.flowSource, &asJSON), query.RawCommand(&socket))
+	flows := flowscmd.Command(fleet.flowSource, &asJSON)
+	flows.AddCommand(policycmd.ExportCommand(fleet.flowSource))
+	policy.AddCommand(policycmd.Commands(fleet.flowSource, &asJSON)...)
+	root.AddCommand(egressCommand(fleet), flows, query.RawCommand(&socket))
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
 	root.AddCommand(uninstallCommand(fleet), takeoverCommand(fleet))
 	return root

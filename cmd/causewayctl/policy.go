@@ -18,12 +18,12 @@ import (
 )
 
 // policyCommands are those that show what policy does.
-func policyCommands(socket *string, asJSON *bool) []*cobra.Command {
+func policyCommands(socket *string, asJSON *bool) (policies, endpoint, trace *cobra.Command) {
 	bounded := func(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 		return context.WithTimeout(cmd.Context(), 10*time.Second)
 	}
 	var all bool
-	policies := &cobra.Command{
+	policies = &cobra.Command{
 		Use: "policy [[NAMESPACE/]NAME]", Short: "List the policies on this node with packet counters, or the rules of one policy", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := bounded(cmd)
@@ -49,7 +49,7 @@ func policyCommands(socket *string, asJSON *bool) []*cobra.Command {
 		},
 	}
 	policies.Flags().BoolVar(&all, "all", false, "include policies that apply to no pod on this node")
-	endpoint := &cobra.Command{
+	endpoint = &cobra.Command{
 		Use: "endpoint [NAMESPACE/POD|INTERFACE]", Short: "List this node's endpoints, or the policies of one endpoint in evaluation order", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := bounded(cmd)
@@ -71,7 +71,7 @@ func policyCommands(socket *string, asJSON *bool) []*cobra.Command {
 		},
 	}
 	question := url.Values{}
-	trace := &cobra.Command{
+	trace = &cobra.Command{
 		Use: "trace --from NAMESPACE/POD|ADDRESS --to NAMESPACE/POD|ADDRESS [--protocol tcp] [--port 80]", Short: "Evaluate this node's policy for a new connection and show the deciding rule", Args: cobra.NoArgs,
 		Long: "Evaluate this node's programmed rules for the first packet of a connection. No packet is sent.\n\n" +
 			"A pod on another node is also subject to that node's rules, so run the command there too.\n" +
@@ -101,7 +101,7 @@ func policyCommands(socket *string, asJSON *bool) []*cobra.Command {
 	f.Uint16("source-port", 49152, "source port")
 	f.Uint8("icmp-type", 8, "ICMP type; for icmpv6 the default is 128")
 	f.Uint8("icmp-code", 0, "ICMP code")
-	return []*cobra.Command{policies, endpoint, trace}
+	return policies, endpoint, trace
 }
 
 // called reports whether text names an object, with its namespace or without.
