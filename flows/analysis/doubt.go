@@ -13,7 +13,7 @@ import (
 // Doubt is the reason for which a flow's verdict is uncertain.
 type Doubt string
 
-// The doubts. With the first four, the flow has no verdict at all.
+// The doubts. With UnknownPort, DeletedNamespace and Midstream the flow has no verdict.
 const (
 	UnknownEnd       Doubt = "unknown-end"
 	UnknownPort      Doubt = "unknown-port"

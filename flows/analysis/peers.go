@@ -38,8 +38,8 @@ type ipBlock struct {
 	Except []string     `json:"except,omitempty" yaml:"except,omitempty"`
 }
 
-// selectors returns one selector for a workload, or one for each set of labels if it was relabelled and the common
-// labels do not identify it.
+// selectors returns one selector for a workload, or one for each set of labels if it was relabelled and no
+// stable label remained.
 func (s *suggester) selectors(workload name) []*labelSelector {
 	if known, ok := s.selectorsOf[workload]; ok {
 		return known
@@ -54,7 +54,7 @@ func (s *suggester) selectors(workload name) []*labelSelector {
 	}
 	common, admitted := selectorFor(pods, others)
 	found := map[string]*labelSelector{canonical(common): common}
-	if len(common.Labels) == 0 || len(admitted) > 0 {
+	if len(common.Labels) == 0 {
 		each, admittedByEach := map[string]*labelSelector{}, []string{}
 		for i := range pods {
 			one, also := selectorFor(pods[i:i+1], others)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/verdict"
 	"github.com/causeway-net/causeway/internal/model"
@@ -31,6 +30,11 @@ type Outcome struct {
 // Incomplete reports whether the change may have effects that the outcome does not list.
 func (o *Outcome) Incomplete() bool { return len(o.Gaps)+len(o.Warnings)+len(o.Uncertain) > 0 }
 
+// Broken returns the newly denied flows that may have worked.
+func (o *Outcome) Broken() []Finding {
+	return slices.DeleteFunc(slices.Clone(o.Denied), func(f Finding) bool { return f.Failed })
+}
+
 // Finding is a flow that a change concerns.
 type Finding struct {
 	// Source and Dest have only the concerned addresses, and no labels.
@@ -43,6 +47,8 @@ type Finding struct {
 	// Connections counts whole records, also if only some of their addresses are concerned.
 	Connections uint64    `json:"connections"`
 	Last        time.Time `json:"last"`
+	// Failed is set if every recorded attempt was denied, or ended without a TCP handshake.
+	Failed bool `json:"failed,omitempty"`
 }
 
 type findingKey struct {
@@ -90,6 +96,7 @@ func Preview(report *flows.Report, c *Cluster, change Change) (*Outcome, error) 
 	for conn := range e.connections(report.Records) {
 		p.compare(conn)
 	}
+	p.assumeDNS()
 	for _, f := range p.sorted() {
 		switch {
 		case f.Doubt != "":
@@ -159,16 +166,23 @@ func (e *evaluator) warnOfUnrecorded(out *Outcome) {
 	if len(silent) > 0 {
 		out.warn("the change selects workloads without records: %s", list(silent))
 	}
-	for _, a := range e.cluster.NodeLocalDNS {
-		var clients []string
-		for _, s := range e.subjects {
-			p := trace.Packet{In: s.link, Src: s.placeholder.like(a), Dst: a, Protocol: model.ProtocolUDP, SrcPort: sourcePort, DstPort: dnsPort}
-			if before.trace("", p, nil, nil).Allowed && !after.trace("", p, nil, nil).Allowed {
-				clients = append(clients, s.Title())
+}
+
+var nodeLocalDNS = name{kind: "dns", name: "NodeLocal DNSCache"}
+
+// assumeDNS reports the workloads that would lose an address of NodeLocal DNSCache. Their queries have no records.
+func (p *previewer) assumeDNS() {
+	for _, a := range p.cluster.NodeLocalDNS {
+		dns := flows.End{Identity: nodeLocalDNS.identity(), Addresses: []netip.Addr{a}}
+		for _, s := range p.subjects {
+			c := connection{
+				&flows.Record{Source: flows.End{Identity: &s.Identity}, Dest: dns, Port: flows.Port{Protocol: model.ProtocolUDP, Number: dnsPort}},
+				sample{end{subject: s}, s.placeholder.like(a)}, sample{p.endOf(dns.Identity, a), a},
 			}
-		}
-		if len(clients) > 0 {
-			out.warn("the change denies queries to NodeLocal DNSCache at %s, which have no records, from %s", a, list(clients))
+			h := p.hop(hopKey{from: side{local: true}, to: side{local: true}, port: c.Port}, c.from, c.to)
+			if d, _ := p.difference([]*hop{h}); d.Denied && s.successor == nil {
+				p.add(c, d, "")
+			}
 		}
 	}
 }
@@ -186,10 +200,14 @@ func (p *previewer) compare(c connection) {
 	if doubt != "" {
 		p.add(c, flows.Decision{}, doubt)
 	}
+	decision, changed := p.difference(hops)
 	if !usable {
+		// An unknown end is evaluated without labels. A denial counts, or a default-deny could pass the preview.
+		if decision.Denied && doubt == UnknownEnd && !c.Port.Other && !p.doubts.listeners.reversed(c.Record) {
+			p.add(c, decision, "")
+		}
 		return
 	}
-	decision, changed := p.difference(hops)
 	if changed {
 		p.add(c, decision, "")
 	}
@@ -230,12 +248,13 @@ func (p *previewer) add(c connection, d flows.Decision, doubt Doubt) {
 	key := findingKey{nameOf(c.Source.Identity), nameOf(c.Dest.Identity), c.Port, d, doubt}
 	t := p.findings[key]
 	if t == nil {
-		t = &tally{Finding: Finding{Port: c.Port, Decision: d, Doubt: doubt}, started: map[flows.Reporter]uint64{}}
+		t = &tally{Finding: Finding{Port: c.Port, Decision: d, Doubt: doubt, Failed: true}, started: map[flows.Reporter]uint64{}}
 		t.Source.Identity, t.Dest.Identity, p.findings[key] = key.source.identity(), key.dest.identity(), t
 	}
 	p.addAddresses(&t.Source, c.Source, c.from.end)
 	p.addAddresses(&t.Dest, c.Dest, c.to.end)
 	if t.counted != c.Record {
+		t.Failed = t.Failed && (c.Denied || c.Port.Protocol == model.ProtocolTCP && !c.Answered && c.Completed >= max(c.Started, 1))
 		t.started[c.Reporter] += c.Started
 		t.counted, t.Connections, t.Last = c.Record, max(t.Connections, t.started[c.Reporter]), later(t.Last, c.Last)
 	}

@@ -57,8 +57,12 @@ func selectorFor(pods, others []*flows.Identity) (s *labelSelector, admitted []s
 		}
 	}
 	for _, other := range slices.Clone(others) {
-		keys := slices.DeleteFunc(stableKeys(other), func(key string) bool { return slices.ContainsFunc(pods, has(key)) })
-		if len(keys) > 0 && slices.Contains(others, other) {
+		if !slices.Contains(others, other) {
+			continue
+		}
+		workload := slices.DeleteFunc(slices.Clone(others), func(id *flows.Identity) bool { return nameOf(id) != nameOf(other) })
+		keys := slices.DeleteFunc(stableKeys(workload...), func(key string) bool { return slices.ContainsFunc(pods, has(key)) })
+		if len(keys) > 0 {
 			s.Absent, others = append(s.Absent, requirement{keys[0], "DoesNotExist"}), slices.DeleteFunc(others, has(keys[0]))
 		}
 	}

@@ -283,7 +283,9 @@ func (s *suggester) check(report *flows.Report, omitted map[string]bool) error {
 		return err
 	}
 	s.out.Opened, s.out.Warnings = outcome.Allowed, append(s.out.Warnings, outcome.Warnings...)
-	s.out.Broken = slices.DeleteFunc(outcome.Denied, func(f Finding) bool { return omitted[flowText(f.Source.Identity, f.Dest.Identity, f.Port)] })
+	s.out.Broken = slices.DeleteFunc(outcome.Broken(), func(f Finding) bool {
+		return omitted[flowText(f.Source.Identity, f.Dest.Identity, f.Port)] || nameOf(f.Dest.Identity) == nodeLocalDNS // only workloads without a policy lack it
+	})
 	var others []string
 	for _, m := range s.cluster.Objects {
 		kind := model.PolicyKind(m.Key.Kind)

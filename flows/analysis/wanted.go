@@ -78,7 +78,9 @@ func findEdges(records []flows.Record, namespace string, deleted func(namespace 
 	ports, targets := map[[2]party]int{}, map[party]int{}
 	for e, v := range edges {
 		if v.forward && !v.answered {
-			targets[e.from]++
+			if e.to.kind != flows.Node { // replicas may each send to their own node
+				targets[e.from]++
+			}
 			if ports[[2]party{e.from, e.to}]++; e.port.Other {
 				ports[[2]party{e.from, e.to}] = scannedPorts
 			}

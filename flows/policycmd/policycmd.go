@@ -102,7 +102,7 @@ func previewCommand(open query.Open, asJSON *bool) *cobra.Command {
 		Use: "preview", Short: "List the recorded flows that a policy change would deny or newly allow", Args: cobra.NoArgs,
 		Long: `Evaluate the recorded flows under the present policies and under the changed ones. The command changes nothing.
 
-Exit codes: 0, no recorded flow is newly denied; 1, an error, or no records; 3, flows are newly denied;
+Exit codes: 0, no working flow is newly denied; 1, an error, or no records; 3, working flows are newly denied;
 4, with --fail-on-gaps, there are gaps, warnings or uncertain flows.`,
 	}
 	var (
@@ -144,8 +144,8 @@ Exit codes: 0, no recorded flow is newly denied; 1, an error, or no records; 3, 
 		switch err := show(cmd.OutOrStdout(), *asJSON, o, printOutcome); {
 		case err != nil:
 			return err
-		case len(o.Denied) > 0:
-			return exitError{fmt.Errorf("the change denies %s", plural.Count(len(o.Denied), "recorded flow", "recorded flows")), ExitDenied}
+		case len(o.Broken()) > 0:
+			return exitError{fmt.Errorf("the change denies %s", plural.Count(len(o.Broken()), "recorded flow", "recorded flows")), ExitDenied}
 		case *strict && o.Incomplete():
 			return exitError{errors.New("the preview has gaps, warnings or uncertain flows"), ExitIncomplete}
 		}

@@ -44,7 +44,12 @@ func row(w io.Writer, cells ...any) {
 	fmt.Fprintln(w, strings.Join(texts, "\t"))
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func stamp(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.UTC().Format(time.RFC3339)
+}
 
 func printCoverage(w io.Writer, c *analysis.Coverage) {
 	fmt.Fprintf(w, "Based on %s of %s, from %s to %s.\n", plural.Count(c.Records, "record", "records"), plural.Count(c.Nodes, "node", "nodes"), stamp(c.Since), stamp(c.Until))
@@ -79,7 +84,11 @@ func printFindings(w io.Writer, title string, findings []analysis.Finding) {
 		if f.Doubt != "" {
 			reason = f.Doubt.Text()
 		}
-		row(w, endText(f.Source), endText(f.Dest), f.Port, f.Connections, stamp(f.Last), reason)
+		connections := fmt.Sprint(f.Connections)
+		if f.Failed {
+			connections += " failed"
+		}
+		row(w, endText(f.Source), endText(f.Dest), f.Port, connections, stamp(f.Last), reason)
 	}
 	row(w)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/json"
 
@@ -38,7 +39,9 @@ func ParseManifests(name string, data []byte, namespace string, opt watch.Option
 		d := parse(raw, opt, false)
 		var problems []model.Problem
 		for _, v := range d.versions {
-			if d.broken || v.mistyped {
+			apiVersion, _ := v.content["apiVersion"].(string)
+			// Other API groups have real kinds with similar names.
+			if d.broken || v.mistyped && (apiVersion == apiV3 || strings.Contains(apiVersion, "networking.k8s.io/") && !strings.HasPrefix(apiVersion, "gateway.")) {
 				problems = append(problems, v.problems...)
 			} else {
 				out = append(out, v.manifest(source+v.item, namespace, opt))

@@ -1,0 +1,123 @@
+package analysis
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// suggest checks that the policies have each text, or lack it after "!", and do not depend on the records' order.
+func (w *world) suggest(texts ...string) *Suggestion {
+	w.Helper()
+	s, err := Suggest(&w.report, &w.Cluster, "shop")
+	if err != nil || len(s.Broken) > 0 {
+		w.Fatalf("%s, %v", canonical(s), err)
+	}
+	slices.Reverse(w.report.Records)
+	if again, _ := Suggest(&w.report, &w.Cluster, "shop"); canonical(again) != canonical(s) {
+		w.Errorf("two results:\n%s\n%s", canonical(s), canonical(again))
+	}
+	got := string(YAML(s.Policies...))
+	for _, text := range texts {
+		if text, absent := strings.CutPrefix(text, "!"); strings.Contains(got, text) == absent {
+			w.Errorf("%q must be absent: %t\n%s", text, absent, got)
+		}
+	}
+	return s
+}
+
+func TestStableSelectors(t *testing.T) {
+	w := newWorld(t)
+	for _, v := range []string{"1", "2"} {
+		w.flow(pod("shop/web", "n1", "10.0.1.1", "app=store", "tier=on", "pod-template-hash=h"+v, "release=r"+v), pod("shop/db", "n2", "10.0.2.1",
+			"app=store", "app.kubernetes.io/version=x", "helm.sh/chart=db", "image=1.2.3", "statefulset.kubernetes.io/pod-name=db-0"), tcp(80))
+	}
+	w.lines(w.suggest(`{app: store, tier: "on"}`, "{matchLabels: {app: store}, matchExpressions: [{key: tier, operator: DoesNotExist}]}", "!hash", "!release", "!chart", "!image", "!db-0").Warnings)
+	w.running(pod("shop/canary", "n1", "10.0.1.5", "app=store", "tier=on"))
+	w.flow(pod("ops/backup", "n1", "10.0.1.6", "job-name=backup-29000000"), public("198.51.100.1"), tcp(80))
+	w.flow(pod("ops/backup", "n1", "10.0.1.6", "job-name=backup-29000000"), pod("shop/cache", "n2", "10.0.2.2", "app=cache"), tcp(80))
+	w.lines(w.suggest("!job-name").Warnings, "ops/backup has no stable label", "without records: shop/canary", "shop/web also matches shop/canary")
+}
+
+func TestSuggestForRelabelledPods(t *testing.T) {
+	w := newWorld(t)
+	w.flow(web(), db(), tcp(80))
+	w.running(pod("shop/web", "n1", "10.0.1.1", "app=frontend"))
+	w.suggest("app: web", "app: frontend", "web-recorded-2", "!podSelector: {}")
+}
+
+// inspektor-gadget#5338: the DNS rule had the Service's labels. kubescape/node-agent#943: a rule had the Service's port.
+func TestDNSAndServicePorts(t *testing.T) {
+	w := newWorld(t)
+	w.Services = []Service{{ServiceEndpoints: model.ServiceEndpoints{ID: dnsService}, Selector: map[string]string{"k8s-app": "kube-dns"}}}
+	w.flow(web(), db(), tcp(8080), func(r *flows.Record) {
+		if r.Reporter == flows.Src {
+			r.Service.Address = netip.MustParseAddrPort("10.96.0.7:80")
+		}
+	})
+	want := []string{"podSelector: {matchLabels: {k8s-app: kube-dns}}", "[{port: 53, protocol: TCP}, {port: 53, protocol: UDP}]", "port: 8080,", "!port: 80,", "!10.96"}
+	w.suggest(want...)
+	w.flow(web(), pod("kube-system/coredns", "n2", "10.0.2.9", "k8s-app=kube-dns", "app=coredns"), udp(53))
+	w.NodeLocalDNS = []netip.Addr{netip.MustParseAddr("169.254.20.10")}
+	w.running(pod("shop/idle", "n1", "10.0.1.5", "app=idle"))
+	w.suggest(append(want, "!coredns", "cidr: 169.254.20.10/32")...)
+}
+
+// inspektor-gadget#5300 and #5799: traffic from the host network, such as kubelet's probes, aborted the generation.
+func TestSuggestForHosts(t *testing.T) {
+	w := newWorld(t)
+	api := place(flows.Network, flows.Private, "", "172.16.0.4")
+	w.Services = []Service{{ServiceEndpoints: model.ServiceEndpoints{ID: apiService, Endpoints: []model.ServiceEndpoint{
+		{Addr: api.Addresses[0], Protocol: 6, Port: 6443}, {Addr: api.Addresses[0].Next(), Protocol: 6, Port: 6443},
+	}}}}
+	w.flow(node("1"), web(), tcp(8086))
+	w.flow(web(), api, tcp(6443))
+	w.suggest("172.16.0.4/31", "!8086", "!192.168")
+	w.flow(node("2"), web(), tcp(443))
+	w.lines(w.suggest("192.168.0.1/32", "192.168.0.2/32").Warnings, "all nodes", "API servers")
+}
+
+func TestWideningIsReported(t *testing.T) {
+	w := newWorld(t)
+	w.flow(web(), public("198.51.100.1 203.0.113.9"), tcp(443))
+	w.lines(w.suggest("198.51.100.1/32", "203.0.113.9/32", "!/0").Warnings)
+	for i := range 20 {
+		w.flow(public(fmt.Sprint("198.51.100.", 2*i)), web(), tcp(443))
+		w.flow(place(flows.Network, flows.Private, "", fmt.Sprint("10.7.0.", 2*i)), web(), tcp(80))
+	}
+	w.lines(w.suggest("cidr: 0.0.0.0/0, except: [10.0.0.0/8", "10.7.0.0/24").Warnings, "tcp/443 has too many addresses to list, and is widened to 0.0.0.0/0", "widened to 10.7.0.0/24")
+}
+
+// kguardian#881: replies that were taken for connections became rules for ephemeral ports.
+func TestOmittedFlows(t *testing.T) {
+	w := newWorld(t)
+	w.flow(web(), db(), tcp(5432), deniedAtIngress) // before the policy allowed it
+	w.flow(web(), db(), tcp(5432))
+	w.flow(web(), db(), udp(8125), unanswered)
+	w.flow(pod("ops/report", "n1", "10.0.1.3", "app=report"), db(), tcp(5432), midstream)
+	w.flow(db(), web(), tcp(41000), midstream)
+	w.flow(web(), db(), udp(41001), deniedAtIngress)
+	w.flow(web(), db(), tcp(41002), unanswered)
+	w.flow(web(), db(), flows.Port{Protocol: 1, Number: 8 << 8})
+	w.flow(place(flows.UnknownPod, "", "", "10.0.3.1"), db(), tcp(41003))
+	w.flow(pod("gone/job", "n1", "10.0.1.7"), db(), tcp(41004))
+	w.flow(public("198.51.100.1 198.51.100.66"), web(), tcp(443))
+	w.flow(public("198.51.100.66"), web(), flows.Port{Protocol: 6, Other: true}, unanswered)
+	s := w.suggest("5432", "8125", "app: report", "198.51.100.1/32", "!4100", "!100.66")
+	w.lines(slices.Sorted(maps.Keys(s.Omitted)), "only ports of TCP", "denied", "midstream", "scan", "no connection", "labels", "deleted")
+}
+
+// Replicas that send metrics to their nodes are no scan.
+func TestOneWayFlowsToManyReceivers(t *testing.T) {
+	w := newWorld(t)
+	for i := range 30 {
+		w.flow(web(), place(flows.Node, fmt.Sprint("m", i), "", fmt.Sprint("192.168.1.", i)), udp(8125), unanswered)
+	}
+	w.suggest("8125")
+}
