@@ -1,0 +1,97 @@
+package servicemap
+
+import (
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/flows/query"
+)
+
+// view is a report for the page. Flows refer to ends and rules by index, because many flows share them.
+type view struct {
+	Until time.Time `json:"until"`
+	Nodes int       `json:"nodes"`
+	Gaps  []string  `json:"gaps"`
+	Ends  []end     `json:"ends"`
+	Rules []rule    `json:"rules"`
+	Flows []flow    `json:"flows"`
+}
+
+// end has the labels that a flow's pods share, so one workload may have several ends with the same Title.
+type end struct {
+	*flows.Identity
+	Title string `json:"title"`
+}
+
+type rule struct {
+	flows.Decision
+	Title string `json:"title"`
+}
+
+type side struct {
+	End int `json:"end"`
+	// Addresses is empty for a workload, because other pods may have its addresses now.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+	More      bool         `json:"more,omitempty"`
+}
+
+type service struct {
+	flows.Service
+	Title string `json:"title"`
+}
+
+type flow struct {
+	Source    side      `json:"source"`
+	Dest      side      `json:"dest"`
+	Port      string    `json:"port"`
+	Services  []service `json:"services,omitempty"`
+	Denied    bool      `json:"denied"`
+	Rules     []int     `json:"rules,omitempty"`
+	Estimated bool      `json:"estimated,omitempty"`
+	First     time.Time `json:"first"`
+	Last      time.Time `json:"last"`
+	flows.Counters
+}
+
+func viewOf(r *flows.Report) *view {
+	var gaps strings.Builder
+	query.PrintGaps(&gaps, r.Gaps)
+	v := &view{Until: r.Until, Nodes: len(r.Nodes), Ends: []end{}, Rules: []rule{}, Flows: []flow{}}
+	for line := range strings.Lines(gaps.String()) {
+		line = strings.Replace(line, "--json", "kubectl causeway flows --json", 1)
+		v.Gaps = append(v.Gaps, strings.TrimSpace(strings.TrimPrefix(line, "Gap:")))
+	}
+	ends, rules := map[flows.ID]int{}, map[flows.Decision]int{}
+	sideOf := func(e flows.End) side {
+		s := side{End: intern(ends, flows.IDOf(e.Identity), &v.Ends, end{e.Identity, e.Title()})}
+		if e.Type != flows.Workload {
+			s.Addresses, s.More = e.Addresses, e.More
+		}
+		return s
+	}
+	for _, f := range flows.Merge(r.Records) {
+		out := flow{
+			Source: sideOf(f.Source), Dest: sideOf(f.Dest), Port: f.Port.String(), Denied: f.Denied,
+			Estimated: f.Estimated, First: f.First, Last: f.Last, Counters: f.Counters,
+		}
+		for _, s := range f.Services {
+			out.Services = append(out.Services, service{s, s.String()})
+		}
+		for _, d := range f.Decisions {
+			out.Rules = append(out.Rules, intern(rules, d, &v.Rules, rule{d, d.String()}))
+		}
+		v.Flows = append(v.Flows, out)
+	}
+	return v
+}
+
+// intern returns the position of key's value in list. It appends the value of a new key.
+func intern[K comparable, V any](index map[K]int, key K, list *[]V, value V) int {
+	if _, ok := index[key]; !ok {
+		index[key] = len(*list)
+		*list = append(*list, value)
+	}
+	return index[key]
+}
