@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-net/causeway/flows/servicemap"
 	"github.com/causeway-net/causeway/internal/ctl/fabric"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/release"
@@ -22,7 +23,7 @@ func fabricCommand(c *cluster) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "fabric", Short: "Show a live view of the cluster in a web browser", Args: cobra.NoArgs,
 		Long: `Serve a web page on 127.0.0.1 and print its URL, which contains an access token. The page shows racks, nodes, BGP
-sessions, blocks, Service addresses and denied connections, and can run explain.
+sessions, blocks, Service addresses and denied connections, and can run explain. Its service map draws the flow records.
 
 While the page is open, the agents are queried through the API server with your credentials.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -32,6 +33,8 @@ While the page is open, the agents are queried through the API server with your 
 			if err != nil {
 				return err
 			}
+			page := fabric.NewServer(f, rack)
+			page.Map = servicemap.New(f)
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 			defer stop()
 			var lc net.ListenConfig
@@ -39,7 +42,7 @@ While the page is open, the agents are queried through the API server with your 
 			if err != nil {
 				return err
 			}
-			return fabric.NewServer(f, rack).Serve(ctx, l, func(url string) {
+			return page.Serve(ctx, l, func(url string) {
 				fmt.Fprintf(cmd.OutOrStdout(), "Open %s\nPress Ctrl-C to stop.\n", url)
 			})
 		},

@@ -201,7 +201,7 @@ func (b *browser) console() []string {
 // press sends key events in order. An argument that is not a known key name is inserted as text.
 func (b *browser) press(keys ...string) {
 	b.t.Helper()
-	codes := map[string]int{"Enter": 13, "Escape": 27, "Tab": 9, "ArrowUp": 38, "ArrowDown": 40, "ArrowRight": 39, "/": 191}
+	codes := map[string]int{"Enter": 13, "Escape": 27, "Tab": 9, "ArrowLeft": 37, "ArrowUp": 38, "ArrowDown": 40, "ArrowRight": 39, "/": 191}
 	for _, k := range keys {
 		code, known := codes[k]
 		if !known {
@@ -214,6 +214,31 @@ func (b *browser) press(keys ...string) {
 		}
 		b.do("Input.dispatchKeyEvent", down, nil)
 		b.do("Input.dispatchKeyEvent", map[string]any{"type": "keyUp", "key": k, "code": k, "windowsVirtualKeyCode": code}, nil)
+	}
+}
+
+// point moves the mouse to the centre of an element, and then sends the given mouse events.
+func (b *browser) point(selector string, events ...string) {
+	b.t.Helper()
+	element := fmt.Sprintf("document.querySelector(%q)", selector)
+	b.await(element)
+	eval[any](b, element+".scrollIntoView({block: 'nearest', inline: 'nearest'})")
+	r := eval[struct{ X, Y, Width, Height float64 }](b, element+".getBoundingClientRect().toJSON()")
+	for _, event := range append([]string{"mouseMoved"}, events...) {
+		b.do("Input.dispatchMouseEvent", map[string]any{"type": event, "x": r.X + r.Width/2, "y": r.Y + r.Height/2, "button": "left", "clickCount": 1}, nil)
+	}
+}
+
+func (b *browser) click(selector string) {
+	b.t.Helper()
+	b.point(selector, "mousePressed", "mouseReleased")
+}
+
+// awaitText waits until a visible element contains all the texts.
+func (b *browser) awaitText(selector string, texts ...string) {
+	b.t.Helper()
+	for _, text := range texts {
+		b.await(fmt.Sprintf("[...document.querySelectorAll(%q)].some((e) => e.checkVisibility() && e.innerText.includes(%q))", selector, text))
 	}
 }
 

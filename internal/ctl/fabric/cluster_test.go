@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 
+	"github.com/causeway-net/causeway/flows/servicemap"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/fleet/fleettest"
 	"github.com/causeway-net/causeway/internal/explain"
@@ -158,7 +159,12 @@ func (w *world) run(_ context.Context, node string, args []string) (string, erro
 // serve serves the page for a cluster and returns its URL.
 func serve(t testing.TB, w *world) (*Server, string) {
 	t.Helper()
-	f, err := fleet.Open(fleet.Config{Kubeconfig: w.Start(t), Namespace: "kube-system", Each: 5 * time.Minute}, "test")
+	return serveCluster(t, w.Start(t))
+}
+
+func serveCluster(t testing.TB, kubeconfig string) (*Server, string) {
+	t.Helper()
+	f, err := fleet.Open(fleet.Config{Kubeconfig: kubeconfig, Namespace: "kube-system", Each: 5 * time.Minute}, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,6 +174,7 @@ func serve(t testing.TB, w *world) (*Server, string) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s, at, ended := NewServer(f, "topology.kubernetes.io/zone"), make(chan string, 1), make(chan error, 1)
+	s.Map = servicemap.New(f)
 	go func() { ended <- s.Serve(ctx, l, func(url string) { at <- url }) }()
 	t.Cleanup(func() {
 		stop()

@@ -12,13 +12,13 @@ import (
 	"github.com/causeway-net/causeway/internal/status"
 )
 
-var pictures = flag.String("pictures", "", "write screenshots to this `directory`; fabric.png is for docs/images")
+var pictures = flag.String("pictures", "", "write screenshots to this `directory`; fabric.png and service-map.png are for docs/images")
 
 // picture writes a screenshot if -pictures is set.
 func (b *browser) picture(name string) {
 	b.t.Helper()
 	if *pictures != "" {
-		b.await("!document.querySelector('.changed')")
+		b.await("!document.querySelector('main:not([hidden]) .changed')")
 		b.screenshot(filepath.Join(*pictures, name+".png"))
 	}
 }
@@ -167,6 +167,7 @@ func TestGuard(t *testing.T) {
 			r.Host = strings.Replace(r.Host, "127.0.0.1", "localhost", 1)
 		}, http.StatusOK},
 		"without":                {base + "events", func(*http.Request) {}, http.StatusForbidden},
+		"the map without":        {base + "flows/all?since=1h", func(*http.Request) {}, http.StatusForbidden},
 		"a wrong token":          {base + "?token=x", func(*http.Request) {}, http.StatusForbidden},
 		"the token elsewhere":    {strings.Replace(url, "/?", "/events?", 1), func(*http.Request) {}, http.StatusForbidden},
 		"another name":           {url, func(r *http.Request) { r.Host = "example.org" }, http.StatusForbidden},

@@ -32,6 +32,9 @@ const (
 
 // Server serves the page to clients that present its token.
 type Server struct {
+	// Map serves the data of the service map below /flows/. It is optional, and must be set before Serve.
+	Map http.Handler
+
 	fleet *fleet.Fleet
 	rack  string
 	token string
@@ -69,6 +72,9 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /events", s.events)
 	mux.HandleFunc("GET /explain", s.explain)
 	mux.HandleFunc("GET /find", s.find)
+	if s.Map != nil {
+		mux.Handle("GET /flows/", s.Map)
+	}
 	return mux
 }
 

@@ -14,6 +14,13 @@ export function el(tag, attributes, ...children) {
   return e;
 }
 
+// button creates a button with the given classes, such as '.a.b'.
+export function button(classes, attributes, onClick, ...children) {
+  const b = el(`button${classes}`, { type: 'button', ...attributes }, ...children);
+  b.addEventListener('click', onClick);
+  return b;
+}
+
 // svg creates an SVG element.
 export function svg(name, attributes, ...children) {
   const e = document.createElementNS('http://www.w3.org/2000/svg', name);

@@ -1,11 +1,12 @@
 // Entry point: applies the server's updates and redraws the parts that changed.
 import { $, plural } from './dom.js';
 import * as lists from './lists.js';
+import * as map from './map/map.js';
 import * as picture from './picture.js';
 import * as search from './search.js';
 import { build } from './topology.js';
 
-history.replaceState(null, '', '/'); // the token is in a cookie
+history.replaceState(null, '', `/${location.hash}`); // the token is in a cookie
 
 const nodes = new Map();
 const flows = new Map();
@@ -143,23 +144,27 @@ $('#theme').addEventListener('click', () => {
 });
 
 document.addEventListener('keydown', (event) => {
-  const input = $('#question');
-  const typing = document.activeElement === input && input.selectionEnd - input.selectionStart < input.value.length;
+  const input = document.activeElement;
+  const typing = input.type === 'search' && input.selectionEnd - input.selectionStart < input.value.length;
   if (event.key === '/' && !typing) {
     event.preventDefault();
-    input.select();
+    $(map.visible() ? '#map-search' : '#question').select();
   } else if (event.key === 'Escape' && !search.close()) {
-    if (shown) choose(shown);
+    if (map.visible()) {
+      if (input.type !== 'search' || !input.value) map.back(); // otherwise the browser clears the field
+    } else if (shown) choose(shown);
     else if (marked) markNodes(marked, []);
   }
 });
 $('#all').addEventListener('toggle', () => { if ($('#all').open) lists.table(nodes); });
 search.listen((found) => {
   const on = [...new Set(found.filter((f) => f.name === found[0].name).map((f) => f.node))];
+  if (map.visible()) location.hash = '';
   if (shown !== on[0]) choose(on[0]);
   $('#live').textContent = `${found[0].what} ${found[0].name}: ${on.join(', ')}`;
 });
 picture.listen(choose);
+map.listen();
 setInterval(lists.times, 5000);
 setInterval(() => lists.flaps(flaps), 5000);
 setInterval(drawFlows, 60000);

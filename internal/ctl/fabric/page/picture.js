@@ -124,7 +124,7 @@ function columns() {
 }
 
 function drawWires() {
-  if (!topology) return;
+  if (!topology || !picture.offsetWidth) return; // the ResizeObserver calls it when the picture is shown again
   picture.style.setProperty('--racks', columns());
   wires.draw(topology, elementOf, (name) => racks.get(name));
   wires.highlight(selected);
@@ -181,12 +181,12 @@ function go(e) {
   e.scrollIntoView({ block: 'nearest' });
 }
 
-// nearest returns the visually closest item in the direction (x, y).
-function nearest(from, x, y) {
+// nearest returns the visually closest item of container in the direction (x, y).
+export function nearest(container, from, x, y) {
   const a = from.getBoundingClientRect();
   let best = null;
   let least = Infinity;
-  for (const e of picture.querySelectorAll('[data-item]')) {
+  for (const e of container.querySelectorAll('[data-item]')) {
     const b = e.getBoundingClientRect();
     const along = x ? (x > 0 ? b.left - a.right : a.left - b.right) : y > 0 ? b.top - a.bottom : a.top - b.bottom;
     if (along < -1) continue;
@@ -197,7 +197,7 @@ function nearest(from, x, y) {
   return best;
 }
 
-const directions = { ArrowLeft: [-1, 0], ArrowRight: [1, 0], ArrowUp: [0, -1], ArrowDown: [0, 1] };
+export const directions = { ArrowLeft: [-1, 0], ArrowRight: [1, 0], ArrowUp: [0, -1], ArrowDown: [0, 1] };
 
 // listen calls choose with the node or hub that is clicked or activated by keyboard.
 export function listen(choose) {
@@ -221,7 +221,7 @@ export function listen(choose) {
     const at = elementOf(active) || all[0];
     if (!at || event.ctrlKey || event.metaKey || event.altKey) return;
     let to = null;
-    if (directions[event.key]) to = nearest(at, ...directions[event.key]);
+    if (directions[event.key]) to = nearest(picture, at, ...directions[event.key]);
     else if (event.key === 'Home') to = all[0];
     else if (event.key === 'End') to = all[all.length - 1];
     else if (event.key === 'Enter' || event.key === ' ') choose(at.dataset.item);
@@ -238,7 +238,7 @@ const maxArcs = 24; // paths, two for each flow
 export function arc(from, to, staged) {
   const a = elementOf(from);
   const b = elementOf(to);
-  if ((!a && !b) || arcs.childElementCount >= maxArcs || document.hidden) return;
+  if ((!a && !b) || arcs.childElementCount >= maxArcs || document.hidden || !picture.offsetWidth) return;
   const middle = (e) => {
     const r = e.getBoundingClientRect();
     return [r.left + window.scrollX + r.width / 2, r.top + window.scrollY + r.height / 2];

@@ -6,8 +6,9 @@ import * as picture from './picture.js';
 const input = $('#question');
 const box = $('#answer');
 let lastRequest = 0;
+let opener = null; // gets the focus when the answer is closed
 
-const fetched = async (route, q) => {
+export const fetched = async (route, q) => {
   const answer = await fetch(`${route}?q=${encodeURIComponent(q)}`);
   if (!answer.ok) throw new Error((await answer.text()).trim());
   return answer.json();
@@ -23,23 +24,27 @@ function show(title, ...content) {
 
 export function close() {
   if (box.hidden) return false;
-  if (box.contains(document.activeElement)) input.select();
+  if (box.contains(document.activeElement)) opener?.offsetParent ? opener.focus() : input.select();
   box.hidden = true;
   lastRequest++; // discards a pending answer
   picture.mark(null);
   return true;
 }
 
-// explain traces the connection q, which is "A B:PORT", and shows the result.
-export async function explain(q) {
+// explain traces the connection q, which is "A B:PORT", and shows the result. origin is the button that started it.
+export async function explain(q, origin) {
+  opener = origin;
   const request = ++lastRequest;
   input.value = q;
   show([`${q}: querying the nodes …`]);
+  if (origin) $('#answer-title').focus();
   let answers;
   try {
     answers = await fetched('explain', q);
   } catch (err) {
-    if (request === lastRequest) show([q], el('p.bad', {}, err.message));
+    if (request !== lastRequest) return;
+    show([q], el('p.bad', {}, err.message));
+    if (origin) $('#answer-title').focus();
     return;
   }
   if (request !== lastRequest) return;
