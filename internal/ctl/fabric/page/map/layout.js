@@ -39,12 +39,13 @@ function rank(cells, edges) {
 }
 
 // place moves a column's cells as near to their neighbours as possible without an overlap (pool adjacent violators).
-function place(column, neighbours) {
+function place(column, neighbours, keepOrder) {
   for (const c of column) c.wanted = neighbours(c).length ? mean(neighbours(c).map((n) => n.y)) : c.y;
   const top = (run) => mean(run.map((c) => c.wanted - c.offset));
   const runs = [];
   let offset = 0;
-  for (const c of column.sort((a, b) => a.wanted - b.wanted)) {
+  if (!keepOrder) column.sort((a, b) => a.wanted - b.wanted);
+  for (const c of column) {
     c.offset = offset + c.height / 2;
     offset += c.height + rowGap;
     runs.push([c]);
@@ -95,7 +96,7 @@ export function layout(edges, sizeOf, room) {
   }
   for (let i = 0; i < sweeps; i++) for (const column of columns) place(column, (c) => [...c.left, ...c.right]);
   const quieter = (c) => (c.left[0].right.length < c.right[0]?.left.length || !c.right.length ? c.left : c.right);
-  for (const column of columns) if (column[0].column % 2) place(column, quieter); // a label is level with the end that has fewer edges
+  for (const column of columns) if (column[0].column % 2) place(column, quieter, true); // a label is level with the end that has fewer edges
   const extent = Math.max(...cells.map((c) => c.y + c.height / 2)) - Math.min(...cells.map((c) => c.y - c.height / 2));
   for (const c of cells) c.y *= Math.max(1, Math.min(2, room.height / extent));
   const top = Math.min(...cells.map((c) => c.y - c.height / 2));
