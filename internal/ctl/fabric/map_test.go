@@ -167,7 +167,7 @@ func TestMapStates(t *testing.T) {
 	refresh(func() {
 		w.segment.Gaps = []flows.Gap{{Kind: flows.Damaged, Detail: markup}}
 		w.segment.Pools = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}
-		w.add("shop/web", "shop/"+markup, 80, 1).Started = 0
+		w.add("shop/web", "shop/"+markup, 80, 1).Counters = flows.Counters{Midstream: 1, Packets: 1}
 		w.add("shop/db", "shop/db", 7000, 1, dbRule(0)).First -= 24 * 3_600_000
 		w.add("shop/db", "shop/web", 0, 1).Port = flows.Port{Protocol: model.ProtocolICMP, Number: 8 << 8}
 		w.add("shop/web", "2001:db8::1", 53, 1)
@@ -177,7 +177,9 @@ func TestMapStates(t *testing.T) {
 	})
 	b.checkMap("map-unusual")
 	b.openBox("shop/"+markup, markup)
-	b.awaitText("#map-list", "role="+markup, "began before this period")
+	b.awaitText("#map-list", "role="+markup, "no new connections")
+	b.click("#map-list button")
+	b.awaitText("#map-edge", markup, "may be reversed")
 	b.awaitText("#map-gaps", markup)
 	b.await("!document.querySelector('u')")
 	eval[any](b, "history.back()")

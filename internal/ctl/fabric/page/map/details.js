@@ -72,6 +72,7 @@ function flow(f, edge, open) {
   }, 'Explain with current pods');
   box.addEventListener('toggle', () => box.append(table({
     From: addresses([f.source]), To: addresses([f.dest]), Service: f.services.map((s) => s.title).join(', '),
+    Note: f.midstream && 'Some connections were tracked without their SYN. Their direction may be reversed.',
     Sent: volume(f.packets, f.bytes), Replies: !f.denied && volume(f.replyPackets, f.replyBytes), Seen: el('span', {}, 'first ', time(f.first), ', last ', time(f.last)),
   }), ...f.rules.map((r) => rule(r, f)), trace, failure), { once: true });
   return box;

@@ -108,7 +108,7 @@ export function build(data, scope, words, deniedOnly) {
   return { flows, boxes, edges, lines, drawn, tiles };
 }
 
-export const count = (x) => (x.started ? plural(x.started, x.denied ? 'attempt' : 'connection') : 'began before this period');
+export const count = (x) => (x.started ? plural(x.started, x.denied ? 'attempt' : 'connection') : 'no new connections');
 const boxesOf = (edges) => new Set(edges.flatMap((e) => [e.from, e.to]));
 
 // choose returns all edges if they are few enough to read. Otherwise it returns the first ones, and leaves room for tiles.
