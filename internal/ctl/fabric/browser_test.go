@@ -217,6 +217,31 @@ func (b *browser) press(keys ...string) {
 	}
 }
 
+// point moves the mouse to the centre of an element, and then sends the given mouse events.
+func (b *browser) point(selector string, events ...string) {
+	b.t.Helper()
+	element := fmt.Sprintf("document.querySelector(%q)", selector)
+	b.await(element)
+	eval[any](b, element+".scrollIntoView({block: 'nearest', inline: 'nearest'})")
+	r := eval[struct{ X, Y, Width, Height float64 }](b, element+".getBoundingClientRect().toJSON()")
+	for _, event := range append([]string{"mouseMoved"}, events...) {
+		b.do("Input.dispatchMouseEvent", map[string]any{"type": event, "x": r.X + r.Width/2, "y": r.Y + r.Height/2, "button": "left", "clickCount": 1}, nil)
+	}
+}
+
+func (b *browser) click(selector string) {
+	b.t.Helper()
+	b.point(selector, "mousePressed", "mouseReleased")
+}
+
+// awaitText waits until a visible element contains all the texts.
+func (b *browser) awaitText(selector string, texts ...string) {
+	b.t.Helper()
+	for _, text := range texts {
+		b.await(fmt.Sprintf("[...document.querySelectorAll(%q)].some((e) => e.checkVisibility() && e.innerText.includes(%q))", selector, text))
+	}
+}
+
 // window sets the viewport size and the colour scheme.
 func (b *browser) window(width, height int, scheme string) {
 	b.t.Helper()
