@@ -68,7 +68,11 @@ func (c *Cluster) edit(change Change) (*editor, error) {
 		}
 	}
 	if err == nil && !slices.ContainsFunc(e.edits, func(x Edit) bool { return x.Action != Ignored }) {
-		err = errors.New("nothing to preview: the change has no policy, staged policy or other object that affects policy")
+		var ignored []string
+		for _, x := range e.edits {
+			ignored = append(ignored, x.Object.String())
+		}
+		err = errors.New(strings.TrimSuffix("nothing to preview: the change has no policy or other object that affects policy; ignored: "+list(ignored), "; ignored: "))
 	}
 	return e, err
 }

@@ -107,6 +107,7 @@ func (s *suggester) hostAddresses(p party, port flows.Port, egress bool) (out []
 		s.out.warn("a flow with one node is allowed for the present addresses of all nodes, because pods move; new nodes need new rules")
 	case p.kind == flows.Node:
 		out = []netip.Addr{p.addr}
+		s.out.warn("an address of a node that its Node object lacks is allowed alone; other nodes may need rules")
 	}
 	return out
 }

@@ -62,6 +62,18 @@ type tally struct {
 	Finding
 	counted *flows.Record // the last one
 	started map[flows.Reporter]uint64
+	// sent and arrived are set by attempts that may have worked, and dropped by a denial on the destination's node.
+	sent, arrived, dropped bool
+}
+
+func (t *tally) count(r *flows.Record) {
+	t.started[r.Reporter] += r.Started
+	t.counted, t.Connections, t.Last = r, max(t.Connections, t.started[r.Reporter]), later(t.Last, r.Last)
+	if refused := r.Port.Protocol == model.ProtocolTCP && !r.Answered && r.Completed >= max(r.Started, 1); !r.Denied && !refused {
+		t.sent, t.arrived = true, t.arrived || r.Answered || r.Reporter == flows.Dst
+	}
+	t.dropped = t.dropped || r.Denied && r.Reporter == flows.Dst
+	t.Failed = !t.sent || t.dropped && !t.arrived
 }
 
 type previewer struct {
@@ -248,15 +260,13 @@ func (p *previewer) add(c connection, d flows.Decision, doubt Doubt) {
 	key := findingKey{nameOf(c.Source.Identity), nameOf(c.Dest.Identity), c.Port, d, doubt}
 	t := p.findings[key]
 	if t == nil {
-		t = &tally{Finding: Finding{Port: c.Port, Decision: d, Doubt: doubt, Failed: true}, started: map[flows.Reporter]uint64{}}
+		t = &tally{Finding: Finding{Port: c.Port, Decision: d, Doubt: doubt}, started: map[flows.Reporter]uint64{}}
 		t.Source.Identity, t.Dest.Identity, p.findings[key] = key.source.identity(), key.dest.identity(), t
 	}
 	p.addAddresses(&t.Source, c.Source, c.from.end)
 	p.addAddresses(&t.Dest, c.Dest, c.to.end)
 	if t.counted != c.Record {
-		t.Failed = t.Failed && (c.Denied || c.Port.Protocol == model.ProtocolTCP && !c.Answered && c.Completed >= max(c.Started, 1))
-		t.started[c.Reporter] += c.Started
-		t.counted, t.Connections, t.Last = c.Record, max(t.Connections, t.started[c.Reporter]), later(t.Last, c.Last)
+		t.count(c.Record)
 	}
 }
 

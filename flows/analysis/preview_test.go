@@ -114,7 +114,7 @@ func TestFlowsThatNeverWorked(t *testing.T) {
 	w := newWorld(t)
 	w.flow(web(), db(), tcp(80), unanswered) // still open, so the handshake may be unreported
 	w.flow(web(), db(), tcp(81), unanswered, func(r *flows.Record) { r.Completed = r.Started })
-	w.flow(web(), db(), udp(82), deniedAtEgress)
+	w.flow(web(), db(), udp(82), deniedAtIngress)
 	if broken := w.preview(knp("p", ofDB), "tcp/80", "tcp/81", "udp/82").Broken(); len(broken) != 1 || broken[0].Port != tcp(80) {
 		t.Errorf("broken: %v", broken)
 	}

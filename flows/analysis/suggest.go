@@ -127,16 +127,20 @@ type suggester struct {
 // Suggest returns a NetworkPolicy for each workload of a namespace that has recorded flows.
 func Suggest(report *flows.Report, c *Cluster, namespace string) (*Suggestion, error) {
 	in := c.convert(c.Objects)
-	edges := findEdges(report.Records, namespace, func(ns string) bool { return c.deleted(in, ns) })
+	present, err := newEvaluator(report, c, in)
+	if err != nil {
+		return nil, err
+	}
+	edges := present.findEdges(report.Records, namespace)
 	if len(edges) == 0 {
 		return nil, fmt.Errorf("namespace %s: %w", namespace, ErrNoRecords)
 	}
 	s := newSuggester(report, c, in, namespace)
-	omitted := map[string]bool{}
+	omitted := map[string]bool{} // true if the flow was answered
 	for e, v := range edges {
 		if v.omitted != "" {
 			text := flowText(e.from.identity(), e.to.identity(), e.port)
-			s.out.Omitted[v.omitted], omitted[text] = append(s.out.Omitted[v.omitted], text), true
+			s.out.Omitted[v.omitted], omitted[text] = append(s.out.Omitted[v.omitted], text), omitted[text] || v.answered
 			continue
 		}
 		if v.egress {
@@ -150,7 +154,7 @@ func Suggest(report *flows.Report, c *Cluster, namespace string) (*Suggestion, e
 		s.out.Omitted[reason] = slices.Compact(slices.Sorted(slices.Values(texts)))
 	}
 	s.finish()
-	err := s.check(report, omitted)
+	err = s.check(report, omitted)
 	s.out.Warnings = append([]string{}, slices.Compact(slices.Sorted(slices.Values(s.out.Warnings)))...)
 	return s.out, err
 }
@@ -283,10 +287,19 @@ func (s *suggester) check(report *flows.Report, omitted map[string]bool) error {
 		return err
 	}
 	s.out.Opened, s.out.Warnings = outcome.Allowed, append(s.out.Warnings, outcome.Warnings...)
-	s.out.Broken = slices.DeleteFunc(outcome.Broken(), func(f Finding) bool {
-		return omitted[flowText(f.Source.Identity, f.Dest.Identity, f.Port)] || nameOf(f.Dest.Identity) == nodeLocalDNS // only workloads without a policy lack it
-	})
-	var others []string
+	var cut, others []string
+	s.out.Broken = []Finding{}
+	for _, f := range outcome.Broken() {
+		text := flowText(f.Source.Identity, f.Dest.Identity, f.Port)
+		if answered, ok := omitted[text]; answered {
+			cut = append(cut, text)
+		} else if !ok && nameOf(f.Dest.Identity) != nodeLocalDNS { // only workloads without a policy lack DNS
+			s.out.Broken = append(s.out.Broken, f)
+		}
+	}
+	if len(cut) > 0 {
+		s.out.warn("flows that work now get no rule, and will be denied: %s", list(cut))
+	}
 	for _, m := range s.cluster.Objects {
 		kind := model.PolicyKind(m.Key.Kind)
 		replaced := slices.ContainsFunc(manifests, func(o file.Manifest) bool { return o.Key == m.Key })

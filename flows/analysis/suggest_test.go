@@ -113,6 +113,32 @@ func TestOmittedFlows(t *testing.T) {
 	w.lines(slices.Sorted(maps.Keys(s.Omitted)), "only ports of TCP", "denied", "midstream", "scan", "no connection", "labels", "deleted")
 }
 
+func TestRealFlowOfAScanner(t *testing.T) {
+	w := newWorld(t)
+	for port := range uint16(scannedPorts) {
+		w.flow(web(), db(), tcp(1+port), unanswered)
+	}
+	w.flow(web(), db(), tcp(22), func(r *flows.Record) { r.Packets = 5 * r.Started })
+	w.flow(web(), db(), tcp(5432), func(r *flows.Record) { r.Packets = 1000 })
+	w.lines(w.suggest("5432", "!22").Warnings, "will be denied: shop/web > shop/db tcp/22")
+}
+
+func TestOnlyALastingDenialOmitsAFlow(t *testing.T) {
+	w := newWorld(t, knp("db", ofDB+", ingress: [{ports: [{port: 80}]}]"))
+	for _, port := range []uint16{80, 81} {
+		w.flow(web(), db(), tcp(port))
+		w.flow(web(), db(), tcp(port), deniedAtIngress)
+	}
+	w.suggest("port: 80", "!port: 81")
+}
+
+func TestTunnelAddressesOfAllNodes(t *testing.T) {
+	const manifest = "{apiVersion: v1, kind: Node, metadata: {name: n%d, annotations: {projectcalico.org/%s: 10.0.%[1]d.0}}}"
+	w := newWorld(t, fmt.Sprintf(manifest, 3, "IPv4VXLANTunnelAddr"), fmt.Sprintf(manifest, 4, "IPv4IPIPTunnelAddr"))
+	w.flow(place(flows.Node, "n3", "n3", "10.0.3.0"), web(), tcp(443))
+	w.lines(w.suggest("10.0.3.0/32", "10.0.4.0/32").Warnings, "all nodes")
+}
+
 // Replicas that send metrics to their nodes are no scan.
 func TestOneWayFlowsToManyReceivers(t *testing.T) {
 	w := newWorld(t)

@@ -3,6 +3,7 @@ package analysis
 import (
 	"iter"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/causeway-net/causeway/flows"
@@ -14,6 +15,8 @@ const (
 	scannedPorts = 10
 	// scannedTargets is the number of unanswered flows of one source from which those flows count as a scan.
 	scannedTargets = 20
+	// probePackets is the most that a scan exchanges with an open port in one attempt. A busier port is in real use.
+	probePackets = 20
 )
 
 // party is a workload, or one address of any other end.
@@ -41,17 +44,21 @@ type edge struct {
 	port     flows.Port
 }
 
+func (e edge) ends() [2]party { return [2]party{e.from, e.to} }
+
 // evidence sums the records of an edge.
 type evidence struct {
-	ingress, egress bool // the namespace needs a rule of this direction
-	answered, more  bool
-	forward         bool      // a record is known not to be reversed
-	arrived, denied time.Time // the last time
-	omitted         string    // the reason for which the edge gets no rule
+	ingress, egress  bool // the namespace needs a rule of this direction
+	answered, more   bool
+	forward          bool      // a record is known not to be reversed
+	arrived, denied  time.Time // the last time
+	forbidden        bool      // the present policies confirm a denial
+	started, packets uint64
+	omitted          string // the reason for which the edge gets no rule
 }
 
 // findEdges returns the flows that meet the policies of a namespace, and decides which of them to allow.
-func findEdges(records []flows.Record, namespace string, deleted func(namespace string) bool) map[edge]*evidence {
+func (e *evaluator) findEdges(records []flows.Record, namespace string) map[edge]*evidence {
 	edges, servers := map[edge]*evidence{}, findListeners(records)
 	for i := range records {
 		r := &records[i]
@@ -63,6 +70,7 @@ func findEdges(records []flows.Record, namespace string, deleted func(namespace 
 		if !egress && !ingress {
 			continue
 		}
+		forbidden := r.Denied && e.denies(records[i:i+1])
 		for from := range parties(r.Source) {
 			for to := range parties(r.Dest) {
 				key := edge{from, to, r.Port}
@@ -71,24 +79,42 @@ func findEdges(records []flows.Record, namespace string, deleted func(namespace 
 				}
 				v := edges[key]
 				v.ingress, v.egress, v.forward = v.ingress || ingress, v.egress || egress, v.forward || !servers.reversed(r)
+				v.forbidden = v.forbidden || forbidden
 				v.add(r)
 			}
 		}
 	}
-	ports, targets := map[[2]party]int{}, map[party]int{}
+	omitEdges(edges, func(namespace string) bool { return e.cluster.deleted(e.rulesets[0].inputs, namespace) })
+	return edges
+}
+
+// denies reports whether the present policies deny a connection of the records.
+func (e *evaluator) denies(records []flows.Record) bool {
+	for c := range e.connections(records) {
+		if slices.ContainsFunc(e.path(nil, c), func(h *hop) bool { return !h.results[0].Allowed }) {
+			return true
+		}
+	}
+	return false
+}
+
+func omitEdges(edges map[edge]*evidence, deleted func(namespace string) bool) {
+	ports, attempts, targets := map[[2]party]int{}, map[[2]party]uint64{}, map[party]int{}
 	for e, v := range edges {
 		if v.forward && !v.answered {
 			if e.to.kind != flows.Node { // replicas may each send to their own node
 				targets[e.from]++
 			}
-			if ports[[2]party{e.from, e.to}]++; e.port.Other {
-				ports[[2]party{e.from, e.to}] = scannedPorts
+			if ports[e.ends()]++; e.port.Other {
+				ports[e.ends()] += scannedPorts
+			} else {
+				attempts[e.ends()] = max(attempts[e.ends()], v.started)
 			}
 		}
 	}
 	for e, v := range edges {
-		switch {
-		case ports[[2]party{e.from, e.to}] >= scannedPorts, !v.answered && targets[e.from] >= scannedTargets:
+		switch busy := v.answered && v.packets > probePackets*max(attempts[e.ends()], 1); {
+		case ports[e.ends()] >= scannedPorts && !busy, !v.answered && targets[e.from] >= scannedTargets:
 			v.omitted = "looks like a scan"
 		case deleted(e.from.namespace) || deleted(e.to.namespace):
 			v.omitted = "the namespace was deleted"
@@ -96,10 +122,12 @@ func findEdges(records []flows.Record, namespace string, deleted func(namespace 
 			v.omitted = v.objection(e)
 		}
 	}
-	return edges
 }
 
 func (v *evidence) add(r *flows.Record) {
+	if r.Source.Type == flows.Workload || len(r.Source.Addresses) == 1 { // otherwise the counters are those of several parties
+		v.started, v.packets = v.started+r.Started, v.packets+r.Packets+r.ReplyPackets
+	}
 	if r.Denied {
 		v.denied = later(v.denied, r.Last)
 		return
@@ -115,7 +143,7 @@ func (v *evidence) add(r *flows.Record) {
 
 func (v *evidence) objection(e edge) string {
 	switch {
-	case !v.denied.IsZero() && !v.arrived.After(v.denied):
+	case !v.denied.IsZero() && !v.arrived.After(v.denied) && (v.forbidden || v.arrived.IsZero() && !v.answered):
 		return "denied when last seen"
 	case !v.forward:
 		return Midstream.Text()
