@@ -1,7 +1,9 @@
 package policycmd
 
 import (
+	"bufio"
 	"compress/gzip"
+	"encoding/gob"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,7 +14,8 @@ import (
 	"github.com/causeway-net/causeway/flows/analysis"
 )
 
-// An export file is a gzip stream of JSON lines: a header, the tables, and one line for each record.
+// An export file is a gzip stream with the header and the tables as two lines of JSON, and then the records in
+// encoding/gob, which decodes several times faster. The Go names of the records' fields are part of the format.
 const (
 	exportFormat  = "causeway-flows-export"
 	exportVersion = 1
@@ -40,7 +43,7 @@ type exportTables struct {
 type exportRecord struct {
 	flows.Record // without identities and decisions
 	// Refs has the indexes of the source, the destination and the decisions.
-	Refs [3]uint `json:"refs"`
+	Refs [3]uint
 }
 
 // intern returns the index of a value in a table, and appends the value if its key is new.
@@ -65,12 +68,12 @@ func (e *Export) Write(w io.Writer) error {
 		}
 	}
 	zip := gzip.NewWriter(w)
-	lines := json.NewEncoder(zip)
+	lines, records := json.NewEncoder(zip), gob.NewEncoder(zip)
 	err := errors.Join(lines.Encode(exportHeader{exportFormat, exportVersion}), lines.Encode(t))
 	for i := 0; i < len(refs) && err == nil; i++ {
 		r := exportRecord{e.Report.Records[i], refs[i]}
 		r.Source.Identity, r.Dest.Identity, r.Decisions = nil, nil, nil
-		err = lines.Encode(r)
+		err = records.Encode(&r)
 	}
 	if err != nil {
 		return err
@@ -82,16 +85,23 @@ func (e *Export) Write(w io.Writer) error {
 func ReadExport(r io.Reader) (*Export, error) {
 	var header exportHeader
 	zip, err := gzip.NewReader(r)
-	lines := json.NewDecoder(zip)
-	if err != nil || lines.Decode(&header) != nil || header.Format != exportFormat {
+	stream := bufio.NewReader(zip)
+	decodeLine := func(into any) error {
+		line, err := stream.ReadBytes('\n')
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(line, into)
+	}
+	if err != nil || decodeLine(&header) != nil || header.Format != exportFormat {
 		return nil, errors.New("it is not a compressed file of `flows export`")
 	}
 	if header.Version != exportVersion {
 		return nil, fmt.Errorf("it has version %d, but this release reads version %d; upgrade causewayctl", header.Version, exportVersion)
 	}
 	var t exportTables
-	if err = lines.Decode(&t); err == nil {
-		err = t.readRecords(lines)
+	if err = decodeLine(&t); err == nil {
+		err = t.readRecords(gob.NewDecoder(stream))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("it is damaged or incomplete: %w", err)
@@ -99,14 +109,14 @@ func ReadExport(r io.Reader) (*Export, error) {
 	return &Export{&t.Report, &t.Cluster}, nil
 }
 
-func (t *exportTables) readRecords(lines *json.Decoder) error {
+func (t *exportTables) readRecords(records *gob.Decoder) error {
 	if slices.Contains(t.Identities, nil) {
 		return errors.New("an identity is null")
 	}
 	t.Report.Records = make([]flows.Record, 0, min(max(t.Records, 0), 1<<20))
 	for {
 		var r exportRecord
-		switch err := lines.Decode(&r); {
+		switch err := records.Decode(&r); {
 		case errors.Is(err, io.EOF) && len(t.Report.Records) == t.Records:
 			return nil
 		case err != nil:

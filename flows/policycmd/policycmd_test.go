@@ -137,6 +137,12 @@ func TestManual(t *testing.T) {
 func TestExportFile(t *testing.T) {
 	data := must(os.ReadFile(fixture))
 	e := must(ReadExport(bytes.NewReader(data)))
+	fields := string(must(json.Marshal(e.Report.Records)))
+	for _, want := range []string{`"snat":true`, `"ipv6":true`, `"answered":true`, `"address":"10.96.0.10:80"`, `"reporter":"Fwd"`, `"established":1`, `"completed":1`} {
+		if !strings.Contains(fields, want) {
+			t.Errorf("no record has %s; was its field renamed?", want)
+		}
+	}
 	var again bytes.Buffer
 	must(0, e.Write(&again))
 	if !reflect.DeepEqual(e, must(ReadExport(&again))) {
@@ -150,9 +156,9 @@ func TestExportFile(t *testing.T) {
 	text := string(must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(data))))))
 	for want, edited := range map[string]string{
 		"version 2":         strings.Replace(text, `"version":1`, `"version":2`, 1),
-		"invalid reference": strings.Replace(text, `"refs":[0`, `"refs":[999`, 1),
+		"invalid reference": strings.Replace(text, `"identities":`, `"other":`, 1),
 		"is null":           strings.Replace(text, `"identities":[`, `"identities":[null,`, 1),
-		"incomplete":        text[:strings.LastIndex(text, "\n{")],
+		"incomplete":        strings.Replace(text, `},"records":`, `},"records":1`, 1),
 	} {
 		var file bytes.Buffer
 		zip := gzip.NewWriter(&file)
