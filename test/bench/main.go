@@ -128,6 +128,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	parts := []part{{"attach", b.attachBench}, {"intake", b.intakeBench}, {"memory", b.memoryBench}, {"bfd", b.bfdBench}, {"encap", b.encapBench}, {"connections", b.connectionsBench}, {"policy", b.policyBench}, {"refused", b.refusedBench}, {"services", b.servicesBench}, {"flowtable", b.flowtableBench}, {"wireguard", b.wireGuardBench}, {"egress", b.egressBench}}
 	chosen := strings.Split(*only, ",")
+	parts = append(parts, part{"preview", b.previewBench})
 	for _, name := range chosen {
 		if name != "" && !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
 			return fmt.Errorf("--only %q: want some of attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress", *only)

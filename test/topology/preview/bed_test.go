@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -126,6 +127,10 @@ func (b *bed) startKubernetes(t *testing.T, files operator.Manifests) {
 	must(t, err)
 	b.clients, err = kubeapi.New(server.Config)
 	must(t, err)
+	b.cluster(t) // also works without the optional CRD
+	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/network-policy-api").Output()
+	must(t, err)
+	must(t, apiserver.Apply(t.Context(), server.Config, strings.TrimSpace(string(dir))+"/config/crd/experimental/policy.networking.k8s.io_clusternetworkpolicies.yaml"))
 	for document := range strings.SplitSeq(files.Read(t, "nodes.yaml"), "---\n") {
 		node := &corev1.Node{}
 		must(t, yaml.Unmarshal([]byte(document), node))

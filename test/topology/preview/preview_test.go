@@ -133,7 +133,7 @@ func (b *bed) randomChanges(t *testing.T, report *flows.Report, passing []bool) 
 			}
 		}
 	}()
-	for counts["changes"]-counts[analysis.Unchanged] < *changes {
+	for counts["changes"]-counts[analysis.Unchanged] < *changes || counts["with effect"] < *changes/4 {
 		cluster := b.cluster(t)
 		own = slices.DeleteFunc(slices.Clone(cluster.Objects), func(o file.Manifest) bool { return len(o.Key.Name) > 1 && o.Key.Kind != "HostEndpoint" })
 		var change analysis.Change
@@ -159,9 +159,6 @@ func (b *bed) randomChanges(t *testing.T, report *flows.Report, passing []bool) 
 		for key, n := range map[string]int{"changes": 1, m.Key.Kind: 1, o.Edits[0].Action: 1, "with effect": min(denied+allowed, 1), "newly denied": denied, "newly allowed": allowed} {
 			counts[key] += n
 		}
-	}
-	if counts["with effect"] == 0 {
-		t.Error("no change had an effect")
 	}
 }
 
