@@ -157,11 +157,17 @@ func (e *evaluator) review(out *Outcome, change Change) {
 // warnOfUnrecorded warns if the change concerns traffic that has no records.
 func (e *evaluator) warnOfUnrecorded(out *Outcome) {
 	before, after := e.rulesets[0], e.rulesets[1]
-	var nodes, silent []string
+	var nodes, ambiguous, silent []string
 	for node, names := range after.interfaces {
+		if len(names) > 1 && names[0] == "" {
+			ambiguous = append(ambiguous, node)
+		}
 		if slices.ContainsFunc(names, func(n string) bool { return !slices.Contains(before.interfaces[node], n) }) && !slices.Contains(before.interfaces[node], "*") {
 			nodes = append(nodes, node)
 		}
+	}
+	if len(ambiguous) > 0 {
+		out.warn("a host endpoint without interfaceName may hide the others of %s from the preview", list(ambiguous))
 	}
 	if len(nodes) > 0 {
 		out.warn("the change adds a host endpoint on %s: without one, a node records only its traffic with pods", list(nodes))
@@ -192,7 +198,7 @@ func (p *previewer) assumeDNS() {
 				sample{end{subject: s}, s.placeholder.like(a)}, sample{p.endOf(dns.Identity, a), a},
 			}
 			h := p.hop(hopKey{from: side{local: true}, to: side{local: true}, port: c.Port}, c.from, c.to)
-			if d, _ := p.difference([]*hop{h}); d.Denied && s.successor == nil {
+			if d, _ := p.difference([]*hop{h}); d.Denied && s.successor == nil && !p.doubts.deleted[s.Namespace] {
 				p.add(c, d, "")
 			}
 		}

@@ -155,6 +155,8 @@ func TestWarnings(t *testing.T) {
 	w.preview(knp("p, namespace: ops", "podSelector: {}"), "without records: ops/backup")
 	w.preview(knp("old", ofDB+", ingress: [{}], egress: [{}]"), "has no policyTypes")
 	w.preview(calico("GlobalNetworkPolicy", "p", "doNotTrack: true, applyOnForward: true"), "has doNotTrack")
+	w.previewOf(Change{Apply: w.parse(calico("HostEndpoint", "a", "node: n3, expectedIPs: [10.1.0.3]"), calico("HostEndpoint", "b", "node: n3, expectedIPs: [10.2.0.3]"))},
+		"may hide the others of n3", "adds a host endpoint")
 	w.NodeLocalDNS = []netip.Addr{netip.MustParseAddr("169.254.20.10")}
 	w.preview(knp("p", ofWeb+", egress: [{ports: [{port: 80}]}]"), "denied shop/web > dns NodeLocal DNSCache udp/53")
 }
