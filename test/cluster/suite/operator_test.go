@@ -21,23 +21,7 @@ func TestOperator(t *testing.T) {
 	ns := namespace(t)
 	web := daemonSet(t, ns, "web")
 	bin := buildPlugin(t)
-	rights, err := os.ReadFile("../../../deploy/operator.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	apply(t, "%s", rights)
-	kubectl(t, "-n", ns, "create", "serviceaccount", "operator")
-	user := "--serviceaccount=" + ns + ":operator"
-	kubectl(t, "create", "clusterrolebinding", ns, "--clusterrole=causeway-operator-nodes", user)
-	kubectl(t, "-n", "kube-system", "create", "rolebinding", ns, "--role=causeway-operator", user)
-	t.Cleanup(func() {
-		for _, args := range [][]string{{"delete", "clusterrolebinding", ns}, {"-n", "kube-system", "delete", "rolebinding", ns}} {
-			if _, err := c.Kubectl(context.WithoutCancel(t.Context()), args...); err != nil { // the test's context is canceled before cleanup
-				t.Error(err)
-			}
-		}
-	})
-	kubeconfig := kubeconfigOf(t, strings.TrimSpace(kubectl(t, "-n", ns, "create", "token", "operator")))
+	kubeconfig := operatorKubeconfig(t, ns)
 
 	causeway := func(args ...string) (string, error) { return runPlugin(t, bin, kubeconfig, args...) }
 	awaitOutput := func(want string, args ...string) string {
@@ -113,6 +97,31 @@ spec: {podSelector: {}, policyTypes: [Ingress]}
 	if err != nil || !strings.Contains(string(list), "nodes/"+pair[0].Node.Name()+".tar.gz") {
 		t.Errorf("the bundle has %s, %v", list, err)
 	}
+}
+
+// operatorKubeconfig returns a kubeconfig with only the permissions of deploy/operator.yaml.
+func operatorKubeconfig(t *testing.T, ns string) string {
+	t.Helper()
+	rights, err := os.ReadFile("../../../deploy/operator.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	apply(t, "%s", rights)
+	kubectl(t, "-n", ns, "create", "serviceaccount", "operator")
+	user := "--serviceaccount=" + ns + ":operator"
+	kubectl(t, "create", "clusterrolebinding", ns, "--clusterrole=causeway-operator-nodes", user)
+	kubectl(t, "-n", "kube-system", "create", "rolebinding", ns, "--role=causeway-operator", user)
+	t.Cleanup(func() {
+		for _, args := range [][]string{
+			{"delete", "clusterrolebinding", ns}, {"-n", "kube-system", "delete", "rolebinding", ns},
+			{"delete", "clusterrole", "causeway-operator-nodes"}, {"-n", "kube-system", "delete", "role", "causeway-operator"},
+		} {
+			if _, err := c.Kubectl(context.WithoutCancel(t.Context()), args...); err != nil { // the test's context is canceled before cleanup
+				t.Error(err)
+			}
+		}
+	})
+	return kubeconfigOf(t, strings.TrimSpace(kubectl(t, "-n", ns, "create", "token", "operator")))
 }
 
 // buildPlugin builds the kubectl plugin and returns its path.

@@ -15,6 +15,7 @@ import (
 // address. It then installs Causeway again and restores the backup.
 func testUninstallCommand(t *testing.T) {
 	ns := namespace(t)
+	recordFlows(t)
 	daemonSet(t, ns, "web")
 	apply(t, `
 apiVersion: projectcalico.org/v3
@@ -86,7 +87,7 @@ spec:
 		t.Errorf("left in the Nodes: %v", left)
 	}
 	for _, n := range c.Nodes() {
-		for _, path := range []string{"/etc/cni/net.d/10-causeway.conflist", "/opt/cni/bin/causeway-cni", "/opt/cni/bin/causeway-chain", "/run/causeway/agent.sock"} {
+		for _, path := range []string{"/etc/cni/net.d/10-causeway.conflist", "/opt/cni/bin/causeway-cni", "/opt/cni/bin/causeway-chain", "/run/causeway/agent.sock", flowsDir} {
 			if _, err := os.Lstat(n.Path(path)); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("%s: %s: %v, want it removed", n, path, err)
 			}
@@ -96,6 +97,7 @@ spec:
 			t.Errorf("%s: left in the kernel: %q, %v", n, left, err)
 		}
 	}
+	awaitAccounting(t, "0")
 	// The pods that replaced the deleted ones must terminate without a network.
 	kubectl(t, "-n", ns, "delete", "daemonset", "tolerant", "--cascade=foreground", "--timeout=90s")
 
