@@ -4,7 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -102,6 +106,7 @@ func TestFlowRecords(t *testing.T) {
 	s.expect(`"action":"Deny"`, "flows", "-n", s.ns, "-o", "jsonl", "--policy", "guard")
 	t.Log("\n" + s.expect("on 4 nodes", "flows", "--agent-namespace", "kube-system"))
 
+	s.checkMap()
 	s.checkPolicies()
 	s.checkSilentNode(c.Node("node4"))
 }
@@ -272,6 +277,45 @@ func (s *shop) checkHistory() {
 			s.Errorf("gap %s", g)
 		}
 	}
+}
+
+// checkMap requests the service map's flows, and the text of the denying rule.
+func (s *shop) checkMap() {
+	must := func(err error) {
+		s.Helper()
+		if err != nil {
+			s.Fatal(err)
+		}
+	}
+	cmd := exec.CommandContext(s.Context(), s.bin, "fabric", "--kubeconfig", s.kubeconfig, "--timeout=1m")
+	out, err := cmd.StdoutPipe()
+	must(err)
+	must(c.StartKubectl(cmd))
+	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+	var page string
+	_, err = fmt.Fscanf(out, "Open %s", &page)
+	must(err)
+	jar, _ := cookiejar.New(nil)
+	browser := http.Client{Jar: jar, Transport: &http.Transport{DialContext: c.Config().Dial}}
+	fetch := func(address, want string) []byte {
+		res, err := browser.Get(address)
+		must(err)
+		defer res.Body.Close()
+		body, err := io.ReadAll(res.Body)
+		if err != nil || res.StatusCode != http.StatusOK || !strings.Contains(string(body), want) {
+			s.Fatalf("%s: %s, %v; want %s in %s", address, res.Status, err, want, body)
+		}
+		return body
+	}
+	fetch(page, "")
+	base, _, _ := strings.Cut(page, "?")
+	var view struct{ Rules []json.RawMessage }
+	must(json.Unmarshal(fetch(base+"flows/all?since=1h", s.ns+"/report"), &view))
+	i := slices.IndexFunc(view.Rules, func(r json.RawMessage) bool { return strings.Contains(string(r), "guard ingress rule 0") })
+	if i < 0 {
+		s.Fatalf("the map lacks the denying rule: %s", view.Rules)
+	}
+	fetch(base+"flows/rule?q="+url.QueryEscape(string(view.Rules[i])), "2222")
 }
 
 func (s *shop) checkSilentNode(n *cluster.Node) {
