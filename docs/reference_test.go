@@ -77,7 +77,8 @@ func TestFlags(t *testing.T) {
 		_, help, _ := strings.Cut(string(out), "\nUsage:\n")
 		_, commands, _ := strings.Cut(help, "\nAvailable Commands:\n")
 		commands, _, _ = strings.Cut(commands, "\n\n")
-		if leaf, ok := strings.CutPrefix(name, "causewayctl "); ok && commands == "" {
+		groupOnly := strings.HasPrefix(help, "  "+name+" [command]")
+		if leaf, ok := strings.CutPrefix(name, "causewayctl "); ok && !groupOnly {
 			leaves[leaf] = ""
 		}
 		for _, m := range subcommand.FindAllStringSubmatch(commands, -1) {
