@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 )
 
 // An encoded segment is the magic, one byte with the version, and a gzip stream. The stream has the Segment as one line
@@ -64,6 +65,8 @@ func Decode(data []byte) (*Segment, error) {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	d := decoder{rest: rows, failed: len(data) == maxDecoded}
+	const typicalRow = 56 // bytes
+	s.Rows = slices.Grow(s.Rows, len(rows)/typicalRow)
 	for len(d.rest) > 0 && !d.failed {
 		s.Rows = append(s.Rows, d.row(s.From))
 	}

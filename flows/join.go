@@ -11,14 +11,20 @@ import (
 func Join(segments []*Segment, dir Directory) *Report {
 	segments = slices.Clone(segments)
 	slices.SortStableFunc(segments, func(a, b *Segment) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.From, b.From)) })
-	j := &joiner{resolver: newResolver(segments, dir), index: map[recordKey]int{}, report: &Report{Nodes: []string{}, Gaps: []Gap{}, Records: []Record{}}}
+	j := &joiner{resolver: newResolver(segments, dir), index: map[string]map[recordKey]int{}, report: &Report{Nodes: []string{}, Gaps: []Gap{}}}
 	for _, s := range segments {
-		j.cover(s)
+		if j.cover(s); j.index[s.Node] == nil {
+			j.index[s.Node] = make(map[recordKey]int, len(s.Rows))
+		}
 		for i := range s.Rows {
 			j.resolve(s, &s.Rows[i])
 		}
 	}
 	j.divideShared()
+	j.index, j.report.Records = nil, make([]Record, len(j.records))
+	for i, r := range j.records {
+		j.report.Records[i] = *r
+	}
 	j.report.Nodes, j.report.Gaps = slices.Compact(j.report.Nodes), MergeGaps(j.report.Gaps)
 	return j.report
 }
@@ -26,7 +32,8 @@ func Join(segments []*Segment, dir Directory) *Report {
 type joiner struct {
 	*resolver
 	report         *Report
-	index          map[recordKey]int // into report.Records
+	index          map[string]map[recordKey]int // by node, into records
+	records        []*Record
 	shared         []sharedRow
 	sources, dests []*Identity // buffers of resolve
 }
@@ -39,7 +46,6 @@ type pair struct {
 
 type recordKey struct {
 	pair
-	node               string
 	reporter           Reporter
 	service            netip.AddrPort
 	verdict            ID
@@ -96,20 +102,20 @@ func (j *joiner) candidates(out []*Identity, row *Row, addr netip.Addr, local, o
 
 // add adds a row to the records of its reporters.
 func (j *joiner) add(s *Segment, row *Row, p pair, estimated bool) {
-	verdict := s.Verdicts[row.Verdict]
+	verdict, index := s.Verdicts[row.Verdict], j.index[s.Node]
 	report := func(reporter Reporter, denied bool, decisions []Decision) {
-		key := recordKey{p, s.Node, reporter, row.Service, row.Verdict, row.Source.Is6(), row.SNAT, denied, row.Answered && (p.source.outside() || p.dest.outside())}
-		at, ok := j.index[key]
+		key := recordKey{p, reporter, row.Service, row.Verdict, row.Source.Is6(), row.SNAT, denied, row.Answered && (p.source.outside() || p.dest.outside())}
+		at, ok := index[key]
 		if !ok {
-			at = len(j.report.Records)
-			j.index[key] = at
-			j.report.Records = append(j.report.Records, Record{
+			at = len(j.records)
+			index[key] = at
+			j.records = append(j.records, &Record{
 				Node: s.Node, Reporter: reporter, Source: End{Identity: p.source}, Dest: End{Identity: p.dest}, IPv6: key.ipv6, Port: p.port,
 				Service: j.service(row.Service, p.port.Protocol), SNAT: row.SNAT, In: verdict.In, Out: verdict.Out,
 				Denied: denied, Decisions: decisions, First: row.First.Time(),
 			})
 		}
-		r := &j.report.Records[at]
+		r := j.records[at]
 		r.Source.addAddress(row.Source)
 		r.Dest.addAddress(row.Dest)
 		r.Add(&row.Counters)

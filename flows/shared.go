@@ -44,8 +44,8 @@ func (j *joiner) divideShared() {
 		}
 		seen[at] = evidence{e.started + started, e.failed, e.answered || answered}
 	}
-	for i := range j.report.Records {
-		if r := &j.report.Records[i]; !r.Denied {
+	for _, r := range j.records {
+		if !r.Denied {
 			note(side{pair{r.Source.Identity, r.Dest.Identity, r.Port}, r.Reporter == Src}, &r.Counters, r.Answered, 1)
 		}
 	}
