@@ -102,6 +102,9 @@ func (r *resolver) owners(out []*Identity, addr netip.Addr, row *Row, namespace 
 	if len(out) > 0 {
 		return out
 	}
+	if first > 0 && first < len(leases) && leases[first-1].ID == leases[first].ID { // the owner's agent was stopped
+		return append(out, r.identities[leases[first].ID])
+	}
 	nearest, distance := r.outside(addr, namespace), clockSkew
 	for _, l := range leases[max(first-1, 0):min(first+1, len(leases))] {
 		identity := r.identities[l.ID]

@@ -113,6 +113,11 @@ func TestJoinAndMerge(t *testing.T) {
 			n2.row(remote(a), db, 2, 95, 95)
 			n2.row(remote(a), db, 1, 500, 500)
 		}},
+		{"the source's agent was stopped", "web>db 2", func(n1, n2 *node) {
+			n1.pod("web", a, 0, 100)
+			n1.pod("web", a, 800, 900)
+			n2.row(remote(a), n2.pod("db", b, 0, 900), 2, 400, 500)
+		}},
 		{"outside addresses", "web>narrow 1, web>other 4, web>pub 2, web>pvt 3", func(n1, _ *node) {
 			web := n1.pod("web", a, 0, 900)
 			for i, to := range []string{"198.51.100.1", "203.0.113.1", "192.168.0.1", "0.0.0.0"} {
