@@ -34,6 +34,8 @@ var List = []Entry{
 		Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
 	{Package: "test/topology/egress", Run: "TestLongFlowtable|TestLongWireGuard", Slow: 10, Memory: 4096, Timeout: 25 * time.Minute,
 		Modules: []string{"wireguard", "nft_flow_offload", "vxlan"}, Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
+	{Package: "test/topology/flows", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 20 * time.Minute,
+		Modules: []string{"nft_flow_offload", "ip_vs", "ipip", "wireguard"}},
 	// With IPIP there are three times as many changes of modes; all run here.
 	{Package: "test/topology/threeracks", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute, Modules: []string{"ipip", "vxlan"},
 		Shows: []string{"this kernel has IPIP, and its scenarios run"}},
