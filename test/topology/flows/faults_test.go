@@ -28,7 +28,10 @@ func TestRestarts(t *testing.T) {
 	t.Run("SIGTERM", func(t *testing.T) { c.restart(t, c.n1, c.n1.Daemon("agent").Stop) })
 	t.Run("SIGKILL", func(t *testing.T) { c.restart(t, c.n2, c.n2.Daemon("agent").Kill) })
 	t.Run("connections of a dead pod", c.staleConnections)
-	t.Run("events are switched off before a restart", c.eventsOffAtStop)
+	t.Run("events are off at SIGTERM", func(t *testing.T) { c.eventsOff(t, c.n2.Daemon("agent").Stop) })
+	t.Run("events are off at SIGKILL", func(t *testing.T) {
+		c.eventsOff(t, func(ctx context.Context) error { c.n2.awaitSaved(t); return c.n2.Daemon("agent").Kill(ctx) })
+	})
 	t.Run("damaged files", c.damagedFiles)
 }
 
@@ -135,11 +138,11 @@ func (c *cluster) recordedOrStated(t *testing.T, port uint16, at time.Time) {
 	})
 }
 
-func (c *cluster) eventsOffAtStop(t *testing.T) {
+func (c *cluster) eventsOff(t *testing.T, stop func(context.Context) error) {
 	sh(t, c.n2, "sysctl -w net.netfilter.nf_conntrack_events=0")
 	at := time.Now()
 	port := route{from: c.n1.client, to: c.n2.server, port: c.port()}.request(t)
-	must(t, c.n2.Daemon("agent").Stop(t.Context()))
+	must(t, stop(t.Context()))
 	c.n2.startAgent(t)
 	c.recordedOrStated(t, port, at)
 }
@@ -216,6 +219,11 @@ func TestHost(t *testing.T) {
 	t.Run("a full disk", c.fullDisk)
 	must(t, c.n1.Daemon("agent").Kill(t.Context()))
 	c.n1.startAgent(t)
+	t.Run("flows.log states the restart", func(t *testing.T) {
+		wait.Until(t, "a gap", func() bool {
+			return strings.Contains(sh(t, c.n1, "cat %s/flows.log", flowsDir), string(flows.NotRecording))
+		})
+	})
 	c.configure(t, "")
 	t.Run("switched off after a restart", off)
 }

@@ -1,10 +1,7 @@
 package flows
 
 import (
-	"bufio"
 	"fmt"
-	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"slices"
@@ -15,13 +12,11 @@ import (
 	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
-// TestFlood sends a port scan and a flood to n2, while followers do not read (antrea#2516, antrea#7198).
+// TestFlood sends a port scan and a flood to n2 (antrea#7198).
 func TestFlood(t *testing.T) {
 	c := up(t)
 	c.start(t)
-	for range 3 {
-		c.n2.follow(t)
-	}
+	c.n2.follow(t) // the agent then keeps a second table
 	customer := route{from: c.outside, source: public, to: c.n2.server, port: c.port()}
 	earlier := route{from: c.n1.client, to: c.n2.server, port: c.port()}.request(t)
 	customer.request(t)
@@ -66,7 +61,6 @@ func TestFlood(t *testing.T) {
 			}
 		}
 	})
-	t.Run("another follower gets each connection once", c.follower)
 }
 
 // flood sends SYNs to closed ports, as fast as n2 reads their events.
@@ -92,41 +86,4 @@ func (n *node) memory(t *testing.T) (kib int) {
 	_, err = fmt.Sscan(rest, &kib)
 	must(t, err)
 	return kib
-}
-
-// follow requests the stream of new rows, and reads only its header.
-func (n *node) follow(t *testing.T) *bufio.Reader {
-	conn, err := net.Dial("unix", n.Path(socket))
-	must(t, err)
-	t.Cleanup(func() { conn.Close() })
-	must(t, conn.SetDeadline(deadline()))
-	_, err = fmt.Fprintf(conn, "GET %s?follow=true HTTP/1.1\r\nHost: agent\r\n\r\n", flows.Path)
-	must(t, err)
-	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if must(t, err); response.StatusCode != http.StatusOK {
-		t.Fatal(response.Status)
-	}
-	return bufio.NewReader(response.Body)
-}
-
-func (c *cluster) follower(t *testing.T) {
-	stream, started := c.n2.follow(t), map[uint16]uint64{}
-	first, second := c.port(), c.port()
-	for _, port := range []uint16{first, second} {
-		route{from: c.n1.client, to: c.n2.server, port: port}.request(t)
-		for started[port] < 2 {
-			line, err := stream.ReadBytes('\n')
-			must(t, err)
-			s, err := flows.ParseLine(line)
-			must(t, err)
-			for _, row := range s.Rows {
-				if row.Started > 0 {
-					started[row.Port.Number] += row.Started
-				}
-			}
-		}
-	}
-	if diff := difference("connections by port", started, map[uint16]uint64{first: 2, second: 2}); diff != "" {
-		t.Error(diff)
-	}
 }

@@ -4,6 +4,7 @@ package flows
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -21,6 +22,7 @@ import (
 // TestMain runs the tests in a new network namespace, where an API server can listen.
 func TestMain(m *testing.M) {
 	lab.Reexec()
+	_ = flag.Set("test.parallel", "4") // a default: most tests wait more than they work
 	sandbox.Main(m, sandbox.Config{})
 }
 

@@ -13,7 +13,17 @@ func TestLongKernel(t *testing.T) {
 		t.Skip("`make test-vm` runs this test")
 	}
 	c := up(t)
+	c.configure(t, recording+flushEverySecond)
 	c.start(t)
+	// Before Linux 6.14, NEW events have no timestamp.
+	t.Run("short-lived pods", func(t *testing.T) { c.shortLivedPods(t, c.n1, c.n2) })
+	t.Run("a restart", func(t *testing.T) { c.restart(t, c.n2, c.n2.Daemon("agent").Stop) })
+	t.Run("a mixture", func(t *testing.T) {
+		m := c.newMixture(t)
+		m.batch(t)
+		sh(t, c.n1, "conntrack -F")
+		c.agree(t, m.seen)
+	})
 	t.Run("flowtable", c.flowtable)
 	c.eachWay(t, "IPVS", c.ipvs)
 	t.Run("IPIP", func(t *testing.T) {
@@ -22,6 +32,11 @@ func TestLongKernel(t *testing.T) {
 		c.eachWay(t, "tunnel", c.throughTunnel)
 	})
 	t.Run("WireGuard", c.wireGuard)
+	c.applyPolicies(t)
+	c.eachWay(t, "egress policy denies a Service", func(t *testing.T, a, b *node) { // needs CONFIG_NETFILTER_NETLINK_GLUE_CT
+		r := route{from: a.client, target: clusterIP, port: a.translate(t, c.port()+egressDeny, b.server, false)}
+		c.expect(t, r.attempt(t), a.src(clientToServer+" DNAT DENIED, NetworkPolicy front/out egress rule 1"))
+	})
 }
 
 // flowtable checks that the counters of offloaded connections advance (calico#13496).

@@ -48,11 +48,7 @@ const (
 func TestRules(t *testing.T) {
 	c := up(t)
 	c.start(t)
-	c.manifests.Write(t, "policies.yaml", podPolicies)
-	for _, n := range c.nodes {
-		awaitVerdict(t, route{from: n.client, to: c.outside, target: public, port: 2000 + egressDeny}, false)
-		awaitVerdict(t, route{from: c.outside, to: n.server, port: 2000 + ingressDeny}, false)
-	}
+	c.applyPolicies(t)
 	c.eachWay(t, "two nodes", c.podRules)
 	c.eachWay(t, "one node", func(t *testing.T, a, _ *node) { c.podRules(t, a, a) })
 	c.eachWay(t, "a denied Service", c.deniedService)
@@ -61,6 +57,14 @@ func TestRules(t *testing.T) {
 	c.eachWay(t, "a burst of denials", c.burst)
 	t.Run("a cut connection", c.cutConnection)
 	t.Run("host endpoints", c.hostEndpoints)
+}
+
+func (c *cluster) applyPolicies(t *testing.T) {
+	c.manifests.Write(t, "policies.yaml", podPolicies)
+	for _, n := range c.nodes {
+		awaitVerdict(t, route{from: n.client, to: c.outside, target: public, port: 2000 + egressDeny}, false)
+		awaitVerdict(t, route{from: c.outside, to: n.server, port: 2000 + ingressDeny}, false)
+	}
 }
 
 // awaitVerdict waits until the kernel passes or drops the SYNs to a closed port.
@@ -97,8 +101,6 @@ func (c *cluster) podRules(t *testing.T, a, b *node) {
 func (c *cluster) deniedService(t *testing.T, a, b *node) {
 	r := route{from: a.client, target: clusterIP, port: a.translate(t, c.port()+ingressDeny, b.server, false)}
 	oneFlow(t, c.expect(t, r.attempt(t), a.src(clientToServer+" DNAT"+allowedOut), b.dst(clientToServer+deniedIn)), true)
-	r.port = a.translate(t, c.port()+egressDeny, b.server, false)
-	c.expect(t, r.attempt(t), a.src(clientToServer+" DNAT DENIED, NetworkPolicy front/out egress rule 1"))
 }
 
 // retransmissions checks that the repeated SYNs of a denied client are one attempt.
