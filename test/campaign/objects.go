@@ -30,6 +30,7 @@ type settings struct {
 	wireGuard    bool
 	optional     bool // WireGuard is enabled, and not required
 	egress       bool
+	flows        bool
 	podStream    bool // the servers' policy selects the clients' pods
 	egressFirst  bool // the routing rules of egress addresses precede the foreign ones
 	switchedOpen bool // the policy allows portSwitched
@@ -89,7 +90,8 @@ func (s settings) secondPool() object {
 
 func (s settings) felix() object {
 	return newObject("FelixConfiguration", "default", choose(s.wireGuard && !s.optional, `annotations: {causeway-net.github.io/wireguard-required: "true"}`, ""),
-		"nftablesMode: %s%s%s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
+		"nftablesMode: %s%s%s%s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
+		choose(s.flows, ", flowLogsLocalReporter: Enabled, flowLogsFlushInterval: 3s", ""),
 		choose(s.egressFirst, ", egressIPRoutingRulePriority: 50", ""),
 		choose(s.optional, ", wireguardEnabled: true, wireguardEnabledV6: true", ""),
 		choose(s.flowOffload, ", nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth", ""))

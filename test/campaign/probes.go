@@ -21,6 +21,7 @@ const (
 	portEgressDenied = 7003 // by the client's egress policy
 	portSwitched     = 7004 // faults allow and deny it in turn
 	portShared       = 7005 // of the outside host; several pods send to it from the same source ports
+	portCounted      = 7006 // the flow records must have each connection to it
 	firstNodePort    = 30000
 )
 
@@ -69,9 +70,10 @@ func (p *packet) wrong(allowed bool) bool { return choose(allowed, !p.delivered(
 
 // probes sends packets from each node's client to the servers of that node and of the next node.
 type probes struct {
-	prober traffic.Prober
-	hosts  []*host
-	tcp    []net.Conn // connections that stay open during the whole run
+	prober  traffic.Prober
+	hosts   []*host
+	tcp     []net.Conn // connections that stay open during the whole run
+	counted []*countedProbe
 
 	mu    sync.Mutex
 	all   []*probe
@@ -95,6 +97,11 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 			if err := ps.connect(ctx, from, to); err != nil {
 				return nil, err
 			}
+		}
+	}
+	if b.Flows {
+		if err := ps.connectCounted(ctx); err != nil {
+			return nil, err
 		}
 	}
 	connected := len(ps.all)

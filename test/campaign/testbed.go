@@ -47,6 +47,8 @@ type Setup struct {
 	Egress bool
 	// PodStream makes the policies select remote pods, which two replicas of the controller serve. It needs API.
 	PodStream bool
+	// Flows enables flow records, and compares them with the probes.
+	Flows bool
 	// Surroundings are the names of the surroundings of the lab; see ChooseSurroundings.
 	Surroundings []string
 	LogDir       string // optional: receives the logs of all daemons after a failure
@@ -90,7 +92,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 	}
 	defer os.RemoveAll(dir)
 	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables, flowOffload: s.FlowOffload, wireGuard: s.WireGuard, egress: s.Egress}}
-	b.settings.optional, b.settings.podStream = b.has(optionalEncryption), s.PodStream
+	b.settings.optional, b.settings.podStream, b.settings.flows = b.has(optionalEncryption), s.PodStream, s.Flows
 	topology, err := b.writeTopology(dir)
 	if err != nil {
 		return err

@@ -168,7 +168,7 @@ func (b *testbed) checkPackets(ctx context.Context, since time.Time) (Totals, er
 	}
 	totals, wrong := evaluate(packets, windows, switches)
 	silent := b.checkSilence(outages(packets, switches), end, &totals)
-	return totals, errors.Join(err, report(wrong), misdelivered(packets), silent)
+	return totals, errors.Join(err, report(wrong), misdelivered(packets), silent, b.checkFlows(ctx, packets, since))
 }
 
 // streak is the wrong packets of one probe in one round.
