@@ -72,6 +72,7 @@ type connections struct {
 	midstream map[int64]struct{} // by eventID
 	tracked   map[uint64]tracked
 	dump      uint16
+	postponed bool                // the last dump had no room for a connection, whose packets count only when it ends
 	lastDump  flows.Millis        // the start of the last finished dump; 0 before the first
 	ended     map[uint64]struct{} // during the running dump, which may still list them; nil without one
 }
@@ -176,7 +177,7 @@ func (c *connections) increment(f *conntrack.Flow, u *conntrack.Usage, before, s
 
 func (c *connections) beginDump() {
 	c.dump++
-	c.ended = map[uint64]struct{}{}
+	c.ended, c.postponed = map[uint64]struct{}{}, false
 }
 
 // dumped handles an entry of a dump.
@@ -190,6 +191,7 @@ func (c *connections) dumped(f *conntrack.Flow, u conntrack.Usage, now flows.Mil
 	before, known := c.tracked[id]
 	room := known || len(c.tracked) < maxTrackedShort || open && len(c.tracked) < maxTracked
 	missed := !known && c.lastDump == 0 && u.Start >= c.resumed && u.Start < c.subscribed
+	c.postponed = c.postponed || !room
 	active := true
 	switch {
 	case known && state.idleSince(&before):

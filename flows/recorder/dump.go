@@ -40,17 +40,17 @@ func (s *session) sysctl(name string) int {
 	return n
 }
 
-func (s *session) dumpIfCheap(ctx context.Context) (dumped bool) {
+// dumpIfCheap reports whether the packets of all connections are counted now.
+func (s *session) dumpIfCheap(ctx context.Context) (counted bool) {
 	if s.sysctl("count") > cheapDump {
 		return false
 	}
 	s.dumper.Lock()
 	defer s.dumper.Unlock()
-	s.dump(ctx)
-	return true
+	return s.dump(ctx)
 }
 
-func (s *session) dump(ctx context.Context) {
+func (s *session) dump(ctx context.Context) (counted bool) {
 	began := time.Now()
 	s.mu.Lock()
 	s.receive()
@@ -68,9 +68,11 @@ func (s *session) dump(ctx context.Context) {
 	s.mu.Lock()
 	s.receive()
 	s.connections.endDump(flows.MillisOf(began), err == nil)
+	counted = err == nil && !s.connections.postponed
 	s.mu.Unlock()
 	if ctx.Err() == nil {
 		s.dumpFault.set(err)
 	}
 	s.dumper.due = began.Add(min(max(dumpPause*time.Since(began), minDumpInterval), maxDumpInterval))
+	return counted
 }

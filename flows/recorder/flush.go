@@ -33,6 +33,7 @@ func (s *session) flushPeriodically(ctx context.Context) {
 			continue
 		}
 		waited = 0
+		s.checkKernel()
 		s.mu.Lock()
 		if s.err != nil {
 			s.mu.Unlock()

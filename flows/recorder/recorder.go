@@ -196,6 +196,9 @@ func (r *Recorder) inactive() string {
 	if err := r.failure.get(); err != nil {
 		return err.Error()
 	}
+	if r.session.Load() != nil {
+		return errStopped.Error()
+	}
 	return "the agent has not applied the policies yet"
 }
 

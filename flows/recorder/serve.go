@@ -84,10 +84,13 @@ func (r *Recorder) sendHistory(ctx context.Context, s *session, q store.Query, f
 			s.dumpIfCheap(context.WithoutCancel(ctx))
 		}
 		view, err := s.view(follower)
-		if err != nil {
+		if err == nil {
+			return view.Read(q, send)
+		}
+		if follower != nil || !errors.Is(err, errStopped) {
 			return err
 		}
-		return view.Read(q, send)
+		now = millis() // the session has just ended, and the store has its records
 	}
 	idle := &flows.Segment{From: now, To: now, Gaps: []flows.Gap{{Kind: flows.NotRecording, Detail: r.inactive()}}}
 	if settings, history := r.settings.Load(), r.store.Load(); settings != nil && !settings.Enabled {

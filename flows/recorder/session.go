@@ -25,7 +25,7 @@ const (
 	// batchDelay lets events accumulate, and lets the evaluated rules catch up with the kernel's.
 	batchDelay    = 10 * time.Millisecond
 	checkInterval = 5 * time.Second
-	// countedFile, in the run directory, means that the last session has ended with a dump.
+	// countedFile, in the run directory, means that the last session has stored the counters of all connections.
 	countedFile = "flows-counted"
 	// stopTimeout limits the wait for the last write.
 	stopTimeout = 2 * time.Second
@@ -43,6 +43,9 @@ type session struct {
 	status   atomic.Pointer[status.FlowRecords]
 	dumper   dumper
 	logged   flows.Millis // the end of the last segment in flows.log
+
+	checking sync.Mutex // held by checkKernel
+	checked  time.Time
 
 	diskFault, kernelFault, dumpFault, lossFault fault
 
@@ -67,7 +70,7 @@ func startSession(cfg Config, history *store.Store, settings func() *settings) (
 		return nil, err
 	}
 	s := &session{
-		cfg: cfg, store: history, settings: settings, events: events, denied: make(chan trace.Denial, 1024), received: subscribed,
+		cfg: cfg, store: history, settings: settings, events: events, denied: make(chan trace.Denial, 1024), received: subscribed, checked: subscribed,
 		collector: newCollector(cfg.Node, cfg.Policy, millis()), followers: map[chan *flows.Segment]struct{}{},
 	}
 	s.kernelFault.set(errors.Join(sysctlErr, s.leases.readHost(cfg.Node, millis())))
@@ -101,17 +104,20 @@ func startSession(cfg Config, history *store.Store, settings func() *settings) (
 func (s *session) run(parent context.Context) error {
 	ctx, cancel := context.WithCancel(parent)
 	var tasks sync.WaitGroup
-	tasks.Go(func() { s.checkKernel(ctx) })
+	tasks.Go(func() { s.watchKernel(ctx) })
 	tasks.Go(func() {
 		<-ctx.Done()
 		s.events.Wake()
 	})
 	last, written := make(chan *flows.Segment, 1), make(chan struct{})
+	var counted bool // set before last is sent
 	go func() {
 		defer close(written)
 		s.flushPeriodically(ctx)
 		if err := s.write(<-last); err != nil {
 			s.cfg.Log.Warn("the last flow records are lost", "error", err)
+		} else if counted {
+			_ = rundir.Save(filepath.Join(s.cfg.RunDir, countedFile), nil) // without it, the next session reports a gap
 		}
 	}()
 	err := s.receiveEvents(ctx)
@@ -119,9 +125,8 @@ func (s *session) run(parent context.Context) error {
 	tasks.Wait()
 	s.cfg.Denials.Observe(nil)
 	s.cfg.Policy.ObservePods(nil)
-	if s.dumpIfCheap(context.WithoutCancel(parent)) {
-		_ = rundir.Save(filepath.Join(s.cfg.RunDir, countedFile), nil) // without it, the next session reports a gap
-	}
+	counted = s.dumpIfCheap(context.WithoutCancel(parent))
+	s.checkKernel()
 	last <- s.stop()
 	select {
 	case <-written:
@@ -212,29 +217,38 @@ func (s *session) tick() {
 	s.lossFault.set(loss)
 }
 
-// checkKernel reads the host's addresses, repairs the sysctls and dumps the connections, until ctx is cancelled.
-func (s *session) checkKernel(ctx context.Context) {
-	for checked := time.Now(); ctx.Err() == nil; {
+// watchKernel dumps the connections and calls checkKernel, until ctx is cancelled.
+func (s *session) watchKernel(ctx context.Context) {
+	for {
 		s.dumpIfDue(ctx)
 		select {
-		case <-ctx.Done(): // the last seconds are checked too
+		case <-ctx.Done():
+			return
 		case <-time.After(checkInterval):
+			s.checkKernel()
 		}
-		wereOff, err := setSysctls(&s.cfg)
-		s.kernelFault.set(errors.Join(err, s.leases.readHost(s.cfg.Node, flows.MillisOf(checked))))
-		details := status.Messages(s.kernelFault.get(), s.dumpFault.get(), s.cfg.Denials.Err())
-		for _, name := range wereOff {
-			details = append(details, "another program has set "+name+" to 0")
-		}
-		if _, err := netlink.LinkByName("nodelocaldns"); err == nil {
-			details = append(details, "allowed queries to NodeLocal DNSCache bypass conntrack")
-		}
-		now := time.Now()
-		s.mu.Lock()
-		for _, detail := range details {
-			s.addGap(flows.Gap{Kind: flows.Degraded, From: checked.UTC(), To: now.UTC(), Detail: detail})
-		}
-		s.mu.Unlock()
-		checked = now
 	}
+}
+
+// checkKernel reads the host's addresses, repairs the sysctls, and adds a gap for each fault since the last call. It also
+// runs before each flush, so that no stored period lacks its gap after a crash.
+func (s *session) checkKernel() {
+	s.checking.Lock()
+	defer s.checking.Unlock()
+	began := time.Now()
+	wereOff, err := setSysctls(&s.cfg)
+	s.kernelFault.set(errors.Join(err, s.leases.readHost(s.cfg.Node, flows.MillisOf(s.checked))))
+	details := status.Messages(s.kernelFault.get(), s.dumpFault.get(), s.cfg.Denials.Err())
+	for _, name := range wereOff {
+		details = append(details, "another program has set "+name+" to 0")
+	}
+	if _, err := netlink.LinkByName("nodelocaldns"); err == nil {
+		details = append(details, "allowed queries to NodeLocal DNSCache bypass conntrack")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, detail := range details {
+		s.addGap(flows.Gap{Kind: flows.Degraded, From: s.checked.UTC(), To: time.Now().UTC(), Detail: detail})
+	}
+	s.checked = began
 }

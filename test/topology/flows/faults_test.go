@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,6 +33,7 @@ func TestRestarts(t *testing.T) {
 	t.Run("events are off at SIGKILL", func(t *testing.T) {
 		c.eventsOff(t, func(ctx context.Context) error { c.n2.awaitSaved(t); return c.n2.Daemon("agent").Kill(ctx) })
 	})
+	t.Run("many closed connections at SIGTERM", c.busyStop)
 	t.Run("damaged files", c.damagedFiles)
 }
 
@@ -145,6 +147,26 @@ func (c *cluster) eventsOff(t *testing.T, stop func(context.Context) error) {
 	must(t, stop(t.Context()))
 	c.n2.startAgent(t)
 	c.recordedOrStated(t, port, at)
+}
+
+// busyStop has more connections than a dump can remember. Their packets must be counted, or lie in a gap.
+func (c *cluster) busyStop(t *testing.T) {
+	const size = 2 * batchSize
+	to := netip.AddrPortFrom(c.n1.server.Address(false), c.port())
+	s := listen(t, c.n1.server, to.Port())
+	must(t, c.n1.client.Do(func() (err error) {
+		for i := uint16(0); i < size && err == nil; i++ {
+			err = s.datagram(netip.AddrPortFrom(netip.Addr{}, 10000+i), to, 1, 0)
+		}
+		return err
+	}))
+	at := time.Now()
+	must(t, c.n1.Daemon("agent").Stop(t.Context()))
+	c.n1.startAgent(t)
+	sh(t, c.n1, "conntrack -F")
+	if got := sum(byReporter(c.records(t, to.Port()))["n1 Src"]); got.connections != size || got.packets != size && !covers(gaps(c.report(t), c.n1, flows.LostEnds), at) {
+		t.Errorf("recorded %+v of %d datagrams; gaps: %v", got, size, c.report(t).Gaps)
+	}
 }
 
 // damagedFiles damages all earlier files in different ways.
