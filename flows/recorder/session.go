@@ -23,7 +23,11 @@ import (
 
 const (
 	// batchDelay lets events accumulate, and lets the evaluated rules catch up with the kernel's.
-	batchDelay    = 10 * time.Millisecond
+	batchDelay = 10 * time.Millisecond
+	// After a batch of busyBatch events the next one takes busyDelay, because a wake-up costs more than dozens of events.
+	// The sockets hold that time's events up to 250,000 connections a second.
+	busyBatch     = 20
+	busyDelay     = 50 * time.Millisecond
 	checkInterval = 5 * time.Second
 	// countedFile, in the run directory, means that the last session has stored the counters of all connections.
 	countedFile = "flows-counted"
@@ -151,11 +155,15 @@ func (s *session) stop() *flows.Segment {
 }
 
 func (s *session) receiveEvents(ctx context.Context) (err error) {
-	for next := time.Now().Add(time.Second); err == nil && ctx.Err() == nil; {
-		s.events.Wait(time.Until(next))
-		time.Sleep(batchDelay)
+	for next, busy := time.Now().Add(time.Second), false; err == nil && ctx.Err() == nil; {
+		if busy {
+			time.Sleep(busyDelay)
+		} else {
+			s.events.Wait(time.Until(next))
+			time.Sleep(batchDelay)
+		}
 		s.mu.Lock()
-		if s.receive(); time.Now().After(next) {
+		if busy = s.receive() >= busyBatch; time.Now().After(next) {
 			next = time.Now().Add(time.Second)
 			s.tick()
 		}
@@ -165,10 +173,10 @@ func (s *session) receiveEvents(ctx context.Context) (err error) {
 	return err
 }
 
-// receive handles the queued events. s.mu must be held.
-func (s *session) receive() {
+// receive handles the queued events, and returns the number of conntrack's. s.mu must be held.
+func (s *session) receive() (events int) {
 	if s.err != nil {
-		return
+		return 0
 	}
 	s.verdicts.generation, s.verdicts.beyondPods = s.cfg.Policy.Generation()
 	began := time.Now()
@@ -184,7 +192,7 @@ func (s *session) receive() {
 		gap    flows.GapKind
 	}{conntrack.Started: {s.connections.started, flows.LostStarts}, conntrack.Ended: {s.connections.destroyed, flows.LostEnds}} {
 		lost, err := s.events.Receive(conntrack.EventKind(kind), func(f *conntrack.Flow) {
-			if recorded(f) {
+			if events++; recorded(f) {
 				handler.handle(f, f.Usage(), now)
 			}
 		})
@@ -195,6 +203,7 @@ func (s *session) receive() {
 		}
 	}
 	s.received = began
+	return events
 }
 
 // recorded excludes the second entry that the holder of an egress address has in its own zone.
