@@ -182,7 +182,7 @@ func (s Service) String() string {
 }
 
 // Record is the traffic of one family between two identities, as one node saw it. A source node allows a connection that
-// the destination's node then denies.
+// the destination's node then denies. The Go names of the fields are part of the export file's format.
 type Record struct {
 	Node     string   `json:"node"`
 	Reporter Reporter `json:"reporter"`
