@@ -55,13 +55,15 @@ func (v *verdicts) of(o *observation, source, dest local) *hashedVerdict {
 	defer func() { v.spent += time.Since(began) }()
 	e := v.policy.Evaluate(o.packet, source.is(flows.Node), dest.is(flows.Node))
 	// The evaluated rules follow the kernel's a moment later, and the pod may be gone by now.
-	if e.Allowed == o.Denied || !o.Denied && !meetsPods(&e.Result, source, dest) {
-		if ok {
-			return cached.hashedVerdict
-		}
-		return v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.ByChangedRules}}})
+	var out *hashedVerdict
+	switch {
+	case e.Allowed != o.Denied && (o.Denied || meetsPods(&e.Result, source, dest)):
+		out = v.intern(flows.Verdict{Decisions: verdict.Decisions(&e.Result, v.policy.WrittenIndex), In: e.In, Out: e.Out})
+	case ok:
+		return cached.hashedVerdict
+	default: // cached too, or the connection's end would meet the rules of the address's next owner
+		out = v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.ByChangedRules}}})
 	}
-	out := v.intern(flows.Verdict{Decisions: verdict.Decisions(&e.Result, v.policy.WrittenIndex), In: e.In, Out: e.Out})
 	if e.SourcePort {
 		delete(v.byKey, hash)
 		return out
