@@ -107,6 +107,13 @@ func TestJoinAndMerge(t *testing.T) {
 			n1.row(n1.pod("job", a, 301, 400), remote(b), 2, 10, 320)
 			n2.row(remote(a), n2.pod("db", b, 0, 900), 2, 10, 320)
 		}},
+		{"a record without a new connection", "a>db 1 denied, b>db 1 denied", func(n1, n2 *node) {
+			n1.row(n1.pod("a", a, 0, 100), remote(b), 1, 10, 10)
+			second := n1.pod("b", a, 101, 200)
+			n1.row(second, remote(b), 1, 110, 110)
+			n1.row(second, remote(b), 0, 110, 110, out)
+			n2.row(remote(a), n2.pod("db", b, 0, 900), 2, 10, 110, denyIn)
+		}},
 		{"clocks differ", ">db 1, job>db 2", func(n1, n2 *node) {
 			n1.pod("job", a, 100, 101)
 			db := n2.pod("db", b, 0, 900)

@@ -9,6 +9,9 @@ type sharedRow struct {
 	pairs   []pair
 }
 
+// connectionWeight is the weight of a new connection. A record without one has the weight 1.
+const connectionWeight = 64
+
 // evidence is the traffic of a pair that the node of one end has allowed.
 type evidence struct {
 	started, failed uint64
@@ -38,7 +41,7 @@ func (j *joiner) divideShared() {
 	}
 	seen := map[side]evidence{}
 	note := func(at side, c *Counters, answered bool, pairs uint64) {
-		e, started := seen[at], max(c.Started/pairs, 1)
+		e, started := seen[at], max(c.Started*connectionWeight/pairs, 1)
 		if !answered {
 			e.failed += started
 		}
@@ -66,8 +69,8 @@ func (j *joiner) divide(s sharedRow, ofOtherEnd func(pair) evidence) {
 	for i, p := range s.pairs {
 		e := ofOtherEnd(p)
 		weight := e.weight(s.row)
-		if i == 0 || i == len(s.pairs)-1 {
-			weight = max(weight, 1)
+		if weight == 0 && (i == 0 || i == len(s.pairs)-1) {
+			weight = connectionWeight
 		}
 		if weight > 0 && weights[p] == 0 {
 			weights[p], total, answered = weight, total+weight, answered || e.answered
@@ -91,8 +94,11 @@ func (c *Counters) take(weight, total uint64) (part Counters) {
 	to := part.fields()
 	for i, v := range c.fields() {
 		high, low := bits.Mul64(*v, weight)
-		*to[i], _ = bits.Div64(high, low, max(total, weight))
-		*v -= *to[i]
+		share, remainder := bits.Div64(high, low, max(total, weight))
+		if remainder > total/2 {
+			share++
+		}
+		*to[i], *v = share, *v-share
 	}
 	return part
 }
