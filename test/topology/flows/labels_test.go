@@ -29,7 +29,7 @@ func TestLongLabels(t *testing.T) {
 	r.request(t)
 	_, err := kube.Core.Pods("front").Patch(t.Context(), client.Name, types.MergePatchType, []byte(`{"metadata": {"labels": {"track": "canary"}}}`), metav1.PatchOptions{})
 	must(t, err)
-	awaitVerdict(t, route{from: client, to: server, port: 2000 + egressDeny}, false)
+	awaitDropped(t, route{from: client, to: server, port: 2000 + egressDeny})
 	r.request(t)
 	// After a forced deletion the Pod is gone before DEL.
 	must(t, kube.DeletePod(t.Context(), "front", client.Name))

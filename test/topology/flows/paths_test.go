@@ -113,6 +113,10 @@ func (c *cluster) shortLivedPods(t *testing.T, a, b *node) {
 	for _, name := range []string{"first", "second", "third"} {
 		pod := a.addPod(t, "jobs", name, addresses...)
 		addresses = []netip.Addr{pod.Address(false), pod.Address(true)}
+		for range 20 { // the agent reads frequent events less often
+			route{from: a.client, to: a.server, port: 1000}.each(t, sendSYN)
+		}
+		a.awaitRead(t)
 		from, to := "jobs/"+name+" > back/server", "front/client > jobs/"+name
 		own[route{from: pod, to: b.server, port: c.port()}.request(t)] = from
 		route{from: pod, to: b.server, port: out}.request(t)
@@ -120,11 +124,13 @@ func (c *cluster) shortLivedPods(t *testing.T, a, b *node) {
 		must(t, a.DeletePod(t.Context(), name))
 		outgoing, incoming = append(outgoing, a.src(from), b.dst(from)), append(incoming, b.src(to), a.dst(to))
 	}
-	for port, ends := range own {
-		c.expect(t, port, a.src(ends), b.dst(ends))
+	// If DEL precedes the agent's next read, the pod's rules are gone, and the record states that.
+	ends := func(r flows.Record) string { return strings.TrimSuffix(describe(r), ", "+flows.ByChangedRules) }
+	for port, from := range own {
+		c.expectAs(t, ends, port, a.src(from), b.dst(from))
 	}
-	c.expect(t, out, outgoing...)
-	c.expect(t, in, incoming...)
+	c.expectAs(t, ends, out, outgoing...)
+	c.expectAs(t, ends, in, incoming...)
 }
 
 // pings finds the echo requests of start.

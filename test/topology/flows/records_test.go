@@ -70,7 +70,12 @@ func (n *node) dst(text string) string { return n.Name() + " Dst " + text }
 func (n *node) fwd(text string) string { return n.Name() + " Fwd " + text }
 
 // expect waits until the port has exactly these records, with one connection in each family for each mention.
-func (c *cluster) expect(t *testing.T, port uint16, lines ...string) (records []flows.Record) {
+func (c *cluster) expect(t *testing.T, port uint16, lines ...string) []flows.Record {
+	t.Helper()
+	return c.expectAs(t, describe, port, lines...)
+}
+
+func (c *cluster) expectAs(t *testing.T, describe func(flows.Record) string, port uint16, lines ...string) (records []flows.Record) {
 	t.Helper()
 	want := map[string][2]uint64{}
 	for _, line := range lines {

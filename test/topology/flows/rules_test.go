@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -52,6 +53,7 @@ func TestRules(t *testing.T) {
 	c.eachWay(t, "two nodes", c.podRules)
 	c.eachWay(t, "one node", func(t *testing.T, a, _ *node) { c.podRules(t, a, a) })
 	c.eachWay(t, "a denied Service", c.deniedService)
+	c.eachWay(t, "first connections", c.firstConnections)
 	t.Run("retransmissions", c.retransmissions)
 	t.Run("a moved rule", c.movedRule)
 	c.eachWay(t, "a burst of denials", c.burst)
@@ -62,19 +64,19 @@ func TestRules(t *testing.T) {
 func (c *cluster) applyPolicies(t *testing.T) {
 	c.manifests.Write(t, "policies.yaml", podPolicies)
 	for _, n := range c.nodes {
-		awaitVerdict(t, route{from: n.client, to: c.outside, target: public, port: 2000 + egressDeny}, false)
-		awaitVerdict(t, route{from: c.outside, to: n.server, port: 2000 + ingressDeny}, false)
+		awaitDropped(t, route{from: n.client, to: c.outside, target: public, port: 2000 + egressDeny})
+		awaitDropped(t, route{from: c.outside, to: n.server, port: 2000 + ingressDeny})
 	}
 }
 
-// awaitVerdict waits until the kernel passes or drops the SYNs to a closed port.
-func awaitVerdict(t *testing.T, r route, allowed bool) {
+// awaitDropped waits until the kernel drops the SYNs to a closed port.
+func awaitDropped(t *testing.T, r route) {
 	t.Helper()
 	r.each(t, func(_, to netip.AddrPort) error {
 		return wait.Poll(t.Context(), func() error {
 			_, err := net.DialTimeout("tcp", to.String(), lab.Slow(150*time.Millisecond))
-			if errors.Is(err, syscall.ECONNREFUSED) != allowed {
-				return fmt.Errorf("want allowed = %t: %w", allowed, err)
+			if errors.Is(err, syscall.ECONNREFUSED) {
+				return err
 			}
 			return nil
 		})
@@ -95,6 +97,19 @@ func (c *cluster) podRules(t *testing.T, a, b *node) {
 		oneFlow(t, c.expect(t, r.attempt(t), lines...), true)
 		c.agree(t, seen)
 	}
+}
+
+// firstConnections has pods that connect as soon as ADD returns, while the agent still writes rules.
+func (c *cluster) firstConnections(t *testing.T, a, _ *node) {
+	port := c.port()
+	var lines []string
+	for i := range 8 {
+		pod := a.addPod(t, "front", fmt.Sprint("new", i))
+		route{from: pod, to: a.server, port: port}.request(t)
+		ends := "front/" + pod.Name + " > back/server"
+		lines = append(lines, a.src(ends+allowedOut), a.dst(ends+allowedIn))
+	}
+	c.expect(t, port, lines...)
 }
 
 // deniedService checks that a denied connection keeps its Service, and is not also an allowed flow (go-ipfix#339).
@@ -121,7 +136,10 @@ func (c *cluster) movedRule(t *testing.T) {
 	before := c.n2.dst("public network > back/server" + allowedIn)
 	c.expect(t, r.request(t), before)
 	c.manifests.Edit(t, "policies.yaml", "ingress: [", "ingress: ["+rule("Allow", ingressEnd))
-	awaitVerdict(t, route{from: c.outside, to: c.n2.server, port: 2000 + ingressEnd}, true)
+	opened := route{from: c.outside, source: public, to: c.n2.server, port: c.port() + ingressEnd}
+	wait.Until(t, "the new rule decides", func() bool {
+		return slices.ContainsFunc(c.records(t, opened.attempt(t)), func(r flows.Record) bool { return strings.HasSuffix(describe(r), "rule 0") })
+	})
 	c.expect(t, r.request(t), before, strings.Replace(before, "rule 1", "rule 2", 1))
 }
 
@@ -134,7 +152,7 @@ func (c *cluster) hostEndpoints(t *testing.T) {
 			return route{from: c.outside, source: public, to: a, target: a.addresses(), port: port}
 		}
 		out := func(port uint16) route { return route{from: a, to: c.outside, target: public, port: port} }
-		awaitVerdict(t, in(2000+ingressDeny), false)
+		awaitDropped(t, in(2000+ingressDeny))
 		incoming, outgoing := a.dst("public network > node "+a.Name()), a.src("node "+a.Name()+" > public network")
 		records := c.check(t, in(c.port()), incoming+", GlobalNetworkPolicy hosts ingress rule 1")
 		if place := records[0].Decisions[0].Place; place == flows.WorkloadIngress {
