@@ -154,9 +154,14 @@ func TestStoppedAgent(t *testing.T) {
 		}
 	}
 	overflow := time.Now()
-	m.batch(t)
-	sh(t, c.n2, "conntrack -D -p tcp --dport %d >/dev/null; conntrack -D -p udp >/dev/null", m.open)
-	m.batch(t)
+	// A refused connection ends at once, so as many again also overflow the socket of DESTROY events.
+	refused := sum(m.seen.read(t)).connections
+	must(t, c.n1.client.Do(func() (err error) {
+		for ; refused > 0 && err == nil; refused-- {
+			err = sendSYN(netip.AddrPort{}, netip.AddrPortFrom(c.n2.server.Address(false), m.closed))
+		}
+		return err
+	}))
 	must(t, c.n2.Kill(t.Context(), syscall.SIGCONT))
 	c.report(t) // its dump finds connections whose events were lost
 	m.batch(t)
