@@ -51,8 +51,12 @@ type Part struct {
 // Marks in the document between which results stand.
 const (
 	beginMark = "<!-- results: written by make bench -->"
+	flowsMark = "<!-- results of flow records: written by make bench -->"
 	endMark   = "<!-- end of results -->"
 )
+
+// flowParts have their own section of the page. They are sorted.
+var flowParts = []string{"flows", "preview"}
 
 // heading names the commit, the machine and the parts that failed.
 func (r *Report) heading() string {
@@ -209,15 +213,28 @@ func (r *Report) writeDocs(path string) error {
 	if err != nil {
 		return err
 	}
-	text, err := between(string(old), r.summary().page())
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+	text := string(old)
+	for ofFlows, mark := range map[bool]string{false: beginMark, true: flowsMark} {
+		s := r.summary()
+		elsewhere := func(part string) bool { return slices.Contains(flowParts, part) != ofFlows }
+		s.Failed = slices.DeleteFunc(slices.Clone(s.Failed), elsewhere)
+		s.Comparisons = slices.DeleteFunc(s.Comparisons, func(c Comparison) bool { return elsewhere(c.Part) })
+		s.Figures = slices.DeleteFunc(s.Figures, func(f Figure) bool { return elsewhere(f.Part) })
+		if elsewhere("policy") {
+			s.PolicyChanges = nil
+		}
+		if len(s.Failed)+len(s.Comparisons)+len(s.Figures)+len(s.PolicyChanges) == 0 {
+			continue
+		}
+		if text, err = between(text, mark, s.page()); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
 	}
 	return os.WriteFile(path, []byte(text), 0o644)
 }
 
 // between replaces what stands between the marks of a document.
-func between(document, results string) (string, error) {
+func between(document, beginMark, results string) (string, error) {
 	head, rest, ok := strings.Cut(document, beginMark)
 	_, tail, ok2 := strings.Cut(rest, endMark)
 	if !ok || !ok2 {

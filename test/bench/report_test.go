@@ -12,15 +12,15 @@ import (
 
 func TestBetween(t *testing.T) {
 	doc := "before\n" + beginMark + "\nold\n" + endMark + "\nafter\n"
-	got, err := between(doc, "new\n")
+	got, err := between(doc, beginMark, "new\n")
 	if want := "before\n" + beginMark + "\n\nnew\n" + endMark + "\nafter\n"; err != nil || got != want {
 		t.Fatalf("%q, %v; want %q", got, err, want)
 	}
-	if again, err := between(got, "new\n"); err != nil || again != got {
+	if again, err := between(got, beginMark, "new\n"); err != nil || again != got {
 		t.Errorf("a second time: %q, %v", again, err)
 	}
 	for _, bad := range []string{"", beginMark, endMark + beginMark} {
-		if _, err := between(bad, "x"); err == nil {
+		if _, err := between(bad, beginMark, "x"); err == nil {
 			t.Errorf("%q was taken", bad)
 		}
 	}
@@ -144,5 +144,17 @@ func TestFailedPart(t *testing.T) {
 	}
 	if !slices.Equal(values, []float64{1, 3, 4}) || len(b.report.Failed) > 0 || b.report.Commit != "abc" {
 		t.Errorf("after the second run: %+v", b.report)
+	}
+}
+
+func TestFlowsKeepOtherResults(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "page.md")
+	others := beginMark + "\nold\n" + endMark + "\n"
+	r := Report{Figures: []Figure{{Part: "flows", Name: "lost events"}}}
+	if err := errors.Join(os.WriteFile(path, []byte(others+flowsMark+endMark), 0o644), r.writeDocs(path)); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := os.ReadFile(path); !strings.HasPrefix(string(got), others) || !strings.Contains(string(got), "lost events") {
+		t.Errorf("the page is:\n%s", got)
 	}
 }
