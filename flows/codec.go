@@ -65,7 +65,7 @@ func Decode(data []byte) (*Segment, error) {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	d := decoder{rest: rows, failed: len(data) == maxDecoded}
-	const typicalRow = 56 // bytes
+	const typicalRow = 44 // bytes
 	s.Rows = slices.Grow(s.Rows, len(rows)/typicalRow)
 	for len(d.rest) > 0 && !d.failed {
 		s.Rows = append(s.Rows, d.row(s.From))

@@ -93,8 +93,10 @@ func (s *Store) merge(ctx context.Context, parts []*part) error {
 			return err
 		}
 		t.AddSegment(segment)
+		release(len(segment.Rows))
 	}
 	segment := t.Segment()
+	defer release(len(segment.Rows))
 	merged := &part{first: parts[0].first, last: parts[len(parts)-1].last, from: segment.From, to: segment.To, segment: segment}
 	if merged.encode(); parts[0].saved() {
 		if err := s.write(merged); err != nil {

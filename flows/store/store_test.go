@@ -197,3 +197,12 @@ func TestLogRotates(t *testing.T) {
 		t.Errorf("the files are %v", names)
 	}
 }
+
+func TestLargeSegmentBetweenSmallOnes(t *testing.T) {
+	r := newRig(t, MaxBytes)
+	r.pass(time.Minute, 0)
+	r.now = r.now.Add(time.Second)
+	r.pass(time.Minute, 2*responseRows)
+	r.pass(time.Minute, 0)
+	r.expect(r.view(), r.start, 3, 3, flows.NotRecording)
+}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -58,27 +59,62 @@ func (v View) Read(q Query, each func(*flows.Segment) error) error {
 		defer v.store.mu.Unlock()
 		v.store.views--
 	}()
-	t, covered, missing := table.Unlimited(), q.Since, flows.NoHistory
-	var from flows.Millis // of t; 0 while it is empty
+	out := response{send: each, covered: q.Since, missing: flows.NoHistory}
 	for i, p := range v.parts {
-		if p.to < q.Since && i < len(v.parts)-1 {
-			missing = flows.NotRecording
+		if v.parts[i] = nil; p.to < q.Since && i < len(v.parts)-1 {
+			out.missing = flows.NotRecording
 			continue
 		}
-		if from != 0 && (t.Len() >= responseRows || p.to-from > responsePeriod) {
-			if err := each(t.Segment()); err != nil {
-				return err
-			}
-			t, from = table.Unlimited(), 0
-		}
-		if from == 0 {
-			if from = p.from; from > covered {
-				t.AddGap(flows.Gap{Kind: missing, From: covered.Time(), To: from.Time()})
-			}
-		}
 		segment, _ := v.store.load(p) // the segment has the error as a gap
-		t.AddSegment(q.Filter(segment))
-		covered, missing = p.to, flows.NotRecording
+		rows := len(segment.Rows)
+		if err := out.add(q.Filter(segment)); err != nil {
+			return err
+		}
+		release(rows)
 	}
-	return each(t.Segment())
+	return out.flush()
+}
+
+// release frees the copies of a large segment. The agent's heap would otherwise grow to three times their size.
+func release(rows int) {
+	if rows >= 2*responseRows {
+		debug.FreeOSMemory()
+	}
+}
+
+// response combines small segments, and sends large ones as they are.
+type response struct {
+	send          func(*flows.Segment) error
+	pending       *table.Table // nil if empty
+	from, covered flows.Millis // the start of pending, and the end of the last segment
+	missing       flows.GapKind
+}
+
+// add may append a gap to the segment.
+func (r *response) add(s *flows.Segment) error {
+	if r.pending != nil && (max(r.pending.Len(), len(s.Rows)) >= responseRows || s.To-r.from > responsePeriod) {
+		if err := r.flush(); err != nil {
+			return err
+		}
+	}
+	if r.pending == nil && s.From > r.covered { // a table finds the gaps between its own segments
+		s.Gaps = append(s.Gaps, flows.Gap{Kind: r.missing, From: r.covered.Time(), To: s.From.Time()})
+	}
+	if r.covered, r.missing = s.To, flows.NotRecording; len(s.Rows) >= responseRows {
+		return r.send(s)
+	}
+	if r.pending == nil {
+		r.pending, r.from = table.Unlimited(), s.From
+	}
+	r.pending.AddSegment(s)
+	return nil
+}
+
+func (r *response) flush() error {
+	if r.pending == nil {
+		return nil
+	}
+	s := r.pending.Segment()
+	r.pending = nil
+	return r.send(s)
 }
