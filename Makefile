@@ -17,7 +17,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
   wireguard-go wireguard-tools
 VM_PACKAGES := qemu-system-x86 kmod
 
-.PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption
+.PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -111,6 +111,10 @@ test-upgrade: deps build kubernetes-api
 ## test-encryption: switch WireGuard on and off under traffic, and prove its required mode under faults
 test-encryption: deps build plugins
 	$(GO) test -count=1 -vet=off -timeout 15m -v ./test/topology/encryption -run '^TestLong' $(ARGS)
+
+## test-flows: compare flow records with a capture of 100,000 connections; floods and lost events
+test-flows: deps build plugins kubernetes-api
+	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/flows -run '^TestLong' -skip Kernel $(ARGS)
 
 ## test-egress: prove egress addresses with 1,000 new pods, and failures under TCP connections; ARGS='-run Kubernetes -pods 100' for a part
 test-egress: deps build kubernetes-api

@@ -84,9 +84,9 @@ func sum(classes map[class]totals) (all totals) {
 	return all
 }
 
-// TestCount checks against a capture that each connection is counted once. It queries n2 all the time, so that dumps
+// TestLongCount checks against a capture that each connection is counted once. It queries n2 all the time, so that dumps
 // overlap the events.
-func TestCount(t *testing.T) {
+func TestLongCount(t *testing.T) {
 	c := up(t)
 	c.start(t)
 	m := c.newMixture(t)
@@ -141,8 +141,8 @@ func (n *node) awaitRead(t *testing.T) {
 	wait.Until(t, n.Name()+" reads its events", func() bool { _, queued, _ := n.listeners(t); return queued == 0 })
 }
 
-// TestStoppedAgent overflows the sockets of n2 (scope#1137, kindling#87, hubble#1737).
-func TestStoppedAgent(t *testing.T) {
+// TestLongStoppedAgent overflows the sockets of n2 (scope#1137, kindling#87, hubble#1737).
+func TestLongStoppedAgent(t *testing.T) {
 	c := up(t)
 	c.start(t)
 	earlier := route{from: c.n1.client, to: c.n2.server, port: c.port()}.request(t)

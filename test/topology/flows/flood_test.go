@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
-// TestFlood sends a port scan and a flood to n2 (antrea#7198).
-func TestFlood(t *testing.T) {
+// TestLongFlood sends a port scan and a flood to n2 (antrea#7198).
+func TestLongFlood(t *testing.T) {
 	c := up(t)
 	c.start(t)
 	c.n2.follow(t) // the agent then keeps a second table
