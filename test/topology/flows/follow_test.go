@@ -69,8 +69,9 @@ func TestFollowers(t *testing.T) {
 			}
 		}
 	}
-	for before := -1; stalled.unread(t) > before || before < 64<<10; {
-		before = stalled.unread(t)
+	// One round without growth proves nothing, because the agent may serve the other follower first.
+	for unchanged := 0; unchanged < 3; unchanged++ {
+		before := stalled.unread(t)
 		c.flood(t, c.outside, batchSize, func(i int) (from, to netip.AddrPort) {
 			source := public[1].As16()
 			rand.Read(source[4:]) // these rows do not compress
@@ -78,6 +79,9 @@ func TestFollowers(t *testing.T) {
 		})
 		sent += batchSize
 		wait.Until(t, "the follower has all connections", func() bool { receive(); return received >= sent })
+		if stalled.unread(t) > before {
+			unchanged = -1
+		}
 	}
 	c.betweenPods(t, c.n1, c.n2)
 	for range 12 { // more segments than the agent queues
