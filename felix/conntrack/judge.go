@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -25,6 +26,9 @@ const routesLast = time.Second
 // endpoints a change of the rules concerns. Its methods can be called from any goroutine.
 type Judge struct {
 	route func(netip.Addr) string
+	// Resolved returns the DNS names that a client has resolved to an address. It is optional, and must be set before
+	// the first Verdict.
+	Resolved func(client, addr netip.Addr) domain.Resolutions
 
 	mu      sync.Mutex // guards what follows
 	prog    *policy.Program
@@ -192,6 +196,9 @@ func (j *Judge) Verdict(f *Flow) Verdict {
 	}
 	p := f.Packet()
 	p.In, p.Out = in, out
+	if j.Resolved != nil {
+		p.Names = j.Resolved(p.Src, p.Dst).All() // a connection outlives the TTL
+	}
 	if trace.Allowed(j.prog, p) {
 		return Pass
 	}

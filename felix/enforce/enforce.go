@@ -65,6 +65,7 @@ type Config struct {
 	// the policies that select it are unknown. Optional: such an endpoint is a container outside Kubernetes.
 	Unidentified func(model.Endpoint) bool
 	Flows        Flows        // optional: the connections of this network namespace
+	Names        Names        // optional: rules with DNS names match nothing
 	Marks        policy.Marks // required: the backend's
 	// Routed returns when the kernel has the routes of blocks that SetBlocks told, so that nothing leads
 	// to their addresses which pods do not have. Optional: it has them before.
@@ -129,7 +130,7 @@ func New(cfg Config) (*Enforcer, error) {
 		start: make(chan struct{}), wake: make(chan struct{}, 1), dirty: make(chan struct{}, 1), news: make(chan struct{}), addrs: newClearance(),
 		gate: newGate(), programmed: make(chan struct{}),
 	}
-	e.pods.unidentified = cfg.Unidentified
+	e.pods.unidentified, e.judge.Resolved = cfg.Unidentified, e.Resolved
 	var err error
 	e.cutter, err = conntrack.New(conntrack.Config{Log: cfg.Log, Bit: cfg.Marks.Forbidden, Verdict: e.judge.Verdict, Kernel: cfg.Flows, Marked: cfg.Marked})
 	if err != nil {
@@ -145,6 +146,9 @@ func (e *Enforcer) String() string { return "policy" }
 func (e *Enforcer) Use(b Backend, retire func(context.Context) error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if e.cfg.Names != nil {
+		b = e.cfg.Names.Wrap(b)
+	}
 	e.backend, e.retire = b, retire
 	b.SetEncapsulation(e.encap[0], e.encap[1])
 	e.began = time.Now()

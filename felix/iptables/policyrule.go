@@ -93,7 +93,7 @@ func remark(id policy.ChainID, r *policy.Rule) string { return fmt.Sprintf("%s %
 // rule appends the rules of iptables that r comes to: one, or several where its lists of
 // ports are longer than what one can hold.
 func (d dialect) rule(out []Rule, r *policy.Rule, comment string) []Rule {
-	if r.NotProtocol != 0 && r.NotProtocol == r.Protocol {
+	if r.NotProtocol != 0 && r.NotProtocol == r.Protocol || r.Dst.Domains != nil {
 		return out // matches nothing
 	}
 	action := d.action(r)

@@ -65,7 +65,7 @@ const spread = 4
 
 // rule makes the rules of nftables that r comes to.
 func (d dialect) rule(r *policy.Rule, f policy.Family) []string {
-	if r.NotProtocol != 0 && r.NotProtocol == r.Protocol {
+	if r.NotProtocol != 0 && r.NotProtocol == r.Protocol || r.Dst.Domains != nil {
 		return nil // matches nothing
 	}
 	head, ok := d.match(r, f)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/selector"
 )
@@ -47,7 +48,8 @@ type ruleForm struct {
 	protocol, notProtocol uint8
 	icmp, notICMP         *ICMPMatch
 	src, dst              peerForm
-	written               int // index in the user's object
+	setDomains            bool // the DNS names of the selected network sets count
+	written               int  // index in the user's object
 }
 
 // peerForm is one end of a rule.
@@ -59,6 +61,7 @@ type peerForm struct {
 	// ports or one of named must match; neither means any. of are the ports' numbers.
 	ports, notPorts []model.PortRange
 	named, notNamed []setForm
+	domains         *domain.Set
 	// written is this end as the policy defines it, for ExplainPeer. It is nil if the end has no selector.
 	written *model.EntityRule
 }
@@ -78,11 +81,12 @@ type setForm struct {
 
 // compiler collects what is wrong with one object.
 type compiler struct {
-	id       model.PolicyID
-	parsed   map[string]model.Selector // model.Policy.Parsed
-	problems []model.Problem
-	notes    []model.Problem
-	forward  bool
+	id        model.PolicyID
+	parsed    map[string]model.Selector // model.Policy.Parsed
+	problems  []model.Problem
+	notes     []model.Problem
+	forward   bool
+	untracked bool
 }
 
 func (c *compiler) wrong(field, format string, args ...any) {
@@ -92,7 +96,7 @@ func (c *compiler) wrong(field, format string, args ...any) {
 // compile makes the form that rules are made of. The policy was checked by internal/watch, which alone knows what is valid; only
 // what cannot be compiled is an error here, an *Invalid.
 func compile(p *model.Policy) (*compiled, error) {
-	c := &compiler{id: p.ID, parsed: p.Parsed, forward: p.ApplyOnForward}
+	c := &compiler{id: p.ID, parsed: p.Parsed, forward: p.ApplyOnForward, untracked: p.Untracked}
 	out := &compiled{
 		tier: p.Tier, order: p.Order, sortKey: p.SortKey, holds: [2]bool{p.ForIngress, p.ForEgress}, forward: p.ApplyOnForward,
 		needed: p.AssumeNeeded, staged: p.ID.Kind.Staged(), hostsToo: p.ID.Namespace == "" && !p.ID.Kind.PodsOnly(),
@@ -210,7 +214,7 @@ func (c *compiler) rule(field string, d Direction, r *model.Rule, staged bool) r
 		}
 		c.notes = append(c.notes, model.Problem{Object: c.id.Object(), Field: field + ".http", Message: msg, Ignored: true})
 	}
-	out.would = action
+	out.would, out.setDomains = action, action == Allow && d == Egress && !c.untracked
 	switch {
 	case !staged:
 		out.action = action
@@ -246,7 +250,7 @@ func icmp(m *model.ICMPMatch) *ICMPMatch {
 // peer compiles one end of a rule. own: it is the end of the endpoint that the policy holds
 // for. dst: it is the destination.
 func (c *compiler) peer(field string, e *model.EntityRule, r *model.Rule, own, dst bool) peerForm {
-	var out peerForm
+	out := peerForm{domains: domain.NewSet(e.Domains...)}
 	for i, f := range families {
 		out.nets[i] = netsForm(ofFamily(e.Nets, f), len(e.Nets) > 0, ofFamily(e.NotNets, f))
 	}

@@ -86,10 +86,13 @@ func (e *Engine) takeUp(p *policy) {
 	}
 }
 
-// flushSets tells of the sets, and adds to render the policies that name one whose ID changes.
+// flushSets tells of the sets, and adds to render the policies that name one whose ID or DNS names change.
 func (e *Engine) flushSets(d *Delta, render map[*policy]struct{}) {
 	renamed := map[*set]struct{}{}
 	for s := range e.dirtySets {
+		if s.domainsChanged {
+			s.domainsChanged, renamed[s] = false, struct{}{}
+		}
 		for i := range families {
 			f := &s.fam[i]
 			switch {

@@ -17,6 +17,7 @@ type item struct {
 	// What it adds to sets:
 	prefixes []netip.Prefix       // its addresses or networks; none of length 0
 	ports    []model.EndpointPort // named ports
+	domains  []string             // of a network set
 	local    bool
 }
 

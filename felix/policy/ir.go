@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -186,6 +187,9 @@ type Peer struct {
 	// InPort: address, protocol and port are in every one of these sets; NotInPort: in none.
 	// Kind SetIPPort. They may stand without Protocol.
 	InPort, NotInPort []SetID
+	// Domains matches if the source has resolved one of the names to the address. Only a destination has it.
+	// felix/dnspolicy replaces it by sets of addresses. A backend omits a rule that still has it.
+	Domains *domain.Set
 }
 
 // Path is what decides on the packets of one endpoint in one direction.
@@ -275,7 +279,7 @@ func (r *Rule) Equal(o *Rule) bool {
 
 // Equal reports whether both match the same.
 func (p *Peer) Equal(o *Peer) bool {
-	return p.Net == o.Net && p.NotNet == o.NotNet && slices.Equal(p.In, o.In) && slices.Equal(p.NotIn, o.NotIn) &&
+	return p.Domains.ID() == o.Domains.ID() && p.Net == o.Net && p.NotNet == o.NotNet && slices.Equal(p.In, o.In) && slices.Equal(p.NotIn, o.NotIn) &&
 		slices.Equal(p.Ports, o.Ports) && slices.Equal(p.NotPorts, o.NotPorts) && slices.Equal(p.InPort, o.InPort) && slices.Equal(p.NotInPort, o.NotInPort)
 }
 

@@ -224,6 +224,10 @@ func (e *Engine) SetNetworkSet(m model.NetworkSet) error {
 		it = &item{local: true}
 		e.netsets[m.ID] = it
 	}
+	if !slices.Equal(it.domains, m.Domains) {
+		e.peers.remove(it)
+		it.domains = slices.Clone(m.Domains)
+	}
 	if !slices.Equal(it.prefixes, nets) {
 		e.peers.replace(it, nets)
 		e.sight(nets)

@@ -31,6 +31,9 @@ func (e *Engine) split(to []Rule, r *ruleForm, index, fam int) []Rule {
 		return to
 	}
 	src, dst := e.ends(&r.src, fam), e.ends(&r.dst, fam)
+	if r.setDomains {
+		dst = append(dst, e.domainEnds(&r.dst, fam)...)
+	}
 	for i := range src {
 		for j := range dst {
 			out := Rule{Action: r.action, Index: index, Protocol: r.protocol, NotProtocol: r.notProtocol, ICMP: r.icmp, NotICMP: r.notICMP, Src: src[i], Dst: dst[j]}
@@ -48,7 +51,7 @@ func (e *Engine) split(to []Rule, r *ruleForm, index, fam int) []Rule {
 
 // ends lists the alternatives of one end, which is not void.
 func (e *Engine) ends(f *peerForm, fam int) []Peer {
-	var p Peer
+	p := Peer{Domains: f.domains}
 	n := &f.nets[fam]
 	switch {
 	case len(n.nets) == 1 && n.not:

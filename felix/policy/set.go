@@ -60,6 +60,9 @@ type set struct {
 	uses     [2]int // by policies whose chains are in the kernel, by family
 	selector *sel
 	fam      [2]content
+
+	withDomains    map[*item]bool // the matching network sets that have DNS names
+	domainsChanged bool           // since the last Flush
 }
 
 // content is a set's members of one family, and what the backend knows of them.
@@ -263,6 +266,7 @@ func (s *set) changes(i int) SetChange {
 
 // move adds what the item has to the set, or takes it away.
 func (s *set) move(it *item, in bool) {
+	s.moveDomains(it, in)
 	if s.source != fromPorts {
 		for _, p := range it.prefixes {
 			s.fam[famIndex(p.Addr())].change(Member{Prefix: p}, in)

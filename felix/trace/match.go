@@ -16,6 +16,9 @@ func (w *way) matches(r *policy.Rule, p *Packet) bool {
 	if r.ICMP != nil && !icmp(r.ICMP, p) || r.NotICMP != nil && icmp(r.NotICMP, p) {
 		return false
 	}
+	if r.Dst.Domains != nil && r.Dst.Domains.Match(p.Names) == "" {
+		return false
+	}
 	if w.record && len(r.Src.Ports)+len(r.Src.NotPorts)+len(r.Src.InPort)+len(r.Src.NotInPort) > 0 {
 		anyPort := policy.Peer{Net: r.Src.Net, NotNet: r.Src.NotNet, In: r.Src.In, NotIn: r.Src.NotIn}
 		w.sourcePort = w.sourcePort || w.peer(&anyPort, p.Src, 0, p.Protocol) && w.peer(&r.Dst, p.Dst, p.DstPort, p.Protocol)

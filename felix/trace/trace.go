@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -36,6 +37,8 @@ type Packet struct {
 	// translated. A FirstDst that is not valid: nothing was translated.
 	FirstDst     netip.Addr
 	FirstDstPort uint16
+	// Names are the DNS names that the source has resolved to Dst.
+	Names domain.Names
 }
 
 func (p Packet) String() string {

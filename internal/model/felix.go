@@ -77,6 +77,7 @@ type Felix struct {
 	WireGuard WireGuard    `json:"WireGuard,omitzero"`
 	Egress    EgressConfig `json:"Egress,omitzero"`
 	FlowLogs  FlowLogs     `json:"FlowLogs,omitzero"`
+	DNS       DNS          `json:"DNS,omitzero"`
 }
 
 // FlowLogs holds the flowLogs fields of a FelixConfiguration.

@@ -99,7 +99,9 @@ type Snapshot struct {
 	EgressKnown bool            `json:"EgressKnown,omitempty"`
 	// APIService has the cluster IPs of the Service default/kubernetes while egress addresses are enabled.
 	APIService []netip.Addr `json:"APIService,omitempty"`
-	Problems   []Problem    `json:"Problems"`
+	// DNSServers may be Pending while no policy or network set of the cluster has DNS names, unless Felix.DNS.AllPods is set.
+	DNSServers DNSServers `json:"DNSServers,omitzero"`
+	Problems   []Problem  `json:"Problems"`
 }
 
 // Node returns the node with that name, or nil.

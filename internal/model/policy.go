@@ -204,6 +204,9 @@ type EntityRule struct {
 	// Service matches the endpoints of a Service: in the destination their address,
 	// protocol and port, in the source their address. Stands alone. nil: not asked for.
 	Service *ServiceID `json:"Service"`
+	// Domains match the addresses to which the source has resolved one of these names. They are results of
+	// domain.Parse. Only the destination of an egress rule with the action Allow has them.
+	Domains []string `json:"Domains,omitempty"`
 	// Ports: the port is one of them. NotPorts: it is none. They need a Protocol with
 	// ports: TCP, UDP, SCTP or UDPLite.
 	Ports    []RulePort `json:"Ports"`
@@ -325,6 +328,9 @@ type NetworkSet struct {
 	ID     NetworkSetID      `json:"ID"`
 	Labels map[string]string `json:"Labels"` // felix/policy adds projectcalico.org/namespace and the namespace's labels
 	Nets   []netip.Prefix    `json:"Nets"`   // in any order; may overlap
+	// Domains are as in EntityRule (allowedEgressDomains). They count only for the destination of an egress rule with
+	// the action Allow, and not in an untracked policy.
+	Domains []string `json:"Domains,omitempty"`
 }
 
 // NetworkSetID names a NetworkSet; a GlobalNetworkSet has no namespace.

@@ -48,6 +48,8 @@ type Status struct {
 	Policy        Policy        `json:"policy,omitzero"`
 
 	FlowOffload *FlowOffload `json:"flowOffload,omitempty"` // nil: disabled
+	// DNSPolicy is nil unless the node reads DNS answers.
+	DNSPolicy   *DNSPolicy   `json:"dnsPolicy,omitempty"`
 	FlowRecords *FlowRecords `json:"flowRecords,omitempty"` // nil: disabled
 	WireGuard   *WireGuard   `json:"wireGuard,omitempty"`   // nil: disabled
 	Egress      *Egress      `json:"egress,omitempty"`      // nil: disabled

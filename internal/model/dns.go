@@ -1,0 +1,26 @@
+package model
+
+import (
+	"net/netip"
+	"time"
+)
+
+// DNS holds the fields of a FelixConfiguration for policies with DNS names.
+type DNS struct {
+	// ExtraTTL is added to the lifetime of each learned address (dnsExtraTTL).
+	ExtraTTL time.Duration `json:"ExtraTTL,omitempty"`
+	// CacheEpoch is dnsCacheEpoch. A change discards all learned addresses.
+	CacheEpoch int `json:"CacheEpoch,omitempty"`
+	// AllPods learns the names of all pods, for flow records (flowLogsDestDomainsByClient). It is never set without them.
+	AllPods bool `json:"AllPods,omitempty"`
+}
+
+// DNSServers is dnsTrustedServers, with each Service replaced by its cluster IPs.
+type DNSServers struct {
+	// Trusted is sorted.
+	Trusted []netip.AddrPort `json:"Trusted,omitempty"`
+	// NodeLocal servers are trusted only if the node itself sends the answer.
+	NodeLocal []netip.AddrPort `json:"NodeLocal,omitempty"`
+	// Pending is set until the Services were read. The kernel keeps its servers meanwhile (I4).
+	Pending bool `json:"Pending,omitempty"`
+}
