@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -101,7 +100,7 @@ type Instance struct {
 
 // Reaches reports whether the child may connect to the TCP port.
 func (i *Instance) Reaches(port uint16) bool {
-	return i.cfg.Ports.any() || slices.Contains(i.cfg.Ports.Connect, port) || landlockABI() < abiPorts
+	return i.cfg.Ports.Reaches(port)
 }
 
 // Start starts the speaker and returns when it answers gRPC calls. ctx bounds the start, not
@@ -133,21 +132,19 @@ func launch(ctx context.Context, cfg Config) (*Instance, error) {
 		cfg: cfg, control: p.control, dir: dir, dirFD: dir.Fd(), token: rand.Text(),
 		stopped: make(chan struct{}), died: make(chan struct{}),
 	}
-	started, ended := make(chan spawned, 1), make(chan *os.ProcessState, 1)
-	go spawn(cfg, p.child, dir, started, ended)
-	s := <-started
+	s, err := spawn(cfg, p.child, dir)
 	p.closeChild()
-	if s.err != nil {
+	if err != nil {
 		p.close()
 		dir.Close()
-		return nil, s.err
+		return nil, err
 	}
-	inst.proc = s.proc
-	expose(s.proc.Pid)
-	if s.landlock != nil {
-		cfg.Log.Warn("the speaker runs without a Landlock sandbox; it can access the file system as its own user", "component", "speaker", "reason", s.landlock)
+	inst.proc = s.Process
+	expose(s.Pid)
+	if s.NoLandlock != nil {
+		cfg.Log.Warn("the speaker runs without a Landlock sandbox; it can access the file system as its own user", "component", "speaker", "reason", s.NoLandlock)
 	}
-	go inst.attend(p, ended)
+	go inst.attend(p, s.Ended)
 
 	level := slog.LevelError
 	for _, l := range []slog.Level{slog.LevelWarn, slog.LevelInfo, slog.LevelDebug} {

@@ -1,4 +1,4 @@
-package child
+package confine
 
 import (
 	"debug/elf"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -46,7 +47,7 @@ func landlockABI() int {
 }
 
 // landlock takes the file system away from the calling thread and from every process it
-// starts: exe can be read and executed, a socket can be created in dir, and that is all. Where
+// starts: exe can be read and executed, a socket can be created in dir unless it is nil. Where
 // the kernel can refuse it, they can use no TCP ports but those given, send signals to nobody
 // but each other, and connect to no sockets in the abstract namespace (containerd's shims have
 // some). no_new_privs must be set.
@@ -65,7 +66,7 @@ func landlock(exe, dir *os.File, ports Ports) error {
 	if abi >= 5 {
 		attr.Access_fs |= unix.LANDLOCK_ACCESS_FS_IOCTL_DEV
 	}
-	if abi >= abiPorts && !ports.any() {
+	if abi >= abiPorts && !ports.Any() {
 		attr.Access_net = unix.LANDLOCK_ACCESS_NET_BIND_TCP | unix.LANDLOCK_ACCESS_NET_CONNECT_TCP
 	}
 	if abi >= abiScopes {
@@ -86,8 +87,13 @@ func landlock(exe, dir *os.File, ports Ports) error {
 		}
 		return nil
 	}
-	if err := errors.Join(allow(exe, accessRun), allow(dir, unix.LANDLOCK_ACCESS_FS_MAKE_SOCK)); err != nil {
+	if err := allow(exe, accessRun); err != nil {
 		return err
+	}
+	if dir != nil {
+		if err := allow(dir, unix.LANDLOCK_ACCESS_FS_MAKE_SOCK); err != nil {
+			return err
+		}
 	}
 	if attr.Access_net != 0 {
 		if err := ports.allow(fd); err != nil {
@@ -120,7 +126,13 @@ func landlock(exe, dir *os.File, ports Ports) error {
 // Ports are the TCP ports that the child may use. None at all means any.
 type Ports struct{ Listen, Connect []uint16 }
 
-func (p Ports) any() bool { return len(p.Listen)+len(p.Connect) == 0 }
+// Any reports whether all ports are allowed.
+func (p Ports) Any() bool { return len(p.Listen)+len(p.Connect) == 0 }
+
+// Reaches reports whether the child can connect to the port on this kernel.
+func (p Ports) Reaches(port uint16) bool {
+	return p.Any() || slices.Contains(p.Connect, port) || landlockABI() < abiPorts
+}
 
 // allow adds the rules for the ports to a ruleset.
 func (p Ports) allow(ruleset uintptr) error {
