@@ -46,6 +46,7 @@ var (
 
 var fields = map[string]*field{
 	"iifname":               {typ: typeInterface, expr: "meta", key: unix.NFT_META_IIFNAME},
+	"iif":                   {typ: typeIndex, expr: "meta", key: unix.NFT_META_IIF},
 	"oifname":               {typ: typeInterface, expr: "meta", key: unix.NFT_META_OIFNAME},
 	"meta nfproto":          fieldFamily,
 	"meta l4proto":          fieldProtocol,
@@ -58,6 +59,7 @@ var fields = map[string]*field{
 	"ct mark":               {typ: typeMark, expr: "ct", key: unix.NFT_CT_MARK},
 	"ct original ip daddr":  {typ: typeIPv4, expr: "ct", key: unix.NFT_CT_DST_IP},
 	"ct original ip6 daddr": {typ: typeIPv6, expr: "ct", key: unix.NFT_CT_DST_IP6},
+	"ct original proto-dst": {typ: typePort, expr: "ct", key: unix.NFT_CT_PROTO_DST},
 	"ct reply ip daddr":     {typ: typeIPv4, expr: "ct", key: unix.NFT_CT_DST_IP, offset: 1},
 	"ct reply ip6 daddr":    {typ: typeIPv6, expr: "ct", key: unix.NFT_CT_DST_IP6, offset: 1},
 	"fib saddr type":        {typ: typeRoute, expr: "fib", key: unix.NFTA_FIB_F_SADDR},
@@ -147,7 +149,7 @@ func (r *rule) load(f *field, to uint32, size int) {
 		case "ct":
 			e.Big32(unix.NFTA_CT_DREG, to)
 			e.Big32(unix.NFTA_CT_KEY, f.key)
-			if f.typ == typeIPv4 || f.typ == typeIPv6 {
+			if f.typ == typeIPv4 || f.typ == typeIPv6 || f.typ == typePort {
 				e.Bytes(unix.NFTA_CT_DIRECTION, byte(f.offset))
 			}
 		case "fib":

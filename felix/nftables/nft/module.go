@@ -29,11 +29,13 @@ type Feature struct {
 
 // The features that callers can do without.
 var (
-	Dup       = Feature{" dup to ", "nft_dup_$family", "dup to $loopback"}
-	Zones     = Feature{" ct zone ", "CONFIG_NF_CONNTRACK_ZONES", "ct zone set 1"}
-	ConnLimit = Feature{" ct count ", "nft_connlimit", "ct count over 1"}
-	Limit     = Feature{" limit rate ", "nft_limit", "limit rate 1/second burst 1 packets"}
-	Reject    = Feature{" reject ", "nft_reject_$family", "reject with tcp reset"}
+	Dup         = Feature{" dup to ", "nft_dup_$family", "dup to $loopback"}
+	Zones       = Feature{" ct zone ", "CONFIG_NF_CONNTRACK_ZONES", "ct zone set 1"}
+	ConnLimit   = Feature{" ct count ", "nft_connlimit", "ct count over 1"}
+	Limit       = Feature{" limit rate ", "nft_limit", "limit rate 1/second burst 1 packets"}
+	Reject      = Feature{" reject ", "nft_reject_$family", "reject with tcp reset"}
+	Queue       = Feature{" queue num ", "nft_queue", "queue num 1 bypass"}
+	CompatQueue = Feature{" xt target NFQUEUE ", "nft_compat or xt_NFQUEUE", "xt target NFQUEUE num 1 bypass"}
 )
 
 // features has each feature after those that its probe needs.
@@ -45,7 +47,7 @@ var features = []Feature{
 	{" snat ip", "nft_nat", "snat $ip to $loopback"},
 	{" log ", "nft_log or nfnetlink_log", "log group 1"},
 	{" level notice", "nf_log_syslog", "log level notice"},
-	Dup, Zones, ConnLimit, Limit, Reject,
+	Dup, Zones, ConnLimit, Limit, Reject, Queue, CompatQueue,
 }
 
 // Check returns a *ModuleError if the kernel lacks the feature in a family. It returns nil if the kernel has it or does

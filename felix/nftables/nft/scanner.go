@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // scanner splits one line into words, quoted strings and punctuation. It keeps the first error, and returns only empty
@@ -90,6 +91,14 @@ func (s *scanner) number(token string, bits int) uint64 {
 }
 
 func (s *scanner) u32() uint32 { return uint32(s.number(s.next(), 32)) }
+
+func (s *scanner) duration() time.Duration {
+	d, err := time.ParseDuration(s.next())
+	if err != nil {
+		s.fail("timeout: %w", err)
+	}
+	return d
+}
 
 // choose returns the value of a keyword.
 func choose[V any](s *scanner, keywords map[string]V, token string) V {

@@ -56,10 +56,7 @@ func (b *batch) setDefinition(name string) *set {
 				x.flags |= choose(&b.scanner, setFlags, b.next())
 			}
 		case "timeout":
-			var err error
-			if x.timeout, err = time.ParseDuration(b.next()); err != nil {
-				b.fail("timeout: %w", err)
-			}
+			x.timeout = b.duration()
 		case "size":
 			x.size = b.u32()
 		case "auto-merge":

@@ -2,6 +2,7 @@ package nft
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -33,6 +34,10 @@ func (r *rule) statement() {
 		r.expr("log", r.log)
 	case r.accept("update"):
 		r.update()
+	case r.accept("queue"):
+		r.expr("queue", r.queue)
+	case r.accept("xt target NFQUEUE"):
+		r.expr("target", r.compatQueue)
 	case r.accept("flow add"):
 		r.expr("flow_offload", r.flowAdd)
 	case r.accept("masquerade"):
@@ -214,15 +219,22 @@ func (r *rule) log(e *nlmsg.Encoder) {
 	}
 }
 
-// update compiles the rest of "update @set { field [limit rate …] }".
+// update compiles the rest of "update @set { key [timeout …] [limit rate …] }". The key is a field or a number.
 func (r *rule) update() {
 	name := r.setReference()
 	r.expect("{")
-	r.loadKey([]*field{r.field()})
+	if _, err := strconv.Atoi(r.peek()); err != nil {
+		r.loadKey([]*field{r.field()})
+	} else if key := r.namedSet(name).key; len(key) == 1 {
+		r.immediate(register, Data{Value: r.value(key[0], r.next())})
+	}
 	r.expr("dynset", func(e *nlmsg.Encoder) {
 		e.Text(unix.NFTA_DYNSET_SET_NAME, name)
 		e.Big32(unix.NFTA_DYNSET_OP, unix.NFT_DYNSET_OP_UPDATE)
 		e.Big32(unix.NFTA_DYNSET_SREG_KEY, register)
+		if r.accept("timeout") {
+			put64(e, unix.NFTA_DYNSET_TIMEOUT, uint64(r.duration().Milliseconds()))
+		}
 		if r.accept("limit rate") {
 			nest(e, unix.NFTA_DYNSET_EXPR, func() { putExpr(e, "limit", r.limit) })
 		}

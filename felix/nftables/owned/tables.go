@@ -27,6 +27,7 @@ var (
 	Flowtable  = register(nft.INet, "causeway-flowtable", "")
 	Limits     = register(nft.INet, "causeway-limits", "packets and connections of pods with limits (qos.projectcalico.org)")
 	DSCP       = register(nft.INet, "causeway-dscp", "code points of endpoints (qos.projectcalico.org/dscp)")
+	DNS        = register(nft.INet, "causeway-dns", "DNS packets of endpoints whose policies have DNS names")
 	Egress     = [2]Table{register(nft.IP, "causeway-egress", ""), register(nft.IP6, "causeway-egress", "")}
 	WireGuard  = [2]Table{register(nft.IP, "causeway-wireguard", ""), register(nft.IP6, "causeway-wireguard", "")}
 	IPIPSource = register(nft.IP, "causeway-ipip", "outer source of Causeway's IPIP")
