@@ -1,0 +1,111 @@
+package cache
+
+import (
+	"errors"
+	"net/netip"
+	"time"
+
+	"github.com/causeway-net/causeway/internal/domain"
+)
+
+// Record is a change in the stored format. It sets the epoch if it has no Client. Otherwise it adds or removes an entry
+// if it has an Address, or else the client.
+type Record struct {
+	Epoch   int          `json:"epoch,omitempty"`
+	Client  string       `json:"client,omitempty"`
+	Sources []netip.Addr `json:"sources,omitempty"`
+	Removed bool         `json:"removed,omitempty"`
+
+	Address  netip.Addr   `json:"address,omitzero"`
+	Chain    domain.Names `json:"chain,omitempty"`
+	Lifetime int64        `json:"lifetime,omitempty"` // in seconds
+	Resolved int64        `json:"resolved,omitempty"` // Unix time
+	Expired  int64        `json:"expired,omitempty"`  // Unix time
+	Evicted  bool         `json:"evicted,omitempty"`
+}
+
+func (c *Client) record() Record { return Record{Client: c.Interface, Sources: c.addrs} }
+
+func (e *entry) record() Record {
+	r := Record{
+		Client: e.client.Interface, Address: e.addr, Chain: e.chain,
+		Lifetime: int64(e.lifetime / time.Second), Resolved: e.resolved.Unix(), Evicted: e.evicted,
+	}
+	if e.expired {
+		r.Expired = e.expires.Unix()
+	}
+	return r
+}
+
+// save journals an entry that a rule matches or that is already stored. A repeated answer needs no record, because
+// Restore restarts the lifetime.
+func (c *Cache) save(e *entry) {
+	if e.saved = e.saved || len(e.lists) > 0; e.saved {
+		c.journal = append(c.journal, e.record())
+	}
+}
+
+// Journal returns the changes since the last Journal or Snapshot.
+func (c *Cache) Journal() []Record {
+	out := c.journal
+	c.journal = nil
+	return out
+}
+
+// Snapshot returns the records that replace all earlier ones.
+func (c *Cache) Snapshot() []Record {
+	c.journal = nil
+	out := append(make([]Record, 0, 1+len(c.clients)+c.usage.Allowed+c.usage.Other), Record{Epoch: c.epoch})
+	for _, client := range c.Clients() {
+		out = append(out, client.record())
+		for _, e := range client.all() {
+			e.saved, out = true, append(out, e.record())
+		}
+	}
+	return out
+}
+
+// Restore applies a record of the previous agent. It must precede the first Update. An unexpired entry gets its whole
+// lifetime again, as in Renew.
+func (c *Cache) Restore(r Record, now time.Time) error {
+	defer c.Journal()
+	client := c.clients[r.Client]
+	switch {
+	case r.Client == "":
+		c.epoch = r.Epoch
+	case !r.Address.IsValid():
+		if !r.Removed && (r.Client == Host) != (len(r.Sources) == 0) {
+			return errors.New("the client has invalid sources")
+		}
+		if client != nil {
+			c.removeClient(client)
+		}
+		if !r.Removed {
+			c.addClient(r.Client, r.Sources).Watched = true
+		}
+	case client == nil:
+		return errors.New("the client is unknown")
+	case r.Address.Is4In6() || r.Address.Zone() != "" || r.Address.IsUnspecified():
+		return errors.New("the address is invalid")
+	default:
+		c.restoreEntry(client, &r, now)
+	}
+	return nil
+}
+
+func (c *Cache) restoreEntry(client *Client, r *Record, now time.Time) {
+	if old := client.find(r.Address, r.Chain); old != nil {
+		c.remove(old)
+	}
+	if r.Removed {
+		return
+	}
+	e := &entry{
+		client: client, addr: r.Address, chain: r.Chain, lifetime: time.Duration(r.Lifetime) * time.Second,
+		resolved: time.Unix(r.Resolved, 0), expires: time.Unix(r.Expired, 0), expired: r.Expired != 0, evicted: r.Evicted, saved: true,
+	}
+	if !e.expired {
+		e.expires = now.Add(e.lifetime)
+	}
+	c.add(e)
+}
