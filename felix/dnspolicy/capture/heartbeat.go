@@ -1,0 +1,44 @@
+package capture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+)
+
+// HeartbeatTimeout is the time after the last Heartbeat at which answers bypass the queue. The flag bypass alone would
+// let a frozen agent stop DNS. musl repeats a query after 2.5 s, and glibc after 5 s.
+const HeartbeatTimeout = 2 * time.Second
+
+var heartbeatTarget = netip.MustParseAddrPort("127.72.0.53:7179")
+
+// Heartbeat activates the rules for HeartbeatTimeout. It fails if the table is missing.
+//
+// It is a packet on loopback and not a transaction, because each transaction makes iptables-nft of other programs repeat
+// its work.
+func Heartbeat() error {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err == nil {
+		defer unix.Close(fd)
+		err = unix.Sendto(fd, nil, 0, &unix.SockaddrInet4{Addr: heartbeatTarget.Addr().As4(), Port: int(heartbeatTarget.Port())})
+	}
+	switch {
+	case errors.Is(err, unix.EPERM): // the rule drops the packet
+		return nil
+	case err == nil:
+		return fmt.Errorf("%s is missing", owned.DNS)
+	}
+	return fmt.Errorf("heartbeat to %s: %w", heartbeatTarget, err)
+}
+
+// deactivate ends the effect of the last Heartbeat. It does nothing without the table.
+func deactivate(ctx context.Context) {
+	_ = nft.Run(ctx, fmt.Sprintf("flush set %s %s %s", owned.DNS.Family, owned.DNS.Name, setAlive))
+}

@@ -1,0 +1,168 @@
+package capture
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/internal/nlmsg"
+)
+
+// The messages and attributes of nfnetlink_queue.h and nfnetlink_log.h in include/uapi/linux/netfilter.
+const (
+	queuePacket  = unix.NFNL_SUBSYS_QUEUE << 8
+	queueVerdict = queuePacket | 1
+	queueConfig  = queuePacket | 2
+	logPacket    = unix.NFNL_SUBSYS_ULOG << 8
+	logConfig    = logPacket | 1
+
+	configCommand = 1 // of both
+	configMode    = 2 // of both
+	queueLength   = 3
+	queueMask     = 4
+	queueFlags    = 5
+	logThreshold  = 5
+	attrVerdict   = 2
+
+	commandBind   = 1
+	commandUnbind = 2
+	copyPacket    = 2
+	flagFailOpen  = 1
+)
+
+const (
+	// maxQueued is higher than the number of packets that fit into the socket, whose overrun the kernel reports.
+	maxQueued     = 65535
+	receiveBuffer = 8 << 20
+	maxMessage    = 68 << 10
+	// MaxBatch is the highest number of packets of one Receive.
+	MaxBatch = 16
+)
+
+// Socket receives the packets. One goroutine may call Receive while others call the remaining methods.
+type Socket struct {
+	sock *nlmsg.Socket
+	file *os.File // the same descriptor, in the runtime's poller
+	raw  syscall.RawConn
+}
+
+// Open binds the queue and the NFLOG group. Packets arrive after the next Heartbeat.
+func Open(ctx context.Context) (*Socket, error) {
+	// The kernel drops the packets that arrive between the creation of a queue and its configuration.
+	deactivate(ctx)
+	sock, err := nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_NETFILTER, Nonblock: true, Send: 1 << 20, Receive: receiveBuffer, Read: MaxBatch * maxMessage})
+	if err != nil {
+		return nil, err
+	}
+	s := &Socket{sock: sock, file: os.NewFile(uintptr(sock.FD), "nfnetlink_queue")}
+	if s.raw, err = s.file.SyscallConn(); err == nil {
+		err = s.bind("NFLOG group", "nfnetlink_log", logConfig, LogGroup, func(e *nlmsg.Encoder) {
+			e.Bytes(configCommand, commandBind)
+			e.Bytes(configMode, 0, 0, 0xff, 0xff, copyPacket, 0)
+			e.Big32(logThreshold, 1)
+		})
+	}
+	if err == nil {
+		err = s.bind("NFQUEUE", "nfnetlink_queue", queueConfig, Queue, func(e *nlmsg.Encoder) {
+			e.Bytes(configCommand, commandBind, 0, 0, 0)
+			e.Bytes(configMode, 0, 0, 0xff, 0xff, copyPacket)
+			e.Big32(queueLength, maxQueued)
+			e.Big32(queueMask, flagFailOpen)
+			e.Big32(queueFlags, flagFailOpen)
+		})
+	}
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Socket) bind(object, module string, msg, number uint16, attrs func(*nlmsg.Encoder)) error {
+	var e nlmsg.Encoder
+	appendMessage(&e, msg, number, attrs)
+	e.RequestAck(0)
+	switch err := s.sock.Request(e.Buf, func(nlmsg.Message) {}); { // the kernel responds during the write
+	case errors.Is(err, unix.EINVAL):
+		return fmt.Errorf("the kernel lacks %s: load the module", module)
+	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EBUSY):
+		return fmt.Errorf("another process is bound to %s %d: give it another number", object, number)
+	case err != nil:
+		return fmt.Errorf("bind %s %d: %w", object, number, err)
+	}
+	return nil
+}
+
+func appendMessage(e *nlmsg.Encoder, msg, number uint16, attrs func(*nlmsg.Encoder)) {
+	at := e.Begin(msg, 0, 0)
+	e.Buf = binary.BigEndian.AppendUint16(append(e.Buf, unix.AF_UNSPEC, unix.NFNETLINK_V0), number)
+	attrs(e)
+	e.End(at)
+}
+
+// ErrOverrun reports that packets have passed unread. The socket remains usable.
+var ErrOverrun = errors.New("the socket was full")
+
+// SetDeadline sets the time at which Receive returns os.ErrDeadlineExceeded.
+func (s *Socket) SetDeadline(t time.Time) { _ = s.file.SetReadDeadline(t) }
+
+// Receive waits for packets, and calls each for them. Packet.Data is valid during that call.
+func (s *Socket) Receive(each func(Packet)) error {
+	var failed error
+	if err := s.raw.Read(func(uintptr) bool {
+		failed = s.ReceiveNow(each)
+		return !errors.Is(failed, unix.EAGAIN)
+	}); err != nil {
+		return err
+	}
+	return failed
+}
+
+// ReceiveNow is Receive, but returns unix.EAGAIN instead of waiting.
+func (s *Socket) ReceiveNow(each func(Packet)) error {
+	err := s.sock.ReceiveMany(maxMessage, func(m nlmsg.Message) error {
+		if p, ok := parse(m); ok {
+			each(p)
+		}
+		return nil
+	})
+	if errors.Is(err, unix.ENOBUFS) {
+		return ErrOverrun
+	}
+	return err
+}
+
+// Release lets queued answers continue to their clients.
+func (s *Socket) Release(ids []uint32) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	e := nlmsg.Encoder{Buf: make([]byte, 0, 32*len(ids))}
+	for _, id := range ids {
+		appendMessage(&e, queueVerdict, Queue, func(e *nlmsg.Encoder) {
+			e.Bytes(attrVerdict, binary.BigEndian.AppendUint32([]byte{0, 0, 0, nft.Accept}, id)...)
+		})
+	}
+	_, err := s.file.Write(e.Buf)
+	return err
+}
+
+// Bypass makes all further packets pass. The caller must then receive and release the remaining answers, because Close
+// drops them.
+func (s *Socket) Bypass() error {
+	var e nlmsg.Encoder
+	appendMessage(&e, queueConfig, Queue, func(e *nlmsg.Encoder) { e.Big32(queueLength, 0) })
+	appendMessage(&e, logConfig, LogGroup, func(e *nlmsg.Encoder) { e.Bytes(configCommand, commandUnbind) })
+	_, err := s.file.Write(e.Buf)
+	return err
+}
+
+// Close closes the socket.
+func (s *Socket) Close() { s.file.Close() }
