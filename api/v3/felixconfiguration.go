@@ -496,6 +496,63 @@ type FelixConfigurationSpec struct {
 	//
 	// +kubebuilder:validation:Enum=None;Continuous
 	FlowLogsPolicyEvaluationMode *string `json:"flowLogsPolicyEvaluationMode,omitempty"`
+	// FlowLogsDestDomainsByClient adds DNS names to the flow records of all pods, also of those whose policies have none.
+	FlowLogsDestDomainsByClient *bool `json:"flowLogsDestDomainsByClient,omitempty"`
+	// DNSTrustedServers are the servers whose answers count for DNS names in policies. An entry is IP[:port] or
+	// k8s-service:[namespace/]name[:port]. The default is the cluster's DNS Service and NodeLocal DNSCache.
+	DNSTrustedServers *[]string `json:"dnsTrustedServers,omitempty"`
+	// DNSExtraTTL is added to the lifetime of each learned address.
+	//
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Pattern=`^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$`
+	DNSExtraTTL *metav1.Duration `json:"dnsExtraTTL,omitempty"`
+	// DNSCacheEpoch discards all learned addresses when it changes.
+	DNSCacheEpoch *int `json:"dnsCacheEpoch,omitempty"`
+	// DNSCacheFile is the file of learned addresses.
+	DNSCacheFile string `json:"dnsCacheFile,omitempty"`
+	// DNSCacheSaveInterval is the time between writes of that file.
+	//
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Pattern=`^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$`
+	DNSCacheSaveInterval *metav1.Duration `json:"dnsCacheSaveInterval,omitempty"`
+	// DNSPolicyMode selects the packets that wait until a learned address is programmed.
+	//
+	// +kubebuilder:validation:Enum=NoDelay;DelayDeniedPacket;DelayDNSResponse;Inline
+	DNSPolicyMode *string `json:"dnsPolicyMode,omitempty"`
+	// DNSPolicyNfqueueID is the queue of denied packets.
+	DNSPolicyNfqueueID *int `json:"dnsPolicyNfqueueID,omitempty"`
+	// DNSPolicyNfqueueSize is the length of that queue.
+	DNSPolicyNfqueueSize *int `json:"dnsPolicyNfqueueSize,omitempty"`
+	// DNSPacketsNfqueueID is the queue of DNS answers.
+	DNSPacketsNfqueueID *int `json:"dnsPacketsNfqueueID,omitempty"`
+	// DNSPacketsNfqueueSize is the length of that queue.
+	DNSPacketsNfqueueSize *int `json:"dnsPacketsNfqueueSize,omitempty"`
+	// DNSPacketsNfqueueMaxHoldDuration limits the delay of an answer.
+	//
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Pattern=`^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$`
+	DNSPacketsNfqueueMaxHoldDuration *metav1.Duration `json:"dnsPacketsNfqueueMaxHoldDuration,omitempty"`
+	// DNSLogsFlushInterval is the time between writes of DNS logs.
+	//
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Pattern=`^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$`
+	DNSLogsFlushInterval *metav1.Duration `json:"dnsLogsFlushInterval,omitempty"`
+	// DNSLogsFileEnabled writes DNS logs to files.
+	DNSLogsFileEnabled *bool `json:"dnsLogsFileEnabled,omitempty"`
+	// DNSLogsFileMaxFiles is the number of those files.
+	DNSLogsFileMaxFiles *int `json:"dnsLogsFileMaxFiles,omitempty"`
+	// DNSLogsFileMaxFileSizeMB is the size of each file.
+	DNSLogsFileMaxFileSizeMB *int `json:"dnsLogsFileMaxFileSizeMB,omitempty"`
+	// DNSLogsFileDirectory is their directory.
+	DNSLogsFileDirectory *string `json:"dnsLogsFileDirectory,omitempty"`
+	// DNSLogsFileIncludeLabels adds labels to DNS logs.
+	DNSLogsFileIncludeLabels *bool `json:"dnsLogsFileIncludeLabels,omitempty"`
+	// DNSLogsFileAggregationKind selects how DNS logs are aggregated.
+	DNSLogsFileAggregationKind *int `json:"dnsLogsFileAggregationKind,omitempty"`
+	// DNSLogsFilePerNodeLimit limits the DNS logs of one interval.
+	DNSLogsFilePerNodeLimit *int `json:"dnsLogsFilePerNodeLimit,omitempty"`
+	// DNSLogsLatency adds latencies to DNS logs.
+	DNSLogsLatency *bool `json:"dnsLogsLatency,omitempty"`
 	// DebugDisableLogDropping never drops log lines.
 	DebugDisableLogDropping *bool `json:"debugDisableLogDropping,omitempty"`
 	// DebugHost is the address of the profiler.

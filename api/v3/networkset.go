@@ -31,6 +31,12 @@ type NetworkSetSpec struct {
 	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self) || isIP(self)",message="must be a network such as 192.0.2.0/24, or an address"
 	// +listType=set
 	Nets []string `json:"nets,omitempty"`
+	// AllowedEgressDomains are DNS names, such as api.example.org or *.example.org. They count only where the
+	// destination of an egress rule with the action Allow selects the set.
+	//
+	// +kubebuilder:validation:MaxItems=10000
+	// +listType=atomic
+	AllowedEgressDomains []string `json:"allowedEgressDomains,omitempty"`
 }
 
 // GlobalNetworkSet is a labelled set of networks that policies can select. It belongs to no namespace.
@@ -63,4 +69,10 @@ type GlobalNetworkSetSpec struct {
 	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self) || isIP(self)",message="must be a network such as 192.0.2.0/24, or an address"
 	// +listType=set
 	Nets []string `json:"nets,omitempty"`
+	// AllowedEgressDomains are DNS names, such as api.example.org or *.example.org. They count only where the
+	// destination of an egress rule with the action Allow selects the set.
+	//
+	// +kubebuilder:validation:MaxItems=10000
+	// +listType=atomic
+	AllowedEgressDomains []string `json:"allowedEgressDomains,omitempty"`
 }

@@ -141,6 +141,14 @@ type EntityRule struct {
 	ServiceAccounts *ServiceAccountMatch `json:"serviceAccounts,omitempty"`
 	// Services is a Service whose endpoints match.
 	Services *ServiceMatch `json:"services,omitempty"`
+	// Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+	// address. They are allowed only in the destination of an egress rule with the action Allow.
+	//
+	// +optional
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=256
+	// +listType=atomic
+	Domains []string `json:"domains,omitzero"`
 }
 
 // ServiceMatch names a Service.

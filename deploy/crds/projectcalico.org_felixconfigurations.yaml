@@ -363,6 +363,79 @@ spec:
                 disableConntrackInvalidCheck:
                   description: DisableConntrackInvalidCheck disables the dropping of packets in conntrack state INVALID.
                   type: boolean
+                dnsCacheEpoch:
+                  description: DNSCacheEpoch discards all learned addresses when it changes.
+                  type: integer
+                dnsCacheFile:
+                  description: DNSCacheFile is the file of learned addresses.
+                  type: string
+                dnsCacheSaveInterval:
+                  description: DNSCacheSaveInterval is the time between writes of that file.
+                  pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
+                  type: string
+                dnsExtraTTL:
+                  description: DNSExtraTTL is added to the lifetime of each learned address.
+                  pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
+                  type: string
+                dnsLogsFileAggregationKind:
+                  description: DNSLogsFileAggregationKind selects how DNS logs are aggregated.
+                  type: integer
+                dnsLogsFileDirectory:
+                  description: DNSLogsFileDirectory is their directory.
+                  type: string
+                dnsLogsFileEnabled:
+                  description: DNSLogsFileEnabled writes DNS logs to files.
+                  type: boolean
+                dnsLogsFileIncludeLabels:
+                  description: DNSLogsFileIncludeLabels adds labels to DNS logs.
+                  type: boolean
+                dnsLogsFileMaxFileSizeMB:
+                  description: DNSLogsFileMaxFileSizeMB is the size of each file.
+                  type: integer
+                dnsLogsFileMaxFiles:
+                  description: DNSLogsFileMaxFiles is the number of those files.
+                  type: integer
+                dnsLogsFilePerNodeLimit:
+                  description: DNSLogsFilePerNodeLimit limits the DNS logs of one interval.
+                  type: integer
+                dnsLogsFlushInterval:
+                  description: DNSLogsFlushInterval is the time between writes of DNS logs.
+                  pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
+                  type: string
+                dnsLogsLatency:
+                  description: DNSLogsLatency adds latencies to DNS logs.
+                  type: boolean
+                dnsPacketsNfqueueID:
+                  description: DNSPacketsNfqueueID is the queue of DNS answers.
+                  type: integer
+                dnsPacketsNfqueueMaxHoldDuration:
+                  description: DNSPacketsNfqueueMaxHoldDuration limits the delay of an answer.
+                  pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
+                  type: string
+                dnsPacketsNfqueueSize:
+                  description: DNSPacketsNfqueueSize is the length of that queue.
+                  type: integer
+                dnsPolicyMode:
+                  description: DNSPolicyMode selects the packets that wait until a learned address is programmed.
+                  enum:
+                    - NoDelay
+                    - DelayDeniedPacket
+                    - DelayDNSResponse
+                    - Inline
+                  type: string
+                dnsPolicyNfqueueID:
+                  description: DNSPolicyNfqueueID is the queue of denied packets.
+                  type: integer
+                dnsPolicyNfqueueSize:
+                  description: DNSPolicyNfqueueSize is the length of that queue.
+                  type: integer
+                dnsTrustedServers:
+                  description: |-
+                    DNSTrustedServers are the servers whose answers count for DNS names in policies. An entry is IP[:port] or
+                    k8s-service:[namespace/]name[:port]. The default is the cluster's DNS Service and NodeLocal DNSCache.
+                  items:
+                    type: string
+                  type: array
                 egressIPRoutingRulePriority:
                   description: EgressIPRoutingRulePriority is the priority of the routing rules for egress addresses.
                   maximum: 32765
@@ -452,6 +525,9 @@ spec:
                   type: string
                 flowLogsCollectorDebugTrace:
                   description: FlowLogsCollectorDebugTrace logs the work of the flow collector.
+                  type: boolean
+                flowLogsDestDomainsByClient:
+                  description: FlowLogsDestDomainsByClient adds DNS names to the flow records of all pods, also of those whose policies have none.
                   type: boolean
                 flowLogsFileEnabled:
                   description: FlowLogsFileEnabled enables flow records, and also writes them to a file as JSON lines.

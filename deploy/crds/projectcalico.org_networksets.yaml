@@ -52,6 +52,15 @@ spec:
             spec:
               description: NetworkSetSpec is the desired state of a NetworkSet.
               properties:
+                allowedEgressDomains:
+                  description: |-
+                    AllowedEgressDomains are DNS names, such as api.example.org or *.example.org. They count only where the
+                    destination of an egress rule with the action Allow selects the set.
+                  items:
+                    type: string
+                  maxItems: 10000
+                  type: array
+                  x-kubernetes-list-type: atomic
                 nets:
                   description: Nets are networks and single addresses.
                   items:

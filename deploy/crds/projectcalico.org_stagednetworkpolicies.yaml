@@ -82,6 +82,16 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -258,6 +268,16 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -389,6 +409,16 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -565,6 +595,16 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024

@@ -24,3 +24,18 @@ type DNSServers struct {
 	// Pending is set until the Services were read. The kernel keeps its servers meanwhile (I4).
 	Pending bool `json:"Pending,omitempty"`
 }
+
+// HasDomains reports whether a rule of the policy has DNS names.
+func (p *Policy) HasDomains() bool {
+	for i := range p.Egress {
+		if len(p.Egress[i].Destination.Domains) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// AllNetworks returns 0.0.0.0/0 and ::/0. A rule with these NotNets matches nothing.
+func AllNetworks() []netip.Prefix {
+	return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
+}

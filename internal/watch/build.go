@@ -36,6 +36,10 @@ type Input struct {
 	GatewaysRead, EgressPoliciesRead egressresolver.Read
 	// APIService becomes Snapshot.APIService.
 	APIService []netip.Addr
+	// HasDomains is set if a policy or a network set has DNS names.
+	HasDomains bool
+	// DNSServices has the Services for each key of DNSServicesNeeded that was read.
+	DNSServices map[model.ServiceID][]DNSService
 	// EgressPorts replaces AnnotationEgressPorts of the nodes in its keys.
 	EgressPorts map[string]string
 

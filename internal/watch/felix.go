@@ -54,6 +54,8 @@ var felixAsIs = map[string][]string{
 	"usageReportingEnabled":          {"false"},
 	"wireguardHostEncryptionEnabled": {"false"},
 	"wireguardThreadingEnabled":      {"false"},
+	"dnsPolicyMode":                  {`"DelayDNSResponse"`},
+	"dnsLogsFileEnabled":             {"false"},
 	"bpfEnabled":                     {"false"},
 	"bpfConnectTimeLoadBalancing":    {`"TCP"`},
 	"bpfHostNetworkedNATWithoutCTLB": {`"Enabled"`},
@@ -90,7 +92,9 @@ func (b *builder) felix() model.Felix {
 			}
 		}
 	}
-	out := mergeFelixConfigurations(configs, b.opt.Node).dataplane
+	settings := mergeFelixConfigurations(configs, b.opt.Node)
+	b.dnsServers(&settings, given[fieldDNSServers])
+	out := settings.dataplane
 	b.wireGuard(&out.WireGuard, configs, given)
 	b.egressConfiguration(&out, given)
 	b.forced(given, "ipipEnabled", out.IPIPOff, "ipipMode", func(p model.Pool) model.EncapMode { return p.IPIPMode })

@@ -14,6 +14,8 @@ type felixSettings struct {
 	dataplane model.Felix
 	host      model.HostPolicy
 	spoofing  bool // workloadSourceSpoofing is Any
+	// dnsServers is nil if dnsTrustedServers is not set.
+	dnsServers []dnsServer
 
 	// mergeFelixConfigurations derives fields of dataplane and host from these.
 	nftablesMode  string
@@ -72,6 +74,11 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 		bind("flowLogsFileEnabled", s.FlowLogsFileEnabled, parseBool, &d.FlowLogs.File),
 		bind("flowLogsFlushInterval", s.FlowLogsFlushInterval, parseFlushInterval, &d.FlowLogs.FlushInterval),
 
+		bind(fieldDNSServers, s.DNSTrustedServers, parseDNSServers, &out.dnsServers).policyOnly(),
+		bind("dnsExtraTTL", s.DNSExtraTTL, parseExtraTTL, &d.DNS.ExtraTTL).policyOnly(),
+		bind("dnsCacheEpoch", s.DNSCacheEpoch, parseCacheEpoch, &d.DNS.CacheEpoch).policyOnly(),
+		bind("flowLogsDestDomainsByClient", s.FlowLogsDestDomainsByClient, parseBool, &d.DNS.AllPods).policyOnly(),
+
 		bind("featureDetectOverride", s.FeatureDetectOverride, parseChecksumOffload, &out.offloadBroken),
 		bind("iptablesBackend", s.IptablesBackend, parseIPTablesBackend, &d.IPTables),
 		bind("nftablesMode", s.NftablesMode, parseNFTablesMode, &out.nftablesMode),
@@ -123,6 +130,7 @@ func mergeFelixConfigurations(configs map[string]felixConfiguration, node string
 	if out.goldmane || out.dataplane.FlowLogs.File {
 		out.dataplane.FlowLogs.Enabled = true
 	}
+	out.dataplane.DNS.AllPods = out.dataplane.DNS.AllPods && out.dataplane.FlowLogs.Enabled
 	if out.host.LogLimit != "" {
 		out.host.LogBurst = clampLogBurst(out.host.LogLimit, out.logBurst)
 	}

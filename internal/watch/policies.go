@@ -57,6 +57,8 @@ type Policies struct {
 	expected   map[podKey]*expectedPod // pods of other nodes, none of them in pods
 	announced  announcements
 	problems   map[model.Object]model.Problem
+
+	withDomains map[model.Object]bool // the policies and network sets that have DNS names
 }
 
 type podKey struct{ namespace, name string }
@@ -72,7 +74,7 @@ type references struct {
 type nodeIPs struct{ internal, others []netip.Addr }
 
 // NewPolicies makes Policies that know nothing. publish is called with each update, and without a lock that setters take;
-// noticed, which must not wait nor call back, whenever Problems would answer otherwise.
+// noticed, which must not wait nor call back, whenever the result of Problems or HasDomains changes.
 func NewPolicies(opt Options, publish func(*PolicyUpdate), noticed func()) *Policies {
 	p := &Policies{
 		node: opt.Node, iface: opt.Interface, publish: publish, noticed: noticed,
@@ -80,6 +82,7 @@ func NewPolicies(opt Options, publish func(*PolicyUpdate), noticed func()) *Poli
 		refs: map[model.PolicyID]references{}, services: map[model.ServiceID]int{}, slices: map[model.ServiceID]map[string][]model.ServiceEndpoint{},
 		hosts: map[string]hostEndpoint{}, nodes: map[string]model.Node{}, nodeIPs: map[string]nodeIPs{}, felix: map[string]felixConfiguration{},
 		pods: map[podKey]*localPod{}, expected: map[podKey]*expectedPod{}, problems: map[model.Object]model.Problem{},
+		withDomains: map[model.Object]bool{},
 	}
 	p.mergeFelix()
 	return p
@@ -172,6 +175,7 @@ func (p *Policies) SetBehind(behind bool) {
 // policy are passed over.
 func (p *Policies) Set(o *Object) {
 	defer p.lock()()
+	p.trackDomains(o.Key, o.HasDomains())
 	switch v := o.value.(type) {
 	case nothing:
 		p.remove(o.Key)
@@ -200,6 +204,7 @@ func (p *Policies) Set(o *Object) {
 // Remove takes an object out of force.
 func (p *Policies) Remove(key model.Object) {
 	defer p.lock()()
+	p.trackDomains(key, false)
 	p.remove(key)
 }
 

@@ -304,7 +304,7 @@ func TestPolicyProblems(t *testing.T) {
 		{"cnp", "b", cnp(`{action: Deny, to: [{nodes: {}, networks: [10.0.0.0/8]}]}`), "bad .spec.egress[0].to[0] has several kinds of peer"},
 		{"cnp", "b", cnp(`{action: Deny, to: [{nodes: {}}], protocols: [{tcp: {destinationPort: {range: {start: 9, end: 1}}}}]}`), "bad .spec.egress[0].protocols[0].tcp.destinationPort.range is 9 to 1"},
 		{"cnp", "b", cnp(`{action: Accept, to: [{domainNames: [a.b]}]}`), "ignored .spec.egress[0].to[0].domainNames is not supported; nothing is accepted for it"},
-		{"cnp", "b", cnp(`{action: Deny, to: [{}]}`), "ignored .spec.egress[0].to[0] has no known field; must have one of namespaces, pods, nodes and networks; the rule denies everything"},
+		{"cnp", "b", cnp(`{action: Deny, to: [{}]}`), "ignored .spec.egress[0].to[0] has no known field; must have one of namespaces, pods, nodes, networks and domainNames; the rule denies everything"},
 		{"tier", "default", `{order: 5}`, "bad .spec.order is 5; the tier default is built in and its order must be 1e+06"},
 		{"tier", "a", `{defaultAction: Log}`, `bad .spec.defaultAction is "Log"`},
 		{"tier", "a.b", `{}`, "bad .metadata.name is \"a.b\"; the name of a tier must be without dots"},

@@ -195,16 +195,12 @@ func (b *clusterRule) peer(field string, namespaces *metav1.LabelSelector, pods 
 		}
 		if len(to.DomainNames) > 0 {
 			set++
-			if b.action == model.RuleAllow { // the rule's other peers stay
-				c.ignored(field+".domainNames", "is not supported; nothing is accepted for it")
-			} else {
-				b.unknown(field+".domainNames", "is not supported, and is allowed only in Accept rules")
-			}
+			b.domainNames(field+".domainNames", to.DomainNames)
 		}
 	}
 	switch {
 	case set == 0:
-		b.unknown(field, "has no known field; must have one of namespaces, pods, nodes and networks")
+		b.unknown(field, "has no known field; must have one of namespaces, pods, nodes, networks and domainNames")
 	case set > 1:
 		c.bad(field, "has several kinds of peer; must have exactly one")
 	}

@@ -61,10 +61,16 @@ func (c *checker) policyKind(obj metav1.Object) (value any, ok bool) {
 		return c.tier(x), true
 	case *v3.NetworkSet:
 		c.o.Key.Kind = v3.KindNetworkSet
-		return model.NetworkSet{ID: model.NetworkSetID{Namespace: x.Namespace, Name: x.Name}, Labels: x.Labels, Nets: c.nets(".spec.nets", x.Spec.Nets)}, true
+		return model.NetworkSet{
+			ID: model.NetworkSetID{Namespace: x.Namespace, Name: x.Name}, Labels: x.Labels, Nets: c.nets(".spec.nets", x.Spec.Nets),
+			Domains: c.domains(".spec.allowedEgressDomains", x.Spec.AllowedEgressDomains, maxSetDomains),
+		}, true
 	case *v3.GlobalNetworkSet:
 		c.o.Key.Kind = v3.KindGlobalNetworkSet
-		return model.NetworkSet{ID: model.NetworkSetID{Name: x.Name}, Labels: x.Labels, Nets: c.nets(".spec.nets", x.Spec.Nets)}, true
+		return model.NetworkSet{
+			ID: model.NetworkSetID{Name: x.Name}, Labels: x.Labels, Nets: c.nets(".spec.nets", x.Spec.Nets),
+			Domains: c.domains(".spec.allowedEgressDomains", x.Spec.AllowedEgressDomains, maxSetDomains),
+		}, true
 	case *v3.HostEndpoint:
 		c.o.Key.Kind = v3.KindHostEndpoint
 		return c.hostEndpoint(x), true
@@ -168,6 +174,9 @@ func (c *checker) calicoPolicy(id model.PolicyID, s *v3.GlobalNetworkPolicySpec)
 	for i, h := range s.PerformanceHints {
 		enum(c, at(".spec.performanceHints", i), h, v3.PerfHintAssumeNeededOnEveryNode)
 		out.AssumeNeeded = true
+	}
+	if s.DoNotTrack {
+		c.untrackedDomains(s.Egress)
 	}
 	if s.DoNotTrack && s.PreDNAT {
 		c.bad(".spec.doNotTrack", "and preDNAT are both true; one of them must be false")

@@ -101,6 +101,7 @@ func (c *checker) rule(id model.PolicyID, field string, r *v3.Rule, ingress bool
 	}
 	out.Source = c.entity(id, field+".source", &r.Source, out.Protocol, ingress)
 	out.Destination = c.entity(id, field+".destination", &r.Destination, out.Protocol, !ingress)
+	c.ruleDomains(field, r, ingress, &out)
 	c.checkContradictions(field, &out)
 	return out
 }

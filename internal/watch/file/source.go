@@ -515,6 +515,7 @@ func (s *Source) publish() {
 	in := s.input()
 	if s.policies != nil {
 		in.Problems = append(in.Problems, s.policies.Problems()...)
+		in.HasDomains = s.policies.HasDomains()
 	}
 	s.publisher.Update(in)
 }
