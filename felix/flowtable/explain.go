@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/trace"
@@ -24,6 +25,8 @@ func (o *Offload) Explain(ctx context.Context, p trace.Packet) string {
 		return no + st.Inactive
 	case p.Protocol != model.ProtocolTCP && p.Protocol != model.ProtocolUDP:
 		return no + "the flowtable takes only TCP and UDP"
+	case slices.Contains(o.wanted().dnsPorts, p.DstPort):
+		return no + "DNS uses this port, and policy by name must see its answers"
 	}
 	var have contents
 	if err := o.cfg.Within(func() (err error) { have, err = read(); return err }); err != nil {

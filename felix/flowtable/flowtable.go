@@ -59,13 +59,16 @@ type Config struct {
 	Within func(func() error) error
 }
 
-// settings are the fields of model.Felix that affect the table.
+// settings are the parts of the configuration that affect the table.
 type settings struct {
 	enabled   bool
 	pattern   string
 	vxlanPort int
 	encrypted bool
+	dnsPorts  []uint16 // sorted
 }
+
+func (s settings) equal(other settings) bool { return reflect.DeepEqual(s, other) }
 
 // Offload reconciles the flowtable.
 type Offload struct {
@@ -105,6 +108,8 @@ func New(cfg Config) *Offload {
 	}
 	o := &Offload{cfg: cfg, log: cfg.Log.With("reconciler", "flowtable"), flows: conntrack.NewTableIn(cfg.Within)}
 	o.state.Inactive = awaitingPolicy
+	o.settings.dnsPorts = dnsPorts(model.DNSServers{})
+	o.applied = o.settings
 	o.loop = (&reconcile.Loop{Name: "flowtable", Log: cfg.Log, Apply: o.apply, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
 	o.table = owned.New(owned.Flowtable, o.log, o.kernelChanged)
 	o.watcher = drift.Watcher{Log: o.log, Kinds: drift.Link | drift.Qdisc, Concerns: func(drift.Change) bool { return true }, Repair: o.kernelChanged}
@@ -121,7 +126,7 @@ func (o *Offload) Set(f model.Felix) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if s != o.settings {
+	if s.dnsPorts = o.settings.dnsPorts; !s.equal(o.settings) {
 		o.settings = s
 		o.loop.Poke()
 	}
@@ -233,7 +238,7 @@ func (o *Offload) reconcile(ctx context.Context, resync bool) error {
 func (o *Offload) removeOutdated(ctx context.Context, s settings, resync bool) error {
 	var reason string
 	switch flush := o.flush.Swap(false); {
-	case s != o.applied:
+	case !s.equal(o.applied):
 		reason = "the configuration changed"
 	case flush && o.created != "":
 		reason = "policy forbids an established connection"
@@ -246,7 +251,7 @@ func (o *Offload) removeOutdated(ctx context.Context, s settings, resync bool) e
 		o.flush.Store(true)
 		return err
 	}
-	if s != o.applied {
+	if !s.equal(o.applied) {
 		o.applied, o.unsupported = s, false
 	}
 	return nil
@@ -299,7 +304,7 @@ func (o *Offload) sync(ctx context.Context) error {
 	}
 	if have.layout == "" {
 		o.created = ""
-		if err := createTable(ctx, o.table, o.cfg.Forbidden, o.applied.vxlanPort); err != nil {
+		if err := createTable(ctx, o.table, o.cfg.Forbidden, o.applied); err != nil {
 			return err
 		}
 		if have, err = read(); err != nil {

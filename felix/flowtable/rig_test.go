@@ -2,6 +2,7 @@ package flowtable_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -102,7 +103,13 @@ type conn struct {
 var lastPort atomic.Uint32
 
 // dial connects over TCP and UDP with both families. via has the addresses of a Service, if the connections use one.
-func dial(t *testing.T, from, to *host, via ...netip.Addr) (out []*conn) {
+func dial(t *testing.T, from, to *host, via ...netip.Addr) []*conn {
+	t.Helper()
+	return dialPort(t, from, to, 0, via...)
+}
+
+// dialPort is dial with a port that the node translates to each server's port, or 0.
+func dialPort(t *testing.T, from, to *host, port uint16, via ...netip.Addr) (out []*conn) {
 	t.Helper()
 	if via == nil {
 		via = to.addrs
@@ -113,6 +120,10 @@ func dial(t *testing.T, from, to *host, via ...netip.Addr) (out []*conn) {
 			c.name = fmt.Sprintf("%s from %s to %s", network, from.addrs[i], netip.AddrPortFrom(target, c.port))
 			must(t, nft.Run(t.Context(), fmt.Sprintf("add rule inet watch forward th dport %[1]d counter comment \"%[1]d\"\n"+
 				"add rule inet watch forward th sport %[1]d counter comment \"%[1]d\"", c.port)))
+			if port != 0 {
+				sandbox.Run(t, "nft", fmt.Sprintf("insert rule inet host services %s daddr %s %s dport %d dnat %[1]s to %[5]s",
+					[]string{"ip", "ip6"}[i], target, network, port, netip.AddrPortFrom(to.addrs[i], c.port)))
+			}
 			must(t, sandbox.Do(to.ns, func() error { return c.serve(t, network, netip.AddrPortFrom(to.addrs[i], c.port)) }))
 			must(t, sandbox.Do(from.ns, func() (err error) {
 				dialer := net.Dialer{Timeout: sandbox.Slow(wait.Timeout), KeepAlive: -1}
@@ -120,7 +131,7 @@ func dial(t *testing.T, from, to *host, via ...netip.Addr) (out []*conn) {
 				if network == "udp" {
 					dialer.LocalAddr = net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.addrs[i], 0))
 				}
-				c.Conn, err = dialer.Dial(network, netip.AddrPortFrom(target, c.port).String())
+				c.Conn, err = dialer.Dial(network, netip.AddrPortFrom(target, cmp.Or(port, c.port)).String())
 				return err
 			}))
 			t.Cleanup(func() { c.Close() })

@@ -48,9 +48,10 @@ func (s *script) line(command, format string, args ...any) {
 // The fast path has no source check. It is safe because the key of a flow includes the input interface, and because the
 // sets admit only a pod's own addresses on its interface.
 //
-// Conntrack sets "assured" on UDP after 2 s, so DNS queries cost no flow. VXLAN packets stay out because the
-// encapsulation guard must see each of them.
-func createTable(ctx context.Context, to *owned.Reconciler, forbidden uint32, vxlanPort int) error {
+// Conntrack sets "assured" on UDP after 2 s, so short exchanges cost no flow. VXLAN packets stay out because the
+// encapsulation guard must see each of them. DNS connections stay out because policy by name must see each answer.
+// Their original port counts, because a Service may translate it.
+func createTable(ctx context.Context, to *owned.Reconciler, forbidden uint32, cfg settings) error {
 	var s script
 	s.line("add table", `{ comment "established connections of pods (nftablesFlowTableOffload)" ; }`)
 	s.line("add flowtable", "%s { hook ingress priority 0 ; counter ; }", flowtableName)
@@ -66,7 +67,11 @@ func createTable(ctx context.Context, to *owned.Reconciler, forbidden uint32, vx
 	s.line("add rule", "from-pod oifname @%s goto add-flow", setOthers)
 	s.line("add rule", "from-pod oifname . ip daddr @%s goto add-flow", setPods4)
 	s.line("add rule", "from-pod oifname . ip6 daddr @%s goto add-flow", setPods6)
-	s.line("add rule", "add-flow meta l4proto %d th dport %d return", unix.IPPROTO_UDP, cmp.Or(vxlanPort, model.DefaultVXLANPort))
+	s.line("add rule", "add-flow meta l4proto %d th dport %d return", unix.IPPROTO_UDP, cmp.Or(cfg.vxlanPort, model.DefaultVXLANPort))
+	for _, port := range cfg.dnsPorts {
+		s.line("add rule", "add-flow meta l4proto %d ct original proto-dst %d return", unix.IPPROTO_TCP, port)
+		s.line("add rule", "add-flow meta l4proto %d ct original proto-dst %d return", unix.IPPROTO_UDP, port)
+	}
 	s.line("add rule", "add-flow meta l4proto { %d, %d } ct mark & %#x == 0 flow add @%s", unix.IPPROTO_TCP, unix.IPPROTO_UDP, forbidden, flowtableName)
 	err := to.Run(ctx, s.String())
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EPROTONOSUPPORT) {

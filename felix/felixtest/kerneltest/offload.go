@@ -246,7 +246,7 @@ func (r *offloadRun) awaitOffload() {
 		for _, c := range r.connections {
 			p := c.packets[0]
 			c.offloaded = offloaded[[2]netip.AddrPort{netip.AddrPortFrom(p.Src, p.SrcPort), netip.AddrPortFrom(p.Dst, p.DstPort)}]
-			if want := c.want[0] && (pods(p) == 2 || !untracked); c.offloaded != want {
+			if want := c.want[0] && p.DstPort != 53 && (pods(p) == 2 || !untracked); c.offloaded != want {
 				return fmt.Sprintf("%s: offloaded %v; status %+v", p, c.offloaded, r.offload.Status())
 			}
 		}
