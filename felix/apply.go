@@ -41,6 +41,7 @@ func (d *Dataplane) apply() {
 	d.egress.Set(snap)
 	d.overlay.Set(snap)
 	d.dscp.Set(snap)
+	d.names.Set(snap)
 	for _, consume := range d.to.Snapshots {
 		consume(snap)
 	}

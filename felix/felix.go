@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag"
+	"github.com/causeway-net/causeway/felix/dnspolicy"
 	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/flowtable"
@@ -132,6 +133,7 @@ type Dataplane struct {
 	egress    *egress.Egress
 	filter    *packetfilter.Filter
 	policy    *enforce.Enforcer
+	names     *dnspolicy.Learner
 	workloads *workloads
 	limits    *limits.Limits
 	dscp      *dscp.Marker
@@ -190,8 +192,9 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	if err != nil {
 		return err
 	}
+	d.names = dnspolicy.New(dnspolicy.Config{Log: cfg.Log, StateDir: cfg.StateDir, Resync: cfg.Resync})
 	d.policy, err = enforce.New(enforce.Config{
-		Log: cfg.Log, Marks: marks, Objects: cfg.Datastore.HasPods(), Needs: cfg.Datastore.Needs,
+		Log: cfg.Log, Marks: marks, Objects: cfg.Datastore.HasPods(), Needs: cfg.Datastore.Needs, Names: d.names,
 		Routed: d.routes.Wait, Moved: d.workloadsChanged, Unidentified: cfg.Unidentified, Marked: func() { d.offload.Flush() },
 	})
 	if err != nil {
@@ -247,7 +250,10 @@ func (d *Dataplane) buildLinks() (err error) {
 // Connect sets the consumers. It must be called once, before the first snapshot and before the tasks run.
 func (d *Dataplane) Connect(to Consumers) { d.to = to }
 
-// Tasks returns the dataplane's long-running tasks.
+// DNSPolicy returns the task that holds DNS answers. It must stop before the other tasks.
+func (d *Dataplane) DNSPolicy() task.Task { return d.names }
+
+// Tasks returns the dataplane's other long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
 	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.dscp, d.offload, d.guard, d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
 }

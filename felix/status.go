@@ -89,7 +89,7 @@ func (d *Dataplane) Warnings() []string {
 		status.Messages(d.PolicyErr(), d.connectionsErr(), nflogErr, named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
 		union(d.diag.Warnings(), d.firewall.warnings(d.Snapshot(), d.cfg.Node, d.links.Names(), d.filter.Guards())),
 		status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
-		d.egress.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
+		d.egress.Warnings(), d.names.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
 	)
 }
 
@@ -114,6 +114,7 @@ func (d *Dataplane) Probes() []task.Probe {
 	probes := []task.Probe{
 		task.Responds("routes", d.routes.Status), task.Responds("links", d.links.Names), task.Responds("tunnels", d.tunnels.Status),
 		task.Responds("overlay", d.overlay.Status), task.Responds("ipset", d.filter.Sets.Status), task.Responds("policy", d.policy.Status),
+		task.Responds(d.names.String(), d.names.Status),
 	}
 	for _, r := range d.filter.Rules {
 		probes = append(probes, task.Responds(r.String(), r.Status))
@@ -138,7 +139,7 @@ func (d *Dataplane) AddStatus(st *status.Status, detailed bool) {
 	st.Routes = routeStatus(d.routes.Status())
 	st.Encapsulation = encapStatus(d.overlay.Status(), d.tunnels.Status())
 	st.Policy = d.policyStatus()
-	st.FlowOffload = d.offload.Status()
+	st.FlowOffload, st.DNSPolicy = d.offload.Status(), d.names.Status()
 	d.wireguard.AddStatus(st, detailed)
 	d.egress.AddStatus(st, detailed)
 	if !detailed {

@@ -219,5 +219,5 @@ func (a *agent) stages() [][]task.Task {
 	if a.conflist != nil {
 		rest = append(rest, a.conflist)
 	}
-	return [][]task.Task{{a.cni}, {a.bgp.Speaker()}, rest}
+	return [][]task.Task{{a.cni}, {a.bgp.Speaker()}, {a.felix.DNSPolicy()}, rest}
 }

@@ -107,6 +107,13 @@ func (f *Flow) Established() bool {
 	return state == tcpEstablished
 }
 
+// Closed reports whether the flow is a TCP connection that has ended. It is false for a clone.
+func (f *Flow) Closed() bool {
+	const timeWait, closed = 7, 8 // enum tcp_conntrack
+	state, _, _ := tcpInfo(f.protoInfo)
+	return state == timeWait || state == closed
+}
+
 // tcpInfo returns the state and the flags of both directions from CTA_PROTOINFO. They are 0 for other protocols.
 func tcpInfo(protoInfo []byte) (state, orig, reply byte) {
 	for protocol, info := range nlmsg.Attributes(protoInfo) {

@@ -13,6 +13,13 @@ type Names interface {
 	Wrap(Backend) Backend
 	// Resolved returns the names that the pod or host with the address client has resolved to addr.
 	Resolved(client, addr netip.Addr) domain.Resolutions
+	// Reads reports whether the answers for that pod or host are read.
+	Reads(client netip.Addr) bool
+}
+
+// ReadsDNS reports whether the answers for the pod or host with an address are read.
+func (e *Enforcer) ReadsDNS(client netip.Addr) bool {
+	return e.cfg.Names != nil && e.cfg.Names.Reads(client)
 }
 
 // Resolved returns the names that the pod or host with the address client has resolved to addr. It is cheap, and may

@@ -1,0 +1,140 @@
+// Package dnspolicy enforces the rules that have DNS names. It reads the answers of trusted servers, and holds each
+// until its addresses are in the client's sets. A node without such rules has no table, socket, process or file for it.
+//
+// The kernel's sets have no timeouts. Addresses therefore stay while the agent is stopped (I3).
+package dnspolicy
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
+	"github.com/causeway-net/causeway/felix/enforce"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/task"
+)
+
+// Config holds the settings of a Learner.
+type Config struct {
+	Log      *slog.Logger  // required
+	StateDir string        // required
+	Resync   time.Duration // optional: the default of package reconcile
+}
+
+// Learner learns the addresses of DNS names. Its methods may be called from any goroutine.
+type Learner struct {
+	log   *slog.Logger
+	flows *conntrack.Table
+	loop  *reconcile.Loop // runs applyTable
+	used  atomic.Bool     // the cache has a client
+	wake  chan struct{}   // starts the maintenance when used is set
+
+	// These fields belong to the loop.
+	table  *owned.Reconciler
+	queue  string // capture.QueueStatement
+	reader *reader
+
+	saving sync.Mutex // guards file; taken before mu
+	file   stateFile
+
+	writing sync.Mutex // keeps the order of deltas; taken before mu
+
+	mu       sync.Mutex
+	cache    *cache.Cache
+	backend  enforce.Backend // nil before Wrap
+	synced   bool            // the cache has the whole policy
+	settings model.DNS
+	servers  model.DNSServers
+	clients  map[*cache.Client]*clientState
+	passes   passes
+	health   health
+}
+
+// New returns a Learner with the addresses of the previous agent. It changes nothing in the kernel.
+func New(cfg Config) *Learner {
+	l := &Learner{
+		flows: conntrack.NewTable(), wake: make(chan struct{}, 1), file: stateFile{path: filepath.Join(cfg.StateDir, stateFileName), boot: bootID()},
+		cache: cache.New(cache.DefaultLimits), servers: model.DNSServers{Pending: true}, clients: map[*cache.Client]*clientState{},
+	}
+	l.log, l.passes.ended.L = cfg.Log.With("reconciler", l.String()), &l.mu
+	l.loop = (&reconcile.Loop{Name: l.String(), Log: cfg.Log, Apply: l.applyTable, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
+	l.table = owned.New(owned.DNS, cfg.Log, l.loop.Poke)
+	now := time.Now()
+	if err := l.file.load(func(r cache.Record) error { return l.cache.Restore(r, now) }); err != nil {
+		l.log.Warn("cannot restore all learned addresses", "error", err)
+		l.health.loadErr, l.health.loaded = err, now
+	}
+	l.updateUsed()
+	return l
+}
+
+func (l *Learner) String() string { return "DNS policy" }
+
+// Run learns addresses until ctx is cancelled. It must end before the backend, because it drains the queue.
+func (l *Learner) Run(ctx context.Context) error {
+	defer l.table.Close()
+	defer l.save(true)
+	defer func() { _ = l.stopReader() }()
+	return task.Run(ctx, l.log, l.loop, task.Func("expiry", l.maintain))
+}
+
+// Set applies the settings of a snapshot.
+func (l *Learner) Set(snap *model.Snapshot) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !snap.DNSServers.Pending && !sameServers(l.servers, snap.DNSServers) {
+		l.servers = snap.DNSServers
+		l.requestPass()
+	}
+	if !snap.FelixUnknown {
+		l.cache.SetEpoch(snap.Felix.DNS.CacheEpoch, time.Now())
+	}
+	old := l.settings
+	l.settings = snap.Felix.DNS
+	l.cache.SetAllPods(l.settings.AllPods)
+	if l.synced && old.AllPods != l.settings.AllPods && l.cache.Resync() {
+		l.requestPass()
+	}
+}
+
+// Resolved implements enforce.Names.
+func (l *Learner) Resolved(client, addr netip.Addr) domain.Resolutions {
+	if !l.used.Load() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c := l.cache.ByAddress(client); c != nil {
+		return c.Resolved(addr)
+	}
+	return nil
+}
+
+// Reads implements enforce.Names.
+func (l *Learner) Reads(client netip.Addr) bool {
+	if !l.used.Load() {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.cache.ByAddress(client)
+	return c != nil && c.Watched
+}
+
+// updateUsed is called with mu held.
+func (l *Learner) updateUsed() {
+	l.used.Store(!l.cache.Empty())
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,130 @@
+package dnspolicy
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/dnspolicy/capture"
+	"github.com/causeway-net/causeway/felix/dnspolicy/parser"
+)
+
+const (
+	heartbeatInterval = capture.HeartbeatTimeout / 4
+	// Queries wait for the next answer, which saves a round trip to the parser. These limits end the wait.
+	maxWaitingPackets = 256
+	maxWaitingBytes   = 256 << 10
+)
+
+// reader passes the captured packets to the parser, and releases every answer.
+type reader struct {
+	l       *Learner
+	socket  *capture.Socket
+	parser  *parser.Process
+	holder  *holder
+	stopped atomic.Bool
+	ended   chan struct{}
+	err     error // the first failure; after it packets are released unparsed
+
+	// The batch for the parser.
+	packets []capture.Packet
+	input   []parser.Packet
+	data    []byte
+	answers int
+}
+
+// newReader starts a reader. It runs until stop or a failure.
+func newReader(ctx context.Context, l *Learner) (*reader, error) {
+	socket, err := capture.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	child, err := parser.Start(l.log)
+	if err != nil {
+		socket.Close()
+		return nil, err
+	}
+	r := &reader{l: l, socket: socket, parser: child, holder: newHolder(l, socket.Release), ended: make(chan struct{})}
+	go func() {
+		defer l.loop.Poke()
+		defer close(r.ended)
+		defer child.Close()
+		defer socket.Close()
+		r.run()
+		r.drain()
+	}()
+	return r, nil
+}
+
+// stop ends the reader without losing an answer, and returns its failure.
+func (r *reader) stop() error {
+	r.stopped.Store(true)
+	r.socket.SetDeadline(time.Now())
+	<-r.ended
+	return r.err
+}
+
+// run also sends the heartbeats, so they end if the reader blocks for any reason.
+func (r *reader) run() {
+	r.socket.SetDeadline(time.Now().Add(heartbeatInterval))
+	for beat := time.Now(); r.err == nil && !r.stopped.Load(); {
+		switch err := r.socket.Receive(r.add); {
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			r.process() // also detects the death of the parser
+			if time.Since(beat) > capture.HeartbeatTimeout {
+				r.l.overrun()
+			}
+			_ = capture.Heartbeat() // applyTable repairs and reports a missing table
+			beat = time.Now()
+			r.socket.SetDeadline(beat.Add(heartbeatInterval))
+		case errors.Is(err, capture.ErrOverrun):
+			r.l.overrun()
+		default:
+			r.err = err
+		}
+		if r.answers > 0 || len(r.packets) >= maxWaitingPackets || len(r.data) >= maxWaitingBytes {
+			r.process()
+		}
+	}
+	if r.err != nil {
+		r.l.interrupted(r.err)
+	}
+}
+
+func (r *reader) drain() {
+	for err := r.socket.Bypass(); err == nil || errors.Is(err, capture.ErrOverrun); {
+		err = r.socket.ReceiveNow(r.add)
+		r.process()
+	}
+	r.holder.close()
+}
+
+func (r *reader) add(p capture.Packet) {
+	switch p.Kind {
+	case capture.Untrusted:
+		r.l.noteUntrusted(&p)
+		return
+	case capture.Answer:
+		r.answers++
+	}
+	start := len(r.data)
+	r.data = append(r.data, p.Data...)
+	r.packets, r.input = append(r.packets, p), append(r.input, parser.Packet{Query: p.Kind == capture.Query, Link: p.Link, Data: r.data[start:]})
+}
+
+func (r *reader) process() {
+	var result parser.Result
+	if r.err == nil {
+		result, r.err = r.parser.Parse(r.input)
+	}
+	if r.answers > 0 {
+		ready, held := r.l.learn(r.packets, result, time.Now())
+		r.holder.add(held)
+		if err := r.socket.Release(ready); r.err == nil {
+			r.err = err
+		}
+	}
+	r.packets, r.input, r.data, r.answers = r.packets[:0], r.input[:0], r.data[:0], 0
+}

@@ -1,0 +1,75 @@
+package dnspolicy
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
+	"github.com/causeway-net/causeway/felix/dnspolicy/capture"
+	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+// Status returns nil if no client is watched.
+func (l *Learner) Status() *status.DNSPolicy {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	st := l.health.DNSPolicy
+	if st.Clients = len(l.watched()); st.Clients == 0 {
+		return nil
+	}
+	usage, evicted := l.cache.Usage()
+	st.Allowed, st.Other, st.Evicted, st.Rejected = usage.Allowed, usage.Other, evicted, maps.Clone(st.Rejected)
+	return &st
+}
+
+// Clients returns the watched clients with their resolutions. An empty namespace or pod selects all.
+func (l *Learner) Clients(namespace, pod string) (out []status.DNSClient) {
+	l.mu.Lock()
+	clients := slices.DeleteFunc(l.watched(), func(c *cache.Client) bool {
+		return namespace != "" && c.ID.Namespace != namespace || pod != "" && c.ID.Name != pod
+	})
+	l.mu.Unlock()
+	for _, c := range clients {
+		l.mu.Lock()
+		st := l.describe(c)
+		st.Resolutions = c.Resolutions()
+		l.mu.Unlock()
+		slices.SortFunc(st.Resolutions, func(a, b domain.Resolution) int { return cmp.Or(cmp.Compare(a.Chain, b.Chain), a.Addr.Compare(b.Addr)) })
+		out = append(out, st)
+	}
+	slices.SortFunc(out, func(a, b status.DNSClient) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Pod, b.Pod))
+	})
+	return out
+}
+
+// Client returns the watched client with an address, without its resolutions.
+func (l *Learner) Client(addr netip.Addr) (_ status.DNSClient, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c := l.cache.ByAddress(addr); c != nil && c.Watched {
+		return l.describe(c), true
+	}
+	return status.DNSClient{}, false
+}
+
+func (l *Learner) describe(c *cache.Client) status.DNSClient {
+	st := status.DNSClient{Untrusted: l.untrustedServer(c, time.Now())}
+	if c.Interface != cache.Host {
+		st.Namespace, st.Pod, st.Interface = c.ID.Namespace, c.ID.Name, c.Interface
+	}
+	return st
+}
+
+// untrustedServer returns a server that has recently answered the client and is still not trusted, or the zero Addr.
+func (l *Learner) untrustedServer(c *cache.Client, now time.Time) netip.Addr {
+	state := l.clients[c]
+	if state == nil || now.Sub(state.untrustedAt) > rememberFor || slices.Contains(l.health.Servers, netip.AddrPortFrom(state.untrusted, capture.DNSPort)) {
+		return netip.Addr{}
+	}
+	return state.untrusted
+}
