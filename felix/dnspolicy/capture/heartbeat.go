@@ -21,13 +21,12 @@ var heartbeatTarget = netip.MustParseAddrPort("127.72.0.53:7179")
 
 // Heartbeat activates the rules for HeartbeatTimeout. It fails if the table is missing.
 //
-// It is a packet on loopback and not a transaction, because each transaction makes iptables-nft of other programs repeat
+// It sends a packet of each protocol on loopback. A transaction instead would make iptables-nft of other programs repeat
 // its work.
 func Heartbeat() error {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err == nil {
-		defer unix.Close(fd)
-		err = unix.Sendto(fd, nil, 0, &unix.SockaddrInet4{Addr: heartbeatTarget.Addr().As4(), Port: int(heartbeatTarget.Port())})
+	err := send(unix.SOCK_STREAM)
+	if err == nil || errors.Is(err, unix.EINPROGRESS) {
+		err = send(unix.SOCK_DGRAM)
 	}
 	switch {
 	case errors.Is(err, unix.EPERM): // the rule drops the packet
@@ -36,6 +35,20 @@ func Heartbeat() error {
 		return fmt.Errorf("%s is missing", owned.DNS)
 	}
 	return fmt.Errorf("heartbeat to %s: %w", heartbeatTarget, err)
+}
+
+// send sends one SYN or one datagram.
+func send(typ int) error {
+	fd, err := unix.Socket(unix.AF_INET, typ|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	to := &unix.SockaddrInet4{Addr: heartbeatTarget.Addr().As4(), Port: int(heartbeatTarget.Port())}
+	if typ == unix.SOCK_STREAM {
+		return unix.Connect(fd, to)
+	}
+	return unix.Sendto(fd, nil, 0, to)
 }
 
 // deactivate ends the effect of the last Heartbeat. It does nothing without the table.

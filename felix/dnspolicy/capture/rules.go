@@ -50,15 +50,15 @@ func QueueStatement() string {
 func Clients(pods []string, host bool, queue string) []owned.Object {
 	out := []owned.Object{
 		owned.Set("pods", "ifname"), owned.RecentSet(setAlive, "inet_proto"),
-		owned.RecentSet("query-rate", "ifname"), owned.RecentSet("untrusted-rate", "ifname"),
+		owned.RecentSet("queries-ip", "ipv4_addr"), owned.RecentSet("queries-ip6", "ipv6_addr"),
+		owned.RecentSet("untrusted-ip", "ipv4_addr"), owned.RecentSet("untrusted-ip6", "ipv6_addr"),
 		owned.Chain("heartbeat", "filter hook output priority -450", fmt.Sprintf(
-			"ip daddr %s meta l4proto 17 th dport %d update @%[3]s { 6 timeout %[4]s } update @%[3]s { 17 timeout %[4]s } drop",
+			"ip daddr %s th dport %d update @%s { meta l4proto timeout %s } drop",
 			heartbeatTarget.Addr(), heartbeatTarget.Port(), setAlive, HeartbeatTimeout)),
 		owned.Chain("from-pod", "filter hook prerouting priority -290", "iifname @pods goto "+chainQuery),
 		owned.Chain("to-pod", "filter hook postrouting priority 300", "oifname @pods goto "+chainAnswer),
-		owned.Chain("copy", "",
-			fmt.Sprintf("update @query-rate { iifname limit rate over %[1]d/second burst %[1]d packets } counter return", MaxQueryRate),
-			fmt.Sprintf("counter log group %d", LogGroup)),
+		owned.Chain("copy", "", copyRules("queries", "saddr", MaxQueryRate)...),
+		owned.Chain("untrusted", "", copyRules("untrusted", "daddr", 1)...),
 		owned.Chain("trusted", "", "ct direction reply counter "+queue, "goto node-local"),
 		// A cache on the node can exempt its packets from conntrack. They come from no interface, or from loopback.
 		owned.Chain("node-local", "", "iif 0 fib saddr type local counter "+queue, `iifname "lo" counter `+queue),
@@ -72,6 +72,14 @@ func Clients(pods []string, host bool, queue string) []owned.Object {
 			owned.Chain("to-host", "filter hook input priority 300", "goto "+chainAnswer))
 	}
 	return out
+}
+
+// copyRules returns rules that copy at most rate packets a second for each address of a client.
+func copyRules(set, client string, rate int) (out []string) {
+	for _, ip := range []string{"ip", "ip6"} {
+		out = append(out, fmt.Sprintf("update @%s-%s { %[2]s %s limit rate over %d/second burst %[4]d packets } counter return", set, ip, client, rate))
+	}
+	return append(out, fmt.Sprintf("counter log group %d", LogGroup))
 }
 
 // DNSPort is the port on which the answers of untrusted servers are sampled.
@@ -94,8 +102,7 @@ func Servers(servers model.DNSServers) []owned.Object {
 	}
 	add(servers.Trusted, "trusted")
 	add(servers.NodeLocal, "node-local")
-	answers = append(answers, fmt.Sprintf(
-		"th sport %d ct state established,untracked update @untrusted-rate { oifname limit rate 1/second burst 1 packets } counter log group %d", DNSPort, LogGroup))
+	answers = append(answers, fmt.Sprintf("th sport %d ct state established,untracked goto untrusted", DNSPort))
 	slices.Sort(ports)
 	skip := func(field string) []string {
 		return []string{fmt.Sprintf("%s != { %s } return", field, strings.Join(slices.Compact(slices.Clone(ports)), ", ")), "meta l4proto != @" + setAlive + " return"}

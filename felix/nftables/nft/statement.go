@@ -2,7 +2,6 @@ package nft
 
 import (
 	"bytes"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -219,15 +218,11 @@ func (r *rule) log(e *nlmsg.Encoder) {
 	}
 }
 
-// update compiles the rest of "update @set { key [timeout …] [limit rate …] }". The key is a field or a number.
+// update compiles the rest of "update @set { field [timeout …] [limit rate …] }".
 func (r *rule) update() {
 	name := r.setReference()
 	r.expect("{")
-	if _, err := strconv.Atoi(r.peek()); err != nil {
-		r.loadKey([]*field{r.field()})
-	} else if key := r.namedSet(name).key; len(key) == 1 {
-		r.immediate(register, Data{Value: r.value(key[0], r.next())})
-	}
+	r.loadKey([]*field{r.field()})
 	r.expr("dynset", func(e *nlmsg.Encoder) {
 		e.Text(unix.NFTA_DYNSET_SET_NAME, name)
 		e.Big32(unix.NFTA_DYNSET_OP, unix.NFT_DYNSET_OP_UPDATE)
