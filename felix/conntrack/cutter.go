@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/bits"
 	"net/netip"
 	"sync"
@@ -77,6 +78,7 @@ type Cutter struct {
 	pending scope
 	later   scope // see PokeLater
 	stats   Stats
+	cutTo   map[netip.Addr]bool // the destinations of forbidden flows
 
 	// Of Run's goroutine.
 	looks []look
@@ -152,7 +154,7 @@ func New(cfg Config) (*Cutter, error) {
 	case bits.OnesCount32(cfg.Bit) != 1:
 		return nil, fmt.Errorf("conntrack: Config.Bit is %#x; it must be one bit", cfg.Bit)
 	}
-	c := &Cutter{cfg: cfg, kernel: cfg.Kernel}
+	c := &Cutter{cfg: cfg, kernel: cfg.Kernel, cutTo: map[netip.Addr]bool{}}
 	if c.kernel == nil {
 		c.kernel = NewTable()
 	}
@@ -183,6 +185,16 @@ func (c *Cutter) Poke(addrs ...netip.Addr) {
 	c.pending.add(s)
 	c.mu.Unlock()
 	c.loop.Poke()
+}
+
+// PokeCut is Poke for the flows to an address, if one of them is forbidden. Otherwise it is only a map lookup.
+func (c *Cutter) PokeCut(dst netip.Addr) {
+	c.mu.Lock()
+	cut := c.cutTo[dst]
+	c.mu.Unlock()
+	if cut {
+		c.Poke(dst)
+	}
 }
 
 // Stats returns the counters.
@@ -264,8 +276,10 @@ func (c *Cutter) apply(ctx context.Context, resync bool) error {
 		return err
 	}
 	if work.all {
+		c.cutTo = map[netip.Addr]bool{}
 		s.Marked = max(0, r.marked+int(r.cut)-int(r.cleared))
 	}
+	maps.Copy(c.cutTo, r.cutTo)
 	if !work.since.IsZero() {
 		s.LastDelay = c.ended.Sub(work.since)
 	}
@@ -280,6 +294,7 @@ type round struct {
 
 	set, clear         []Flow // not yet written
 	related            []Flow // not yet judged: they go with their masters
+	cutTo              map[netip.Addr]bool
 	errs               []error
 	read, cut, cleared uint64
 	marked             int // flows that had the bit when they were read
@@ -318,7 +333,14 @@ func (r *round) weigh(f, by *Flow) {
 	_, by.FromHost = r.own[by.Source.Addr()]
 	_, by.ToHost = r.own[by.Destination.Addr()]
 	marked := f.Mark&r.c.cfg.Bit != 0
-	switch v := r.c.cfg.Verdict(by); {
+	v := r.c.cfg.Verdict(by)
+	if v == Cut {
+		if r.cutTo == nil {
+			r.cutTo = map[netip.Addr]bool{}
+		}
+		r.cutTo[by.Destination.Addr()] = true
+	}
+	switch {
 	case v == Cut && !marked:
 		r.set = append(r.set, f.Clone())
 	case v == Pass && marked:

@@ -28,23 +28,25 @@ type Config struct {
 	Log      *slog.Logger  // required
 	StateDir string        // required
 	Resync   time.Duration // optional: the default of package reconcile
+	// Allowed is called when an answer allows a new address. It must neither block nor call the Learner. Required.
+	Allowed func(netip.Addr)
 }
 
 // Learner learns the addresses of DNS names. Its methods may be called from any goroutine.
 type Learner struct {
-	log   *slog.Logger
-	flows *conntrack.Table
-	loop  *reconcile.Loop // runs applyTable
-	used  atomic.Bool     // the cache has a client
-	wake  chan struct{}   // starts the maintenance when used is set
+	log     *slog.Logger
+	allowed func(netip.Addr)
+	flows   *conntrack.Table
+	loop    *reconcile.Loop // runs applyTable
+	used    atomic.Bool     // the cache has a client
+	wake    chan struct{}   // starts the maintenance when used is set
 
 	// These fields belong to the loop.
 	table  *owned.Reconciler
 	queue  string // capture.QueueStatement
 	reader *reader
 
-	saving sync.Mutex // guards file; taken before mu
-	file   stateFile
+	file stateFile // belongs to runSaves
 
 	writing sync.Mutex // keeps the order of deltas; taken before mu
 
@@ -56,16 +58,19 @@ type Learner struct {
 	servers  model.DNSServers
 	clients  map[*cache.Client]*clientState
 	passes   passes
+	saves    saves
 	health   health
+	beat     time.Time // the reader's last heartbeat; zero without a reader
 }
 
 // New returns a Learner with the addresses of the previous agent. It changes nothing in the kernel.
 func New(cfg Config) *Learner {
 	l := &Learner{
-		flows: conntrack.NewTable(), wake: make(chan struct{}, 1), file: stateFile{path: filepath.Join(cfg.StateDir, stateFileName), boot: bootID()},
+		allowed: cfg.Allowed, flows: conntrack.NewTable(), wake: make(chan struct{}, 1), file: stateFile{path: filepath.Join(cfg.StateDir, stateFileName), boot: bootID()},
 		cache: cache.New(cache.DefaultLimits), servers: model.DNSServers{Pending: true}, clients: map[*cache.Client]*clientState{},
 	}
 	l.log, l.passes.ended.L = cfg.Log.With("reconciler", l.String()), &l.mu
+	l.saves.wake, l.saves.ended.L = make(chan struct{}, 1), &l.mu
 	l.loop = (&reconcile.Loop{Name: l.String(), Log: cfg.Log, Apply: l.applyTable, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
 	l.table = owned.New(owned.DNS, cfg.Log, l.loop.Poke)
 	now := time.Now()
@@ -84,7 +89,7 @@ func (l *Learner) Run(ctx context.Context) error {
 	defer l.table.Close()
 	defer l.save(true)
 	defer func() { _ = l.stopReader() }()
-	return task.Run(ctx, l.log, l.loop, task.Func("expiry", l.maintain))
+	return task.Run(ctx, l.log, l.loop, task.Func("expiry", l.maintain), task.Func("state file", l.runSaves))
 }
 
 // Set applies the settings of a snapshot.
@@ -133,8 +138,12 @@ func (l *Learner) Reads(client netip.Addr) bool {
 // updateUsed is called with mu held.
 func (l *Learner) updateUsed() {
 	l.used.Store(!l.cache.Empty())
+	signal(l.wake)
+}
+
+func signal(c chan struct{}) {
 	select {
-	case l.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

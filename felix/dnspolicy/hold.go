@@ -75,7 +75,7 @@ func (h *holder) next() []batch {
 func (h *holder) write() {
 	for batches := h.next(); len(batches) > 0; batches = h.next() {
 		h.l.flush()
-		h.l.save(false) // before the release, so that the next agent does not cut the connection
+		h.l.awaitSave() // before the release, so that the next agent does not cut the connection
 		ctx, cancel := context.WithTimeout(context.Background(), maxHold)
 		results := map[*cache.Client]error{}
 		for _, b := range batches {

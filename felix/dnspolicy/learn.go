@@ -56,10 +56,13 @@ func (l *Learner) learn(packets []capture.Packet, result parser.Result, now time
 	defer l.mu.Unlock()
 	needs := make([]uint64, len(packets))
 	for _, a := range result.Answers {
-		if c, _ := l.recipient(&packets[a.Packet]); c != nil {
+		if c, state := l.recipient(&packets[a.Packet]); c != nil {
 			l.health.Answers++
 			for _, r := range a.Records {
-				needs[a.Packet] = max(needs[a.Packet], l.cache.Learn(c, a.Chain, r.Addr, lifetime(r.TTL, l.settings.ExtraTTL), now))
+				version := l.cache.Learn(c, a.Chain, r.Addr, lifetime(r.TTL, l.settings.ExtraTTL), now)
+				if needs[a.Packet] = max(needs[a.Packet], version); version > state.written {
+					l.allowed(r.Addr)
+				}
 			}
 		}
 	}

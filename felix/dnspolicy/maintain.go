@@ -27,7 +27,6 @@ func (l *Learner) maintain(ctx context.Context) error {
 			case <-l.wake:
 			}
 		}
-		slept := time.Now()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -35,10 +34,10 @@ func (l *Learner) maintain(ctx context.Context) error {
 		}
 		l.mu.Lock()
 		now := time.Now()
-		if now.Sub(slept) > capture.HeartbeatTimeout { // the agent was frozen
-			l.cache.Renew(now)
+		if !l.stalled(now) {
+			l.cache.Expire(now)
 		}
-		l.cache.Expire(now)
+		l.requestSave()
 		host := l.synced && l.cache.WatchesHost()
 		// A sweep reads all connections. It gets at most a fifth of the time.
 		sweep := l.synced && (now.Sub(swept) > sweepInterval || l.cache.OverLimit() && now.Sub(swept) > 4*sweepTook)
@@ -52,8 +51,23 @@ func (l *Learner) maintain(ctx context.Context) error {
 			swept, sweepTook = time.Now(), time.Since(now)
 		}
 		l.flush()
-		l.save(false)
 	}
+}
+
+// stalled reports whether answers bypass a running reader, as after the agent was frozen. It is called with mu held.
+func (l *Learner) stalled(now time.Time) bool {
+	return !l.beat.IsZero() && now.Sub(l.beat) > capture.HeartbeatTimeout
+}
+
+// setBeat records a heartbeat, or with the zero Time the end of the reader.
+func (l *Learner) setBeat(beat time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := time.Now(); l.stalled(now) {
+		l.cache.Renew(now)
+		l.health.overrun()
+	}
+	l.beat = beat
 }
 
 // sweep removes old entries that no connection uses. It locks the cache for one connection or client at a time, because

@@ -69,16 +69,14 @@ func (r *reader) stop() error {
 // run also sends the heartbeats, so they end if the reader blocks for any reason.
 func (r *reader) run() {
 	r.socket.SetDeadline(time.Now().Add(heartbeatInterval))
-	for beat := time.Now(); r.err == nil && !r.stopped.Load(); {
+	r.l.setBeat(time.Now())
+	for r.err == nil && !r.stopped.Load() {
 		switch err := r.socket.Receive(r.add); {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			r.process() // also detects the death of the parser
-			if time.Since(beat) > capture.HeartbeatTimeout {
-				r.l.overrun()
-			}
+			r.process()             // also detects the death of the parser
 			_ = capture.Heartbeat() // applyTable repairs and reports a missing table
-			beat = time.Now()
-			r.socket.SetDeadline(beat.Add(heartbeatInterval))
+			r.l.setBeat(time.Now())
+			r.socket.SetDeadline(time.Now().Add(heartbeatInterval))
 		case errors.Is(err, capture.ErrOverrun):
 			r.l.overrun()
 		default:

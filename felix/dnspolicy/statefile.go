@@ -10,7 +10,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"time"
 
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 )
@@ -18,10 +17,6 @@ import (
 const (
 	stateFileName = "dns-cache.jsonl"
 	stateVersion  = 1
-	// spareRecords is the number of outdated records, beyond one for each entry, at which the file is rewritten.
-	spareRecords = 10_000
-	// saveRetry is the time between writes after a failure.
-	saveRetry = 5 * time.Second
 )
 
 // header is the first line of the file. Each further line is a cache.Record.
@@ -34,9 +29,8 @@ type header struct {
 // run directory, whose removal must not cut connections.
 type stateFile struct {
 	path, boot string
-	records    int  // in the file; 0 if it must be rewritten
+	records    int  // in the file; 0 before the first rewrite
 	absent     bool // the file is known not to exist
-	retry      time.Time
 }
 
 func bootID() string {
@@ -125,31 +119,4 @@ func (s *stateFile) remove() error {
 	}
 	s.records, s.absent = 0, true
 	return nil
-}
-
-// save writes the changes of the cache. With whole it rewrites the file, which also stores the entries without a rule.
-func (l *Learner) save(whole bool) {
-	l.saving.Lock()
-	defer l.saving.Unlock()
-	s := &l.file
-	l.mu.Lock()
-	usage, _ := l.cache.Usage()
-	records, write := l.cache.Journal(), s.add
-	switch {
-	case !whole && time.Now().Before(s.retry):
-		l.mu.Unlock()
-		return
-	case !l.cache.WatchesAny():
-		write = func([]cache.Record) error { return s.remove() }
-	case whole || s.records == 0 || s.records > 2*(usage.Allowed+usage.Other)+spareRecords:
-		records, write = l.cache.Snapshot(), s.replace
-	}
-	l.mu.Unlock()
-	err := write(records)
-	if err != nil {
-		s.records, s.retry = 0, time.Now().Add(saveRetry)
-	}
-	l.mu.Lock()
-	l.health.saveErr = err
-	l.mu.Unlock()
 }

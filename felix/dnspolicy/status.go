@@ -18,7 +18,7 @@ func (l *Learner) Status() *status.DNSPolicy {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	st := l.health.DNSPolicy
-	if st.Clients = len(l.watched()); st.Clients == 0 {
+	if st.Clients = l.cache.Watched(); st.Clients == 0 {
 		return nil
 	}
 	usage, evicted := l.cache.Usage()

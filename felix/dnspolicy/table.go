@@ -1,6 +1,7 @@
 package dnspolicy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -13,7 +14,7 @@ import (
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
 
-// passes counts the requests for applyTable, and those that its last call has handled.
+// passes counts the requests for a pass of a loop, and those that its last pass has handled.
 type passes struct {
 	requested, done uint64
 	ended           reconcile.Cond
@@ -30,10 +31,14 @@ func (l *Learner) requestPass() {
 func (l *Learner) awaitPass(ctx context.Context, interfaces []string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	request := l.passes.requested
-	if l.passes.done >= request || !slices.ContainsFunc(l.watched(), func(c *cache.Client) bool { return slices.Contains(interfaces, c.Interface) }) {
+	if l.passes.done == l.passes.requested && !l.servers.Pending || !slices.ContainsFunc(l.watched(), func(c *cache.Client) bool { return slices.Contains(interfaces, c.Interface) }) {
 		return nil
 	}
+	// The watch of the servers' Services starts with the cluster's first policy with names.
+	bounded, cancel := context.WithDeadline(ctx, cmp.Or(l.health.serversAwaited, time.Now()).Add(serversTimeout))
+	defer cancel()
+	_ = l.passes.ended.Wait(bounded, func() bool { return !l.servers.Pending })
+	request := l.passes.requested
 	return l.passes.ended.Wait(ctx, func() bool { return l.passes.done >= request })
 }
 
@@ -83,8 +88,8 @@ func (l *Learner) applyTable(ctx context.Context, resync bool) (err error) {
 	}
 	l.passes.done = request
 	l.passes.ended.Broadcast()
+	l.requestSave()
 	l.mu.Unlock()
-	l.save(false)
 	return err
 }
 
@@ -136,5 +141,6 @@ func (l *Learner) stopReader() error {
 	if l.reader = nil; r == nil {
 		return nil
 	}
+	defer l.setBeat(time.Time{})
 	return r.stop()
 }

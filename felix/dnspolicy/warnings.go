@@ -17,16 +17,16 @@ const (
 	warnFor = time.Minute
 	// rememberFor is the same for the faults of one client, which can last as long as a TTL.
 	rememberFor = 10 * time.Minute
-	// serversTimeout is the time after which missing servers are reported.
-	serversTimeout = 10 * time.Second
+	// serversTimeout is the time for which new pods wait for the trusted servers. A warning follows.
+	serversTimeout = 3 * time.Second
 )
 
 // health holds the counters and faults.
 type health struct {
 	status.DNSPolicy
-	tableErr, hostErr, sweepErr, saveErr, loadErr error
-	loaded, serversAwaited                        time.Time
-	late, overruns, interruptions                 recent
+	tableErr, hostErr, sweepErr, loadErr error
+	loaded, serversAwaited               time.Time
+	late, overruns, interruptions        recent
 }
 
 // recent counts the occurrences of a fault since its last pause of warnFor.
@@ -48,8 +48,12 @@ func (r *recent) active(now time.Time) int {
 func (l *Learner) overrun() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.health.Overruns++
-	l.health.overruns.add(1, nil, time.Now())
+	l.health.overrun()
+}
+
+func (h *health) overrun() {
+	h.Overruns++
+	h.overruns.add(1, nil, time.Now())
 }
 
 func (l *Learner) interrupted(err error) {
@@ -102,15 +106,17 @@ func (l *Learner) Warnings() (out []string) {
 			out = append(out, l.String()+": "+fmt.Sprintf(format, args...))
 		}
 	}
-	if !l.cache.WatchesAny() {
-		return nil
+	if l.cache.Watched() == 0 {
+		warn(h.tableErr != nil, "%v", h.tableErr)
+		return out
 	}
 	warn(h.tableErr != nil, "addresses are not learned: %v", h.tableErr)
 	warn(!h.serversAwaited.IsZero() && now.Sub(h.serversAwaited) > serversTimeout, "the Services of dnsTrustedServers were not read yet")
 	warn(h.tableErr == nil && h.interruptions.active(now) > 0, "answers passed unread in the last minute: %v", h.interruptions.err)
 	warn(h.overruns.active(now) > 0, "answers passed unread in the last minute, because the agent was too slow; check its CPU limit and the pods' query rates")
 	warn(h.late.active(now) > 0, "answers were released in the last minute before their addresses were allowed: %v", h.late.err)
-	warn(h.saveErr != nil, "cannot save the learned addresses, so a restart of the agent cuts their connections: %v", h.saveErr)
+	warn(!l.saves.busy.IsZero() && now.Sub(l.saves.busy) > saveRetry, "a write to %s does not end; check the disk", l.file.path)
+	warn(l.saves.err != nil, "cannot save the learned addresses, so a restart of the agent cuts their connections: %v", l.saves.err)
 	warn(now.Sub(h.loaded) < warnFor, "addresses of the previous agent are closed until their next query: %v", h.loadErr)
 	warn(h.hostErr != nil && l.cache.WatchesHost(), "%v", h.hostErr)
 	warn(h.sweepErr != nil, "cannot remove unused addresses: %v", h.sweepErr)

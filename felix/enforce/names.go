@@ -30,3 +30,6 @@ func (e *Enforcer) Resolved(client, addr netip.Addr) domain.Resolutions {
 	}
 	return e.cfg.Names.Resolved(client, addr)
 }
+
+// ReconsiderCut evaluates the cut connections to an address again, because a DNS answer may have allowed it.
+func (e *Enforcer) ReconsiderCut(dst netip.Addr) { e.cutter.PokeCut(dst) }

@@ -32,7 +32,7 @@ type Resolution struct {
 	// Expires is the end of the time in which new connections match the names. Expired is set once it has passed.
 	Expires time.Time `json:"expires"`
 	Expired bool      `json:"expired,omitempty"`
-	// Evicted is set with Expired if a limit ended that time early.
+	// Evicted is set with Expired if a limit or dnsCacheEpoch ended that time early.
 	Evicted bool `json:"evicted,omitempty"`
 	// Matched is set if a rule for the client, also a staged one, has one of the names.
 	Matched bool `json:"matched,omitempty"`

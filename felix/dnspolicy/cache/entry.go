@@ -176,7 +176,9 @@ func (c *Cache) SetEpoch(epoch int, now time.Time) {
 		return
 	}
 	for len(c.expiries) > 0 {
-		c.expire(c.expiries[len(c.expiries)-1], now)
+		e := c.expiries[len(c.expiries)-1]
+		e.evicted = true
+		c.expire(e, now)
 	}
 	c.epoch, c.journal = epoch, append(c.journal, Record{Epoch: epoch})
 }

@@ -52,6 +52,9 @@ func (c *Cache) Journal() []Record {
 	return out
 }
 
+// JournalLen returns the number of those changes.
+func (c *Cache) JournalLen() int { return len(c.journal) }
+
 // Snapshot returns the records that replace all earlier ones.
 func (c *Cache) Snapshot() []Record {
 	c.journal = nil

@@ -59,7 +59,7 @@ func (c *Cache) admit(e *entry, now time.Time) bool {
 // entry that expires no earlier, so no verdict changes.
 func (c *Cache) limitNames(client *Client, addr netip.Addr) {
 	entries := client.entries[addr]
-	if len(entries) <= namesPerAddress {
+	if len(entries) <= namesPerAddress || client.lists == nil { // a restored client has no rules yet
 		return
 	}
 	for _, e := range slices.SortedFunc(slices.Values(entries), byResolved) {

@@ -54,12 +54,12 @@ func resolutions(entries []*entry) (out []domain.Resolution) {
 	return out
 }
 
-// WatchesAny reports whether a client is watched.
-func (c *Cache) WatchesAny() bool {
+// Watched returns the number of watched clients.
+func (c *Cache) Watched() (n int) {
 	for _, client := range c.clients {
 		if client.Watched {
-			return true
+			n++
 		}
 	}
-	return false
+	return n
 }
