@@ -2,6 +2,7 @@ package model
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -38,4 +39,28 @@ func (p *Policy) HasDomains() bool {
 // AllNetworks returns 0.0.0.0/0 and ::/0. A rule with these NotNets matches nothing.
 func AllNetworks() []netip.Prefix {
 	return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
+}
+
+// guardDomains prepares a policy for storage. Earlier releases ignore the key Domains, and would allow every address.
+// Each rule with that key therefore gets AllNetworks at the start of its NotNets.
+func (p *Policy) guardDomains() {
+	if !p.HasDomains() {
+		return
+	}
+	p.Egress = slices.Clone(p.Egress)
+	for i := range p.Egress {
+		if dst := &p.Egress[i].Destination; len(dst.Domains) > 0 {
+			dst.NotNets = append(AllNetworks(), dst.NotNets...)
+		}
+	}
+}
+
+// unguardDomains reverses guardDomains.
+func (p *Policy) unguardDomains() {
+	guard := AllNetworks()
+	for i := range p.Egress {
+		if dst := &p.Egress[i].Destination; len(dst.Domains) > 0 && slices.Equal(dst.NotNets[:min(len(dst.NotNets), len(guard))], guard) {
+			dst.NotNets = slices.Concat(dst.NotNets[len(guard):]) // nil if none is left
+		}
+	}
 }

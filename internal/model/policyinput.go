@@ -67,6 +67,7 @@ func (t *Tier) UnmarshalJSON(data []byte) error {
 // MarshalJSON implements json.Marshaler.
 func (p Policy) MarshalJSON() ([]byte, error) {
 	type plain Policy
+	p.guardDomains()
 	return json.Marshal(struct {
 		plain
 		Order *float64 `json:"Order"`
@@ -82,6 +83,7 @@ func (p *Policy) UnmarshalJSON(data []byte) error {
 	}{plain: (*plain)(p)}
 	err := json.Unmarshal(data, &in)
 	p.Order = OrderOf(in.Order)
+	p.unguardDomains()
 	return err
 }
 
