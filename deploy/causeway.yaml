@@ -3082,6 +3082,85 @@ spec:
                 disableConntrackInvalidCheck:
                   description: DisableConntrackInvalidCheck disables the dropping of packets in conntrack state INVALID.
                   type: boolean
+                dnsCacheEpoch:
+                  description: DNSCacheEpoch discards all learned addresses when it changes.
+                  type: integer
+                dnsCacheFile:
+                  description: DNSCacheFile is the file of learned addresses.
+                  type: string
+                dnsCacheSaveInterval:
+                  description: DNSCacheSaveInterval is the time between writes of that file.
+                  pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
+                  type: string
+                dnsExtraTTL:
+                  description: DNSExtraTTL is added to the lifetime of each learned address.
+                  pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
+                  type: string
+                dnsLogsFileAggregationKind:
+                  description: DNSLogsFileAggregationKind selects how DNS logs are aggregated.
+                  type: integer
+                dnsLogsFileDirectory:
+                  description: DNSLogsFileDirectory is their directory.
+                  type: string
+                dnsLogsFileEnabled:
+                  description: DNSLogsFileEnabled writes DNS logs to files.
+                  type: boolean
+                dnsLogsFileIncludeLabels:
+                  description: DNSLogsFileIncludeLabels adds labels to DNS logs.
+                  type: boolean
+                dnsLogsFileMaxFileSizeMB:
+                  description: DNSLogsFileMaxFileSizeMB is the size of each file.
+                  type: integer
+                dnsLogsFileMaxFiles:
+                  description: DNSLogsFileMaxFiles is the number of those files.
+                  type: integer
+                dnsLogsFilePerNodeLimit:
+                  description: DNSLogsFilePerNodeLimit limits the DNS logs of one interval.
+                  type: integer
+                dnsLogsFlushInterval:
+                  description: DNSLogsFlushInterval is the time between writes of DNS logs.
+                  pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
+                  type: string
+                dnsLogsLatency:
+                  description: DNSLogsLatency adds latencies to DNS logs.
+                  type: boolean
+                dnsPacketsNfqueueID:
+                  description: DNSPacketsNfqueueID is the queue of DNS answers.
+                  type: integer
+                dnsPacketsNfqueueMaxHoldDuration:
+                  description: DNSPacketsNfqueueMaxHoldDuration limits the delay of an answer.
+                  pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$
+                  type: string
+                dnsPacketsNfqueueSize:
+                  description: DNSPacketsNfqueueSize is the length of that queue.
+                  type: integer
+                dnsPolicyMode:
+                  description: DNSPolicyMode selects the packets that wait until a learned address is programmed.
+                  enum:
+                    - NoDelay
+                    - DelayDeniedPacket
+                    - DelayDNSResponse
+                    - Inline
+                  type: string
+                dnsPolicyNfqueueID:
+                  description: DNSPolicyNfqueueID is the queue of denied packets.
+                  type: integer
+                dnsPolicyNfqueueSize:
+                  description: DNSPolicyNfqueueSize is the length of that queue.
+                  type: integer
+                dnsTrustedServers:
+                  description: |-
+                    DNSTrustedServers are the servers whose answers count for DNS names in policies. An entry is IP[:port] or
+                    k8s-service:[namespace/]name[:port]. The default is the cluster's DNS Service and NodeLocal DNSCache.
+                  items:
+                    maxLength: 145
+                    type: string
+                    x-kubernetes-validations:
+                      - message: must be a server such as 192.0.2.53, [2001:db8::53]:5353 or k8s-service:kube-system/kube-dns
+                        rule: isIP(self) || self.matches('^([0-9.]+|[[][0-9a-fA-F:.]+]):[0-9]{1,5}$') || self.matches('^k8s-service:([-a-z0-9]+/)?[-a-z0-9]+(:[0-9]{1,5})?$')
+                  maxItems: 64
+                  type: array
+                  x-kubernetes-list-type: atomic
                 egressIPRoutingRulePriority:
                   description: EgressIPRoutingRulePriority is the priority of the routing rules for egress addresses.
                   maximum: 32765
@@ -3171,6 +3250,9 @@ spec:
                   type: string
                 flowLogsCollectorDebugTrace:
                   description: FlowLogsCollectorDebugTrace logs the work of the flow collector.
+                  type: boolean
+                flowLogsDestDomainsByClient:
+                  description: FlowLogsDestDomainsByClient adds DNS names to the flow records of all pods, also of those whose policies have none.
                   type: boolean
                 flowLogsFileEnabled:
                   description: FlowLogsFileEnabled enables flow records, and also writes them to a file as JSON lines.
@@ -3751,6 +3833,20 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -3839,6 +3935,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -3927,6 +4025,20 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -4015,6 +4127,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -4037,6 +4151,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -4058,6 +4176,20 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -4146,6 +4278,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -4234,6 +4368,20 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -4322,6 +4470,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -4344,6 +4494,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -4408,6 +4562,8 @@ spec:
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
+                - message: 'egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack'
+                  rule: '!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.source) || !has(r.source.services))'
                 - message: 'ingress: destination.services is set; an ingress rule can name services in its source only'
@@ -4418,6 +4574,8 @@ spec:
                   rule: '!has(self.selector) || !self.selector.contains(''global('')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
       selectableFields:
         - jsonPath: .spec.tier
@@ -4480,6 +4638,15 @@ spec:
             spec:
               description: GlobalNetworkSetSpec is the desired state of a GlobalNetworkSet.
               properties:
+                allowedEgressDomains:
+                  description: |-
+                    AllowedEgressDomains are DNS names, such as api.example.org or *.example.org. They count only where the
+                    destination of an egress rule with the action Allow selects the set.
+                  items:
+                    type: string
+                  maxItems: 10000
+                  type: array
+                  x-kubernetes-list-type: atomic
                 nets:
                   description: Nets are networks and single addresses.
                   items:
@@ -5698,6 +5865,20 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -5786,6 +5967,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -5874,6 +6057,20 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -5962,6 +6159,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -5984,6 +6183,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -6005,6 +6208,20 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -6093,6 +6310,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -6181,6 +6400,20 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -6269,6 +6502,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -6291,6 +6526,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -6344,6 +6583,8 @@ spec:
                   rule: '!has(self.selector) || !self.selector.contains(''global('')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
       selectableFields:
         - jsonPath: .spec.tier
@@ -6404,6 +6645,15 @@ spec:
             spec:
               description: NetworkSetSpec is the desired state of a NetworkSet.
               properties:
+                allowedEgressDomains:
+                  description: |-
+                    AllowedEgressDomains are DNS names, such as api.example.org or *.example.org. They count only where the
+                    destination of an egress rule with the action Allow selects the set.
+                  items:
+                    type: string
+                  maxItems: 10000
+                  type: array
+                  x-kubernetes-list-type: atomic
                 nets:
                   description: Nets are networks and single addresses.
                   items:
@@ -6512,6 +6762,20 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -6600,6 +6864,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -6688,6 +6954,20 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -6776,6 +7056,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -6798,6 +7080,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -6819,6 +7105,20 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -6907,6 +7207,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -6995,6 +7297,20 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -7083,6 +7399,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -7105,6 +7423,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -7180,6 +7502,8 @@ spec:
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
+                - message: 'egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack'
+                  rule: '!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.source) || !has(r.source.services))'
                 - message: 'ingress: destination.services is set; an ingress rule can name services in its source only'
@@ -7190,6 +7514,8 @@ spec:
                   rule: '!has(self.selector) || !self.selector.contains(''global('')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
       selectableFields:
         - jsonPath: .spec.tier
@@ -7779,6 +8105,20 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -7867,6 +8207,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -7955,6 +8297,20 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -8043,6 +8399,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -8065,6 +8423,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -8086,6 +8448,20 @@ spec:
                       destination:
                         description: Destination matches the destination of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -8174,6 +8550,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -8262,6 +8640,20 @@ spec:
                       source:
                         description: Source matches the source of the packet.
                         properties:
+                          domains:
+                            description: |-
+                              Domains are DNS names, such as api.example.org or *.example.org. The source must have resolved one of them to the
+                              address. They are allowed only in the destination of an egress rule with the action Allow.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            nullable: true
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -8350,6 +8742,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -8372,6 +8766,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -8436,6 +8834,8 @@ spec:
                   rule: '!has(self.selector) || !self.selector.contains(''global('')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
       selectableFields:
         - jsonPath: .spec.tier
@@ -9595,6 +9995,97 @@ spec:
     - expression: "!(oldObject.metadata.name in ['default', 'kube-admin', 'kube-baseline', 'adminnetworkpolicy', 'baselineadminnetworkpolicy'])"
       messageExpression: "'the tier ' + oldObject.metadata.name + ' is built in and cannot be deleted'"
 ---
+# Rejects the DNS names that internal/domain rejects, and rules whose names the API server has dropped. These checks
+# exceed the cost limit of a CRD's rules, and the CRD of ClusterNetworkPolicy is not Causeway's.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-policy-domains
+  labels: {app.kubernetes.io/name: causeway}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [projectcalico.org]
+        apiVersions: [v3]
+        operations: [CREATE, UPDATE]
+        resources: [networkpolicies, globalnetworkpolicies, stagednetworkpolicies, stagedglobalnetworkpolicies, networksets, globalnetworksets]
+      - apiGroups: [policy.networking.k8s.io]
+        apiVersions: [v1alpha2]
+        operations: [CREATE, UPDATE]
+        resources: [clusternetworkpolicies]
+  matchConditions:
+    - name: changed
+      expression: |-
+        request.operation == 'CREATE' || object.?spec != oldObject.?spec ||
+        object.metadata.?annotations[?'kubectl.kubernetes.io/last-applied-configuration'] !=
+        oldObject.metadata.?annotations[?'kubectl.kubernetes.io/last-applied-configuration']
+  variables:
+    - name: egress
+      expression: dyn(object).?spec.?egress.orValue([])
+    - name: destinations # those with names
+      expression: variables.egress.map(r, r.?destination.orValue({})).filter(d, 'domains' in d)
+    - name: clusterRules # those with names
+      expression: variables.egress.filter(r, r.?to.orValue([]).exists(p, has(p.domainNames)))
+    - name: lists # of names; the pattern of domainNames admits no space
+      expression: |-
+        [dyn(object).?spec.?allowedEgressDomains.orValue([])] +
+        variables.destinations.filter(d, d.domains != null).map(d, d.domains) +
+        variables.clusterRules.map(r, r.to.filter(p, has(p.domainNames)).map(p, p.domainNames.join(' ')).join(' ').split(' '))
+    - name: field
+      expression: |-
+        size(variables.destinations) > 0 ? 'spec.egress[].destination.domains' :
+        size(variables.clusterRules) > 0 ? 'spec.egress[].to[].domainNames' : 'spec.allowedEgressDomains'
+    - name: applied # the object that a client-side apply has sent in this request, as JSON
+      expression: |-
+        ['kubectl.kubernetes.io/last-applied-configuration'].map(key,
+          oldObject != null && dyn(oldObject).metadata.?annotations[?key] == dyn(object).metadata.?annotations[?key] ? '' :
+          dyn(object).metadata.?annotations[?key].orValue(''))[0]
+    # Each of these has the invalid names of one kind, and its own cost limit.
+    - name: addresses
+      expression: |-
+        variables.lists.map(l, l.filter(n, isCIDR(n) || isIP(n.endsWith('.') ? n.substring(0, size(n) - 1) : n))).filter(l, size(l) > 0)
+    - name: characters
+      expression: |-
+        variables.lists.map(l, l.filter(n, n.matches(r'[^-\w.*]'))).filter(l, size(l) > 0)
+    - name: wildcards
+      expression: |-
+        variables.lists.map(l, l.filter(n, n.matches(r'[^.]\*|\*([^.]|.*\*|\.?$)'))).filter(l, size(l) > 0)
+    - name: lengths
+      expression: |-
+        variables.lists.map(l, l.filter(n, n.matches(r'(^|\.)\.|^$|[^.]{64}') || size(n) > (n.endsWith('.') ? 254 : 253))).filter(l, size(l) > 0)
+  validations:
+    - expression: size(variables.addresses) == 0
+      messageExpression: >-
+        variables.field + ': ' + strings.quote(variables.addresses[0][0]) +
+        ' must be a DNS name; list addresses as networks'
+    - expression: size(variables.characters) == 0
+      messageExpression: >-
+        variables.field + ': ' + strings.quote(variables.characters[0][0]) +
+        ' must be a DNS name such as api.example.org, without a scheme, port, path or other punctuation; write an international name in its xn-- form'
+    - expression: size(variables.wildcards) == 0
+      messageExpression: >-
+        variables.field + ': ' + strings.quote(variables.wildcards[0][0]) +
+        ' must have at most one *, as a whole label that is not the last, as in *.example.org'
+    - expression: size(variables.lengths) == 0
+      messageExpression: >-
+        variables.field + ': ' + strings.quote(variables.lengths[0][0]) +
+        ' must consist of labels with 1 to 63 characters, and have at most 253 characters, as in api.example.org or *.example.org'
+    - expression: |-
+        !variables.applied.contains('"domains":null') && !dyn(object).?spec.?ingress.orValue([]).exists(r, 'domains' in r.?source.orValue({}) || 'domains' in r.?destination.orValue({})) &&
+        !variables.egress.exists(r, 'domains' in r.?source.orValue({})) && variables.destinations.all(d, d.domains != null)
+      message: "domains is null; list a name or remove the rule"
+    - expression: |-
+        size(variables.destinations) > 0 || !variables.applied.contains('"domains":[')
+      message: >-
+        spec.egress[].destination.domains was dropped, so the rule would allow every address;
+        use projectcalico.org/v3, and apply the CustomResourceDefinitions of a release that has the field
+    - expression: |-
+        !variables.destinations.exists(d, (d.?ports.orValue([]) + d.?notPorts.orValue([])).exists(p, type(p) == string && p.matches('[^0-9:]')))
+      message: "spec.egress[].destination.domains cannot be combined with named ports; use port numbers"
+    - expression: variables.clusterRules.all(r, r.action == 'Accept')
+      message: "spec.egress[].to[].domainNames is allowed only in Accept rules; deny other traffic in a later rule"
+---
 # Catches typos that can never match a packet. A port range with a dash is rejected. A network set with the address
 # 0.0.0.0 instead of 0.0.0.0/0 causes a warning. A stored policy with such a port range can still be updated,
 # as long as its .spec does not change.
@@ -9890,6 +10381,40 @@ spec:
       message: spec.flowLogsCollectorDebugTrace is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsPolicyEvaluationMode) && size(object.spec.flowLogsPolicyEvaluationMode) > 0)'
       message: spec.flowLogsPolicyEvaluationMode is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsCacheFile) && size(object.spec.dnsCacheFile) > 0)'
+      message: spec.dnsCacheFile is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsCacheSaveInterval))'
+      message: spec.dnsCacheSaveInterval is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPolicyMode) && object.spec.dnsPolicyMode != ''DelayDNSResponse'')'
+      message: spec.dnsPolicyMode is stored, but Causeway ignores it (Answers always wait until their addresses are allowed, as with DelayDNSResponse)
+    - expression: '!(has(object.spec) && has(object.spec.dnsPolicyNfqueueID))'
+      message: spec.dnsPolicyNfqueueID is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPolicyNfqueueSize))'
+      message: spec.dnsPolicyNfqueueSize is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPacketsNfqueueID))'
+      message: spec.dnsPacketsNfqueueID is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPacketsNfqueueSize))'
+      message: spec.dnsPacketsNfqueueSize is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPacketsNfqueueMaxHoldDuration))'
+      message: spec.dnsPacketsNfqueueMaxHoldDuration is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFlushInterval))'
+      message: spec.dnsLogsFlushInterval is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileEnabled) && object.spec.dnsLogsFileEnabled)'
+      message: spec.dnsLogsFileEnabled is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileMaxFiles))'
+      message: spec.dnsLogsFileMaxFiles is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileMaxFileSizeMB))'
+      message: spec.dnsLogsFileMaxFileSizeMB is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileDirectory) && size(object.spec.dnsLogsFileDirectory) > 0)'
+      message: spec.dnsLogsFileDirectory is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileIncludeLabels) && object.spec.dnsLogsFileIncludeLabels)'
+      message: spec.dnsLogsFileIncludeLabels is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileAggregationKind))'
+      message: spec.dnsLogsFileAggregationKind is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFilePerNodeLimit))'
+      message: spec.dnsLogsFilePerNodeLimit is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsLatency) && object.spec.dnsLogsLatency)'
+      message: spec.dnsLogsLatency is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.debugDisableLogDropping) && object.spec.debugDisableLogDropping)'
       message: spec.debugDisableLogDropping is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.debugHost) && size(object.spec.debugHost) > 0)'
@@ -10247,6 +10772,15 @@ metadata:
   labels: {app.kubernetes.io/name: causeway}
 spec:
   policyName: causeway-builtin-tiers
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-policy-domains
+  labels: {app.kubernetes.io/name: causeway}
+spec:
+  policyName: causeway-policy-domains
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -138,7 +138,7 @@ func show(s *model.Snapshot) string {
 		fmt.Fprint(&b, p.Name, p.CIDR, p.BlockSize, p.NodeSelector.String(), ns, p.IPIPMode, p.VXLANMode, p.NATOutgoing,
 			p.Disabled, p.DisableBGPExport, p.Manual, p.AllowedUses, "\n")
 	}
-	fmt.Fprintln(&b, s.Blocks, s.Reservations, s.IPAM, s.Felix, s.BFD)
+	fmt.Fprintln(&b, s.Blocks, s.Reservations, s.IPAM, s.Felix, s.BFD, s.DNSServers)
 	fmt.Fprintln(&b, dataplane.OutgoingNAT(s, false), dataplane.OutgoingNAT(s, true))
 	return b.String()
 }

@@ -167,6 +167,8 @@ var samples = map[string]map[string]sample{
 		".spec.flowLogsGoldmaneServer":               {set: `{spec: {flowLogsGoldmaneServer: "goldmane:7443"}}`},
 		".spec.flowLogsFileEnabled":                  {set: `{spec: {flowLogsFileEnabled: true}}`},
 		".spec.flowLogsFlushInterval":                {set: `{spec: {flowLogsFlushInterval: 15s}}`},
+		".spec.flowLogsDestDomainsByClient":          {given: `{spec: {flowLogsFileEnabled: true}}`, set: `{spec: {flowLogsDestDomainsByClient: true}}`},
+		".spec.dnsTrustedServers":                    {set: `{spec: {dnsTrustedServers: [192.0.2.53]}}`},
 		".spec.egressIPSupport":                      {set: `{spec: {egressIPSupport: EnabledPerNamespace}}`},
 		".spec.egressIPVXLANPort":                    {set: `{spec: {egressIPVXLANPort: 4791}}`},
 		".spec.egressIPVXLANVNI":                     {set: `{spec: {egressIPVXLANVNI: 4098}}`},
@@ -200,8 +202,8 @@ var samples = map[string]map[string]sample{
 		".spec.egress[]":     {set: `{spec: {egress: [{}]}}`},
 		".spec.policyTypes":  {set: `{spec: {policyTypes: [Egress]}}`},
 	},
-	v3.KindNetworkSet:       {".spec.nets": {set: `{spec: {nets: [192.0.2.0/24]}}`}},
-	v3.KindGlobalNetworkSet: {".spec.nets": {set: `{spec: {nets: [192.0.2.0/24]}}`}},
+	v3.KindNetworkSet:       networkSetSamples,
+	v3.KindGlobalNetworkSet: networkSetSamples,
 	v3.KindHostEndpoint: {
 		".spec.node":             {set: `{spec: {node: n2}}`},
 		".spec.interfaceName":    {set: `{spec: {interfaceName: eth1}}`},
@@ -242,6 +244,11 @@ var samples = map[string]map[string]sample{
 		".spec.strictAffinity":                   {set: `{spec: {strictAffinity: true}}`},
 		".spec.deleted":                          {set: `{spec: {deleted: true}}`},
 	},
+}
+
+var networkSetSamples = map[string]sample{
+	".spec.nets":                 {set: `{spec: {nets: [192.0.2.0/24]}}`},
+	".spec.allowedEgressDomains": {set: `{spec: {allowedEgressDomains: [example.org]}}`},
 }
 
 const failsafe = `{spec: {failsafeInboundHostPorts: [{port: 1}], failsafeOutboundHostPorts: [{port: 1}]}}`

@@ -500,6 +500,11 @@ type FelixConfigurationSpec struct {
 	FlowLogsDestDomainsByClient *bool `json:"flowLogsDestDomainsByClient,omitempty"`
 	// DNSTrustedServers are the servers whose answers count for DNS names in policies. An entry is IP[:port] or
 	// k8s-service:[namespace/]name[:port]. The default is the cluster's DNS Service and NodeLocal DNSCache.
+	//
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=145
+	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || self.matches('^([0-9.]+|[[][0-9a-fA-F:.]+]):[0-9]{1,5}$') || self.matches('^k8s-service:([-a-z0-9]+/)?[-a-z0-9]+(:[0-9]{1,5})?$')",message="must be a server such as 192.0.2.53, [2001:db8::53]:5353 or k8s-service:kube-system/kube-dns"
+	// +listType=atomic
 	DNSTrustedServers *[]string `json:"dnsTrustedServers,omitempty"`
 	// DNSExtraTTL is added to the lifetime of each learned address.
 	//

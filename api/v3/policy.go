@@ -11,6 +11,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="!has(self.egress) || self.egress.all(r, !has(r.http))",message="egress: http is set; it is allowed only in ingress rules"
 // +kubebuilder:validation:XValidation:rule="!has(self.selector) || !self.selector.contains('global(')",message="selector contains global(), which is allowed only in a rule's namespaceSelector"
 // +kubebuilder:validation:XValidation:rule="!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains('global(')",message="serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))",message="ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule"
 type PolicyFields struct {
 	// Tier that the policy belongs to.
 	//
@@ -110,6 +111,7 @@ type GlobalNetworkPolicyList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.__namespace__) && size(r.source.services.__namespace__) > 0)",message="ingress: source.services.namespace is missing; a policy without a namespace must name that of the Service"
 // +kubebuilder:validation:XValidation:rule="!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)",message="egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service"
 // +kubebuilder:validation:XValidation:rule="!has(self.namespaceSelector) || !self.namespaceSelector.contains('global(')",message="namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector"
+// +kubebuilder:validation:XValidation:rule="!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))",message="egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack"
 type GlobalNetworkPolicySpec struct {
 	PolicyFields `json:",inline"`
 	// DoNotTrack applies the policy before connection tracking. Packets that it allows are not tracked.

@@ -61,6 +61,8 @@ type Protocol struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)",message="destination.services has the ports of the service; remove destination.ports and destination.notPorts"
 // +kubebuilder:validation:XValidation:rule="((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains(':')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains(':'))",message="nets and notNets must be of one family; write a rule for IPv4 and one for IPv6"
 // +kubebuilder:validation:XValidation:rule="!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains(':') == (self.ipVersion == 6))",message="nets and notNets must match ipVersion"
+// +kubebuilder:validation:XValidation:rule="!has(self.source) || !has(self.source.domains)",message="source.domains is set; DNS names are allowed only in the destination of an egress rule"
+// +kubebuilder:validation:XValidation:rule="!has(self.destination) || !has(self.destination.domains) || self.action == 'Allow'",message="destination.domains needs another action; use Allow, and deny other traffic in a later rule"
 type Rule struct {
 	Action Action `json:"action"`
 	// IPVersion restricts the rule to one family; 4 or 6.
@@ -103,6 +105,7 @@ type ICMPFields struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.selector) || !self.selector.contains('global(')",message="selector contains global(), which is allowed only in namespaceSelector"
 // +kubebuilder:validation:XValidation:rule="!has(self.nets) || self.nets.all(n, isCIDR(n))",message="nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32"
 // +kubebuilder:validation:XValidation:rule="!has(self.notNets) || self.notNets.all(n, isCIDR(n))",message="notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32"
+// +kubebuilder:validation:XValidation:rule="!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))",message="domains cannot be combined with nets, selectors, service accounts or services; use a separate rule"
 type EntityRule struct {
 	// Nets are networks; the address must be in one of them.
 	//
@@ -145,10 +148,12 @@ type EntityRule struct {
 	// address. They are allowed only in the destination of an egress rule with the action Allow.
 	//
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:XValidation:rule="size(self) > 0",message="list a name or remove the rule"
 	// +kubebuilder:validation:MaxItems=256
 	// +listType=atomic
-	Domains []string `json:"domains,omitzero"`
+	Domains Domains `json:"domains,omitzero"`
 }
 
 // ServiceMatch names a Service.

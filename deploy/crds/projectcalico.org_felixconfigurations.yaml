@@ -434,8 +434,14 @@ spec:
                     DNSTrustedServers are the servers whose answers count for DNS names in policies. An entry is IP[:port] or
                     k8s-service:[namespace/]name[:port]. The default is the cluster's DNS Service and NodeLocal DNSCache.
                   items:
+                    maxLength: 145
                     type: string
+                    x-kubernetes-validations:
+                      - message: must be a server such as 192.0.2.53, [2001:db8::53]:5353 or k8s-service:kube-system/kube-dns
+                        rule: isIP(self) || self.matches('^([0-9.]+|[[][0-9a-fA-F:.]+]):[0-9]{1,5}$') || self.matches('^k8s-service:([-a-z0-9]+/)?[-a-z0-9]+(:[0-9]{1,5})?$')
+                  maxItems: 64
                   type: array
+                  x-kubernetes-list-type: atomic
                 egressIPRoutingRulePriority:
                   description: EgressIPRoutingRulePriority is the priority of the routing rules for egress addresses.
                   maximum: 32765

@@ -97,8 +97,12 @@ spec:
                               type: string
                             maxItems: 256
                             minItems: 1
+                            nullable: true
                             type: array
                             x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -187,6 +191,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -283,8 +289,12 @@ spec:
                               type: string
                             maxItems: 256
                             minItems: 1
+                            nullable: true
                             type: array
                             x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -373,6 +383,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -395,6 +407,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -424,8 +440,12 @@ spec:
                               type: string
                             maxItems: 256
                             minItems: 1
+                            nullable: true
                             type: array
                             x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -514,6 +534,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -610,8 +632,12 @@ spec:
                               type: string
                             maxItems: 256
                             minItems: 1
+                            nullable: true
                             type: array
                             x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -700,6 +726,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -722,6 +750,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -786,6 +818,8 @@ spec:
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
+                - message: 'egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack'
+                  rule: '!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.source) || !has(r.source.services))'
                 - message: 'ingress: destination.services is set; an ingress rule can name services in its source only'
@@ -796,6 +830,8 @@ spec:
                   rule: '!has(self.selector) || !self.selector.contains(''global('')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
       selectableFields:
         - jsonPath: .spec.tier

@@ -87,8 +87,12 @@ spec:
                               type: string
                             maxItems: 256
                             minItems: 1
+                            nullable: true
                             type: array
                             x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -177,6 +181,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -273,8 +279,12 @@ spec:
                               type: string
                             maxItems: 256
                             minItems: 1
+                            nullable: true
                             type: array
                             x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -363,6 +373,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -385,6 +397,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -414,8 +430,12 @@ spec:
                               type: string
                             maxItems: 256
                             minItems: 1
+                            nullable: true
                             type: array
                             x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -504,6 +524,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
                         description: HTTP matches HTTP requests. It needs a proxy that inspects them.
                         properties:
@@ -600,8 +622,12 @@ spec:
                               type: string
                             maxItems: 256
                             minItems: 1
+                            nullable: true
                             type: array
                             x-kubernetes-list-type: atomic
+                            x-kubernetes-validations:
+                              - message: list a name or remove the rule
+                                rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
                             maxLength: 1024
@@ -690,6 +716,8 @@ spec:
                             rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
                           - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
                             rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                          - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
+                            rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
                       - action
                     type: object
@@ -712,6 +740,10 @@ spec:
                         rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
                       - message: nets and notNets must match ipVersion
                         rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                      - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
+                        rule: '!has(self.source) || !has(self.source.domains)'
+                      - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
+                        rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
                   maxItems: 1024
                   type: array
                   x-kubernetes-list-type: atomic
@@ -765,6 +797,8 @@ spec:
                   rule: '!has(self.selector) || !self.selector.contains(''global('')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
                   rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
+                  rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
       selectableFields:
         - jsonPath: .spec.tier

@@ -255,6 +255,40 @@ spec:
       message: spec.flowLogsCollectorDebugTrace is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.flowLogsPolicyEvaluationMode) && size(object.spec.flowLogsPolicyEvaluationMode) > 0)'
       message: spec.flowLogsPolicyEvaluationMode is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsCacheFile) && size(object.spec.dnsCacheFile) > 0)'
+      message: spec.dnsCacheFile is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsCacheSaveInterval))'
+      message: spec.dnsCacheSaveInterval is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPolicyMode) && object.spec.dnsPolicyMode != ''DelayDNSResponse'')'
+      message: spec.dnsPolicyMode is stored, but Causeway ignores it (Answers always wait until their addresses are allowed, as with DelayDNSResponse)
+    - expression: '!(has(object.spec) && has(object.spec.dnsPolicyNfqueueID))'
+      message: spec.dnsPolicyNfqueueID is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPolicyNfqueueSize))'
+      message: spec.dnsPolicyNfqueueSize is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPacketsNfqueueID))'
+      message: spec.dnsPacketsNfqueueID is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPacketsNfqueueSize))'
+      message: spec.dnsPacketsNfqueueSize is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsPacketsNfqueueMaxHoldDuration))'
+      message: spec.dnsPacketsNfqueueMaxHoldDuration is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFlushInterval))'
+      message: spec.dnsLogsFlushInterval is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileEnabled) && object.spec.dnsLogsFileEnabled)'
+      message: spec.dnsLogsFileEnabled is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileMaxFiles))'
+      message: spec.dnsLogsFileMaxFiles is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileMaxFileSizeMB))'
+      message: spec.dnsLogsFileMaxFileSizeMB is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileDirectory) && size(object.spec.dnsLogsFileDirectory) > 0)'
+      message: spec.dnsLogsFileDirectory is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileIncludeLabels) && object.spec.dnsLogsFileIncludeLabels)'
+      message: spec.dnsLogsFileIncludeLabels is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFileAggregationKind))'
+      message: spec.dnsLogsFileAggregationKind is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsFilePerNodeLimit))'
+      message: spec.dnsLogsFilePerNodeLimit is stored, but Causeway ignores it
+    - expression: '!(has(object.spec) && has(object.spec.dnsLogsLatency) && object.spec.dnsLogsLatency)'
+      message: spec.dnsLogsLatency is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.debugDisableLogDropping) && object.spec.debugDisableLogDropping)'
       message: spec.debugDisableLogDropping is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.debugHost) && size(object.spec.debugHost) > 0)'

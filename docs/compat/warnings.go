@@ -26,6 +26,7 @@ var asksFor = map[string]string{
 	"BGPConfiguration .spec.programClusterRoutes":                                 "value != 'Enabled'",
 	"FelixConfiguration .spec.nftablesMode":                                       "value == 'Enabled'",
 	"FelixConfiguration .spec.nftablesFlowTableOffload":                           "value != 'Disabled'",
+	"FelixConfiguration .spec.dnsPolicyMode":                                      "value != 'DelayDNSResponse'",
 	"FelixConfiguration .spec.floatingIPs":                                        "value != 'Disabled'",
 	"FelixConfiguration .spec.reportingInterval":                                  "value != '0s'",
 	"FelixConfiguration .spec.healthPort":                                         "value != 9099",

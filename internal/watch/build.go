@@ -38,8 +38,8 @@ type Input struct {
 	APIService []netip.Addr
 	// HasDomains is set if a policy or a network set has DNS names.
 	HasDomains bool
-	// DNSServices has the Services for each key of DNSServicesNeeded that was read.
-	DNSServices map[model.ServiceID][]DNSService
+	// DNSServices has the Services for each key of DNSServicesNeeded that was read or refused.
+	DNSServices map[model.ServiceID]DNSServices
 	// EgressPorts replaces AnnotationEgressPorts of the nodes in its keys.
 	EgressPorts map[string]string
 

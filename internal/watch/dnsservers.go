@@ -28,6 +28,12 @@ type DNSService struct {
 	Port uint16
 }
 
+// DNSServices is the result of one watch.
+type DNSServices struct {
+	Items   []DNSService
+	Refused bool // the source reports the reason
+}
+
 // NewDNSService converts a Service.
 func NewDNSService(s *corev1.Service) (out DNSService) {
 	for _, text := range s.Spec.ClusterIPs {
@@ -46,9 +52,10 @@ func NewDNSService(s *corev1.Service) (out DNSService) {
 	return out
 }
 
-// IsClusterDNS reports whether a Service of kube-system is trusted by default.
+// IsClusterDNS reports whether a Service of kube-system is trusted by default. kubeadm names it kube-dns, and Kubespray
+// coredns and coredns-secondary. RKE2 and the CoreDNS chart derive its name from the Helm release, but set the label.
 func IsClusterDNS(s *corev1.Service) bool {
-	known := func(name string) bool { return name == "kube-dns" || name == "coredns" }
+	known := func(name string) bool { return name == "kube-dns" || name == "coredns" || name == "coredns-secondary" }
 	return (known(s.Name) || known(s.Labels["k8s-app"])) && NewDNSService(s).Port == dnsPort
 }
 
@@ -128,7 +135,7 @@ func (b *builder) trustService(s dnsServer) (problem string) {
 	out := &b.s.DNSServers
 	before := len(out.Trusted)
 	services, read := b.DNSServices[s.service]
-	for _, service := range services {
+	for _, service := range services.Items {
 		for _, a := range service.ClusterIPs {
 			out.Trusted = append(out.Trusted, netip.AddrPortFrom(a, cmp.Or(s.port, service.Port)))
 		}
@@ -140,10 +147,10 @@ func (b *builder) trustService(s dnsServer) (problem string) {
 		return "names a Service, which needs Kubernetes; write the server's address"
 	case !read:
 		out.Pending = true
-	case len(out.Trusted) > before:
+	case len(out.Trusted) > before, services.Refused:
 	case s.service == ClusterDNS:
 		return "is not set, and kube-system has no Service kube-dns or coredns with a cluster IP and port 53; list the pods' DNS servers"
-	case len(services) == 0:
+	case len(services.Items) == 0:
 		return fmt.Sprintf("names the %s, which does not exist; create it or correct the entry", s.service)
 	default:
 		return fmt.Sprintf("names the %s, which has no cluster IP; list the addresses of its servers", s.service)

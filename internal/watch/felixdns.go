@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// These parsers never reject the object. Its defaults would then apply, and they may trust more servers.
+// An agent never rejects the object because of these fields. Its defaults would then apply, and they may trust more servers.
 
 const dnsPort = 53
 
@@ -31,7 +31,7 @@ func parseDNSServers(c *checker, path string, list *[]string) ([]dnsServer, bool
 		s, ok := parseDNSServer(text)
 		s.field = at(path, i)
 		if !ok {
-			c.ignored(s.field, `is %q, which is not trusted; must be a server such as "192.0.2.53", "[2001:db8::53]:5353" or "k8s-service:kube-system/kube-dns"`, text)
+			c.tolerated(s.field, `is %q, which is not trusted; must be a server such as "192.0.2.53", "[2001:db8::53]:5353" or "k8s-service:kube-system/kube-dns"`, text)
 			continue
 		}
 		out = append(out, s)

@@ -107,6 +107,7 @@ func ruleShortly(r *model.Rule) string {
 		add(e.NamespaceSelector != "", "%s ns[%s]", end.name, e.NamespaceSelector)
 		add(len(e.ServiceAccounts) > 0, "%s accounts%v", end.name, e.ServiceAccounts)
 		add(e.ServiceAccountSelector != "", "%s sa[%s]", end.name, e.ServiceAccountSelector)
+		add(len(e.Domains) > 0, "%s domains%v", end.name, e.Domains)
 		add(e.NodeSelector != "", "%s nodes[%s]", end.name, e.NodeSelector)
 		if e.Service != nil {
 			add(true, "%s %s", end.name, e.Service)
@@ -223,7 +224,15 @@ out: Deny proto=132 to [all()] to ns[all()] to ports[web]`},
 		{"cluster: unknown peers fail closed", "cnp", `{tier: Admin, priority: 1, subject: {namespaces: {}}, egress: [{action: Accept, to: [{}, {nodes: {}}]}, {action: Pass, to: [{}]}, {action: Deny, to: [{nodes: {}}], protocols: [{}]}]}`,
 			"ClusterNetworkPolicy p tier=kube-admin order=1 pods[all()] in[all()] egress\nout: Deny\nout: Deny"},
 		{"cluster: domain names", "cnp", `{tier: Admin, priority: 1, subject: {namespaces: {}}, egress: [{action: Accept, to: [{domainNames: [example.org]}, {nodes: {}}]}]}`,
-			"ClusterNetworkPolicy p tier=kube-admin order=1 pods[all()] in[all()] egress\nout: Allow to nodes[all()]"},
+			"ClusterNetworkPolicy p tier=kube-admin order=1 pods[all()] in[all()] egress\nout: Allow to domains[example.org]\nout: Allow to nodes[all()]"},
+		{"cluster: invalid domain names fail closed", "cnp", `{tier: Admin, priority: 1, subject: {namespaces: {}}, egress: [
+			{action: Accept, to: [{domainNames: [^.test]}, {domainNames: [^.test, A.Test.]}]}, {action: Accept, to: [{domainNames: []}]},
+			{action: Pass, to: [{domainNames: [a.test]}]}, {action: Deny, to: [{domainNames: [^.test]}]}]}`,
+			"ClusterNetworkPolicy p tier=kube-admin order=1 pods[all()] in[all()] egress\nout: Allow to domains[a.test]\nout: Deny\nout: Deny"},
+		{"domains", "sgnp", `{egress: [{action: Allow, destination: {domains: [API.Example.org., "_a.*.test"], notNets: [10.0.0.0/8]}}]}`,
+			"StagedGlobalNetworkPolicy p tier=default order=+Inf egress\nout: Allow to notNets[10.0.0.0/8] to domains[api.example.org _a.*.test]"},
+		{"no domains match nothing", "gnp", `{egress: [{action: Allow, destination: {domains: []}}, {action: Allow, destination: {domains: null}}]}`,
+			"GlobalNetworkPolicy p tier=default order=+Inf egress\nout: Allow to notNets[0.0.0.0/0 ::/0]\nout: Allow to notNets[0.0.0.0/0 ::/0]"},
 		{"cluster: names of ports of networks", "cnp", `{tier: Admin, priority: 1, subject: {namespaces: {}}, egress: [{action: Deny, to: [{networks: [10.0.0.0/8]}], protocols: [{destinationNamedPort: web}]}]}`,
 			"ClusterNetworkPolicy p tier=kube-admin order=1 pods[all()] in[all()] egress\nout: Deny"},
 	} {
@@ -303,7 +312,7 @@ func TestPolicyProblems(t *testing.T) {
 		{"cnp", "b", cnp(`{action: Allow, to: [{nodes: {}}]}`), `bad .spec.egress[0].action is "Allow"; must be Accept, Deny or Pass`},
 		{"cnp", "b", cnp(`{action: Deny, to: [{nodes: {}, networks: [10.0.0.0/8]}]}`), "bad .spec.egress[0].to[0] has several kinds of peer"},
 		{"cnp", "b", cnp(`{action: Deny, to: [{nodes: {}}], protocols: [{tcp: {destinationPort: {range: {start: 9, end: 1}}}}]}`), "bad .spec.egress[0].protocols[0].tcp.destinationPort.range is 9 to 1"},
-		{"cnp", "b", cnp(`{action: Accept, to: [{domainNames: [a.b]}]}`), "ignored .spec.egress[0].to[0].domainNames is not supported; nothing is accepted for it"},
+		{"cnp", "b", cnp(`{action: Accept, to: [{domainNames: [^.test]}]}`), `ignored .spec.egress[0].to[0].domainNames[0] is "^.test", which matches nothing`},
 		{"cnp", "b", cnp(`{action: Deny, to: [{}]}`), "ignored .spec.egress[0].to[0] has no known field; must have one of namespaces, pods, nodes, networks and domainNames; the rule denies everything"},
 		{"tier", "default", `{order: 5}`, "bad .spec.order is 5; the tier default is built in and its order must be 1e+06"},
 		{"tier", "a", `{defaultAction: Log}`, `bad .spec.defaultAction is "Log"`},

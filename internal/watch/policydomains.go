@@ -54,8 +54,7 @@ func (c *checker) ruleDomains(field string, r *v3.Rule, ingress bool, out *model
 	case slices.ContainsFunc(slices.Concat(dst.Ports, dst.NotPorts), func(p model.RulePort) bool { return p.Name != "" }):
 		c.bad(field, "cannot be combined with named ports; use port numbers")
 	case len(e.Domains) == 0:
-		// The policy stays valid, because its pods may have no other policy.
-		c.ignored(field, "is empty, so the rule matches nothing; list a name or remove the rule")
+		c.tolerated(field, "is empty, so the rule matches nothing; list a name or remove the rule")
 		dst.NotNets = model.AllNetworks()
 	}
 }
@@ -73,13 +72,14 @@ func (c *checker) untrackedDomains(rules []v3.Rule) {
 // invalidate the policy, whose Deny rules must still apply.
 func (b *clusterRule) domainNames(field string, in []cnpv1alpha2.DomainName) {
 	if b.action != model.RuleAllow {
-		b.unknown(field, "is allowed only in Accept rules")
+		b.closed = true
+		b.c.tolerated(field, "is allowed only in Accept rules, so this rule denies everything; accept names, and deny other traffic in a later rule")
 		return
 	}
 	var names []string
 	for i, text := range in {
 		if name, err := domain.Parse(string(text)); err != nil {
-			b.c.ignored(at(field, i), "is %q, which matches nothing; %v", text, err)
+			b.c.tolerated(at(field, i), "is %q, which matches nothing; %v", text, err)
 		} else {
 			names = append(names, name)
 		}

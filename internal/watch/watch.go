@@ -209,6 +209,16 @@ func (c *checker) ignored(field, format string, args ...any) {
 	c.o.Problems = append(c.o.Problems, model.Problem{Field: field, Message: fmt.Sprintf(format, args...), Ignored: true})
 }
 
+// tolerated notes a value that admission and `causewayctl check` reject. An agent applies the rest of the object, because
+// that allows less than its absence would.
+func (c *checker) tolerated(field, format string, args ...any) {
+	if c.opt.KeepContent {
+		c.bad(field, format, args...)
+	} else {
+		c.ignored(field, format, args...)
+	}
+}
+
 const notYet = "is not supported yet"
 
 func (c *checker) metadata(obj metav1.Object) {

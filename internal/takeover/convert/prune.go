@@ -58,6 +58,8 @@ func pruneValue(path string, value any, t reflect.Type) (unknown []string) {
 		fields := jsonFields(t)
 		for name, field := range object {
 			switch {
+			case field == nil && fields[name] == reflect.TypeFor[v3.Domains]():
+				object[name] = []any{} // without the field the rule would match every address
 			case field == nil:
 				delete(object, name)
 			case fields[name] == nil:

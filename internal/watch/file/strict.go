@@ -14,6 +14,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/spelling"
 )
 
@@ -42,6 +43,7 @@ var (
 	// leaves are types that decode themselves, and what they want.
 	leaves = map[reflect.Type]string{
 		reflect.TypeFor[metav1.Duration]():  `a duration in quotes or with its unit, such as "90s" or "2m"`,
+		reflect.TypeFor[v3.Domains]():       `a list of DNS names, such as ["api.example.org"]`,
 		reflect.TypeFor[metav1.Time]():      `a time such as "2026-01-31T12:00:00Z"`,
 		reflect.TypeFor[metav1.MicroTime](): `a time such as "2026-01-31T12:00:00.000000Z"`,
 	}

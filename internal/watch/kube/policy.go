@@ -41,6 +41,9 @@ type policyFeeds struct {
 	wanted    map[model.ServiceID]bool
 	// behindSince is since when this node's pods are told of and something else that policy needs is not; zero: all is.
 	behindSince time.Time
+
+	dns          map[model.ServiceID]*dynamicFeed // the trusted Services
+	dnsPublished bool                             // the last snapshot has their addresses
 }
 
 // dynamicFeed is a watch that comes and goes.
@@ -97,6 +100,7 @@ func (d *dynamicFeed) read() bool { return d != nil && !d.synced.IsZero() }
 func (s *Source) addPolicy(publish func(*watch.PolicyUpdate)) {
 	f := &policyFeeds{
 		policies: watch.NewPolicies(s.opt, publish, s.changed), problems: map[model.Object][]model.Problem{}, services: map[model.ServiceID]*dynamicFeed{},
+		dns: map[model.ServiceID]*dynamicFeed{},
 	}
 	s.policy = f
 	s.nodes.table.moved = func(_ string, old, now *entry) { f.object(old, now) }
@@ -238,6 +242,9 @@ func (s *Source) tellPending() {
 		if x.synced.IsZero() && !x.absent() {
 			names = append(names, x.name)
 		}
+	}
+	if !s.policy.dnsPublished && s.policy.policies.HasDomains() {
+		names = append(names, "the trusted DNS servers")
 	}
 	s.policy.policies.SetPending(names)
 	behind := s.behind(time.Now())

@@ -244,6 +244,7 @@ func (s *Source) update(ctx context.Context, running *sync.WaitGroup) {
 	if s.policy != nil {
 		s.watchPolicy(ctx, running)
 	}
+	dnsSettled := s.watchDNSServices(ctx, running, &in)
 	egressSettled := s.egress == nil || s.watchEgress(ctx, running, &in, synced)
 	s.mu.Lock()
 	s.addBlocks(&in)
@@ -265,6 +266,7 @@ func (s *Source) update(ctx context.Context, running *sync.WaitGroup) {
 		s.ready = time.Now()
 	}
 	s.revision = s.publisher.Last().Revision
+	s.publishedDNSServers(dnsSettled)
 	s.mu.Unlock()
 }
 

@@ -64,6 +64,9 @@ func (s *Source) Status() Status {
 	feeds := s.feeds
 	if s.policy != nil {
 		feeds = slices.Concat(feeds, s.policy.feeds())
+		for _, f := range s.policy.dns {
+			feeds = append(feeds, f.feed)
+		}
 	}
 	if s.egress != nil {
 		feeds = slices.Concat(feeds, s.egress.feeds())

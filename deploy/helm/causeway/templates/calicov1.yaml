@@ -222,8 +222,8 @@ metadata:
   labels: {{ $labels }}
 spec: {policyName: causeway-calico-v1-{{ . }}, validationActions: [Deny]}
 {{- end }}
-{{- /* The originals get the checks of projectcalico.org/v3 for tiers and for port ranges. */}}
-{{- range $policy, $file := dict "tiered-policies" (and .Values.policies.nodeBinding "tiers") "policy-ports" (and .Values.policies.warnings "warnings-typos") }}
+{{- /* The originals get the checks of projectcalico.org/v3 for tiers, port ranges and DNS names. */}}
+{{- range $policy, $file := dict "tiered-policies" (and .Values.policies.nodeBinding "tiers") "policy-ports" (and .Values.policies.warnings "warnings-typos") "policy-domains" (and .Values.policies.warnings "warnings-domains") }}
 {{- if $file }}
 {{- range $.Files.Get (printf "files/policies/%s.yaml" $file) | splitList "\n---\n" }}
 {{- if contains (printf "  name: causeway-%s\n" $policy) . }}
