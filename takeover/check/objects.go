@@ -117,6 +117,9 @@ func decode(o *unstructured.Unstructured) (typed runtime.Object, content map[str
 
 func (c *checker) addObject(o metav1.Object) *watch.Object {
 	checked := watch.Check(o, c.options)
+	if checked.HasDomains() {
+		c.blockPolicy(model.Problem{Object: checked.Key, Message: "has domains, allowedEgressDomains or domainNames, which Calico ignores; add them after `takeover finish`"})
+	}
 	c.objects = append(c.objects, watch.Sourced{Object: checked})
 	return checked
 }

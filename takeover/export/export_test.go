@@ -85,14 +85,30 @@ func TestConvertEgress(t *testing.T) {
 	inOrder(t, strings.Join(m.Notes, "\n"), "EgressGateways are not exported")
 }
 
+// TestConvertDomains checks that no rule loses its condition on DNS names.
+func TestConvertDomains(t *testing.T) {
+	s := detecttest.NewServer(t, detecttest.Fixture(t, "cluster", "manifest")+
+		`{apiVersion: crd.projectcalico.org/v1, kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {egress: [
+  {action: Allow, destination: {domains: [a.test]}}, {action: Allow, destination: {domains: null}}]}}`)
+	m, err := export.Convert(t.Context(), s.Config, export.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	if err := m.Write(&text); err != nil {
+		t.Fatal(err)
+	}
+	inOrder(t, text.String(), "domains:", "- a.test", "domains: []")
+}
+
 func TestConvertRefuses(t *testing.T) {
 	cluster := detecttest.Fixture(t, "cluster", "manifest")
 	const policy = "{apiVersion: crd.projectcalico.org/v1, kind: GlobalNetworkPolicy, metadata: {name: p}}\n---\n"
 	for manifests, want := range map[string]string{
 		"": "calicoctl get",
-		strings.Replace(cluster, "value: kubernetes", "value: etcdv3", 1):                                                          "calicoctl get",
-		cluster + policy + strings.Replace(policy, "name: p", "name: default.p", 1):                                                "stored twice",
-		cluster + strings.Replace(policy, "p}}", "p}, spec: {egress: [{action: Allow, destination: {domains: [a.example]}}]}}", 1): "destination.domains",
+		strings.Replace(cluster, "value: kubernetes", "value: etcdv3", 1):                                                  "calicoctl get",
+		cluster + policy + strings.Replace(policy, "name: p", "name: default.p", 1):                                        "stored twice",
+		cluster + strings.Replace(policy, "p}}", "p}, spec: {egress: [{action: Allow, destination: {regions: [a]}}]}}", 1): "destination.regions",
 	} {
 		if _, err := export.Convert(t.Context(), detecttest.NewServer(t, manifests).Config, export.Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want an error with %q, got %v", want, err)
