@@ -65,7 +65,7 @@ const (
 	AgnhostImage = "docker.io/causeway-net/agnhost:test"
 	// IngressImage is that of an ingress controller; it is on no node until it is loaded.
 	IngressImage = "docker.io/causeway-net/skipper:test"
-	// CoreDNSImage is there after `make conformance`.
+	// CoreDNSImage is on no node until StartDNS loads it.
 	CoreDNSImage = "docker.io/causeway-net/coredns:test"
 	// Outside is a host beyond the spine.
 	OutsideV4, OutsideV6 = "172.31.0.10", "fd31::10"

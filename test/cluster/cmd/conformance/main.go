@@ -6,7 +6,6 @@ package main
 
 import (
 	"context"
-	_ "embed"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -24,9 +23,6 @@ import (
 
 	cluster "github.com/causeway-net/causeway/test/cluster"
 )
-
-//go:embed coredns.yaml
-var coreDNS string
 
 type options struct {
 	suites       []suite
@@ -291,14 +287,10 @@ func applyCRDs(ctx context.Context, c *cluster.Cluster, s *suite) error {
 }
 
 func startDNS(ctx context.Context, c *cluster.Cluster) error {
-	if err := c.LoadImage(ctx, filepath.Join(cluster.Images(), "coredns.tar"), filepath.Join(cluster.Images(), "glibc-dns-testing.tar")); err != nil {
+	if err := c.LoadImage(ctx, filepath.Join(cluster.Images(), "glibc-dns-testing.tar")); err != nil {
 		return err
 	}
-	if err := c.Apply(ctx, coreDNS); err != nil {
-		return err
-	}
-	_, err := c.Kubectl(ctx, "-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s")
-	return err
+	return c.StartDNS(ctx, "")
 }
 
 func kubernetesVersion(ctx context.Context, c *cluster.Cluster) (string, error) {

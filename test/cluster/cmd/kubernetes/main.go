@@ -47,15 +47,17 @@ var levels = map[string]level{
 			program{module: "e2e", name: "agnhost", pkg: "./agnhost"},
 			program{module: "sctp", name: "agnhost-sctp", pkg: "."}),
 		images: []recipe{{"pause", (*builder).pause, nil}, {"busybox", (*builder).busyboxImage, nil}, {"agnhost", (*builder).agnhost, []string{"e2e", "sctp"}}}},
-	"suite": {base: "nodes",
+	"dns": {base: "nodes",
+		programs: []program{{module: "coredns", name: "coredns", pkg: "."}},
+		images:   []recipe{{"coredns", (*builder).coredns, []string{"coredns"}}}},
+	"suite": {base: "dns",
 		programs: []program{{module: "ingress", name: "skipper", pkg: "github.com/zalando/skipper/cmd/skipper"}},
 		images:   []recipe{{"skipper", (*builder).skipper, []string{"ingress"}}}},
-	"conformance": {base: "nodes",
+	"conformance": {base: "dns",
 		programs: []program{
-			{module: "coredns", name: "coredns", pkg: "."},
 			{module: "e2e", name: "e2e.test", pkg: ".", test: true},
 			{module: "policyapi", name: "policyapi.test", pkg: ".", test: true}},
-		images: []recipe{{"coredns", (*builder).coredns, []string{"coredns"}}, {"glibc-dns-testing", (*builder).dnsTesting, nil}}},
+		images: []recipe{{"glibc-dns-testing", (*builder).dnsTesting, nil}}},
 }
 
 // commands returns a program for each named package below parent.
@@ -77,7 +79,7 @@ func main() {
 func run(args []string) error {
 	name := cmp.Or(strings.Join(args, " "), "suite")
 	if _, ok := levels[name]; !ok {
-		return errors.New("usage: kubernetes [api|nodes|suite|conformance]")
+		return errors.New("usage: kubernetes [api|nodes|dns|suite|conformance]")
 	}
 	var want []program
 	var images []recipe
