@@ -33,6 +33,10 @@ func (r *rule) statement() {
 		r.expr("log", r.log)
 	case r.accept("update"):
 		r.update()
+	case r.accept("queue"):
+		r.expr("queue", r.queue)
+	case r.accept("xt target NFQUEUE"):
+		r.expr("target", r.compatQueue)
 	case r.accept("flow add"):
 		r.expr("flow_offload", r.flowAdd)
 	case r.accept("masquerade"):
@@ -214,7 +218,7 @@ func (r *rule) log(e *nlmsg.Encoder) {
 	}
 }
 
-// update compiles the rest of "update @set { field [limit rate …] }".
+// update compiles the rest of "update @set { field [timeout …] [limit rate …] }".
 func (r *rule) update() {
 	name := r.setReference()
 	r.expect("{")
@@ -223,6 +227,9 @@ func (r *rule) update() {
 		e.Text(unix.NFTA_DYNSET_SET_NAME, name)
 		e.Big32(unix.NFTA_DYNSET_OP, unix.NFT_DYNSET_OP_UPDATE)
 		e.Big32(unix.NFTA_DYNSET_SREG_KEY, register)
+		if r.accept("timeout") {
+			put64(e, unix.NFTA_DYNSET_TIMEOUT, uint64(r.duration().Milliseconds()))
+		}
 		if r.accept("limit rate") {
 			nest(e, unix.NFTA_DYNSET_EXPR, func() { putExpr(e, "limit", r.limit) })
 		}
