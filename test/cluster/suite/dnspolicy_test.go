@@ -20,7 +20,9 @@ import (
 
 const namedPort = 8098
 
-// namesBed has a client pod on each node. The outside host has all addresses of dnstest.Ranges.
+var clusterDNS = netip.MustParseAddrPort(cluster.DNSAddress + ":53")
+
+// namesBed has the clients of a scenario, and counts the used addresses.
 type namesBed struct {
 	ns      string
 	clients []*cluster.Pod
@@ -34,7 +36,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func newNamesBed(t *testing.T) *namesBed {
+// serveNamedTargets gives all addresses of dnstest.Ranges to the outside host.
+func serveNamedTargets(t *testing.T) {
 	t.Helper()
 	must(t, dnstest.Claim(c.Outside()))
 	echo, err := dnstest.Echo(c.Outside(), namedPort)
@@ -45,10 +48,6 @@ func newNamesBed(t *testing.T) *namesBed {
 			addStaticRoute(t, router, dnstest.Ranges[i].String(), via[j])
 		}
 	}
-	b := &namesBed{ns: namespace(t)}
-	b.clients = daemonSet(t, b.ns, "client")
-	ping(t, ends(b.clients), outside())
-	return b
 }
 
 // next returns an address that no answer has had yet. The families alternate.
@@ -63,7 +62,7 @@ func (b *namesBed) name(a netip.Addr, zone string) string {
 }
 
 func resolverOf(p *cluster.Pod) dnstest.Client {
-	return dnstest.Client{In: p, Server: netip.MustParseAddrPort(cluster.DNSAddress + ":53")}
+	return dnstest.Client{In: p, Server: clusterDNS}
 }
 
 func firstSYN(repeated int, err error) error {
@@ -172,7 +171,10 @@ func TestDNSPolicy(t *testing.T) {
 	t.Cleanup(func() { must(t, c.StopDNS(context.Background())) })
 	const zone = "%s {\n  kubernetes {\n    pods insecure\n    ttl %d\n  }\n}\n"
 	must(t, c.StartDNS(t.Context(), fmt.Sprintf(zone+zone, "example.org example.com", 30, "zero.test", 0)))
-	b := newNamesBed(t)
+	serveNamedTargets(t)
+	b := &namesBed{ns: namespace(t)}
+	b.clients = daemonSet(t, b.ns, "client")
+	ping(t, ends(b.clients), outside())
 	b.restrict(t)
 	run := func(name string, times int, f func(*cluster.Pod) error) {
 		t.Run(name, func(t *testing.T) {
@@ -217,9 +219,10 @@ func (b *namesBed) zeroTTL(p *cluster.Pod) error {
 	return reach(p, a)
 }
 
-// withGlibc connects from the pod's container, with the kubelet's search path and parallel A and AAAA queries.
+// withGlibc connects from the pod's container, with the kubelet's search path and parallel A and AAAA queries. It
+// fails before glibc would repeat a lost query.
 func withGlibc(ctx context.Context, p *cluster.Pod, name string) error {
-	out, err := p.Exec(ctx, "timeout", "20", "bash", "-c",
+	out, err := p.Exec(ctx, "env", "RES_OPTIONS=timeout:30", "timeout", "20", "bash", "-c",
 		fmt.Sprintf("grep ndots:5 /etc/resolv.conf && exec 3<>/dev/tcp/%s/%d && ss -Htin dport = :%[2]d", name, namedPort))
 	if err == nil && (!strings.Contains(out, "ESTAB") || strings.Contains(out, "retrans:")) {
 		return fmt.Errorf("%s: want a connection without retransmissions:\n%s", name, out)
