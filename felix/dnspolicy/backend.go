@@ -2,6 +2,7 @@ package dnspolicy
 
 import (
 	"context"
+	"time"
 
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/policy"
@@ -29,6 +30,9 @@ func (x expander) Apply(d *policy.Delta) {
 	hadHost := l.synced && l.cache.WatchesHost()
 	if l.cache.Update(d) {
 		l.requestPass()
+		if l.synced && len(d.Chains)+len(d.Endpoints) > 0 && l.cache.Watched() > 0 {
+			l.awaitCapture()
+		}
 	}
 	newHost := !hadHost && l.cache.WatchesHost()
 	l.mu.Unlock()
@@ -39,6 +43,17 @@ func (x expander) Apply(d *policy.Delta) {
 	d = l.cache.Flush(d)
 	l.mu.Unlock()
 	x.Backend.Apply(d)
+}
+
+// captureTimeout is the longest time that a delta waits for the capture of a new client's answers.
+const captureTimeout = time.Second
+
+// awaitCapture delays a running pod's first rule with names until its answers are read. It is called with mu held.
+func (l *Learner) awaitCapture() {
+	ctx, cancel := context.WithTimeout(context.Background(), captureTimeout)
+	defer cancel()
+	request := l.passes.requested
+	_ = l.passes.ended.Wait(ctx, func() bool { return l.passes.done >= request })
 }
 
 func (x expander) InSync() {

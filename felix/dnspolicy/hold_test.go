@@ -64,9 +64,9 @@ func (s *stalled) receive(id uint32, udp bool, name domain.Names) {
 	if name != "" {
 		result.Answers = []parser.Answer{{Chain: name, Records: []parser.Record{{Addr: netip.MustParseAddr("192.0.2.1")}}}}
 	}
-	ready, held := s.holder.l.learn([]capture.Packet{{Kind: capture.Answer, ID: id, Link: 1, Dst: podAddr, UDP: udp}}, result, time.Now())
-	s.holder.add(held)
-	_ = s.release(ready)
+	v := s.holder.l.learn([]capture.Packet{{Kind: capture.Answer, ID: id, Link: 1, Dst: podAddr, UDP: udp}}, result, time.Now())
+	s.holder.add(v.held)
+	_ = s.release(v.ready)
 }
 
 func (s *stalled) wantReleased(t *testing.T, want ...uint32) {

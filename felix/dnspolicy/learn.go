@@ -49,9 +49,17 @@ func (l *Learner) recipient(p *capture.Packet) (*cache.Client, *clientState) {
 	return c, l.clients[c]
 }
 
-// learn adds the parsed answers to the cache. It divides the queued packets into those that can continue and those that
-// must wait for the kernel.
-func (l *Learner) learn(packets []capture.Packet, result parser.Result, now time.Time) (ready []uint32, held []heldAnswer) {
+// verdicts divides the queued packets of a batch.
+type verdicts struct {
+	ready []uint32
+	held  []heldAnswer
+	// closing are the packets of TCP connections that the parser cannot read. It must not guess where a message begins,
+	// because a client could then pass off the text of a record as an answer.
+	closing []*capture.Packet
+}
+
+// learn adds the parsed answers to the cache.
+func (l *Learner) learn(packets []capture.Packet, result parser.Result, now time.Time) (v verdicts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	needs := make([]uint64, len(packets))
@@ -66,7 +74,9 @@ func (l *Learner) learn(packets []capture.Packet, result parser.Result, now time
 			}
 		}
 	}
+	unreadable := make([]bool, len(packets))
 	for _, r := range result.Rejected {
+		unreadable[r.Packet] = r.Reason == parser.MidStream
 		l.noteRejection(&packets[r.Packet], r.Reason, now)
 	}
 	for i := range packets {
@@ -81,12 +91,15 @@ func (l *Learner) learn(packets []capture.Packet, result parser.Result, now time
 				needs[i] = state.stream
 			}
 		}
-		if c != nil && l.synced && needs[i] > state.written {
-			held = append(held, heldAnswer{p.ID, c, needs[i]})
-		} else {
-			ready = append(ready, p.ID)
+		switch {
+		case c != nil && l.synced && needs[i] > state.written:
+			v.held = append(v.held, heldAnswer{p.ID, c, needs[i]})
+		case c != nil && unreadable[i] && c.Enforced():
+			v.closing = append(v.closing, p)
+		default:
+			v.ready = append(v.ready, p.ID)
 		}
 	}
-	l.health.Held += uint64(len(held))
-	return ready, held
+	l.health.Held += uint64(len(v.held))
+	return v
 }

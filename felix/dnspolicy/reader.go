@@ -1,6 +1,7 @@
 package dnspolicy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -109,7 +110,8 @@ func (r *reader) add(p capture.Packet) {
 	}
 	start := len(r.data)
 	r.data = append(r.data, p.Data...)
-	r.packets, r.input = append(r.packets, p), append(r.input, parser.Packet{Query: p.Kind == capture.Query, Link: p.Link, Data: r.data[start:]})
+	p.Data = r.data[start:]
+	r.packets, r.input = append(r.packets, p), append(r.input, parser.Packet{Query: p.Kind == capture.Query, Link: p.Link, Data: p.Data})
 }
 
 func (r *reader) process() {
@@ -118,10 +120,11 @@ func (r *reader) process() {
 		result, r.err = r.parser.Parse(r.input)
 	}
 	if r.answers > 0 {
-		ready, held := r.l.learn(r.packets, result, time.Now())
-		r.holder.add(held)
-		if err := r.socket.Release(ready); r.err == nil {
-			r.err = err
+		v := r.l.learn(r.packets, result, time.Now())
+		r.holder.add(v.held)
+		r.err = cmp.Or(r.err, r.socket.Release(v.ready))
+		for _, p := range v.closing {
+			r.err = cmp.Or(r.err, r.socket.ReleaseAndClose(p))
 		}
 	}
 	r.packets, r.input, r.data, r.answers = r.packets[:0], r.input[:0], r.data[:0], 0

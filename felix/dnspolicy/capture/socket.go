@@ -146,17 +146,20 @@ func (s *Socket) Release(ids []uint32) error {
 	}
 	e := nlmsg.Encoder{Buf: make([]byte, 0, 32*len(ids))}
 	for _, id := range ids {
-		appendMessage(&e, queueVerdict, Queue, func(e *nlmsg.Encoder) {
-			e.Bytes(attrVerdict, binary.BigEndian.AppendUint32([]byte{0, 0, 0, nft.Accept}, id)...)
-		})
+		appendMessage(&e, queueVerdict, Queue, func(e *nlmsg.Encoder) { accept(e, id) })
 	}
 	_, err := s.file.Write(e.Buf)
 	return err
 }
 
+func accept(e *nlmsg.Encoder, id uint32) {
+	e.Bytes(attrVerdict, binary.BigEndian.AppendUint32([]byte{0, 0, 0, nft.Accept}, id)...)
+}
+
 // Bypass makes all further packets pass. The caller must then receive and release the remaining answers, because Close
 // drops them.
 func (s *Socket) Bypass() error {
+	defer deactivate(context.Background()) // another program may bind the queue next
 	var e nlmsg.Encoder
 	appendMessage(&e, queueConfig, Queue, func(e *nlmsg.Encoder) { e.Big32(queueLength, 0) })
 	appendMessage(&e, logConfig, LogGroup, func(e *nlmsg.Encoder) { e.Bytes(configCommand, commandUnbind) })
