@@ -21,15 +21,8 @@ const (
 // ReleaseAndClose releases a TCP segment with the flag FIN, if it ends a write of the server. The client receives the
 // answer, and reconnects for its next query as after any close by a server (RFC 7766, section 6.2).
 func (s *Socket) ReleaseAndClose(p *Packet) error {
-	data := withFIN(p.Data)
-	if data == nil {
-		return s.Release([]uint32{p.ID})
-	}
 	var e nlmsg.Encoder
-	appendMessage(&e, queueVerdict, Queue, func(e *nlmsg.Encoder) {
-		accept(e, p.ID)
-		e.Bytes(queuePayload, data...)
-	})
+	appendAccept(&e, p.ID, withFIN(p.Data))
 	_, err := s.file.Write(e.Buf)
 	return err
 }

@@ -48,9 +48,10 @@ const (
 
 // Socket receives the packets. One goroutine may call Receive while others call the remaining methods.
 type Socket struct {
-	sock *nlmsg.Socket
-	file *os.File // the same descriptor, in the runtime's poller
-	raw  syscall.RawConn
+	sock    *nlmsg.Socket
+	file    *os.File // the same descriptor, in the runtime's poller
+	raw     syscall.RawConn
+	dropped *resender
 }
 
 // Open binds the queue and the NFLOG group. Packets arrive after the next Heartbeat.
@@ -61,7 +62,7 @@ func Open(ctx context.Context) (*Socket, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Socket{sock: sock, file: os.NewFile(uintptr(sock.FD), "nfnetlink_queue")}
+	s := &Socket{sock: sock, dropped: newResender(), file: os.NewFile(uintptr(sock.FD), "nfnetlink_queue")}
 	if s.raw, err = s.file.SyscallConn(); err == nil {
 		err = s.bind("NFLOG group", "nfnetlink_log", logConfig, LogGroup, func(e *nlmsg.Encoder) {
 			e.Bytes(configCommand, commandBind)
@@ -100,9 +101,14 @@ func (s *Socket) bind(object, module string, msg, number uint16, attrs func(*nlm
 	return nil
 }
 
-func appendMessage(e *nlmsg.Encoder, msg, number uint16, attrs func(*nlmsg.Encoder)) {
-	at := e.Begin(msg, 0, 0)
+func begin(e *nlmsg.Encoder, msg, number uint16, seq uint32) (at int) {
+	at = e.Begin(msg, 0, seq)
 	e.Buf = binary.BigEndian.AppendUint16(append(e.Buf, unix.AF_UNSPEC, unix.NFNETLINK_V0), number)
+	return at
+}
+
+func appendMessage(e *nlmsg.Encoder, msg, number uint16, attrs func(*nlmsg.Encoder)) {
+	at := begin(e, msg, number, 0)
 	attrs(e)
 	e.End(at)
 }
@@ -129,7 +135,10 @@ func (s *Socket) Receive(each func(Packet)) error {
 func (s *Socket) ReceiveNow(each func(Packet)) error {
 	err := s.sock.ReceiveMany(maxMessage, func(m nlmsg.Message) error {
 		if p, ok := parse(m); ok {
+			s.dropped.keep(&p)
 			each(p)
+		} else if m.Type == unix.NLMSG_ERROR && m.Errno() == unix.ENOENT {
+			s.dropped.resend(m.Seq)
 		}
 		return nil
 	})
@@ -146,14 +155,21 @@ func (s *Socket) Release(ids []uint32) error {
 	}
 	e := nlmsg.Encoder{Buf: make([]byte, 0, 32*len(ids))}
 	for _, id := range ids {
-		appendMessage(&e, queueVerdict, Queue, func(e *nlmsg.Encoder) { accept(e, id) })
+		appendAccept(&e, id, nil)
 	}
 	_, err := s.file.Write(e.Buf)
 	return err
 }
 
-func accept(e *nlmsg.Encoder, id uint32) {
+// appendAccept appends a verdict, whose sequence number identifies the packet in an error. data is optional, and replaces
+// the packet.
+func appendAccept(e *nlmsg.Encoder, id uint32, data []byte) {
+	at := begin(e, queueVerdict, Queue, id)
 	e.Bytes(attrVerdict, binary.BigEndian.AppendUint32([]byte{0, 0, 0, nft.Accept}, id)...)
+	if data != nil {
+		e.Bytes(queuePayload, data...)
+	}
+	e.End(at)
 }
 
 // Bypass makes all further packets pass. The caller must then receive and release the remaining answers, because Close
@@ -168,4 +184,7 @@ func (s *Socket) Bypass() error {
 }
 
 // Close closes the socket.
-func (s *Socket) Close() { s.file.Close() }
+func (s *Socket) Close() {
+	s.file.Close()
+	s.dropped.close()
+}
