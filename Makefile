@@ -17,7 +17,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
   wireguard-go wireguard-tools dnsmasq-base
 VM_PACKAGES := qemu-system-x86 kmod
 
-.PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows
+.PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -115,6 +115,10 @@ test-encryption: deps build plugins
 ## test-flows: compare flow records with a capture of 100,000 connections; floods and lost events
 test-flows: deps build plugins kubernetes-api
 	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/flows -run '^TestLong' -skip Kernel $(ARGS)
+
+## test-dns: prove policy by DNS name with 10,000 first packets, expiry, limits, restarts and faults
+test-dns: deps build plugins
+	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/dnspolicy -run '^TestLong' -skip Kernel $(ARGS)
 
 ## test-egress: prove egress addresses with 1,000 new pods, and failures under TCP connections; ARGS='-run Kubernetes -pods 100' for a part
 test-egress: deps build kubernetes-api
