@@ -28,7 +28,7 @@ type client struct {
 
 func (b *bed) clientIn(in dnstest.Space) client {
 	pod, _ := in.(*lab.Pod)
-	return client{Client: dnstest.Client{In: in}, bed: b, pod: pod, servers: mockIP.at(53)}
+	return client{Client: dnstest.Client{In: in, Timeout: lab.Slow(10 * time.Second)}, bed: b, pod: pod, servers: mockIP.at(53)}
 }
 
 func (b *bed) newName() string { return fmt.Sprint("c", b.serial.Add(1)) }

@@ -7,9 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -78,7 +80,8 @@ type bed struct {
 	mock          *dnstest.Server
 	serial        atomic.Int32 // numbers addresses and namespaces
 
-	applying sync.Mutex
+	writing, settling sync.Mutex
+	policies          map[string]string
 	// plain is a pod whose policy has no names.
 	plain *lab.Pod
 }
@@ -103,7 +106,7 @@ func newBed(t *testing.T, topology, node, outside string) *bed {
 	})
 	b := &bed{
 		Fabric: f, manifests: operator.ManifestsOf(f), node: f.Node(node), outside: f.Node(outside), agent: f.Node(node).Daemon("agent"),
-		trusted: []pair{mockIP, dnsmasqIP, clusterIP, nodeLocalIP},
+		trusted: []pair{mockIP, dnsmasqIP, clusterIP, nodeLocalIP}, policies: map[string]string{},
 	}
 	for _, server := range []pair{mockIP, dnsmasqIP, untrustedIP} {
 		sh(t, b.outside, "ip address add %s dev lo; ip address add %s dev lo nodad", server[0], server[1])
@@ -127,7 +130,7 @@ func oneSubnet(t *testing.T, backend backend) *bed {
 
 // start makes a cluster of the first nodes of the topology.
 func (b *bed) start(t *testing.T, nodes int) {
-	b.write(t, "zz", egressPolicy("plain", ""))
+	b.put(t, "plain", egressPolicy("plain", ""))
 	b.write(t, "nodes", strings.Join(strings.Split(b.manifests.Read(t, "nodes.yaml"), "---\n")[:nodes], "---\n"))
 	for _, n := range b.Agents()[:nodes] {
 		must(t, n.Start(t.Context()))
@@ -179,21 +182,29 @@ func egressPolicy(namespace, rules string) string {
 	return object("NetworkPolicy", "out, namespace: "+namespace, "types: [Egress], egress: ["+allowDNS+rules+"]")
 }
 
-// apply writes a manifest and waits until the kernel enforces it.
+// put replaces a named group of policies. All groups are in one file, so the agent reads the changes in order.
+func (b *bed) put(t *testing.T, name, text string) {
+	b.writing.Lock()
+	defer b.writing.Unlock()
+	b.policies[name] = text
+	b.write(t, "policies", strings.Join(slices.Sorted(maps.Values(b.policies)), "\n"))
+}
+
+// apply replaces a group of policies and waits until the kernel enforces it.
 func (b *bed) apply(t *testing.T, name, text string) {
 	t.Helper()
-	b.write(t, name, text)
+	b.put(t, name, text)
 	b.settle(t)
 }
 
-// settle waits until the kernel enforces all manifests. It allows b.plain a new address, and waits for a connection.
+// settle waits until the kernel enforces all added and changed policies. It allows b.plain a new address, and waits for a connection.
 func (b *bed) settle(t *testing.T) {
 	t.Helper()
-	b.applying.Lock()
-	defer b.applying.Unlock()
+	b.settling.Lock()
+	defer b.settling.Unlock()
 	marker := b.fresh()
 	const rule = "{action: Allow, destination: {nets: ['%s']}}, "
-	b.write(t, "zz", egressPolicy("plain", fmt.Sprintf(rule+rule, marker[0], marker[1])))
+	b.put(t, "plain", egressPolicy("plain", fmt.Sprintf(rule+rule, marker[0], marker[1])))
 	for _, to := range marker.at(https) {
 		wait.Until(t, "the last change of policy is enforced", func() bool { return reaches(t, b.plain, to, 10*time.Millisecond) })
 	}

@@ -94,7 +94,7 @@ func TestLongExtraTTL(t *testing.T) {
 func TestLongAbsence(t *testing.T) {
 	eachBackend(t, twoBackends, func(t *testing.T, b *bed) {
 		const name = "api." + dnstest.Zone
-		b.write(t, "host", hostPolicy("*", "", allow(anyHost)))
+		b.put(t, "host", hostPolicy("*", "", allow(anyHost)))
 		b.start(t, 1)
 		clients := []client{b.newClient(t, allow(anyHost)), b.clientIn(b.node)}
 		addrs := b.publish(name, 0)

@@ -94,7 +94,7 @@ func (b *bed) changesWhileStopped(t *testing.T, c victim) {
 	open := changed.open(t, changed.resolve(t, knownName)...)
 	gone.visits(t, knownName)
 	b.stop(t)
-	b.write(t, changed.pod.Namespace, egressPolicy(changed.pod.Namespace, allow("other.test")))
+	b.put(t, changed.pod.Namespace, egressPolicy(changed.pod.Namespace, allow("other.test")))
 	must(t, gone.pod.RemoveSandbox(t.Context()))
 	b.resume(t)
 	open.awaitCut(t)

@@ -15,7 +15,7 @@ import (
 // TestUnused checks that nodes and pods without names pay nothing.
 func TestUnused(t *testing.T) {
 	eachBackend(t, twoBackends, func(t *testing.T, b *bed) {
-		b.write(t, "elsewhere", egressPolicy("elsewhere", allow(anyHost))) // selects no pod
+		b.put(t, "elsewhere", egressPolicy("elsewhere", allow(anyHost))) // selects no pod
 		b.start(t, 1)
 		b.awaitUnused(t)
 		c := b.newClient(t, allow(anyHost))
@@ -35,7 +35,7 @@ func TestUnused(t *testing.T) {
 		})
 		t.Run("last name removed while stopped", func(t *testing.T) {
 			b.stop(t)
-			b.write(t, c.pod.Namespace, egressPolicy(c.pod.Namespace, ""))
+			b.put(t, c.pod.Namespace, egressPolicy(c.pod.Namespace, ""))
 			must(t, b.agent.Start(t.Context()))
 			b.awaitUnused(t)
 		})
