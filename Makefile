@@ -117,7 +117,7 @@ test-flows: deps build plugins kubernetes-api
 	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/flows -run '^TestLong' -skip Kernel $(ARGS)
 
 ## test-dns: prove policy by DNS name with 10,000 first packets, expiry, limits, restarts and faults
-test-dns: deps build plugins
+test-dns: deps build plugins kubernetes-api
 	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/dnspolicy -run '^TestLong' -skip Kernel $(ARGS)
 
 ## test-egress: prove egress addresses with 1,000 new pods, and failures under TCP connections; ARGS='-run Kubernetes -pods 100' for a part

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	sandbox.Main(m, sandbox.Config{})
 }
 
-var wait = sandbox.Wait{Timeout: 30 * time.Second, Interval: 20 * time.Millisecond, MaxInterval: time.Second}
+var wait = sandbox.Wait{Timeout: 15 * time.Second, Interval: 20 * time.Millisecond, MaxInterval: time.Second}
 
 // pair is an IPv4 and an IPv6 address.
 type pair [2]netip.Addr

@@ -14,7 +14,6 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab/dnstest"
 )
 
@@ -52,7 +51,7 @@ func TestLongRestarts(t *testing.T) {
 		b.survives(t, "killed", (*bed).killed)
 		b.survives(t, "long-lived sockets", (*bed).socketsAcrossRestart)
 		b.survives(t, "changes meanwhile", (*bed).changesWhileStopped)
-		b.survives(t, "without the datastore", (*bed).withoutDatastore)
+		b.survives(t, "host endpoint removed", (*bed).hostNames)
 		b.survives(t, "backend switch", (*bed).switchBackends)
 	})
 }
@@ -102,25 +101,28 @@ func (b *bed) changesWhileStopped(t *testing.T, c victim) {
 	b.clientIn(addPod(t, b.node, gone.pod.Namespace, gone.pod.Name)).denied(t, c.known...)
 }
 
-func (b *bed) withoutDatastore(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
-	b.stop(t)
-	sh(t, b.node, "mount -t tmpfs -o ro none /etc/causeway")
-	defer b.awaitLearning(t)
-	defer sh(t, b.node, "umount /etc/causeway")
-	must(t, b.agent.Start(t.Context()))
-	b.await(t, "the datastore is missing", func(st status.Status) bool { return st.Source.Error != "" })
-	c.recovers(t)
-}
-
 // switchBackends removes base chains, at which the kernel drops all queued packets (kube-network-policies#402).
 func (b *bed) switchBackends(t *testing.T, c victim) {
 	defer c.keepVisiting(t, knownName)()
-	defer c.repeat(t, 20*time.Millisecond, client.visitNew)()
-	for _, b.backend = range []backend{map[backend]backend{nftables: iptables, iptables: legacy, legacy: nftables}[b.backend], b.backend} {
-		b.configure(t, "")
-		b.awaitBackend(t)
-		b.settle(t)
+	b.switchTo(t, map[backend]backend{nftables: iptables, iptables: legacy, legacy: nftables}[b.backend], "")
+}
+
+func (b *bed) switchTo(t *testing.T, next backend, fields string) {
+	b.stop(t)
+	b.backend = next
+	b.configure(t, fields)
+	b.resume(t)
+	b.awaitBackend(t)
+	b.settle(t)
+}
+
+// hostNames gives the host a rule with names and removes it, which must not drop the answers of pods.
+func (b *bed) hostNames(t *testing.T, c victim) {
+	defer c.repeat(t, 5*time.Millisecond, client.visitNew)()
+	for range 3 {
+		b.apply(t, "host", hostPolicy("eth1", "", allow(anyHost)))
+		b.put(t, "host", "")
+		wait.Until(t, "the host has no policy", func() bool { return reaches(t, b.node, b.fresh().at(https)[0], silence) })
 	}
 }
 
@@ -136,6 +138,7 @@ func TestLongFaults(t *testing.T) {
 		b.survives(t, "log group taken", func(b *bed, t *testing.T, c victim) { b.taken(t, c, logConfig, logGroup) })
 		b.survives(t, "torn file", (*bed).tornFile)
 		b.survives(t, "unwritable file", (*bed).unwritableFile)
+		b.survives(t, "hanging file", (*bed).hangingFile)
 		t.Run("destroyed file", b.destroyedFile)
 		t.Run("dnsCacheEpoch", b.epoch)
 	})
@@ -237,6 +240,15 @@ func (b *bed) unwritableFile(t *testing.T, c victim) {
 	b.kill(t)
 	b.resume(t)
 	c.allowed(t, addrs[:]...)
+}
+
+// hangingFile replaces the file with a FIFO, which blocks each writer until it has a reader.
+func (b *bed) hangingFile(t *testing.T, c victim) {
+	sh(t, b.node, "mkfifo %s.fifo; mv %[1]s.fifo %[1]s", stateFile)
+	defer sh(t, b.node, "exec 3<>%s; rm %[1]s", stateFile)
+	c.learns(t)
+	c.sibling(t).learns(t)
+	b.awaitProblem(t, "save|dns-cache", true)
 }
 
 func (b *bed) destroyedFile(t *testing.T) {

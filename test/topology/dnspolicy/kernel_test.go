@@ -32,9 +32,7 @@ func TestLongKernel(t *testing.T) {
 	t.Run("flowtable", b.flowtable)
 	t.Run("IPVS", b.ipvs)
 	t.Run("WireGuard", b.wireGuard)
-	b.backend = legacy
-	b.configure(t, "wireguardEnabled: true, wireguardEnabledV6: true")
-	b.awaitBackend(t)
+	b.switchTo(t, legacy, "wireguardEnabled: true, wireguardEnabledV6: true")
 	t.Run("IPVS with iptables", b.ipvs)
 }
 

@@ -21,6 +21,7 @@ func TestNames(t *testing.T) {
 			"patterns": b.patterns, "chains": b.chains, "APIs": b.apis, "order": b.order, "large answers": b.largeAnswers,
 			"long-lived sockets": b.longLivedSockets, "pipelining": b.pipelining, "glibc": b.glibc, "isolation": b.isolation,
 			"reused pod": b.reusedPod, "changed rules": b.changedRules, "guards": b.guards, "untrusted": b.untrusted,
+			"first policy": b.firstPolicy,
 		})
 	})
 }
@@ -69,7 +70,8 @@ func (b *bed) apis(t *testing.T) {
 	for kind, text := range map[string]string{
 		"ClusterNetworkPolicy": egressPolicy("@ns", "") + `---
 {apiVersion: policy.networking.k8s.io/v1alpha2, kind: ClusterNetworkPolicy, metadata: {name: @ns}, spec: {tier: Admin, priority: 1,
-  subject: {namespaces: {matchLabels: {kubernetes.io/metadata.name: @ns}}}, egress: [{action: Accept, to: [{domainNames: @names}]}]}}`,
+  subject: {pods: {namespaceSelector: {}, podSelector: {matchLabels: {projectcalico.org/namespace: @ns}}}},
+  egress: [{action: Accept, to: [{domainNames: @names}]}]}}`,
 		"GlobalNetworkPolicy": object("GlobalNetworkPolicy", "@ns",
 			`selector: "projectcalico.org/namespace == '@ns'", types: [Egress], egress: [`+allowDNS+`{action: Allow, destination: {domains: @names}}]`),
 		"NetworkSet": object("NetworkSet", "set, namespace: @ns, labels: {@ns: a}", "allowedEgressDomains: @names") +
@@ -263,4 +265,15 @@ func (b *bed) changedRules(t *testing.T) {
 	c.setRules(t, "")
 	open.awaitCut(t)
 	c.denied(t, c.resolve(t, "one.test")...)
+}
+
+// firstPolicy cuts a connection whose query the agent has not seen. The next query restores it.
+func (b *bed) firstPolicy(t *testing.T) {
+	c := b.newClient(t, "{action: Allow}")
+	b.publish("first.test", 300)
+	open := c.open(t, c.resolve(t, "first.test")...)
+	c.setRules(t, allow("first.test"))
+	open.awaitCut(t)
+	c.visits(t, "first.test")
+	open.alive(t)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab/dnstest"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // TestUnused checks that nodes and pods without names pay nothing.
@@ -29,7 +30,10 @@ func TestUnused(t *testing.T) {
 			for range 2 {
 				c.setRules(t, "")
 				b.awaitUnused(t)
-				c.setRules(t, allow(anyHost))
+				// As soon as the kernel enforces the new policy, an answer must open its address.
+				marker := b.fresh().at(otherPort)[0]
+				b.put(t, c.pod.Namespace, egressPolicy(c.pod.Namespace, allow(anyHost)+fmt.Sprintf("{action: Allow, destination: {nets: [%s]}}", marker.Addr())))
+				sandbox.Until(t, "the policy is enforced", func() bool { return reaches(t, c.In, marker, 0) })
 				c.learns(t)
 			}
 		})
