@@ -206,6 +206,31 @@ groups:
         annotations:
           summary: "{{ $value }} pods on {{ $labels.instance }} have no usable egress gateway."
           description: "Their outgoing packets are dropped. kubectl causeway egress shows the reasons."
+      - alert: CausewayDNSNotLearning
+        expr: "causeway_dns_learning == 0"
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} learns no addresses from DNS answers."
+          description: "Rules with DNS names allow no new address. Run kubectl causeway status for the node."
+      - alert: CausewayDNSAnswersLate
+        expr: "increase(causeway_dns_answers_late_total[10m]) > 0"
+        labels: {severity: warning}
+        annotations:
+          summary: "DNS answers on {{ $labels.instance }} reach pods before their addresses are allowed."
+          description: "First packets may be denied. Check the agent's CPU, and policy errors in kubectl causeway status."
+      - alert: CausewayDNSOverruns
+        expr: "increase(causeway_dns_overruns_total[10m]) > 0"
+        labels: {severity: warning}
+        annotations:
+          summary: "DNS packets pass {{ $labels.instance }} unread."
+          description: "Their addresses stay closed. Check the agent's CPU, and look for a pod that floods DNS."
+      - alert: CausewayDNSEvicted
+        expr: "increase(causeway_dns_evicted_total[10m]) > 0"
+        labels: {severity: warning}
+        annotations:
+          summary: "A limit removes learned addresses on {{ $labels.instance }}."
+          description: "kubectl causeway dns lists them. Narrow wildcards, lower dnsExtraTTL or allow networks instead."
       - alert: CausewayEncapsulatedDropped
         expr: "increase(causeway_encapsulated_dropped_total[10m]) > 0"
         labels: {severity: warning}

@@ -39,9 +39,12 @@ type Port struct {
 // ErrNotFound is returned when a name cannot be resolved.
 var ErrNotFound = errors.New("no pod, Service or node has this name")
 
+// ErrNotLocal replaces ErrNotFound in a Fabric of one node.
+var ErrNotLocal = errors.New("no local pod and no node has this name: use its address, or run kubectl causeway explain")
+
 // Connection is the connection to explain, as given on the command line.
 type Connection struct {
-	From, To string // NAMESPACE/NAME of a pod or Service, a node's name, or an address
+	From, To string // NAMESPACE/NAME of a pod or Service, a node's name, or an address; To may be a DNS name
 	Protocol uint8  // 0 means TCP if there is a port, otherwise ICMP echo
 	Port     uint16 // 0 means a Service's first port, or ICMP echo for other destinations
 }
@@ -75,7 +78,7 @@ func TraceConnection(ctx context.Context, f Fabric, c Connection) ([]*Answer, er
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.From, err)
 	}
-	to, err := f.Find(ctx, c.To)
+	to, name, err := findDestination(ctx, f, from, c.To)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.To, err)
 	}
@@ -109,6 +112,9 @@ func TraceConnection(ctx context.Context, f Fabric, c Connection) ([]*Answer, er
 		}
 		if len(to.Ports) > 0 {
 			answer.checkService(cmp.Or(from.Node, answer.Trips[0].Entry), to)
+		}
+		if name != "" {
+			answer.setName(name, to.Addresses)
 		}
 		out = append(out, answer)
 	}

@@ -111,6 +111,8 @@ type Hop struct {
 	Untracked bool `json:"untracked,omitempty"`
 	// Conntrack is set for a request.
 	Conntrack Conntrack `json:"conntrack,omitzero"`
+	// DNS is set on the source's node if DNS names play a part. One of the steps has its text.
+	DNS *DNS `json:"dns,omitempty"`
 	// Mesh describes the part of a service mesh that cannot be checked. It does not affect the verdict.
 	Mesh    string  `json:"mesh,omitempty"`
 	Ambient Ambient `json:"ambient,omitzero"`

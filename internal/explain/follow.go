@@ -27,6 +27,9 @@ type Answer struct {
 	// Entries are the nodes that advertise the destination to a client outside the cluster. The first maxEntries of them
 	// have trips.
 	Entries []string `json:"entries,omitempty"`
+	// Name is set if the destination was given as a DNS name. MoreAddresses counts its untraced addresses of this family.
+	Name          string `json:"name,omitempty"`
+	MoreAddresses int    `json:"moreAddresses,omitempty"`
 }
 
 // Trip has the paths of the first packet and of the reply. Back is nil if the first packet does not arrive.

@@ -107,6 +107,9 @@ func (a *Answer) untraced() (text string) {
 	if more := len(a.Entries) - maxEntries; more > 0 {
 		text += "; not traced: " + plural.Count(more, "more advertising node", "more advertising nodes")
 	}
+	if a.MoreAddresses > 0 {
+		text += "; not traced: " + plural.Count(a.MoreAddresses, "more address", "more addresses")
+	}
 	if a.More > 0 {
 		text += "; not traced: " + plural.Count(a.More, "more backend", "more backends")
 	}

@@ -37,6 +37,9 @@ type Line struct {
 // Text formats the answer for display.
 func (a *Answer) Text() Text {
 	out := Text{Connection: a.Packet.String(), Verdict: a.Verdict, Summary: a.headline(), More: a.More}
+	if a.Name != "" {
+		out.Connection += " (" + a.Name + ")"
+	}
 	for i := range a.Trips {
 		var l Lines
 		l.add("request", a.Trips[i].Request)

@@ -1,9 +1,16 @@
 package status
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"net/http"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/causeway-net/causeway/internal/explain"
 )
 
 // Denied lists the flows that policy denied on this node in the last ten minutes.
@@ -36,10 +43,50 @@ type DeniedFlow struct {
 	Tier     string `json:"tier,omitempty"`
 	Policy   string `json:"policy,omitempty"` // kind and name of the denying policy; empty if no rule matched
 	Rule     *int   `json:"rule,omitempty"`
-	Why      string `json:"why"` // the fields above as a sentence
+	// DNS is the state at the last packet. It is nil if DNS names play no part.
+	DNS *explain.DNS `json:"dns,omitempty"`
+	Why string       `json:"why"` // the fields above as a sentence
 }
 
 // FetchDenied returns the recently denied flows from the agent at socket.
 func FetchDenied(ctx context.Context, socket string) (d Denied, err error) {
 	return d, ask(ctx, socket, "/denied", nil, &d)
+}
+
+// dnsPrefix separates the description of the names in DeniedFlow.Why.
+const dnsPrefix = "; DNS at that time: "
+
+// SetDNS sets DNS and appends its text to Why. d may be nil.
+func (f *DeniedFlow) SetDNS(d *explain.DNS) {
+	if f.DNS = d; d != nil {
+		f.Why += dnsPrefix + d.Text
+	}
+}
+
+// DestinationName returns the destination's pod, or else its DNS name, or "".
+func (f *DeniedFlow) DestinationName() string { return cmp.Or(f.To, f.DNS.Name()) }
+
+// Remedies returns a line for each different DNS cause of the flows.
+func Remedies(flows []DeniedFlow) (out []string) {
+	for _, f := range flows {
+		if f.DNS != nil && f.DNS.Cause != "" {
+			out = append(out, fmt.Sprintf("Remedy (%s): %s", f.DNS.Cause, f.DNS.Remedy))
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// DeniedWithoutNames is the path for Copy that omits the DNS names that pods have resolved, and keeps the causes.
+const DeniedWithoutNames = "/denied?names=omit"
+
+func (s *Server) denied(w http.ResponseWriter, r *http.Request) {
+	d, omit := s.cfg.Denied(), r.URL.Query().Get("names") == "omit"
+	for i := range d.Flows {
+		if f := &d.Flows[i]; omit && f.DNS != nil {
+			f.Why, _, _ = strings.Cut(f.Why, dnsPrefix)
+			f.DNS = &explain.DNS{Cause: f.DNS.Cause}
+		}
+	}
+	answer(w, d)
 }

@@ -1,9 +1,14 @@
 package status
 
 import (
+	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/plural"
 )
 
 // DNSPolicy is the state of policy by DNS name on one node. The counters start with the agent.
@@ -38,4 +43,49 @@ type DNSClient struct {
 	Untrusted netip.Addr `json:"untrusted,omitzero"`
 	// Resolutions are sorted by chain and address.
 	Resolutions []domain.Resolution `json:"resolutions,omitempty"`
+}
+
+// Fault returns why the node learns no addresses, or "". d may be nil.
+func (d *DNSPolicy) Fault() string {
+	switch {
+	case d == nil || !d.Learning:
+		return "the agent does not receive or parse DNS answers"
+	case len(d.Servers) == 0:
+		return "dnsTrustedServers yields no server"
+	}
+	return ""
+}
+
+// maxListed limits the servers or policies in a message.
+const maxListed = 4
+
+// formatDNSPolicy has no counters, because the page shows it.
+func formatDNSPolicy(st *Status) []string {
+	d := st.DNSPolicy
+	switch {
+	case d == nil:
+		return nil
+	case d.Fault() != "":
+		return row("not learning: %s", d.Fault())
+	}
+	servers := make([]string, len(d.Servers))
+	for i, s := range d.Servers {
+		servers[i] = s.String()
+	}
+	return row("learning for %s from %s", plural.Count(d.Clients, "client", "clients"), plural.List(servers, maxListed))
+}
+
+func formatDNSCounters(st *Status) []string {
+	d := st.DNSPolicy
+	if d == nil {
+		return nil
+	}
+	parts := slices.Concat(row("%s allowed, %d other; %s, %d held", plural.Count(d.Allowed, "address", "addresses"), d.Other, plural.Count(d.Answers, "answer", "answers"), d.Held),
+		rowIfSet("%d late", d.Late), rowIfSet("evicted addresses: %d", d.Evicted), rowIfSet("overruns: %d", d.Overruns))
+	for _, reason := range slices.Sorted(maps.Keys(d.Rejected)) {
+		if n := d.Rejected[reason]; n > 0 {
+			parts = append(parts, fmt.Sprintf("rejected (%s): %d", reason, n))
+		}
+	}
+	return row("%s", strings.Join(parts, ", "))
 }

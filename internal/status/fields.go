@@ -77,6 +77,8 @@ var Fields = []Field{
 	{Name: "Encryption", InStatus: true, OnPage: true, Format: formatEncryption},
 	{Name: "Egress", InStatus: true, OnPage: true, Format: formatEgress},
 	{InStatus: true, Fault: Warned, Format: formatEgressFaults},
+	{Name: "DNS policy", InStatus: true, OnPage: true, Format: formatDNSPolicy},
+	{InStatus: true, Format: formatDNSCounters},
 	{Name: "Flow offload", InStatus: true, Format: formatFlowOffload},
 	{Name: "Flow records", InStatus: true, Format: formatFlowRecords},
 	{Name: "Problems", Column: 6, Format: func(st *Status) []string { return row("%d", len(st.Problems)) }},

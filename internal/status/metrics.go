@@ -55,7 +55,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descTableEntries, descTableLimit, descTableFull} {
 		ch <- d
 	}
-	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs, flowDescs) {
+	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs, flowDescs, dnsDescs) {
 		ch <- d
 	}
 }
@@ -125,6 +125,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collectPolicy(ch, st.Policy)
 	collectWireGuard(ch, st.Node, st.WireGuard)
 	collectFlowRecords(ch, st.FlowRecords)
+	collectDNSPolicy(ch, st.DNSPolicy)
 	collectEgress(ch, st.Node, st.Egress)
 	if c.policy != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), counting)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -80,6 +81,8 @@ type PolicyRule struct {
 	Action    string `json:"action"`    // allow, deny, pass or log; of a staged policy, what it would do
 	Packets   uint64 `json:"packets"`
 	Bytes     uint64 `json:"bytes"`
+	// Domains are the rule's DNS names, also from network sets, if the policy applies on this node.
+	Domains []string `json:"domains,omitempty"`
 }
 
 // PolicyEndpoint is a pod, or an interface of the host, and what is asked about its packets.
@@ -224,6 +227,8 @@ type Answer struct {
 	// addresses: what the rules of their own nodes say is not in the answer.
 	Elsewhere []string `json:"elsewhere,omitempty"`
 	Stages    []Stage  `json:"stages,omitempty"`
+	// DNS is nil if DNS names play no part.
+	DNS *explain.DNS `json:"dns,omitempty"`
 }
 
 // Stage is a place on the packet's way, and what happened there.

@@ -40,6 +40,8 @@ type Config struct {
 	Explain func(context.Context, Question) ([]Answer, error)
 	// Denied is what /denied shows; optional.
 	Denied func() Denied
+	// DNSNames serves /dns. Optional.
+	DNSNames func(DNSQuery) DNSNames
 	// Service is what /service shows of a Service, by its name; optional.
 	Service func(model.ServiceID) []model.ServiceRoute
 	// Routes is what /routes explains; optional. An error is the asker's to mend.
@@ -59,7 +61,7 @@ type Config struct {
 	Ready, Live func() error
 }
 
-// Server answers /status, /outline, /policy, /denied, /service, /routes, /trace, /hop and /find (JSON), /metrics (Prometheus), and /livez,
+// Server answers /status, /outline, /policy, /denied, /dns, /service, /routes, /trace, /hop and /find (JSON), /metrics (Prometheus), and /livez,
 // /readyz and /healthz,
 // which is /readyz too: 200, or 503 and why. PUT and DELETE of /drain begin
 // and end a drain.
@@ -160,7 +162,10 @@ func (s *Server) handler() http.Handler {
 		mux.HandleFunc("GET /trace", s.explain)
 	}
 	if s.cfg.Denied != nil {
-		mux.HandleFunc("GET /denied", func(w http.ResponseWriter, _ *http.Request) { answer(w, s.cfg.Denied()) })
+		mux.HandleFunc("GET /denied", s.denied)
+	}
+	if s.cfg.DNSNames != nil {
+		mux.HandleFunc("GET /dns", s.dnsNames)
 	}
 	if s.cfg.Service != nil {
 		mux.HandleFunc("GET /service", func(w http.ResponseWriter, r *http.Request) {
@@ -250,13 +255,19 @@ func Trace(ctx context.Context, socket string, v url.Values) (answers []Answer, 
 	return answers, ask(ctx, socket, "/trace", v, &answers)
 }
 
-// Copy writes what the agent behind socket answers at a path, as it is.
+// Copy writes what the agent behind socket answers at a path, as it is. The path may have a query.
 func Copy(ctx context.Context, socket, path string, to io.Writer) error {
-	return get(ctx, socket, http.MethodGet, path, nil, func(body io.Reader) error {
+	u, err := url.Parse(path)
+	if err != nil {
+		return err
+	}
+	return get(ctx, socket, http.MethodGet, u.Path, u.Query(), func(body io.Reader) error {
 		_, err := io.Copy(to, body)
 		return err
 	})
 }
+
+var errOtherVersion = errors.New("it runs a different version")
 
 // maxReason bounds what is read of a refusal, in bytes.
 const maxReason = 4096
@@ -293,7 +304,7 @@ func get(ctx context.Context, socket, method, path string, v url.Values, read fu
 		why, _ := io.ReadAll(io.LimitReader(res.Body, maxReason))
 		return errors.New(strings.TrimSpace(string(why)))
 	case http.StatusNotFound:
-		return fmt.Errorf("the agent at %s does not support %s: it runs a different version", socket, path)
+		return fmt.Errorf("the agent at %s does not support %s: %w", socket, path, errOtherVersion)
 	default:
 		return fmt.Errorf("the agent at %s responded to %s with %s", socket, path, res.Status)
 	}
