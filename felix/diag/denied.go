@@ -48,6 +48,7 @@ func deniedFlow(f *denied.Flow, names map[netip.Addr]string) status.DeniedFlow {
 		Source: p.Src, Destination: p.Dst, From: name(f.From, p.Src), To: name(f.To, p.Dst), Protocol: status.ProtocolName(p.Protocol),
 		Staged: f.Staged, Times: f.Times, First: f.First, Last: f.Last, Tier: f.Tier, Why: denyReason(f),
 	}
+	out.SetDNS(f.DNS)
 	switch {
 	case trace.HasPorts(p.Protocol):
 		out.Port = p.DstPort

@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag/denied"
+	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/hop"
 	"github.com/causeway-net/causeway/felix/enforce"
@@ -42,6 +43,7 @@ type Config struct {
 	Routes *route.Table
 	Tables *capacity.Monitor
 	Host   Host
+	DNS    dnscause.Learner
 	Marks  policy.Marks
 	// Uplinks returns the names of the links that lead to other nodes.
 	Uplinks func() []string
@@ -60,6 +62,7 @@ type Diagnostics struct {
 // New returns the diagnostics of a dataplane.
 func New(cfg Config) *Diagnostics {
 	d := &Diagnostics{cfg: cfg, denied: denied.NewLog(cfg.Policy.Rules), firewall: firewall.Checker{IgnoredTables: ignoredTables}}
+	d.denied.DNS = cfg.DNS
 	d.listener = denied.NewListener(cfg.Log, d.denied, nil)
 	d.drops.uplinks = cfg.Uplinks
 	return d
@@ -74,13 +77,14 @@ func (d *Diagnostics) Listener() *denied.Listener { return d.listener }
 // DropWatcher returns the task that watches the drops of a strict rp_filter.
 func (d *Diagnostics) DropWatcher() task.Task { return &d.drops }
 
-// AddHandlers sets the status server's handlers of /policy, /trace, /denied, /hop and /find.
+// AddHandlers sets the status server's handlers of /policy, /trace, /denied, /dns, /hop and /find.
 func (d *Diagnostics) AddHandlers(to *status.Config) {
 	host := d.cfg.Host
 	node := hop.New(hop.Config{
 		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables, Offload: host.ExplainOffload,
 		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables, Attached: host.Endpoints,
-		Egress: host, Marks: d.cfg.Marks, Label: d.cfg.Policy.Label,
+		Egress: host, Marks: d.cfg.Marks, Label: d.cfg.Policy.Label, DNS: d.cfg.DNS,
 	})
 	to.Policy, to.Explain, to.Denied, to.Hop, to.Find = d.Policies, d.Trace, d.Denied, node.Evaluate, node.Find
+	to.DNSNames = d.DNSNames
 }

@@ -3,11 +3,18 @@ package diag
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
+
+// ruleID identifies a rule of the engine, which may be any number of rules in the kernel.
+type ruleID struct {
+	chain policy.ChainID
+	index int
+}
 
 // Policies returns the applied policies with their rules' counters, and the endpoints.
 func (d *Diagnostics) Policies(ctx context.Context) status.PolicyDetail {
@@ -16,15 +23,11 @@ func (d *Diagnostics) Policies(ctx context.Context) status.PolicyDetail {
 	if err != nil {
 		out.CountersError = err.Error()
 	}
-	type rule struct {
-		chain policy.ChainID
-		index int
-	}
-	sums := map[rule]policy.Counter{}
+	sums, domains := map[ruleID]policy.Counter{}, d.ruleDomains()
 	for _, c := range counters {
-		sum := sums[rule{c.Chain, c.Index}]
+		sum := sums[ruleID{c.Chain, c.Index}]
 		sum.Packets, sum.Bytes = sum.Packets+c.Packets, sum.Bytes+c.Bytes
-		sums[rule{c.Chain, c.Index}] = sum
+		sums[ruleID{c.Chain, c.Index}] = sum
 	}
 	for _, p := range d.cfg.Policy.Policies() {
 		to := status.PolicyInForce{
@@ -34,12 +37,16 @@ func (d *Diagnostics) Policies(ctx context.Context) status.PolicyDetail {
 		for dir, actions := range p.Rules {
 			direction := policy.Direction(dir)
 			for i, action := range actions {
-				n := sums[rule{policy.ChainID{Policy: p.ID, Direction: direction}, i}]
+				id := ruleID{policy.ChainID{Policy: p.ID, Direction: direction}, i}
+				n := sums[id]
 				if i == 0 || p.Written[dir][i] != p.Written[dir][i-1] {
 					to.Rules = append(to.Rules, status.PolicyRule{Direction: direction.String(), Index: p.Written[dir][i], Action: action.String()})
 				}
 				last := &to.Rules[len(to.Rules)-1]
 				last.Packets, last.Bytes = last.Packets+n.Packets, last.Bytes+n.Bytes
+				last.Domains = append(last.Domains, domains[id].Patterns()...)
+				slices.Sort(last.Domains)
+				last.Domains = slices.Compact(last.Domains)
 			}
 		}
 		out.Policies = append(out.Policies, to)

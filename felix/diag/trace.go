@@ -6,7 +6,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/policy"
@@ -37,6 +39,8 @@ func (d *Diagnostics) Trace(ctx context.Context, q status.Question) ([]status.An
 	for i, x := range answers {
 		to := &out[i]
 		*to = status.Answer{Packet: x.Packet.String(), Allowed: x.Result.Allowed, Untracked: x.Result.Untracked}
+		state := dnscause.Read(d.cfg.DNS, x.Packet, time.Now())
+		d.cfg.Policy.Rules(func(prog *policy.Program) { to.DNS = state.OfResult(prog, x.Packet, &x.Result) })
 		for _, end := range []struct {
 			link string
 			id   model.PolicyEndpointID

@@ -71,6 +71,7 @@ func (e *Enforcer) Explain(ctx context.Context, q Question) ([]Answer, error) {
 			}}
 			a.Packet.In, a.From = e.side(endpoints, own, from)
 			a.Packet.Out, a.To = e.side(endpoints, own, to)
+			a.Packet.Names = e.Resolved(from, to).Live()
 			a.Result = e.Trace(a.Packet)
 			out = append(out, a)
 		}

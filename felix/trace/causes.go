@@ -29,6 +29,9 @@ func addCauses(prog *policy.Program, p Packet, s *Stage) {
 	port, address := p, p
 	port.DstPort, address.Dst = cmp.Or(p.FirstDstPort, p.DstPort), p.FirstDst
 	for _, q := range []Packet{p.first(), port, address} {
+		if q.Dst != p.Dst {
+			q.Names = "" // they are the backend's
+		}
 		w := way{prog: prog, record: true}
 		if o := w.path(path, &q); o.action == policy.Allow && o.reason == ByRule {
 			s.Untranslated = &o.hits[len(o.hits)-1]

@@ -13,7 +13,7 @@ type Miss struct {
 	Chain policy.ChainID
 	Index int    // policy.Rule.Index
 	Wants string // the unmet criterion: "from role == \"front\"", "at port 5432"
-	// Peer is the address that the rule does not select. It is invalid if only the port differs.
+	// Peer is the address that the rule does not select. It is invalid if only the port or the DNS name differs.
 	Peer netip.Addr
 	// Mismatch names the labels of Peer that do not match. Near leaves it empty, because a Program has no labels.
 	Mismatch string
@@ -47,11 +47,7 @@ func NearMisses(prog *policy.Program, p Packet, r *Result) (out []Miss) {
 			continue
 		}
 		for _, id := range path.Tiers[i].Chains {
-			rules := prog.Chains[id].IPv4
-			if p.Src.Is6() {
-				rules = prog.Chains[id].IPv6
-			}
-			for _, rule := range rules {
+			for _, rule := range rulesFor(prog, id, &p) {
 				m := Miss{Chain: id, Index: rule.Index}
 				m.Wants, m.Peer = w.mismatch(rule, id.Direction)
 				if rule.Action != policy.Allow || m.Wants == "" {
@@ -74,6 +70,10 @@ func (w *way) mismatch(r policy.Rule, d policy.Direction) (string, netip.Addr) {
 		other, at, addr = &r.Dst, "to ", w.pkt.Dst
 	}
 	peer := *other
+	if other.Domains = nil; peer.Domains != nil && w.matches(&r, &w.pkt) {
+		return at + peer.Domains.String(), netip.Addr{}
+	}
+	*other = peer
 	other.Net, other.NotNet, other.In, other.NotIn = netip.Prefix{}, netip.Prefix{}, nil, nil
 	if w.matches(&r, &w.pkt) {
 		return at + w.describe(&peer), addr

@@ -3,25 +3,30 @@ package denied
 import (
 	"slices"
 
+	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // blame finds the rule or tier that denies a packet. With staged, it instead finds the staged policy that would deny an
 // allowed packet. denied is false if there is none.
-func blame(prog *policy.Program, p trace.Packet, staged bool) (v Verdict, denied bool) {
+func blame(prog *policy.Program, p trace.Packet, names *dnscause.State, staged bool) (v Verdict, denied bool) {
 	if p.In == "" { // IPVS resends a pod's packets as if the host had sent them
 		p.In = owner(prog, p)
 	}
 	v = Verdict{From: workload(prog, p.In), To: workload(prog, p.Out)}
+	p.Names = names.Dst.Live()
 	r := trace.Trace(prog, p)
 	if !staged {
 		if r.Allowed || len(r.Stages) == 0 {
+			v.DNS = names.Describe()
 			return v, false
 		}
 		s := &r.Stages[len(r.Stages)-1]
 		v.Point, v.Endpoint, v.Reason, v.Tier = s.Point, s.Endpoint, s.Reason, s.Tier
+		v.DNS = names.Denial(prog, p, s, false)
 		if s.Reason == trace.ByRule {
 			hit := s.Hits[len(s.Hits)-1]
 			v.Rule, v.Index = hit.Chain, hit.Index
@@ -34,11 +39,33 @@ func blame(prog *policy.Program, p trace.Packet, staged bool) (v Verdict, denied
 	for i := range r.Stages {
 		s := &r.Stages[i]
 		if path := trace.PathOf(prog, s); path != nil && v.stagedDenies(prog, path, s) {
-			v.Point, v.Endpoint = s.Point, s.Endpoint
+			v.Point, v.Endpoint, v.DNS = s.Point, s.Endpoint, names.Denial(prog, p, s, true)
 			return v, true
 		}
 	}
 	return v, false
+}
+
+// blameLate explains a dropped packet that the names allow at its arrival from NFLOG. The source may have resolved a
+// name while the kernel was batching the packet. It returns nil if the recent resolutions make no difference.
+func blameLate(prog *policy.Program, p trace.Packet, names dnscause.State) *Verdict {
+	var recent, earlier domain.Resolutions
+	for _, r := range names.Dst {
+		if names.At.Sub(r.Resolved) < 2*batchTime {
+			recent = append(recent, r)
+		} else {
+			earlier = append(earlier, r)
+		}
+	}
+	if names.Dst = earlier; len(recent) == 0 {
+		return nil
+	}
+	v, denied := blame(prog, p, &names, false)
+	if !denied {
+		return nil
+	}
+	v.DNS = dnscause.Late(recent)
+	return &v
 }
 
 // stagedDenies reports whether the stage would deny the packet if staged policies were enforced. If so, it fills in v.

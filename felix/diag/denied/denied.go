@@ -11,8 +11,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -48,10 +50,14 @@ type entry struct {
 	// resolved is set once the denying rule or tier was found. Other results are traced again later, because the traced
 	// rules can briefly lag behind the kernel's.
 	resolved, allowed bool
+	names             dnscause.State // at the arrival of the most recent packet
+	late              *Verdict       // replaces the verdict that the rules have changed
 }
 
 // Log stores the recent flows. It is safe for concurrent use.
 type Log struct {
+	// DNS has the learned names. It is optional, and must be set before the first packet.
+	DNS dnscause.Learner
 	// rules calls f with the programmed rules.
 	rules func(f func(*policy.Program))
 
@@ -69,6 +75,7 @@ func NewLog(rules func(func(*policy.Program))) *Log {
 
 // add records a packet received from NFLOG.
 func (l *Log) add(p trace.Packet, staged bool, now time.Time) {
+	names := dnscause.Read(l.DNS, p, now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	k := key{p.Src, p.Dst, p.Protocol, p.DstPort, staged}
@@ -83,7 +90,8 @@ func (l *Log) add(p trace.Packet, staged bool, now time.Time) {
 		e = &entry{Flow: Flow{Staged: staged, First: now}}
 		l.flows[k] = e
 	}
-	e.Packet, e.Last, e.resolved = p, now, false
+	before := *e
+	e.Packet, e.Last, e.resolved, e.names, e.late = p, now, false, names, nil
 	e.Times++
 	if now.Sub(l.second) >= time.Second {
 		l.second, l.spent = now, 0
@@ -91,14 +99,24 @@ func (l *Log) add(p trace.Packet, staged bool, now time.Time) {
 	if l.spent < traceBudget {
 		began := time.Now()
 		l.resolve(e)
+		if e.allowed && !staged {
+			l.rules(func(prog *policy.Program) { e.late = blameLate(prog, p, names) })
+		}
+		if e.allowed && staged && before.resolved && before.DNS != nil && before.DNS.Cause == explain.DNSExpired {
+			*e = before // a new query does not undo the earlier denial
+		}
 		l.spent += time.Since(began)
 	}
+	e.names.Trim()
 }
 
 func (l *Log) resolve(e *entry) {
 	l.rules(func(prog *policy.Program) {
-		v, denied := blame(prog, e.Packet, e.Staged)
+		v, denied := blame(prog, e.Packet, &e.names, e.Staged)
 		e.resolved, e.allowed = denied && v.Reason != trace.ByNoEndpoint, !denied
+		if !denied && e.late != nil {
+			v = *e.late
+		}
 		if denied || !e.Staged {
 			e.Verdict = v
 		}
@@ -163,4 +181,5 @@ type Verdict struct {
 	Rule   policy.ChainID   // with ByRule
 	Index  int              // of the rule, with ByRule
 	Trial  []policy.ChainID // with ByTier, for a staged flow: the tier's policies
+	DNS    *explain.DNS     // nil if DNS names play no part
 }

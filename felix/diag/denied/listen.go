@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/nlmsg"
@@ -138,7 +139,10 @@ func (l *Listener) listen(ctx context.Context) error {
 	}
 }
 
-// bind opens a socket that is bound to our NFLOG group. The kernel batches packets for at most half a second.
+// batchTime is the longest time for which the kernel batches packets.
+const batchTime = 500 * time.Millisecond
+
+// bind opens a socket that is bound to our NFLOG group.
 func (l *Listener) bind() (s *nlmsg.Socket, err error) {
 	err = l.within(func() (err error) {
 		s, err = nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_NETFILTER, Nonblock: true, Send: 1 << 12, Receive: 1 << 18, Read: 1 << 16})
@@ -151,7 +155,7 @@ func (l *Listener) bind() (s *nlmsg.Socket, err error) {
 	at := l.beginConfig(&e)
 	e.Bytes(cfgCommand, 1)                // NFULNL_CFG_CMD_BIND
 	e.Bytes(cfgMode, 0, 0, 0, snap, 2, 0) // NFULNL_COPY_PACKET
-	e.Big32(cfgTimeout, 50)               // hundredths of a second
+	e.Big32(cfgTimeout, uint32(batchTime/(10*time.Millisecond)))
 	e.End(at)
 	e.RequestAck(at)
 	if err = s.Send(e.Buf); err == nil {
@@ -218,9 +222,12 @@ func (l *Listener) handle(m nlmsg.Message) {
 		return
 	}
 	p.In, p.Out = l.name(in), l.name(out)
+	if f, err := conntrack.ParseAttributes(connection); err == nil && f.First != f.Destination && f.Source.Addr() == p.Src {
+		p.FirstDst, p.FirstDstPort = f.First.Addr(), f.First.Port()
+	}
 	l.to.add(p, staged, time.Now())
 	if !staged {
-		l.notify(p, payload, connection)
+		l.notify(p, payload)
 	}
 }
 

@@ -3,7 +3,6 @@ package denied
 import (
 	"encoding/binary"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -24,16 +23,13 @@ func (l *Listener) Err() error {
 }
 
 // notify passes a packet to the observer. parsePacket has accepted the payload.
-func (l *Listener) notify(p trace.Packet, payload, connection []byte) {
+func (l *Listener) notify(p trace.Packet, payload []byte) {
 	l.observing.Lock()
 	defer l.observing.Unlock()
 	if l.observer == nil {
 		return
 	}
 	d := trace.Denial{Packet: p}
-	if f, err := conntrack.ParseAttributes(connection); err == nil && f.First != f.Destination && f.Source.Addr() == p.Src {
-		d.FirstDst, d.FirstDstPort = f.First.Addr(), f.First.Port()
-	}
 	var header []byte
 	if p.Src.Is4() {
 		d.Length, header = int(binary.BigEndian.Uint16(payload[2:])), payload[int(payload[0]&15)*4:]

@@ -187,7 +187,7 @@ func (p *packet) policy(context.Context) error {
 		p.Pass("policy", "tunnel traffic between nodes is always allowed")
 		return nil
 	}
-	result := p.cfg.Policy.Trace(p.traced())
+	result := p.traceWithNames()
 	if result.Untracked {
 		p.Untracked, p.rules.NoTrack = true, "a doNotTrack policy"
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
 )
@@ -61,6 +62,17 @@ func remedy(s *trace.Stage) string {
 func (p *packet) describeDenial(result *trace.Result) (why, fix string) {
 	s := &result.Stages[len(result.Stages)-1]
 	why, fix = reason(s), remedy(s)
+	if d := p.DNS; d != nil && d.Cause != "" {
+		why += "; " + d.Text
+		switch d.Cause {
+		case explain.DNSQuery: // the remedies below are more exact for a Service or a node-local cache
+			fix = d.Remedy
+		case explain.DNSUnresolved, explain.DNSUntrusted, explain.DNSOtherName: // a rule without names may be the intended one
+			return why + nearMisses(result), d.Remedy
+		default:
+			return why, d.Remedy
+		}
+	}
 	to, byPolicy := netip.AddrPortFrom(p.q.To, p.q.Port), s.Reason == trace.ByRule || s.Reason == trace.ByTier
 	switch {
 	case !byPolicy:
@@ -76,11 +88,15 @@ func (p *packet) describeDenial(result *trace.Result) (why, fix string) {
 			return why, fmt.Sprintf("allow the backend's address or labels and its port %d in that rule, instead of the Service's", p.q.Port)
 		}
 	}
-	for _, m := range result.Near {
-		why += "; " + m.String()
-	}
 	if len(result.Near) > 0 {
 		fix += ", or change the labels or the port to match one of these rules"
 	}
-	return why, fix
+	return why + nearMisses(result), fix
+}
+
+func nearMisses(result *trace.Result) (text string) {
+	for _, m := range result.Near {
+		text += "; " + m.String()
+	}
+	return text
 }

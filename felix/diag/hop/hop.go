@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/capacity"
+	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/felix/egress"
@@ -22,6 +23,7 @@ import (
 type Policy interface {
 	Endpoints() []policy.Endpoint
 	Trace(trace.Packet) trace.Result
+	Rules(func(*policy.Program))
 }
 
 // Routes is the part of route.Table that this package uses.
@@ -51,6 +53,8 @@ type Config struct {
 	Attached func() []model.Endpoint
 	// Egress is the state of the egress addresses. Optional.
 	Egress Egress
+	// DNS has the learned names. Optional.
+	DNS dnscause.Learner
 	// Marks are the mark bits of policy. Optional.
 	Marks policy.Marks
 	// Label returns the value of a local pod's label, or "". Optional.

@@ -147,3 +147,5 @@ func TestFind(t *testing.T) {
 		}
 	}
 }
+
+func (rules) Rules(f func(*policy.Program)) { f(policy.NewProgram()) }
