@@ -25,8 +25,8 @@ func bundleCommand(c *cluster) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "bundle", Short: "Collect state, rules, routes and logs into one archive for a bug report", Args: cobra.NoArgs,
 		Long: `Write a tar.gz for a bug report with the agent's status, rules, routes, neighbours, recent logs and versions.
-Passwords, tokens and keys are redacted. Pod names and addresses are included. If an item cannot be read, its file
-contains the error.
+Passwords, tokens and keys are redacted. Pod names and addresses are included, and so are the DNS names in policies.
+The names that pods have resolved are not. If an item cannot be read, its file contains the error.
 
 For a cluster, the archive has the status of all agents, the controller's log, and full bundles of the
 ` + fmt.Sprint(bundledNodes) + ` least healthy nodes. Use --node to select one node.`,
@@ -69,7 +69,7 @@ func writeBundle(ctx context.Context, cmd *cobra.Command, to string, parts []bun
 func nodeParts(socket string) []bundle.Part {
 	parts := []bundle.Part{{Name: "versions.txt", Read: versions}}
 	for file, path := range map[string]string{
-		"status.json": "/status", "policy.json": "/policy", "denied.json": "/denied", "routes.json": "/routes", "metrics.txt": "/metrics",
+		"status.json": "/status", "policy.json": "/policy", "denied.json": status.DeniedWithoutNames, "routes.json": "/routes", "metrics.txt": "/metrics",
 	} {
 		parts = append(parts, bundle.Part{Name: "agent/" + file, Read: func(ctx context.Context, w io.Writer) error {
 			return status.Copy(ctx, socket, path, w)

@@ -56,6 +56,14 @@ func (c *cluster) isSelected(f *pflag.FlagSet) bool {
 	return c.plugin || errors.Is(err, os.ErrNotExist)
 }
 
+// open returns the selected cluster, or nil for the local agent.
+func (c *cluster) open(cmd *cobra.Command) (*fleet.Fleet, error) {
+	if !c.isSelected(cmd.Flags()) {
+		return nil, nil
+	}
+	return fleet.Open(c.Config, "causewayctl/"+release.Version(version))
+}
+
 // flowSource is the query.Open of the selected cluster or local agent.
 func (c *cluster) flowSource(cmd *cobra.Command) (query.Source, error) {
 	if !c.isSelected(cmd.Flags()) {

@@ -22,7 +22,8 @@ func deniedCommand(socket *string, asJSON *bool) *cobra.Command {
 		Use: "denied [[NAMESPACE/]POD|ADDRESS]", Short: "List recently denied connections and the rule that denied each", Args: cobra.MaximumNArgs(1),
 		Long: `List the connections that policy denied in the last ten minutes, newest first, with the rule that denied each.
 Logging is rate-limited, so SEEN can be lower than the number of packets. "would be denied" marks a connection
-that was allowed, but that a staged policy would deny if it were enforced.`,
+that was allowed, but that a staged policy would deny if it were enforced. DNS names and their times are those at the
+last packet.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Second)
 			defer cancel()
@@ -58,6 +59,9 @@ func printDenied(w io.Writer, flows []status.DeniedFlow) {
 	for _, f := range flows {
 		fmt.Fprintln(w, deniedLine(f))
 	}
+	for _, line := range status.Remedies(flows) {
+		fmt.Fprintln(w, line)
+	}
 }
 
 func deniedLine(f status.DeniedFlow) string {
@@ -77,7 +81,7 @@ func deniedLine(f status.DeniedFlow) string {
 	if f.Staged {
 		verdict = "would be denied"
 	}
-	return fmt.Sprintf("%s\t%s\t%s\t%d\t%s ago\t%s\t%s", end(f.Source, f.From), end(f.Destination, f.To), port, f.Times, time.Since(f.Last).Round(time.Second), verdict, f.Why)
+	return fmt.Sprintf("%s\t%s\t%s\t%d\t%s ago\t%s\t%s", end(f.Source, f.From), end(f.Destination, f.DestinationName()), port, f.Times, time.Since(f.Last).Round(time.Second), verdict, f.Why)
 }
 
 // clusterDenied merges the denied flows of all nodes, newest first. It names remote pods from their nodes' responses.
@@ -106,12 +110,14 @@ func clusterDenied(cmd *cobra.Command, f *fleet.Fleet, _, args []string) (*clust
 	}
 	slices.SortStableFunc(all, func(a, b flow) int { return b.Last.Compare(a.Last) })
 	var rows []row
+	var shown []status.DeniedFlow
 	for _, x := range all {
 		x.From, x.To = cmp.Or(x.From, names[x.Source]), cmp.Or(x.To, names[x.Destination])
 		if len(filterFlows([]status.DeniedFlow{x.DeniedFlow}, args)) > 0 {
+			shown = append(shown, x.DeniedFlow)
 			rows = append(rows, row{text: x.node + "\t" + deniedLine(x.DeniedFlow)})
 		}
 	}
-	out.rows = append(rows, out.rows...)
+	out.rows, out.footer = append(rows, out.rows...), status.Remedies(shown)
 	return out, nil
 }

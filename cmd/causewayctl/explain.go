@@ -34,6 +34,8 @@ is traced, or the first port of a Service. If A is outside the cluster and B is 
 trace starts at the nodes that advertise the address. The last step checks that B listens on the port. That
 may take one SYN from the node to its pod; no other packet is sent.
 
+B may also be a DNS name that A has resolved, if a policy of A has DNS names. No query is sent.
+
 On a node, only that node is checked. kubectl causeway explain checks every node on the path. Segments that no node
 can inspect, such as routers, are shown as "not checked".`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -95,7 +97,7 @@ type oneNode struct{ socket, name string }
 func (n *oneNode) Find(ctx context.Context, name string) (explain.Place, error) {
 	p, err := status.FetchPlace(ctx, n.socket, name)
 	if errors.Is(err, explain.ErrNotFound) {
-		return p, fmt.Errorf("no local pod and no node has this name: use its address, or run kubectl causeway explain")
+		return p, explain.ErrNotLocal
 	}
 	return p, err
 }
@@ -108,6 +110,17 @@ func (n *oneNode) Hop(ctx context.Context, node string, q explain.HopRequest) (*
 		return nil, errors.New(notQueried)
 	}
 	return status.FetchHop(ctx, n.socket, q.Values())
+}
+
+func (n *oneNode) Resolved(ctx context.Context, node string, client netip.Addr, name string) ([]netip.Addr, error) {
+	names, err := status.FetchDNSNames(ctx, n.socket, client.String(), name)
+	if err != nil {
+		return nil, err
+	}
+	if node != names.Node {
+		return nil, errors.New(node + ": " + notQueried)
+	}
+	return names.Addresses(name)
 }
 
 const notQueried = "not queried; run kubectl causeway explain to include other nodes"

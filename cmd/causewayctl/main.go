@@ -24,6 +24,7 @@ import (
 	"github.com/causeway-net/causeway/flows/flowscmd"
 	"github.com/causeway-net/causeway/flows/policycmd"
 	"github.com/causeway-net/causeway/flows/query"
+	"github.com/causeway-net/causeway/internal/ctl/dns"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/release"
@@ -91,7 +92,7 @@ func command(plugin bool) *cobra.Command {
 	flows := flowscmd.Command(fleet.flowSource, &asJSON)
 	flows.AddCommand(policycmd.ExportCommand(fleet.flowSource))
 	policy.AddCommand(policycmd.Commands(fleet.flowSource, &asJSON)...)
-	root.AddCommand(egressCommand(fleet), flows, query.RawCommand(&socket))
+	root.AddCommand(egressCommand(fleet), flows, query.RawCommand(&socket), dns.Command(fleet.open, &socket, &asJSON))
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
 	root.AddCommand(uninstallCommand(fleet), takeoverCommand(fleet))
 	return root

@@ -211,11 +211,14 @@ func printRules(w io.Writer, d status.PolicyDetail, of []model.Problem) {
 		}
 		fmt.Fprintln(w, "DIRECTION\tRULE\tACTION\tPACKETS\tBYTES")
 		for _, r := range p.Rules {
-			action := r.Action
+			action, names := r.Action, ""
 			if p.Staged {
 				action = "would " + action
 			}
-			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\n", r.Direction, r.Index, action, r.Packets, r.Bytes)
+			if len(r.Domains) > 0 {
+				names = "\tto " + plural.List(r.Domains, 5)
+			}
+			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d%s\n", r.Direction, r.Index, action, r.Packets, r.Bytes, names)
 		}
 	}
 	printCountersError(w, d)
@@ -303,6 +306,9 @@ func printTrace(w io.Writer, answers []status.Answer) {
 			for i, h := range s.Hits {
 				fmt.Fprintf(w, "    tier %s: %s %s rule %d: %s\n", h.Tier, h.Policy, h.Direction, h.Index, hitText(h, s.Reason == "rule" && i == len(s.Hits)-1))
 			}
+		}
+		if a.DNS != nil {
+			fmt.Fprintf(w, "  DNS: %s\n", a.DNS.Text)
 		}
 		for _, addr := range a.Elsewhere {
 			fmt.Fprintf(w, "  %s is not on this node: if it is a pod, also run trace on its node\n", addr)

@@ -12,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
+	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -125,3 +127,15 @@ func TestFollowed(t *testing.T) {
 }
 
 var poll = sandbox.Wait{Timeout: 5 * time.Minute, Interval: 10 * time.Millisecond}
+
+// TestDeniedName checks that the page has a denied flow's DNS name, cause and remedy, and explains its address.
+func TestDeniedName(t *testing.T) {
+	f := status.DeniedFlow{Source: netip.MustParseAddr("10.0.0.1"), Destination: netip.MustParseAddr("198.51.100.1"), Why: "no rule", Last: time.Now()}
+	f.SetDNS(&explain.DNS{Resolutions: domain.Resolutions{{Chain: "api.example.org cdn.test"}}, Text: "it expired", Remedy: "raise dnsExtraTTL"})
+	s := meshed("a")
+	s.setOutline("a", &status.Outline{Denied: map[string]status.DeniedFlow{"flow": f}})
+	got := s.flush().Flows
+	if len(got) != 1 || got[0].To != "api.example.org" || got[0].Ask != "10.0.0.1 198.51.100.1" || got[0].Why != f.Why+". Remedy: raise dnsExtraTTL" {
+		t.Errorf("%+v", got)
+	}
+}

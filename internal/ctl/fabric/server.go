@@ -223,7 +223,7 @@ func writeJSON(w http.ResponseWriter, what any) {
 // parseConnection parses "A", "B[:PORT]" and an optional protocol.
 func parseConnection(words []string) (c explain.Connection, err error) {
 	if len(words) != 2 && len(words) != 3 {
-		return c, errors.New("expected A B:PORT, where A and B are pods (NAMESPACE/NAME), nodes or addresses; B may be a Service")
+		return c, errors.New("expected A B:PORT, where A and B are pods (NAMESPACE/NAME), nodes or addresses; B may be a Service or a DNS name")
 	}
 	c.From = words[0]
 	if c.To, c.Port, err = explain.ParseTo(words[1]); err == nil && len(words) == 3 {

@@ -233,6 +233,9 @@ func (s *State) flowList(keys map[string]struct{}) []Flow {
 		v := Flow{ID: id, Node: name, Port: f.Protocol, Staged: f.Staged, Times: f.Times, Last: f.Last, Why: f.Why}
 		v.From, v.FromNode = s.owner(f.Source, f.From)
 		v.To, v.ToNode = s.owner(f.Destination, f.To)
+		if v.ToNode == "" {
+			v.To = cmp.Or(f.DestinationName(), v.To)
+		}
 		v.Ask = f.Source.String() + " " + f.Destination.String()
 		switch {
 		case f.ICMPType != nil:
@@ -240,6 +243,9 @@ func (s *State) flowList(keys map[string]struct{}) []Flow {
 		case f.Port != 0:
 			v.Port = fmt.Sprintf("%s %d", f.Protocol, f.Port)
 			v.Ask = f.Source.String() + " " + netip.AddrPortFrom(f.Destination, f.Port).String() + " " + f.Protocol
+		}
+		if f.DNS != nil && f.DNS.Remedy != "" {
+			v.Why += ". Remedy: " + f.DNS.Remedy
 		}
 		out = append(out, v)
 	}
