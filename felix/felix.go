@@ -201,7 +201,7 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 		return err
 	}
 	d.diag = diag.New(diag.Config{
-		Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}, Marks: marks,
+		Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}, DNS: d.names, Marks: marks,
 		Uplinks: func() []string { return d.links.Names() },
 	})
 	d.nflog = d.diag.HasNFLOG()

@@ -51,7 +51,7 @@ func (d *DNSPolicy) Fault() string {
 	case d == nil || !d.Learning:
 		return "the agent does not receive or parse DNS answers"
 	case len(d.Servers) == 0:
-		return "dnsTrustedServers yields no server"
+		return "no server of dnsTrustedServers is known"
 	}
 	return ""
 }

@@ -102,7 +102,7 @@ func TestDNSCauses(t *testing.T) {
 		"other port":          {learner{has: expired}, 80, "", stale},
 		"among many":          {learner{has: slices.Concat(crowd, resolved(now, "a.example.org", -20), expired)}, 443, explain.DNSExpired, "api.example.org expired 12 s ago"},
 		"CNAME":               {learner{has: resolved(now, "a.test b.test "+api, -1)}, 443, explain.DNSExpired, "a.test (CNAME b.test, api.example.org) expired 1 s ago"},
-		"evicted":             {learner{has: evicted}, 443, explain.DNSEvicted, "evicted by a limit 3 s ago"},
+		"evicted":             {learner{has: evicted}, 443, explain.DNSEvicted, "was evicted 3 s ago"},
 		"other name":          {learner{has: resolved(now, "example.org", 9), untrusted: server}, 443, explain.DNSOtherName, "for another 9 s, but the rules for this packet have only *.example.org"},
 		"other name, expired": {learner{has: resolved(now, "a.test", -9)}, 443, explain.DNSOtherName, "a.test was"},
 		"unresolved":          {learner{}, 443, explain.DNSUnresolved, "not recently resolved"},

@@ -16,9 +16,9 @@ const dnsPort = 53
 // remedies contain no names, so that `causewayctl denied` prints each once and a support bundle can have them.
 var remedies = map[explain.DNSCause]string{
 	explain.DNSExpired:     "the client uses an address beyond its TTL: shorten its DNS cache, or raise dnsExtraTTL in the FelixConfiguration",
-	explain.DNSEvicted:     "the client must resolve the name again. To stay below the limits, narrow wildcards, lower dnsExtraTTL or allow networks instead",
+	explain.DNSEvicted:     "a limit or a change of dnsCacheEpoch has closed the address until the next query. To stay below the limits, narrow wildcards, lower dnsExtraTTL or allow networks instead",
 	explain.DNSOtherName:   "add the name or one of its CNAME targets to a rule",
-	explain.DNSUnresolved:  "the client must itself resolve an allowed name before it connects, without encrypted DNS; otherwise allow the address",
+	explain.DNSUnresolved:  "the client must itself resolve an allowed name before it connects, without encrypted DNS; otherwise allow the address, or a Service's pods by their labels",
 	explain.DNSUntrusted:   "add the server to dnsTrustedServers in the FelixConfiguration, or let the client use a trusted server",
 	explain.DNSNotLearning: "run causewayctl status on the client's node to see why",
 	explain.DNSService:     "allow the Service's pods by their labels, or with destination.services, instead of its DNS name",
@@ -83,7 +83,7 @@ func (s *State) missing(wanted []*domain.Set) *explain.DNS {
 func (s *State) expiry(r domain.Resolutions) *explain.DNS {
 	cause, verb := explain.DNSExpired, "expired"
 	if r[0].Evicted {
-		cause, verb = explain.DNSEvicted, "was evicted by a limit"
+		cause, verb = explain.DNSEvicted, "was evicted"
 	}
 	out := finding(cause, r, "%s %s %s ago", explain.FormatChain(r[0].Chain), verb, explain.FormatDuration(s.At.Sub(r[0].Expires)))
 	if s.untrusted.IsValid() {
