@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 )
 
@@ -53,5 +52,5 @@ func send(typ int) error {
 
 // deactivate ends the effect of the last Heartbeat. It does nothing without the table.
 func deactivate(ctx context.Context) {
-	_ = nft.Run(ctx, fmt.Sprintf("flush set %s %s %s", owned.DNS.Family, owned.DNS.Name, setAlive))
+	_ = owned.DNS.ClearRecent(ctx, setAlive)
 }

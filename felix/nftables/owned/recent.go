@@ -1,7 +1,9 @@
 package owned
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -31,4 +33,9 @@ func (t Table) Recent(set string) (out []netip.Addr, err error) {
 	}
 	slices.SortFunc(out, netip.Addr.Compare)
 	return slices.Compact(out), err // a dump repeats elements while the set is resized
+}
+
+// ClearRecent empties a RecentSet.
+func (t Table) ClearRecent(ctx context.Context, set string) error {
+	return nft.Run(ctx, fmt.Sprintf("flush set %s %s %s", t.Family, t.Name, set))
 }
