@@ -11,6 +11,7 @@ import (
 
 // The TCP header (RFC 9293, section 3.1).
 const (
+	tcpOffset    = 12
 	tcpFlags     = 13
 	tcpChecksum  = 16
 	tcpHeaderLen = 20
@@ -18,7 +19,7 @@ const (
 	flagPSH      = 0x08
 )
 
-// ReleaseAndClose releases a TCP segment with the flag FIN, if it ends a write of the server. The client receives the
+// ReleaseAndClose releases a TCP segment with the flag FIN, if it appears to end an answer. The client receives the
 // answer, and reconnects for its next query as after any close by a server (RFC 7766, section 6.2).
 func (s *Socket) ReleaseAndClose(p *Packet) error {
 	var e nlmsg.Encoder
@@ -27,7 +28,7 @@ func (s *Socket) ReleaseAndClose(p *Packet) error {
 	return err
 }
 
-// withFIN returns a copy of a complete TCP packet that has PSH, with FIN added. It returns nil for other packets.
+// withFIN returns a copy of a complete TCP packet that appears to end an answer, with FIN added. It returns nil for other packets.
 func withFIN(packet []byte) []byte {
 	be := binary.BigEndian
 	var start int
@@ -44,9 +45,19 @@ func withFIN(packet []byte) []byte {
 	if len(packet) < start+tcpHeaderLen || packet[start+tcpFlags]&(flagPSH|flagFIN) != flagPSH {
 		return nil
 	}
+	if !endsAnswer(packet[min(start+int(packet[start+tcpOffset]>>4)*4, len(packet)):]) {
+		return nil
+	}
 	out := slices.Clone(packet)
 	out[start+tcpFlags] |= flagFIN
 	sum := uint32(^be.Uint16(out[start+tcpChecksum:])) + flagFIN // RFC 1624
 	be.PutUint16(out[start+tcpChecksum:], ^uint16(sum+sum>>16))
 	return out
+}
+
+// endsAnswer reports whether a payload is one whole message, or is longer than a length prefix and shorter than any
+// full segment.
+func endsAnswer(payload []byte) bool {
+	const prefix, shortSegment = 2, 500
+	return len(payload) > prefix && (len(payload) < shortSegment || int(binary.BigEndian.Uint16(payload)) == len(payload)-prefix)
 }
