@@ -97,7 +97,7 @@ func run(ctx context.Context, args []string) error {
 	command := fs.String("command", "", "the command line to show in the results; default: this one")
 	state := fs.String("state", "/var/tmp/cwb", "directory for the labs' state; must be on a disk and have a short path")
 	bin := fs.String("bin", "bin", "directory with causeway and the CNI plugins")
-	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress, flows, preview; default: those of the page, which is then written")
+	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress, flows, preview, dns; default: those of the page, which is then written")
 	details := fs.Bool("details", false, "also measure what the page omits: BFD, legacy iptables, 10,000 routes, 100 policies, a flood from one source")
 	update := fs.Bool("update", false, "with --only: replace the results of these parts in the --json file of the same commit, and write the page")
 	backendNames := make([]string, len(backends))
@@ -126,11 +126,11 @@ func run(ctx context.Context, args []string) error {
 	if b.size, ok = sizes[*mode]; !ok || fs.NArg() > 0 {
 		return fmt.Errorf("--size %q %v: want full or short, and nothing more", *mode, fs.Args())
 	}
-	parts := []part{{"attach", b.attachBench}, {"intake", b.intakeBench}, {"memory", b.memoryBench}, {"bfd", b.bfdBench}, {"encap", b.encapBench}, {"connections", b.connectionsBench}, {"policy", b.policyBench}, {"refused", b.refusedBench}, {"services", b.servicesBench}, {"flowtable", b.flowtableBench}, {"wireguard", b.wireGuardBench}, {"egress", b.egressBench}, {"flows", b.flowsBench}, {"preview", b.previewBench}}
+	parts := []part{{"attach", b.attachBench}, {"intake", b.intakeBench}, {"memory", b.memoryBench}, {"bfd", b.bfdBench}, {"encap", b.encapBench}, {"connections", b.connectionsBench}, {"policy", b.policyBench}, {"refused", b.refusedBench}, {"services", b.servicesBench}, {"flowtable", b.flowtableBench}, {"wireguard", b.wireGuardBench}, {"egress", b.egressBench}, {"flows", b.flowsBench}, {"preview", b.previewBench}, {"dns", b.dnsBench}}
 	chosen := strings.Split(*only, ",")
 	for _, name := range chosen {
 		if name != "" && !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
-			return fmt.Errorf("--only %q: want some of attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress, flows, preview", *only)
+			return fmt.Errorf("--only %q: want some of attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress, flows, preview, dns", *only)
 		}
 	}
 	if err := kubernetesThere(); err != nil && *only == "" {
@@ -158,13 +158,13 @@ func run(ctx context.Context, args []string) error {
 	if b.report.Machine, err = machine(b.stateRoot); err != nil {
 		return err
 	}
-	// The section on flow records names its own commit, so it needs no earlier results.
-	flowsOnly := *update && *mode == "full" && slices.Equal(slices.Sorted(slices.Values(chosen)), flowParts)
+	// The sections on flow records and on DNS name their own commits, so they need no earlier results.
+	ownSection := *update && *mode == "full" && slices.Equal(slices.Sorted(slices.Values(chosen)), sections[markOf(chosen[0])])
 	writePage := *mode == "full" && (*only == "" || *update)
-	if writePage && !flowsOnly && *jsonPath == "" {
+	if writePage && !ownSection && *jsonPath == "" {
 		*jsonPath = savedResults
 	}
-	if *update && !flowsOnly {
+	if *update && !ownSection {
 		if *only == "" || !writePage {
 			return errors.New("--update needs --only and --size full")
 		}

@@ -52,11 +52,22 @@ type Part struct {
 const (
 	beginMark = "<!-- results: written by make bench -->"
 	flowsMark = "<!-- results of flow records: written by make bench -->"
+	dnsMark   = "<!-- results of DNS names: written by make bench -->"
 	endMark   = "<!-- end of results -->"
 )
 
-// flowParts have their own section of the page. They are sorted.
-var flowParts = []string{"flows", "preview"}
+// sections has the sorted parts that have their own section of the page, by its mark.
+var sections = map[string][]string{flowsMark: {"flows", "preview"}, dnsMark: {"dns"}}
+
+// markOf returns the mark of the section with a part's results.
+func markOf(part string) string {
+	for mark, parts := range sections {
+		if slices.Contains(parts, part) {
+			return mark
+		}
+	}
+	return beginMark
+}
 
 // heading names the commit, the machine and the parts that failed.
 func (r *Report) heading() string {
@@ -214,9 +225,9 @@ func (r *Report) writeDocs(path string) error {
 		return err
 	}
 	text := string(old)
-	for ofFlows, mark := range map[bool]string{false: beginMark, true: flowsMark} {
+	for _, mark := range []string{beginMark, flowsMark, dnsMark} {
 		s := r.summary()
-		elsewhere := func(part string) bool { return slices.Contains(flowParts, part) != ofFlows }
+		elsewhere := func(part string) bool { return markOf(part) != mark }
 		s.Failed = slices.DeleteFunc(slices.Clone(s.Failed), elsewhere)
 		s.Comparisons = slices.DeleteFunc(s.Comparisons, func(c Comparison) bool { return elsewhere(c.Part) })
 		s.Figures = slices.DeleteFunc(s.Figures, func(f Figure) bool { return elsewhere(f.Part) })
