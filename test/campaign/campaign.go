@@ -32,7 +32,7 @@ const (
 
 // Kinds returns the names of all kinds of fault.
 func Kinds() (names []string) {
-	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, podStreamFaults, flowFaults) {
+	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, podStreamFaults, flowFaults, dnsFaults) {
 		names = append(names, k.name)
 	}
 	return names
@@ -44,7 +44,7 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 		return totals, errors.New("pod-stream: choose a lab with Kubernetes")
 	}
 	kinds := slices.Concat(faultKinds, choose(cfg.WireGuard, wireGuardFaults, nil), choose(cfg.Egress, egressFaults, nil), choose(cfg.PodStream, podStreamFaults, nil),
-		choose(cfg.Flows, flowFaults, nil))
+		choose(cfg.Flows, flowFaults, nil), choose(cfg.DNS, dnsFaults, nil))
 	kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return len(cfg.Kinds) > 0 && !slices.Contains(cfg.Kinds, k.name) })
 	if len(kinds) < len(cfg.Kinds) {
 		return totals, fmt.Errorf("kinds %q: choose from %q", cfg.Kinds, Kinds())
@@ -101,7 +101,7 @@ func (b *testbed) plan(random *rand.Rand, kinds []faultKind, count int) []*fault
 	for len(subset) == 0 {
 		for _, k := range kinds {
 			x, excused := excuseFor(event{kind: k.name}, nil)
-			if random.Float64() < share && (withExcuses || len(kinds) < len(faultKinds) || !excused || x.scope == switchedScope || x.scope == holderScope) {
+			if random.Float64() < share && (withExcuses || len(kinds) < len(faultKinds) || !excused || x.scope.narrow()) {
 				subset = append(subset, k)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 // This file has all rules by which a fault excuses a wrong result. A fault that has no rule here excuses nothing:
 // restarts and stalls of agent and speaker (with the exception in excuseFor), edits of policies, filters and pools, a change of the backend, a broken
 // state directory and an unavailable datastore must not cost one packet. The holders of the egress addresses are on
-// the path of every packet to the outside host.
+// the path of every packet to the outside host. Restarts and stalls record their effects on DNS names as separate events.
 
 // excuse is a period in which some probes may have a wrong result. It starts with the fault. It ends at the latest when,
 // after the fault, the nodes have had the level until for grace without interruption: a dead agent cannot repair anything.
@@ -38,7 +38,15 @@ const (
 	holderScope // packets from an egress address to an address of a holder; it waits for all nodes
 	// reversePathScope is holderScope, and the IPv4 packets to another node that pass the fault's node.
 	reversePathScope
+	queryScope      // DNS queries of the pods of the fault's node
+	newAddressScope // their packets to an address that they have just resolved for the first time; it waits for that node
+	nameScope       // their packets to all allowed names; without a node, those of all pods
 )
+
+// narrow reports whether a scope has only a few of the probes.
+func (s scope) narrow() bool {
+	return slices.Contains([]scope{switchedScope, holderScope, newAddressScope, nameScope}, s)
+}
 
 const (
 	// repairTime is the time that a healthy agent has to act on a notification.
@@ -57,6 +65,12 @@ const (
 	// deferralTime replaces it if a filter makes the node re-advertise routes. GoBGP then sends nothing until all
 	// peers are back (docs/bgp.md, "When the agent or the speaker restarts").
 	deferralTime = 7 * time.Second
+	// parseTime is the time that the agent has to release a DNS answer. A new address may add maxHold (docs/dns-policy.md).
+	parseTime, maxHold = time.Second / 4, 2 * time.Second
+	// heartbeatTolerance is the stall of an agent in which no answer may pass unread.
+	heartbeatTolerance = time.Second
+	// saveRetry is the time in which the agent writes its learned addresses again after a failure.
+	saveRetry = 6 * time.Second
 )
 
 // excuseFor returns the excuse of a fault, if it has one. others are the faults from its beginning until the fabric has converged again.
@@ -109,6 +123,17 @@ func excuseFor(e event, others []event) (excuse, bool) {
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime + choose(e.podStream, streamSilence, 0)}, true
+	case queueLost:
+		// The kernel drops the queued answers when their socket closes or a hook is removed. The excuse ends with the event.
+		return excuse{loss: true, scope: queryScope, until: down}, true
+	case answersUnread, parserKill, dnsTableRemoved:
+		// Answers pass unread, so a new address stays closed. Queries and known addresses must work.
+		return excuse{loss: true, scope: newAddressScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
+	case namesForgotten:
+		// Each address is closed until its next query. A long flow takes a moment to notice that, so there is no early end.
+		return excuse{loss: true, scope: nameScope, until: ready, grace: repairTime}, true
+	case nameSwitch:
+		return excuse{loss: true, forbidden: true, scope: nameScope, until: ready, grace: repairTime}, true
 	case downgrade:
 		// The agents of 3af8cfb and 0035af7 can open all pods for a moment while they start.
 		return excuse{forbidden: true, scope: nodeScope, until: converged, grace: repairTime}, true
@@ -136,7 +161,7 @@ func (x excuse) parts(wireGuardGo bool) (local, remote excuse) {
 
 func interruptsBGP(e event) bool {
 	return slices.Contains([]string{agentKill, agentStop, agentStall, speakerKill, speakerStop, speakerStall, backendSwitch,
-		stateReadOnly, stateLost, torRestart, processExit}, e.kind)
+		stateReadOnly, stateLost, dnsFileDamaged, torRestart, processExit}, e.kind)
 }
 
 // bfdAbsence returns the length of a fault of the BFD process, joined with the faults that follow it within bfdTolerance.

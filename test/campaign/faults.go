@@ -37,7 +37,11 @@ var faultKinds = []faultKind{
 	{agentKill, true, func(ctx context.Context, f *fault) error { return f.restartAgent(ctx, syscall.SIGKILL, nil) }},
 	{agentStop, true, func(ctx context.Context, f *fault) error { return f.restartAgent(ctx, syscall.SIGTERM, nil) }},
 	{agentStall, false, func(ctx context.Context, f *fault) error {
-		return f.stall(ctx, f.host.agent.currentPID, f.length(3*time.Second))
+		d := f.length(3 * time.Second)
+		if d > heartbeatTolerance {
+			defer f.dnsEffect(answersUnread, f.host)()
+		}
+		return f.stall(ctx, f.host.agent.currentPID, d)
 	}},
 	{speakerKill, false, func(ctx context.Context, f *fault) error { return f.signalSpeaker(ctx, syscall.SIGKILL) }},
 	{speakerStop, false, func(ctx context.Context, f *fault) error { return f.signalSpeaker(ctx, syscall.SIGTERM) }},
@@ -117,7 +121,13 @@ func (f *fault) restartAgent(ctx context.Context, signal syscall.Signal, whileDo
 	f.terminates = signal == syscall.SIGTERM
 	pause := f.length(1500 * time.Millisecond)
 	defer f.begin(ctx, f.host, "%s, down for %s", signal, pause)()
+	defer f.dnsEffect(f.restartEffect(f.host), f.host)()
+	exited := func() {}
+	if signal == syscall.SIGKILL {
+		exited = f.dnsEffect(queueLost, f.host)
+	}
 	return f.host.agent.restart(ctx, signal, func() (err error) {
+		exited()
 		if whileDown != nil {
 			err = whileDown()
 		}

@@ -41,13 +41,17 @@ func measure(pid int) (usage, error) {
 	return u, errors.Join(err, threadsErr)
 }
 
-// checkGrowth compares agents, speakers and BFD processes with their use at their first quiet period.
+// checkGrowth compares agents, their children and BFD processes with their use at their first quiet period.
 func (b *testbed) checkGrowth(ctx context.Context) error {
 	return await(ctx, "memory and descriptors", func() error {
 		var errs []error
 		for _, h := range b.hosts {
 			current := map[int]usage{}
-			for name, pid := range map[string]int{"agent": h.agent.currentPID(), "speaker": h.speakerPID(), "BFD process": h.bfd.currentPID()} {
+			pids := map[string]int{"agent": h.agent.currentPID(), "speaker": h.speakerPID(), "BFD process": h.bfd.currentPID()}
+			if b.DNS {
+				pids["DNS parser"] = h.parserPID()
+			}
+			for name, pid := range pids {
 				now, err := measure(pid)
 				if err != nil {
 					return fmt.Errorf("%s of %s: %w", name, h, err)

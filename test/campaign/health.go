@@ -88,6 +88,8 @@ func levelOf(st status.Status, bfd bool) (level, error) {
 		return down, errors.New(st.Source.PodsFault)
 	case !st.Policy.Synced || st.Policy.Waiting || st.Policy.Error != "":
 		return down, fmt.Errorf("policy is not applied: %s %s", st.Policy.Missing, st.Policy.Error)
+	case st.DNSPolicy != nil && (!st.DNSPolicy.Learning || len(st.DNSPolicy.Servers) == 0):
+		return down, errors.New("DNS answers are not read")
 	case len(st.Peers) != sessions:
 		return ready, fmt.Errorf("%d peers, want %d", len(st.Peers), sessions)
 	}

@@ -72,12 +72,15 @@ func (h *host) start(ctx context.Context, b *testbed) error {
 }
 
 // speakerPID returns the PID of the agent's speaker, or 0.
-func (h *host) speakerPID() int {
+func (h *host) speakerPID() int { return h.childPID("speaker") }
+
+// childPID returns the PID of the agent's child with that subcommand, or 0.
+func (h *host) childPID(command string) int {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", h.agent.pid.Load()))
 	for _, list := range lists {
 		children, _ := os.ReadFile(list) // the thread may have ended
 		for child := range strings.FieldsSeq(string(children)) {
-			if args, _ := os.ReadFile("/proc/" + child + "/cmdline"); bytes.Contains(args, []byte("\x00speaker")) {
+			if args, _ := os.ReadFile("/proc/" + child + "/cmdline"); bytes.Contains(args, []byte("\x00"+command)) {
 				pid, _ := strconv.Atoi(child)
 				return pid
 			}

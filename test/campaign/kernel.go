@@ -46,7 +46,7 @@ func (b *testbed) checkFreshAgent(ctx context.Context, h *host) error {
 		if err != nil {
 			return err
 		}
-		return compareLines(before, after)
+		return compareLines(b.withoutExpiring(before), b.withoutExpiring(after))
 	})
 }
 

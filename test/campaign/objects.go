@@ -40,6 +40,7 @@ type settings struct {
 	vxlan        [2]bool
 	nat          bool
 	extraPool    bool
+	dnsServers   []string // quoted
 }
 
 // Unrelated objects make the agent's start take as long as in a small cluster. Some faults need that window.
@@ -90,8 +91,9 @@ func (s settings) secondPool() object {
 
 func (s settings) felix() object {
 	return newObject("FelixConfiguration", "default", choose(s.wireGuard && !s.optional, `annotations: {causeway-net.github.io/wireguard-required: "true"}`, ""),
-		"nftablesMode: %s%s%s%s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
+		"nftablesMode: %s%s%s%s%s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
 		choose(s.flows, ", flowLogsLocalReporter: Enabled, flowLogsFlushInterval: 3s", ""),
+		choose(s.dnsServers != nil, ", dnsTrustedServers: ["+strings.Join(s.dnsServers, ", ")+"]", ""),
 		choose(s.egressFirst, ", egressIPRoutingRulePriority: 50", ""),
 		choose(s.optional, ", wireguardEnabled: true, wireguardEnabledV6: true", ""),
 		choose(s.flowOffload, ", nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth", ""))

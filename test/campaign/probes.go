@@ -22,6 +22,7 @@ const (
 	portSwitched     = 7004 // faults allow and deny it in turn
 	portShared       = 7005 // of the outside host; several pods send to it from the same source ports
 	portCounted      = 7006 // the flow records must have each connection to it
+	portNamed        = 7007 // allowed only by DNS name
 	firstNodePort    = 30000
 )
 
@@ -37,6 +38,8 @@ type probe struct {
 	via      *host // the node whose NodePort forwards the packets, or nil
 	steered  bool  // the packets pass a holder of the egress address
 	noPods   bool  // both ends are hosts
+	role     nameRole
+	held     bool // the answers to these queries wait for the kernel
 }
 
 func newProbe(mode traffic.Mode, from, to *host, receiver string, target netip.AddrPort) *probe {
@@ -49,11 +52,13 @@ func newProbe(mode traffic.Mode, from, to *host, receiver string, target netip.A
 func (p *probe) local() bool { return p.from == p.to && p.via == nil && !p.steered }
 
 // enforcer returns the node whose rules drop the probe's forbidden packets.
-func (p *probe) enforcer() *host { return choose(p.Target.Port() == portEgressDenied, p.from, p.to) }
+func (p *probe) enforcer() *host {
+	return choose(p.Target.Port() == portEgressDenied || p.Target.Port() == portNamed, p.from, p.to)
+}
 
-// alwaysAllowed reports whether no policy ever denies the probe.
+// alwaysAllowed reports whether no policy ever denies the probe, except while nameSwitch has removed its rule.
 func (p *probe) alwaysAllowed() bool {
-	return !slices.Contains([]uint16{portDenied, portEgressDenied, portSwitched}, p.Target.Port())
+	return p.role != forbiddenAddress && !slices.Contains([]uint16{portDenied, portEgressDenied, portSwitched}, p.Target.Port())
 }
 
 // packet is the record of one packet, with its probe.
@@ -74,6 +79,9 @@ type probes struct {
 	hosts   []*host
 	tcp     []net.Conn // connections that stay open during the whole run
 	counted []*countedProbe
+
+	visitors []*visitor
+	visits   visits
 
 	mu    sync.Mutex
 	all   []*probe
@@ -105,7 +113,7 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 		}
 	}
 	connected := len(ps.all)
-	if err := ps.connectOutside(ctx, b); err != nil {
+	if err := errors.Join(ps.connectOutside(ctx, b), ps.connectNames(ctx, b)); err != nil {
 		return nil, err
 	}
 	for _, s := range b.surroundings() {
@@ -121,7 +129,11 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 			return nil, err
 		}
 	}
-	return ps, awaitFirstReplies(ctx, ps.all[connected:])
+	if err := awaitFirstReplies(ctx, ps.all[connected:]); err != nil {
+		return ps, err
+	}
+	ps.startVisitors(ctx, b)
+	return ps, nil
 }
 
 // awaitFirstReplies waits until each allowed probe with replies works, and discards the earlier packets of all.
@@ -239,6 +251,7 @@ func (ps *probes) take(ctx context.Context, before time.Time) (packets []packet,
 		}
 	}
 	ps.prober.Settle(ctx, before, time.Second, open...)
+	packets, err = ps.visits.take(ctx, before)
 	for _, p := range all {
 		for _, k := range p.Take(before) {
 			if packets = append(packets, packet{k, p}); k.Err != nil && p.OneWay && err == nil {

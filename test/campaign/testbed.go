@@ -49,6 +49,8 @@ type Setup struct {
 	PodStream bool
 	// Flows enables flow records, and compares them with the probes.
 	Flows bool
+	// DNS adds a rule with DNS names, and probes that resolve them.
+	DNS bool
 	// Surroundings are the names of the surroundings of the lab; see ChooseSurroundings.
 	Surroundings []string
 	LogDir       string // optional: receives the logs of all daemons after a failure
@@ -81,6 +83,7 @@ type testbed struct {
 	readvertises atomic.Bool // for event.readvertises
 
 	torMu, datastoreMu sync.Mutex // held by the fault that has taken down a ToR or the datastore
+	namesMu            sync.Mutex // held by the fault that has removed the rule with names
 	background         sync.WaitGroup
 }
 
@@ -125,7 +128,8 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	}
 	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Resync": lab.Slow(resync), "UnusualRoutes": b.has(unusualRoutes)}
 	surrounded := len(b.Surroundings) > 0
-	outside := b.Egress || b.PodStream || surrounded
+	outside := b.Egress || b.PodStream || b.DNS || surrounded
+	values["NamedRanges"] = choose(b.DNS, namedRanges, nil)
 	values["Outside"], values["Summaries"], values["Routes"] = outside, surrounded, choose(surrounded, extraRoutes(), nil)
 	// The nodes have no default route, and a reply from a second address needs a route to the egress address (docs/egress.md).
 	values["EgressSummary"] = b.Egress && b.has(secondAddress)
@@ -188,6 +192,9 @@ func (b *testbed) start(ctx context.Context) (err error) {
 		if err := b.addProbePods(ctx, h); err != nil {
 			return err
 		}
+	}
+	if err := b.startDNS(ctx); err != nil {
+		return err
 	}
 	if err := b.installSurroundings(ctx); err != nil {
 		return err

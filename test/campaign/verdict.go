@@ -38,6 +38,12 @@ func (w *window) covers(p packet, allowed bool) bool {
 	switch w.scope {
 	case switchedScope:
 		return path.Target.Port() == portSwitched
+	case queryScope:
+		return h == path.from && path.role == dnsQuery
+	case newAddressScope:
+		return h == path.from && path.role == newAddress
+	case nameScope:
+		return (h == nil || h == path.from) && (path.role == newAddress || path.role == knownAddress)
 	case egressScope:
 		return onPath && path.steered
 	case reversePathScope:
@@ -103,7 +109,7 @@ func (b *testbed) windows(since time.Time) (out []window, err error) {
 		if !excused {
 			continue
 		}
-		oneNode := x.scope == nodeScope || x.scope == policyScope
+		oneNode := x.scope == nodeScope || x.scope == policyScope || e.host != nil && (x.scope == queryScope || x.scope == newAddressScope || x.scope == nameScope)
 		hosts := choose(oneNode, []*host{e.host}, b.hosts)
 		local, remote := x.parts(b.wireGuardGo)
 		if oneNode && local != remote {
@@ -124,14 +130,15 @@ func (b *testbed) lastConverged(since, before time.Time) time.Time {
 	return since
 }
 
-// allowed returns the policy's verdict for a packet. switches are all faults of the kind policySwitch.
+// allowed returns the policy's verdict for a packet. switches are all faults of the kinds policySwitch and nameSwitch.
 func allowed(p packet, switches []event) bool {
-	if p.probe.Target.Port() != portSwitched {
+	named := p.probe.role == knownAddress || p.probe.role == newAddress
+	if p.probe.Target.Port() != portSwitched && !named {
 		return p.probe.alwaysAllowed()
 	}
-	open := false
+	open := named
 	for _, e := range switches {
-		if e.begin.Before(p.Sent) {
+		if (e.kind == nameSwitch) == named && e.begin.Before(p.Sent) {
 			open = strings.HasSuffix(e.detail, switchedOpen)
 		}
 	}
@@ -158,11 +165,15 @@ func (b *testbed) checkPackets(ctx context.Context, since time.Time) (Totals, er
 	sleep(ctx, lab.Slow(time.Second)) // for packets that wait for a neighbour entry or in a socket
 	var switches []event
 	for _, e := range b.history.between(time.Time{}, end) {
-		if e.kind == policySwitch {
+		if e.kind == policySwitch || e.kind == nameSwitch {
 			switches = append(switches, e)
 		}
 	}
 	packets, err := b.probes.take(ctx, end)
+	if faults := b.history.between(since, end); b.DNS {
+		boundFailedQueries(packets, faults)
+		fmt.Fprintln(b.Out, describeQueries(packets, faults))
+	}
 	for i := range windows {
 		windows[i].shorten(packets, switches)
 	}

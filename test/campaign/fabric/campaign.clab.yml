@@ -29,7 +29,7 @@ topology:
         CAUSEWAY_RESYNC: {{$.Resync}}
         CAUSEWAY_DATASTORE: file:///etc/causeway/shared/manifests?shared=true
       exec:
-        - mount -t tmpfs -o size=1m,mode=700 state /var/lib/causeway
+        - mount -t tmpfs -o size={{if $.NamedRanges}}16m{{else}}1m{{end}},mode=700 state /var/lib/causeway
         - ip address add 10.0.0.1{{.}}/32 dev lo
         - ip address add fd00::1{{.}}/128 dev lo
         - ip address add 10.1.{{.}}.1/31 dev eth1
@@ -53,6 +53,9 @@ topology:
         - ip route add 10.2.0.0/16 via 10.2.9.0
         - ip route add fd00:1::/32 via fd00:1:9::1
         - ip route add fd00:2::/32 via fd00:2:9::1
+{{- range .NamedRanges}}
+        - ip route add local {{.}} dev lo
+{{- end}}
 {{- end}}
   links:
 {{- if .Outside}}

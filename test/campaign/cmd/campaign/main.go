@@ -39,6 +39,7 @@ var (
 	podStream = flag.Bool("pod-stream", false, "select remote pods that the controller serves, and add the controller's faults; needs Kubernetes")
 	egress    = flag.Bool("egress", false, "use egress addresses, add their faults, and fail if a packet leaves with another source")
 	flows     = flag.Bool("flows", false, "record flows, add their faults, and fail if a connection is neither recorded once nor in a gap")
+	dns       = flag.Bool("dns", false, "allow a port by DNS name, add its faults, and probe queries, allowed names and forbidden names")
 	surround  = flag.String("surroundings", "random", "random (from the seed), all, none, or some of: "+strings.Join(campaign.Surroundings(), ","))
 	bin       = flag.String("bin", "bin", "directory of the binaries")
 	logs      = flag.String("logs", filepath.Join(os.TempDir(), "causeway-campaign-logs"), "directory for the logs of a failed lab")
@@ -68,7 +69,7 @@ func main() {
 }
 
 // labFlags are the flags that one lab can set for itself.
-var labFlags = []string{"wireguard", "egress", "pod-stream", "flows", "flow-offload", "kinds", "except", "surroundings"}
+var labFlags = []string{"wireguard", "egress", "pod-stream", "flows", "dns", "flow-offload", "kinds", "except", "surroundings"}
 
 // parseLab splits NAME+FLAG+FLAG=VALUE into the name and the flags, which replace those of the command line.
 func parseLab(spec string) (name string, flags []string, err error) {
@@ -180,7 +181,7 @@ func runOne(ctx context.Context) error {
 	cfg := campaign.Config{
 		Setup: campaign.Setup{
 			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
-			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress, PodStream: *podStream, Flows: *flows,
+			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress, PodStream: *podStream, Flows: *flows, DNS: *dns,
 		},
 		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, KeepGoing: *keepGoing,
 		Kinds: splitList(*kinds), Except: splitList(*except),
