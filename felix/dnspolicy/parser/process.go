@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/confine"
@@ -22,6 +23,7 @@ const UID = 65531
 const (
 	startTimeout = 30 * time.Second
 	parseTimeout = 2 * time.Second
+	exitTimeout  = 50 * time.Millisecond // answers wait meanwhile
 	maxStderr    = 8 << 10
 )
 
@@ -33,6 +35,7 @@ type Process struct {
 	requests              *bufio.Writer
 	replies               *bufio.Reader
 	err                   error // of the first failed exchange
+	exit                  *os.ProcessState
 	closed                sync.Once
 }
 
@@ -99,10 +102,30 @@ func (p *Process) exchange(packets []Packet, timeout time.Duration) (Result, err
 	if err := errors.Join(p.stdin.SetDeadline(deadline), p.stdout.SetDeadline(deadline)); err != nil {
 		return Result{}, err
 	}
-	if err := writeRequest(p.requests, packets); err != nil {
-		return Result{}, err
+	var result Result
+	err := writeRequest(p.requests, packets)
+	if err == nil {
+		result, err = readReply(p.replies, packets)
 	}
-	return readReply(p.replies, packets)
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		err = fmt.Errorf("no reply within %s", timeout)
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.EPIPE):
+		err = fmt.Errorf("the process has exited (%s)", p.awaitExit(exitTimeout))
+	}
+	return result, err
+}
+
+// awaitExit returns the child's exit status.
+func (p *Process) awaitExit(timeout time.Duration) string {
+	if p.exit == nil {
+		select {
+		case p.exit = <-p.child.Ended:
+		case <-time.After(timeout):
+			return "status unknown"
+		}
+	}
+	return p.exit.String()
 }
 
 // Close kills the child, waits for its exit, and logs its error output.
@@ -116,10 +139,7 @@ func (p *Process) Close() {
 			return
 		}
 		_ = p.child.Kill()
-		select {
-		case <-p.child.Ended:
-		case <-time.After(parseTimeout):
-		}
+		p.awaitExit(parseTimeout)
 		_ = p.stderr.SetDeadline(time.Now().Add(time.Second))
 		if text, _ := io.ReadAll(io.LimitReader(p.stderr, maxStderr)); len(text) > 0 {
 			p.log.Error("the DNS parser has failed", "stderr", string(text))

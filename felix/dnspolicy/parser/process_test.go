@@ -81,15 +81,15 @@ func TestLargeBatch(t *testing.T) {
 }
 
 func TestSignals(t *testing.T) {
-	for signal, fails := range map[unix.Signal]bool{unix.SIGTERM: false, unix.SIGINT: false, unix.SIGKILL: true, unix.SIGSTOP: true} {
+	for signal, want := range map[unix.Signal]string{unix.SIGTERM: "<nil>", unix.SIGINT: "<nil>", unix.SIGKILL: "has exited", unix.SIGSTOP: "no reply"} {
 		p := start(t)
 		must(t, p.child.Signal(signal))
-		if fails {
+		if want != "<nil>" {
 			sandbox.Until(t, "Parse fails", func() bool { _, err := p.Parse(nil); return err != nil })
 			_ = p.child.Signal(unix.SIGCONT) // a late reply must not count for the next batch
 		}
 		for range 100 {
-			if _, err := p.Parse(socket4.exchange()); (err != nil) != fails {
+			if _, err := p.Parse(socket4.exchange()); !strings.Contains(fmt.Sprint(err), want) {
 				t.Fatalf("%s: %v", signal, err)
 			}
 		}
