@@ -248,9 +248,9 @@ func boundFailedQueries(packets []packet, faults []event) {
 		if p.probe.role != dnsQuery || p.Answered {
 			continue
 		}
-		// After these faults the known addresses are new again.
+		// Known addresses also wait for a restored rule, and for the first write of a new agent.
 		held := p.probe.held || slices.ContainsFunc(faults, func(e event) bool {
-			return (e.kind == nameSwitch || e.kind == namesForgotten && e.host == p.probe.from) && e.overlaps(p.Sent.Add(-lab.Slow(repairTime)), p.Sent)
+			return (e.kind == nameSwitch || (e.kind == namesForgotten || e.kind == answersUnread) && e.host == p.probe.from) && e.overlaps(p.Sent.Add(-lab.Slow(repairTime)), p.Sent)
 		})
 		queued := lab.Slow(parseTime) + choose(held, maxHold, 0)
 		p.Last = p.Sent.Add(queued)
