@@ -20,10 +20,12 @@ func Serve() error {
 	if os.Getuid() != UID {
 		return errors.New("the DNS parser is started by causeway agent, not by hand")
 	}
-	if err := restrict(); err != nil {
+	in, inErr := newRawPipe(unix.Stdin)
+	out, outErr := newRawPipe(unix.Stdout)
+	if err := errors.Join(inErr, outErr, restrict()); err != nil {
 		return err
 	}
-	if err := serve(os.Stdin, os.Stdout); !errors.Is(err, io.EOF) {
+	if err := serve(in, out); !errors.Is(err, io.EOF) {
 		return err
 	}
 	return nil
@@ -38,8 +40,7 @@ func restrict() error {
 	_, _, _ = syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_NAME, uintptr(unsafe.Pointer(&name[0])), 0)
 
 	// Without new descriptors the process can open no file and no socket, also on a kernel without Landlock.
-	// The first timer makes the runtime open those that it needs.
-	time.Sleep(time.Nanosecond)
+	// The runtime has opened its poller for the pipes.
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{}); err != nil {
 		return fmt.Errorf("setrlimit(RLIMIT_NOFILE): %w", err)
 	}
