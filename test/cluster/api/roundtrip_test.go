@@ -38,7 +38,7 @@ var without = map[string][][]string{
 // rulesWithout are the fields of rules that exclude each other, with more that is left out
 // wherever the fields are too many.
 func rulesWithout(more ...string) [][]string {
-	never := append([]string{".spec.ingress[].destination.services", ".spec.egress[].source.services", ".spec.egress[].http"}, more...)
+	never := slices.Concat(impossible, more, []string{".spec.egress[].destination.domains"})
 	services := []string{".spec.ingress[].source.services", ".spec.egress[].destination.services"}
 	ports := []string{}
 	ends := []string{}
@@ -57,11 +57,15 @@ func rulesWithout(more ...string) [][]string {
 		slices.Concat(never, services, icmp, []string{http}),
 		slices.Concat(never, ends, ports, []string{".spec.ingress[].http"}),
 		slices.Concat(never, services, icmp, []string{".spec.ingress[].http.paths[].prefix"}),
+		slices.Concat(impossible, more, services, ends, icmp, []string{http, ".spec.doNotTrack"}),
 	}
 }
 
 // impossible are fields that no valid object can have.
-var impossible = []string{".spec.ingress[].destination.services", ".spec.egress[].source.services", ".spec.egress[].http"}
+var impossible = []string{
+	".spec.ingress[].destination.services", ".spec.egress[].source.services", ".spec.egress[].http",
+	".spec.ingress[].source.domains", ".spec.ingress[].destination.domains", ".spec.egress[].source.domains",
+}
 
 // values are those that the schema alone does not tell.
 var values = map[string]any{
@@ -78,6 +82,7 @@ var values = map[string]any{
 	"IPAMBlock .spec.allocations[]":                                               nil,
 	"HostEndpoint .spec.expectedIPs[]":                                            "192.0.2.1",
 	"FelixConfiguration .spec.featureDetectOverride":                              "a=true",
+	"FelixConfiguration .spec.dnsTrustedServers[]":                                "192.0.2.53",
 	"FelixConfiguration .spec.featureGates":                                       "a=b",
 	"FelixConfiguration .spec.logActionRateLimit":                                 "10/second",
 	"StagedKubernetesNetworkPolicy .spec.podSelector.matchExpressions[].operator": "In",
