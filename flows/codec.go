@@ -20,6 +20,8 @@ const (
 	Version = 1
 	// maxDecoded limits the size of a decompressed segment.
 	maxDecoded = 128 << 20
+	// expiryShift is the position of Row.Expiry in a row's flags. Readers ignore unknown flags and JSON keys.
+	expiryShift = 16
 )
 
 // ErrVersion is returned for a segment of a newer release.
@@ -113,7 +115,7 @@ func (r *Row) append(b []byte, base Millis) []byte {
 	for _, a := range [...]netip.Addr{r.Source, r.Dest, r.Service.Addr()} {
 		b = append(append(b, byte(a.BitLen()/8)), a.AsSlice()...)
 	}
-	var flags uint64
+	flags := uint64(r.Expiry) << expiryShift
 	for i, set := range r.flags() {
 		if *set {
 			flags |= 1 << i
@@ -142,6 +144,7 @@ func (d *decoder) row(base Millis) (r Row) {
 	r.SourceID, r.DestID, r.Verdict = ID(d.number()), ID(d.number()), ID(d.number())
 	r.Port.Protocol, r.Port.Number = uint8(d.number()), uint16(d.number())
 	flags := d.number()
+	r.Expiry = Expiry(flags >> expiryShift)
 	for i, set := range r.flags() {
 		*set = flags&(1<<i) != 0
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"sort"
+	"strings"
 
 	"github.com/gaissmai/bart"
 
@@ -34,13 +35,14 @@ type resolver struct {
 	leases     map[netip.Addr][]Lease // sorted by From; To does not decrease
 	pools      bart.Lite
 	sets       bart.Table[[]*Identity]
+	named      map[namedKey]*Identity
 
 	public, private, others, unknown *Identity
 }
 
 func newResolver(segments []*Segment, dir Directory) *resolver {
 	r := &resolver{
-		services: dir.Services, identities: map[ID]*Identity{}, leases: map[netip.Addr][]Lease{},
+		services: dir.Services, identities: map[ID]*Identity{}, leases: map[netip.Addr][]Lease{}, named: map[namedKey]*Identity{},
 		public: &Identity{Type: Network, Name: Public}, private: &Identity{Type: Network, Name: Private},
 		others: &Identity{Type: Network, Name: Others}, unknown: &Identity{Type: UnknownPod},
 	}
@@ -133,6 +135,28 @@ func (r *resolver) outside(addr netip.Addr, namespace string) *Identity {
 		return r.private
 	}
 	return r.public
+}
+
+type namedKey struct {
+	*Identity
+	domains string
+}
+
+// withDomains adds the DNS names to the identity of an outside destination.
+func (r *resolver) withDomains(id *Identity, dns DNS) *Identity {
+	if dns.Chains == "" || id.Type != Network && id.Type != NetworkSet {
+		return id
+	}
+	domains := dns.Domains()
+	if id == r.others && slices.ContainsFunc(domains, InCluster) { // it may be a pod
+		return id
+	}
+	key := namedKey{id, strings.Join(domains, " ")}
+	if r.named[key] == nil {
+		r.named[key] = new(*id)
+		r.named[key].Domains = domains
+	}
+	return r.named[key]
 }
 
 func (r *resolver) service(address netip.AddrPort, protocol uint8) Service {

@@ -196,9 +196,11 @@ type Record struct {
 	// In and Out are the host's interfaces towards remote ends. They are set only if a host endpoint names an interface.
 	In  string `json:"in,omitempty"`
 	Out string `json:"out,omitempty"`
+	DNS DNS    `json:"dns,omitzero"`
 
 	Denied    bool       `json:"denied,omitempty"`
 	Decisions []Decision `json:"decisions,omitempty"` // of this reporter, in order
+	Expiry    Expiry     `json:"expiredSeconds,omitempty"`
 	Counters
 	// Answered is set if an established connection had packets in the period. It may have begun earlier.
 	Answered bool `json:"answered,omitempty"`

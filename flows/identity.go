@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/plural"
 )
 
 // Type is the kind of an end.
@@ -37,6 +38,8 @@ type Identity struct {
 	Labels         map[string]string    `json:"labels,omitempty"`
 	ServiceAccount string               `json:"serviceAccount,omitempty"`
 	Ports          []model.EndpointPort `json:"ports,omitempty"`
+	// Domains has the DNS names of an outside destination; see DNS.Domains.
+	Domains []string `json:"domains,omitempty"`
 }
 
 func (i *Identity) outside() bool { return i.Type != Workload && i.Type != Node }
@@ -51,10 +54,12 @@ func IDOf[T *Identity | *Verdict](v T) ID {
 	return ID(binary.BigEndian.Uint64(sum[:]) | 1)
 }
 
-// Title returns the name for tables, such as "shop/web", "node n1" or "public network".
+// Title returns the name for tables, such as "shop/web", "node n1", "api.example.org" or "public network".
 func (i *Identity) Title() string {
 	name := strings.TrimPrefix(i.Namespace+"/"+i.Name, "/")
 	switch {
+	case len(i.Domains) > 0:
+		return plural.List(i.Domains, 2)
 	case i.Type == Workload:
 		return name
 	case i.Type == UnknownPod:

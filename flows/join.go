@@ -103,6 +103,7 @@ func (j *joiner) candidates(out []*Identity, row *Row, addr netip.Addr, local, o
 // add adds a row to the records of its reporters.
 func (j *joiner) add(s *Segment, row *Row, p pair, estimated bool) {
 	verdict, index := s.Verdicts[row.Verdict], j.index[s.Node]
+	p.dest = j.withDomains(p.dest, verdict.DNS)
 	report := func(reporter Reporter, denied bool, decisions []Decision) {
 		key := recordKey{p, reporter, row.Service, row.Verdict, row.Source.Is6(), row.SNAT, denied, row.Answered && (p.source.outside() || p.dest.outside())}
 		at, ok := index[key]
@@ -111,7 +112,7 @@ func (j *joiner) add(s *Segment, row *Row, p pair, estimated bool) {
 			index[key] = at
 			j.records = append(j.records, &Record{
 				Node: s.Node, Reporter: reporter, Source: End{Identity: p.source}, Dest: End{Identity: p.dest}, IPv6: key.ipv6, Port: p.port,
-				Service: j.service(row.Service, p.port.Protocol), SNAT: row.SNAT, In: verdict.In, Out: verdict.Out,
+				Service: j.service(row.Service, p.port.Protocol), SNAT: row.SNAT, In: verdict.In, Out: verdict.Out, DNS: verdict.DNS,
 				Denied: denied, Decisions: decisions, First: row.First.Time(),
 			})
 		}
@@ -119,6 +120,7 @@ func (j *joiner) add(s *Segment, row *Row, p pair, estimated bool) {
 		r.Source.addAddress(row.Source)
 		r.Dest.addAddress(row.Dest)
 		r.Add(&row.Counters)
+		r.Expiry.Update(row.Expiry, !row.Last.Time().Before(r.Last))
 		r.Answered = r.Answered || row.Answered
 		r.First, r.Last, r.Estimated = earlier(r.First, row.First.Time()), later(r.Last, row.Last.Time()), r.Estimated || estimated
 	}

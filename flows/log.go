@@ -29,6 +29,10 @@ type logLine struct {
 	DestLabels      []string     `json:"dest_labels,omitempty"`
 	DestIPs         []netip.Addr `json:"dest_ips,omitempty"`
 
+	DestDomains []string `json:"dest_domains,omitempty"` // as in Calico Enterprise's flow logs
+	Stale       bool     `json:"dest_domains_stale,omitempty"`
+	Expiry      Expiry   `json:"dest_domains_expired_seconds,omitempty"`
+
 	Proto            string     `json:"proto"`
 	DestPort         uint16     `json:"dest_port"`
 	ICMPType         *uint16    `json:"icmp_type,omitempty"`
@@ -92,11 +96,12 @@ func lineOf(r *Record) *logLine {
 		SourceLabels: labelList(r.Source.Labels), SourceIPs: r.Source.Addresses,
 		DestName: r.Dest.Name, DestNamespace: r.Dest.Namespace, DestType: calicoTypes[r.Dest.Type],
 		DestLabels: labelList(r.Dest.Labels), DestIPs: r.Dest.Addresses,
+		DestDomains: r.DNS.Domains(), Stale: r.DNS.Expired, Expiry: r.Expiry,
 		Proto: r.Port.ProtocolName(), DestPort: r.Port.Number,
 		ServiceName: r.Service.Name, ServiceNamespace: r.Service.Namespace, ServicePortName: r.Service.PortName,
 		ServicePort: r.Service.Address.Port(), ServiceIP: r.Service.Address.Addr(),
 		PacketsOut: r.Packets, BytesOut: r.Bytes, PacketsIn: r.ReplyPackets, BytesIn: r.ReplyBytes, Started: r.Started, Completed: r.Completed,
-		Summarized: r.Port.Other || r.Source.More || r.Dest.More, Estimated: r.Estimated,
+		Summarized: r.Port.Other || r.Source.More || r.Dest.More || r.DNS.More, Estimated: r.Estimated,
 	}
 	if r.Reporter == Dst {
 		l.PacketsIn, l.PacketsOut, l.BytesIn, l.BytesOut = l.PacketsOut, l.PacketsIn, l.BytesOut, l.BytesIn

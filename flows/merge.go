@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -17,6 +18,9 @@ type Flow struct {
 	Services  []Service  `json:"services,omitempty"`
 	Denied    bool       `json:"denied"`
 	Decisions []Decision `json:"decisions,omitempty"` // a denied flow has only the denying ones
+	Expiry    Expiry     `json:"expiredSeconds,omitempty"`
+	// Stale is set if a connection began after the destination's DNS names had expired.
+	Stale bool `json:"staleDomains,omitempty"`
 	Counters
 	Answered  bool      `json:"answered,omitempty"`
 	Estimated bool      `json:"estimated,omitempty"`
@@ -29,7 +33,13 @@ type endName struct {
 	namespace, name string
 }
 
-func nameOf(e End) endName { return endName{e.Type, e.Namespace, e.Name} }
+// nameOf ignores the network of a destination with DNS names, because its addresses change.
+func nameOf(e End) endName {
+	if len(e.Domains) > 0 {
+		return endName{name: strings.Join(e.Domains, " ")}
+	}
+	return endName{e.Type, e.Namespace, e.Name}
+}
 
 func (n endName) compare(o endName) int {
 	return cmp.Or(cmp.Compare(n.namespace, o.namespace), cmp.Compare(n.name, o.name), cmp.Compare(n.kind, o.kind))
@@ -132,7 +142,8 @@ func (f *Flow) include(r *Record) {
 	}
 	f.Source.include(r.Source)
 	f.Dest.include(r.Dest)
-	f.Answered = f.Answered || r.Answered
+	f.Answered, f.Stale = f.Answered || r.Answered, f.Stale || r.DNS.Expired
+	f.Expiry.Update(r.Expiry, !r.Last.Before(f.Last))
 	f.First, f.Last = earlier(f.First, r.First), later(f.Last, r.Last)
 	if r.Service.Address.IsValid() && !slices.ContainsFunc(f.Services, r.Service.same) {
 		f.Services = append(f.Services, r.Service)

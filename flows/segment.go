@@ -31,15 +31,17 @@ type Row struct {
 	Key
 	Counters
 	Answered bool // as in Record
+	Expiry   Expiry
 	// First and Owned are the first and the last time at which the ends of a connection are known to have had their
 	// addresses. Last is the last time at which packets were counted.
 	First, Owned, Last Millis
 }
 
-// Verdict is the result of a node's policies for a row.
+// Verdict is the result of a node's policies for a row, with the inputs that the key lacks.
 type Verdict struct {
 	Decisions []Decision
 	In, Out   string `json:",omitempty"` // as in Record
+	DNS       DNS    `json:",omitzero"`
 }
 
 // Lease is a period in which a pod or a node had an address. A running pod's lease ends with its segment.

@@ -66,7 +66,7 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 	policy, denials := a.felix.FlowSources()
 	a.flows = recorder.New(recorder.Config{
 		Log: log, Node: o.nodeName, StateDir: o.stateDir, RunDir: run.Path(), ProcSys: o.procSys,
-		Policy: policy, Denials: denials, ForbiddenMark: policy.Marks().Forbidden,
+		Policy: policy, Names: policy, Denials: denials, ForbiddenMark: policy.Marks().Forbidden,
 	})
 	a.metrics = status.NewExporter(log, o.metricsAddress)
 	consumers := felix.Consumers{BGP: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress}

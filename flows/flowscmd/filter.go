@@ -14,11 +14,12 @@ import (
 
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/query"
+	"github.com/causeway-net/causeway/internal/domain"
 )
 
 // filter has the values of the flags. An empty list matches everything.
 type filter struct {
-	namespaces                   []string
+	namespaces, domains          []string
 	from, to, services, policies []target
 	selectors                    []labels.Selector
 	ports                        []uint16
@@ -29,7 +30,8 @@ type filter struct {
 func (f *filter) flags(set *pflag.FlagSet) {
 	set.FuncP("namespace", "n", "`namespace` of either end", list(&f.namespaces, parseNamespace))
 	set.Func("from", "`source`: NAMESPACE/, [NAMESPACE/]NAME of a workload, pod, node or network set, public, private, an address or a CIDR", list(&f.from, parseTarget))
-	set.Func("to", "`destination`, like --from", list(&f.to, parseTarget))
+	set.Func("to", "`destination`, like --from, or a DNS name", list(&f.to, parseTarget))
+	set.Func("domain", "DNS `name` of an outside destination or of its CNAME targets, or a wildcard such as *.example.org", list(&f.domains, domain.Parse))
 	set.FuncP("selector", "l", "`labels` of either end, as in kubectl", func(text string) error {
 		s, err := labels.Parse(text)
 		f.selectors = append(f.selectors, s)
@@ -127,7 +129,8 @@ func (t target) names(namespace, name string) bool {
 
 // selects reports whether t matches an end. A network has already selected the rows.
 func (t target) selects(e flows.End) bool {
-	if t.isNet() || t.names(e.Namespace, e.Name) || t.namespace == "" && (t.name == e.Namespace || t.name+" network" == e.Title()) {
+	network := flows.Identity{Type: e.Type, Name: e.Name}
+	if t.isNet() || t.names(e.Namespace, e.Name) || t.namespace == "" && (t.name == e.Namespace || t.name+" network" == network.Title() || slices.Contains(e.Domains, t.name)) {
 		return true
 	}
 	suffix, ok := strings.CutPrefix(t.name, e.Name)
@@ -172,6 +175,18 @@ func (f *filter) matchesEnds(source, dest flows.End) bool {
 		anyOf(f.from, func(t target) bool { return t.selects(source) }) &&
 		anyOf(f.to, func(t target) bool { return t.selects(dest) }) &&
 		anyOf(f.selectors, func(s labels.Selector) bool { return labelled(s, source) || labelled(s, dest) })
+}
+
+// keepDomains applies --domain. A recorded wildcard matches the names for which it may stand.
+func (f *filter) keepDomains(records []flows.Record) []flows.Record {
+	if len(f.domains) == 0 {
+		return records
+	}
+	patterns, names := domain.NewSet(f.domains...), domain.Join(f.domains...)
+	return slices.DeleteFunc(records, func(r flows.Record) bool {
+		matches := patterns.Match(r.DNS.Names()) != "" || r.DNS.More && domain.NewSet(r.Dest.Domains...).Match(names) != ""
+		return len(r.Dest.Domains) == 0 || !matches
+	})
 }
 
 // matchesOutcome applies the other filters. They follow flows.Merge: only the source's node knows the Service, and it

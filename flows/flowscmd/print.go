@@ -49,7 +49,7 @@ func (p *printer) following() bool { return p.denials != nil }
 
 func (p *printer) print(r *flows.Report) error {
 	defer func() { p.started = true }()
-	r.Records = slices.DeleteFunc(r.Records, func(x flows.Record) bool { return !p.filter.matchesEnds(x.Source, x.Dest) })
+	r.Records = slices.DeleteFunc(p.filter.keepDomains(r.Records), func(x flows.Record) bool { return !p.filter.matchesEnds(x.Source, x.Dest) })
 	if p.format == formatLines {
 		r.Records = slices.DeleteFunc(r.Records, func(x flows.Record) bool { return !p.filter.matchesOutcome(x.Denied, x.Decisions, x.Service) })
 		return flows.WriteLog(p.out, r)
@@ -116,6 +116,9 @@ func (p *printer) row(f *flows.Flow, now time.Time) row {
 	if len(f.Decisions) > 0 {
 		deciding := slices.DeleteFunc(slices.Clone(f.Decisions), func(d flows.Decision) bool { return d.Reason == flows.ByDefault })
 		rule = cmp.Or(short(deciding, 3), "no policy")
+	}
+	if rule += f.Expiry.Note(); f.Stale && f.Expiry == 0 {
+		rule += "; address used after its TTL"
 	}
 	return row{
 		endText(f.Source), endText(f.Dest), cmp.Or(short(f.Services, 1), "-"), f.Port.String(), verdict,

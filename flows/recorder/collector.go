@@ -28,10 +28,10 @@ type collector struct {
 	totals      map[status.FlowClass]*flows.Counters
 }
 
-func newCollector(node string, policy Policy, from flows.Millis) *collector {
+func newCollector(node string, policy Policy, names Names, from flows.Millis) *collector {
 	c := &collector{
 		node: node, leases: newLeases(), current: period{table.New(), from}, totals: map[status.FlowClass]*flows.Counters{},
-		verdicts: verdicts{policy: policy, byKey: map[uint64]cachedVerdict{}, known: map[uint64][]*hashedVerdict{}},
+		verdicts: verdicts{policy: policy, names: names, byKey: map[uint64]cachedVerdict{}, known: map[uint64][]*hashedVerdict{}},
 		denials:  denials{attempts: map[uint64]flows.Millis{}},
 	}
 	c.connections = connections{record: c.record, tracked: map[uint64]tracked{}}

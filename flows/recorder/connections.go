@@ -26,10 +26,13 @@ type observation struct {
 	flows.Row
 	packet  trace.Packet
 	closing bool // the connection is no longer open
+	// continued is set unless the observation is of the first packet. began is that packet's time, or 0 if unknown.
+	continued bool
+	began     flows.Millis
 }
 
 func observe(p trace.Packet, at flows.Millis) observation {
-	o := observation{packet: p}
+	o := observation{packet: p, began: at}
 	o.Source, o.Dest, o.Port.Protocol, o.First, o.Owned, o.Last = p.Src, p.Dst, p.Protocol, at, at, at
 	if o.Port.ICMP() {
 		o.Port.Number = uint16(p.ICMPType)<<8 | uint16(p.ICMPCode)
@@ -162,6 +165,7 @@ func grown(from, to uint64) uint64 {
 // increment returns the growth of a connection's counters.
 func (c *connections) increment(f *conntrack.Flow, u *conntrack.Usage, before, state *tracked) observation {
 	o := observeConnection(f, state.owned)
+	o.continued, o.began = true, startOf(u, 0)
 	o.Packets, o.ReplyPackets = grown(before.packets[0], u.Packets[0]), grown(before.packets[1], u.Packets[1])
 	o.Bytes, o.ReplyBytes = grown(before.bytes[0], u.Bytes[0]), grown(before.bytes[1], u.Bytes[1])
 	// Conntrack also counts the dropped packets of a connection that policy has cut.

@@ -35,7 +35,7 @@ func (d *denials) observe(p trace.Denial, now flows.Millis) (o observation, samp
 	o.Denied, o.Packets, o.Bytes = true, 1, uint64(p.Length)
 	// kube-proxy chooses an endpoint again for each packet of a denied connection.
 	attempt := trace.Denial{Packet: p.Packet, Attempt: p.Attempt}
-	if attempt.In, attempt.Out = "", ""; p.FirstDst.IsValid() {
+	if attempt.In, attempt.Out, attempt.Names = "", "", ""; p.FirstDst.IsValid() {
 		attempt.Dst, attempt.DstPort = netip.Addr{}, 0
 	}
 	id := maphash.Comparable(seed, attempt)

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/flows/store"
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
@@ -26,6 +27,12 @@ type Policy interface {
 	Generation() (generation uint64, beyondPods bool)
 	Evaluate(p trace.Packet, fromHost, toHost bool) conntrack.Evaluation
 	WrittenIndex(policy.ChainID, int) int
+}
+
+// Names has the DNS answers that local pods and the host have received; see felix/enforce.
+type Names interface {
+	ReadsDNS(client netip.Addr) bool
+	Resolved(client, addr netip.Addr) domain.Resolutions
 }
 
 // Denials is the source of denied packets; see felix/diag/denied.
@@ -40,6 +47,7 @@ type Config struct {
 	Node                      string
 	StateDir, RunDir, ProcSys string
 	Policy                    Policy
+	Names                     Names
 	Denials                   Denials
 	// ForbiddenMark is the bit of the connection mark with which policy cuts a connection.
 	ForbiddenMark uint32

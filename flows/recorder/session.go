@@ -75,7 +75,7 @@ func startSession(cfg Config, history *store.Store, settings func() *settings) (
 	}
 	s := &session{
 		cfg: cfg, store: history, settings: settings, events: events, denied: make(chan trace.Denial, 1024), received: subscribed, checked: subscribed,
-		collector: newCollector(cfg.Node, cfg.Policy, millis()), followers: map[chan *flows.Segment]struct{}{},
+		collector: newCollector(cfg.Node, cfg.Policy, cfg.Names, millis()), followers: map[chan *flows.Segment]struct{}{},
 	}
 	s.kernelFault.set(errors.Join(sysctlErr, s.leases.readHost(cfg.Node, millis())))
 	cfg.Policy.ObservePods(func(pod model.PolicyEndpointID, endpoints []model.PolicyEndpoint) {

@@ -2,12 +2,15 @@ package recorder
 
 import (
 	"hash/maphash"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/verdict"
+	"github.com/causeway-net/causeway/internal/domain"
 )
 
 const (
@@ -23,21 +26,24 @@ var seed = maphash.MakeSeed()
 type hashedVerdict struct {
 	id flows.ID
 	flows.Verdict
+	round int // of verdicts.known
 }
 
 type cachedVerdict struct {
 	*hashedVerdict
-	generation uint64
+	inputs uint64 // the generation plus the hash of the names
 }
 
-// verdicts evaluates each key once for each generation of the rules.
+// verdicts evaluates each key once for each generation of the rules, and again when its DNS names change.
 type verdicts struct {
 	policy     Policy
+	names      Names
 	generation uint64
 	beyondPods bool
 	spent      time.Duration               // in this second
 	byKey      map[uint64]cachedVerdict    // by the hash of the key
-	known      map[uint64][]*hashedVerdict // by the hash of the decisions
+	known      map[uint64][]*hashedVerdict // by the hash of the decisions and names
+	round      int                         // counts how often known was cleared
 }
 
 // of returns the verdict of an observation. The later packets of a connection keep the last verdict of their key, even
@@ -45,24 +51,30 @@ type verdicts struct {
 func (v *verdicts) of(o *observation, source, dest local) *hashedVerdict {
 	hash := maphash.Comparable(seed, o.Key)
 	cached, ok := v.byKey[hash]
-	if ok && (cached.generation == v.generation || o.closing) {
+	n := v.namesOf(o, cached.hashedVerdict)
+	inputs := v.generation + n.hash
+	if ok && cached.DNS == n.dns && (cached.inputs == inputs || o.closing) && !n.mayHaveExpired(o) {
 		return cached.hashedVerdict
 	}
 	if v.spent > 3*evaluationBudget || v.spent > evaluationBudget && !ok && !o.Answered && !o.Denied {
-		return v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.NotEvaluated}}})
+		return v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.NotEvaluated}}, DNS: n.dns})
 	}
 	began := time.Now()
 	defer func() { v.spent += time.Since(began) }()
-	e := v.policy.Evaluate(o.packet, source.is(flows.Node), dest.is(flows.Node))
+	e := n.evaluate(o, func(names domain.Names) conntrack.Evaluation {
+		p := o.packet
+		p.Names = names
+		return v.policy.Evaluate(p, source.is(flows.Node), dest.is(flows.Node))
+	})
 	// The evaluated rules follow the kernel's a moment later, and the pod may be gone by now.
 	var out *hashedVerdict
 	switch {
 	case e.Allowed != o.Denied && (o.Denied || meetsPods(&e.Result, source, dest)):
-		out = v.intern(flows.Verdict{Decisions: verdict.Decisions(&e.Result, v.policy.WrittenIndex), In: e.In, Out: e.Out})
+		out = v.intern(flows.Verdict{Decisions: verdict.Decisions(&e.Result, v.policy.WrittenIndex), In: e.In, Out: e.Out, DNS: n.dns})
 	case ok:
 		return cached.hashedVerdict
 	default: // cached too, or the connection's end would meet the rules of the address's next owner
-		out = v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.ByChangedRules}}})
+		out = v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.ByChangedRules}}, DNS: n.dns})
 	}
 	if e.SourcePort {
 		delete(v.byKey, hash)
@@ -71,7 +83,7 @@ func (v *verdicts) of(o *observation, source, dest local) *hashedVerdict {
 	if !ok && len(v.byKey) >= maxCachedKeys {
 		clear(v.byKey)
 	}
-	v.byKey[hash] = cachedVerdict{out, v.generation}
+	v.byKey[hash] = cachedVerdict{out, inputs}
 	return out
 }
 
@@ -84,19 +96,22 @@ func meetsPods(r *trace.Result, source, dest local) bool {
 }
 
 func (v *verdicts) intern(verdict flows.Verdict) *hashedVerdict {
-	var hash uint64
+	hash := maphash.Comparable(seed, verdict.DNS)
 	for _, d := range verdict.Decisions {
 		hash += maphash.Comparable(seed, d)
 	}
 	for _, known := range v.known[hash] {
-		if known.In == verdict.In && known.Out == verdict.Out && slices.Equal(known.Decisions, verdict.Decisions) {
+		if known.In == verdict.In && known.Out == verdict.Out && known.DNS == verdict.DNS && slices.Equal(known.Decisions, verdict.Decisions) {
 			return known
 		}
 	}
 	if len(v.known) >= maxVerdicts {
 		clear(v.known)
+		// Names can be long and random, so the cache must not keep many more of them.
+		maps.DeleteFunc(v.byKey, func(_ uint64, c cachedVerdict) bool { return c.DNS.Chains != "" && c.round != v.round })
+		v.round++
 	}
-	out := &hashedVerdict{Verdict: verdict}
+	out := &hashedVerdict{Verdict: verdict, round: v.round}
 	out.id = flows.IDOf(&out.Verdict)
 	v.known[hash] = append(v.known[hash], out)
 	return out

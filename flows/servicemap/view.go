@@ -25,6 +25,18 @@ type end struct {
 	Title string `json:"title"`
 }
 
+// endOf gives a destination with DNS names its own box, also inside a network set. The page searches the title.
+func endOf(id *flows.Identity) end {
+	if len(id.Domains) == 0 {
+		return end{id, id.Title()}
+	}
+	title := strings.Join(id.Domains, ", ")
+	if !strings.Contains(title, ".") { // the page has its own item "nodes"
+		title += "."
+	}
+	return end{&flows.Identity{Type: flows.Network, Name: title}, title}
+}
+
 type rule struct {
 	flows.Decision
 	Title string `json:"title"`
@@ -63,9 +75,10 @@ func viewOf(r *flows.Report) *view {
 		line = strings.Replace(line, "--json", "kubectl causeway flows --json", 1)
 		v.Gaps = append(v.Gaps, strings.TrimSpace(strings.TrimPrefix(line, "Gap:")))
 	}
-	ends, rules := map[flows.ID]int{}, map[flows.Decision]int{}
+	ends, rules := map[flows.ID]int{}, map[rule]int{}
 	sideOf := func(e flows.End) side {
-		s := side{End: intern(ends, flows.IDOf(e.Identity), &v.Ends, end{e.Identity, e.Title()})}
+		x := endOf(e.Identity)
+		s := side{End: intern(ends, flows.IDOf(x.Identity), &v.Ends, x)}
 		if e.Type != flows.Workload {
 			s.Addresses, s.More = e.Addresses, e.More
 		}
@@ -80,7 +93,8 @@ func viewOf(r *flows.Report) *view {
 			out.Services = append(out.Services, service{s, s.String()})
 		}
 		for _, d := range f.Decisions {
-			out.Rules = append(out.Rules, intern(rules, d, &v.Rules, rule{d, d.String()}))
+			x := rule{d, d.String() + f.Expiry.Note()}
+			out.Rules = append(out.Rules, intern(rules, x, &v.Rules, x))
 		}
 		v.Flows = append(v.Flows, out)
 	}

@@ -41,8 +41,9 @@ var (
 	noVerdictID = flows.IDOf(noVerdict)
 )
 
-// place returns the row for a key that the table lacks: a new one, or a summary.
-func (t *Table) place(r *flows.Row, hash uint64) *flows.Row {
+// place returns the row for a key that the table lacks: a new one, or a summary. named is the verdict if it has DNS
+// names, or 0. The names of one address do not compete for its ports.
+func (t *Table) place(r *flows.Row, hash uint64, named flows.ID) *flows.Row {
 	key, c := r.Key, unanswered
 	_, wasAnswered := t.answered[hash]
 	switch {
@@ -53,7 +54,7 @@ func (t *Table) place(r *flows.Row, hash uint64) *flows.Row {
 	case r.Answered || wasAnswered:
 		c = answered
 	}
-	exceeded := t.charge(c, &key)
+	exceeded := t.charge(c, &key, named)
 	if exceeded == 0 {
 		return t.insert(key, hash, r)
 	}
@@ -64,14 +65,14 @@ func (t *Table) place(r *flows.Row, hash uint64) *flows.Row {
 	if exceeded == byPorts {
 		partial = withoutPort(key)
 	}
-	if row := t.summary(partialSummary, partial, r); row != nil {
+	if row := t.summary(partialSummary, partial, r, named); row != nil {
 		return row
 	}
-	if row := t.summary(fullSummary, withoutRemote(withoutPort(key)), r); row != nil {
+	if row := t.summary(fullSummary, withoutRemote(withoutPort(key)), r, named); row != nil {
 		return row
 	}
 	t.head.Verdicts[noVerdictID] = noVerdict
-	return t.summary(nil, withoutRemote(flows.Key{Source: key.Source, Port: flows.Port{Other: true}, Verdict: noVerdictID, Denied: key.Denied}), r)
+	return t.summary(nil, withoutRemote(flows.Key{Source: key.Source, Port: flows.Port{Other: true}, Verdict: noVerdictID, Denied: key.Denied}), r, 0)
 }
 
 func (t *Table) countSummarized(r *flows.Row) {
@@ -84,16 +85,16 @@ func (t *Table) countSummarized(r *flows.Row) {
 }
 
 // summary returns the row of a key, or nil if a new one would exceed a limit of the class.
-func (t *Table) summary(c *class, key flows.Key, r *flows.Row) *flows.Row {
+func (t *Table) summary(c *class, key flows.Key, r *flows.Row, named flows.ID) *flows.Row {
 	hash := maphash.Comparable(seed, key)
-	if row := t.index[hash]; row != nil || t.charge(c, &key) != 0 {
+	if row := t.index[hash]; row != nil || t.charge(c, &key, named) != 0 {
 		return row
 	}
 	return t.insert(key, hash, r)
 }
 
 // charge counts a new key in all its quotas. If one is used up, it counts nothing and returns the kind of that quota.
-func (t *Table) charge(c *class, key *flows.Key) (exceeded int) {
+func (t *Table) charge(c *class, key *flows.Key, named flows.ID) (exceeded int) {
 	if t.used == nil || c == nil {
 		return 0
 	}
@@ -103,10 +104,11 @@ func (t *Table) charge(c *class, key *flows.Key) (exceeded int) {
 		limit        int32
 		source, dest netip.Addr
 		port         flows.Port
+		named        flows.ID
 	}
 	local := withoutRemote(*key)
 	quotas := []quota{
-		{class: c, kind: byPorts, limit: c.ports, source: key.Source, dest: key.Dest},
+		{class: c, kind: byPorts, limit: c.ports, source: key.Source, dest: key.Dest, named: named},
 		{class: c, kind: bySource, limit: c.ofSource, source: key.Source},
 		{class: c, kind: byRows, limit: c.rows},
 		{class: c, kind: byOutside, limit: c.outside},

@@ -57,14 +57,21 @@ func (t *Table) Len() int { return len(t.rows) }
 
 // Add adds a row with its verdict.
 func (t *Table) Add(r *flows.Row, verdict *flows.Verdict) {
+	var named flows.ID
+	if verdict.DNS.Chains != "" && t.used != nil {
+		var limited flows.Row
+		limited, verdict = t.limitNames(*r, verdict)
+		r, named = &limited, limited.Verdict
+	}
 	hash := maphash.Comparable(seed, r.Key)
 	to := t.index[hash]
 	if to == nil {
-		if to = t.place(r, hash); to.Verdict == r.Verdict {
+		if to = t.place(r, hash, named); to.Verdict == r.Verdict {
 			t.head.Verdicts[r.Verdict] = verdict
 		}
 	}
 	to.Add(&r.Counters)
+	to.Expiry.Update(r.Expiry, r.Last >= to.Last)
 	to.First, to.Owned, to.Last = min(to.First, r.First), max(to.Owned, r.Owned), max(to.Last, r.Last)
 	to.Answered = to.Answered || r.Answered
 }
