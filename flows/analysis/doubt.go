@@ -13,7 +13,7 @@ import (
 // Doubt is the reason for which a flow's verdict is uncertain.
 type Doubt string
 
-// The doubts. With UnknownPort, DeletedNamespace and Midstream the flow has no verdict.
+// The doubts. With UnknownPort, DeletedNamespace, Midstream, UnknownName and MoreNames the flow has no verdict.
 const (
 	UnknownEnd       Doubt = "unknown-end"
 	UnknownPort      Doubt = "unknown-port"
@@ -23,6 +23,8 @@ const (
 	SourcePort       Doubt = "source-port"
 	UnknownInterface Doubt = "unknown-interface"
 	Relabelled       Doubt = "relabelled"
+	UnknownName      Doubt = "unknown-name"
+	MoreNames        Doubt = "more-names"
 )
 
 var doubtTexts = map[Doubt]string{
@@ -34,6 +36,8 @@ var doubtTexts = map[Doubt]string{
 	SourcePort:       "a rule matches source ports, which are not recorded",
 	UnknownInterface: "assumed to use the interface of a host endpoint",
 	Relabelled:       "the recorded labels and the running pods' labels give different results",
+	UnknownName:      "rules match DNS names, and the source's answers were not read",
+	MoreNames:        "rules match DNS names, and not all were recorded",
 }
 
 // Text describes the doubt.
@@ -82,7 +86,9 @@ func (c *Cluster) deleted(in *inputs, namespace string) bool {
 
 // about returns the doubt about a connection, if any. usable reports whether its evaluation has a meaning.
 func (d *doubts) about(c connection, hops []*hop) (doubt Doubt, usable bool) {
-	switch {
+	switch byName := d.nameDoubt(c, hops); {
+	case byName != "":
+		doubt = byName
 	case anonymous(c.Source) && d.edited[policy.Egress], anonymous(c.Dest) && d.edited[policy.Ingress]:
 		return UnknownEnd, d.cluster.Standalone && exact(c)
 	case (anonymous(c.Source) || anonymous(c.Dest)) && !(d.cluster.Standalone && exact(c)):
@@ -97,6 +103,8 @@ func (d *doubts) about(c connection, hops []*hop) (doubt Doubt, usable bool) {
 		doubt, usable = SourcePort, true
 	case slices.ContainsFunc(hops, func(h *hop) bool { return h.guessed }):
 		doubt, usable = UnknownInterface, true
+	case c.to.addr.IsUnspecified() && d.exposure(hops).byAddress: // only the name was kept
+		doubt = MoreAddresses
 	case (c.Source.More || c.Dest.More) && d.exposure(hops).byAddress:
 		doubt, usable = MoreAddresses, true
 	default:

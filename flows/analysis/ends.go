@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -15,12 +16,15 @@ import (
 type name struct {
 	kind            flows.Type
 	namespace, name string
+	domains         domain.Names
 }
 
-func nameOf(id *flows.Identity) name { return name{id.Type, id.Namespace, id.Name} }
+func nameOf(id *flows.Identity) name {
+	return name{id.Type, id.Namespace, id.Name, domain.Join(id.Domains...)}
+}
 
 func (n name) identity() *flows.Identity {
-	return &flows.Identity{Type: n.kind, Namespace: n.namespace, Name: n.name}
+	return &flows.Identity{Type: n.kind, Namespace: n.namespace, Name: n.name, Domains: slices.Collect(n.domains.All())}
 }
 
 // subject stands for the pods of a workload that no selector distinguishes, such as those of successive rollouts.

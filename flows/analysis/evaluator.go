@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -32,6 +33,9 @@ type evaluator struct {
 	translates map[target]bool   // the node applied SNAT to connections to the target
 	seenAs     map[target]sample // the node's address, as the target's node recorded it
 	hops       map[hopKey]*hop
+
+	ruleNames ruleNames
+	lookups   map[lookup]flows.DNS
 }
 
 // route is a node's route to a remote address.
@@ -67,6 +71,7 @@ func newEvaluator(report *flows.Report, c *Cluster, versions ...*inputs) (*evalu
 		}
 		e.rulesets = append(e.rulesets, r)
 	}
+	e.ruleNames, e.lookups = findRuleNames(e.rulesets), findLookups(report.Records)
 	for i := range report.Records {
 		r := &report.Records[i]
 		e.addUplink(r.Node, r.In, r.Source.Addresses)
@@ -91,6 +96,9 @@ func (e *evaluator) addUplink(node, uplink string, to []netip.Addr) {
 type connection struct {
 	*flows.Record
 	from, to sample
+	// dns is from the source's node, and rules match names. Both are empty if no rule has names.
+	dns   flows.DNS
+	names domain.Names
 }
 
 // relabelled returns the connection with the labels of the running pods.
@@ -116,7 +124,7 @@ func (e *evaluator) connections(records []flows.Record) iter.Seq[connection] {
 			for _, from := range sources {
 				for _, to := range dests {
 					reused := from.addr == to.addr && from.subject != to.subject && len(sources)+len(dests) > 2
-					if !reused && !yield(connection{r, from, to}) {
+					if !reused && !yield(e.withNames(connection{Record: r, from: from, to: to})) {
 						return
 					}
 				}
@@ -138,6 +146,7 @@ type hopKey struct {
 	from, to side
 	port     flows.Port
 	service  netip.AddrPort
+	names    domain.Names
 }
 
 // hop is the result of one node for a connection.
@@ -161,9 +170,12 @@ func (e *evaluator) path(out []*hop, c connection) []*hop {
 	// After SNAT the source is a node that only forwarded the connection. With DNAT here, the source's node saw another
 	// destination. In both cases that node's own record covers it.
 	if elsewhere(from) && !c.Service.Address.IsValid() && (from.subject != nil || !e.translates[target{from.node, c.Dest.Identity, c.Port, c.IPv6}]) {
-		out = append(out, e.hop(hopKey{node: from.node, from: side{local: true}, port: c.Port}, from, to))
+		out = append(out, e.hop(hopKey{node: from.node, from: side{local: true}, port: c.Port, names: c.names}, from, to))
 	}
-	here := hopKey{c.Node, side{local: from.node == c.Node, uplink: c.In}, side{local: to.node == c.Node, uplink: c.Out}, c.Port, c.Service.Address}
+	here := hopKey{c.Node, side{local: from.node == c.Node, uplink: c.In}, side{local: to.node == c.Node, uplink: c.Out}, c.Port, c.Service.Address, ""}
+	if here.from.local {
+		here.names = c.names
+	}
 	out = append(out, e.hop(here, from, to))
 	known := true
 	if c.SNAT {
@@ -195,7 +207,7 @@ func (e *evaluator) hop(k hopKey, from, to sample) *hop {
 	if h := e.hops[k]; h != nil {
 		return h
 	}
-	p := trace.Packet{Src: from.addr, Dst: to.addr, Protocol: k.port.Protocol, FirstDst: k.service.Addr(), FirstDstPort: k.service.Port()}
+	p := trace.Packet{Src: from.addr, Dst: to.addr, Protocol: k.port.Protocol, FirstDst: k.service.Addr(), FirstDstPort: k.service.Port(), Names: k.names}
 	if k.port.ICMP() {
 		p.ICMPType, p.ICMPCode = uint8(k.port.Number>>8), uint8(k.port.Number)
 	} else {
@@ -243,5 +255,5 @@ func (l listeners) reversed(r *flows.Record) bool {
 
 // anonymous reports whether an end may be a pod whose labels were not recorded.
 func anonymous(x flows.End) bool {
-	return x.Type == flows.UnknownPod || x.Type == flows.Network && x.Name == flows.Others
+	return x.Type == flows.UnknownPod || x.Type == flows.Network && x.Name == flows.Others && len(x.Domains) == 0
 }

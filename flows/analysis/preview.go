@@ -49,6 +49,8 @@ type Finding struct {
 	Last        time.Time `json:"last"`
 	// Failed is set if every recorded attempt was denied, or ended without a TCP handshake.
 	Failed bool `json:"failed,omitempty"`
+	// Expired is set if a rule has the DNS name, but connections began after it had expired.
+	Expired bool `json:"expired,omitempty"`
 }
 
 type findingKey struct {
@@ -81,6 +83,8 @@ type previewer struct {
 	doubts   *doubts
 	findings map[findingKey]*tally
 }
+
+const unknownNames = "the result is unknown for flows without recorded DNS names; " + recordNamesHint
 
 // Preview evaluates the recorded flows under the present and the changed policies.
 func Preview(report *flows.Report, c *Cluster, change Change) (*Outcome, error) {
@@ -118,6 +122,9 @@ func Preview(report *flows.Report, c *Cluster, change Change) (*Outcome, error) 
 		default:
 			out.Allowed = append(out.Allowed, f)
 		}
+	}
+	if slices.ContainsFunc(out.Uncertain, func(f Finding) bool { return f.Doubt == UnknownName }) {
+		out.warn("%s", unknownNames)
 	}
 	return out, nil
 }
@@ -194,8 +201,8 @@ func (p *previewer) assumeDNS() {
 		dns := flows.End{Identity: nodeLocalDNS.identity(), Addresses: []netip.Addr{a}}
 		for _, s := range p.subjects {
 			c := connection{
-				&flows.Record{Source: flows.End{Identity: &s.Identity}, Dest: dns, Port: flows.Port{Protocol: model.ProtocolUDP, Number: dnsPort}},
-				sample{end{subject: s}, s.placeholder.like(a)}, sample{p.endOf(dns.Identity, a), a},
+				Record: &flows.Record{Source: flows.End{Identity: &s.Identity}, Dest: dns, Port: flows.Port{Protocol: model.ProtocolUDP, Number: dnsPort}},
+				from:   sample{end{subject: s}, s.placeholder.like(a)}, to: sample{p.endOf(dns.Identity, a), a},
 			}
 			h := p.hop(hopKey{from: side{local: true}, to: side{local: true}, port: c.Port}, c.from, c.to)
 			if d, _ := p.difference([]*hop{h}); d.Denied && s.successor == nil && !p.doubts.deleted[s.Namespace] {
@@ -271,6 +278,7 @@ func (p *previewer) add(c connection, d flows.Decision, doubt Doubt) {
 	}
 	p.addAddresses(&t.Source, c.Source, c.from.end)
 	p.addAddresses(&t.Dest, c.Dest, c.to.end)
+	t.Expired = t.Expired || d.Denied && p.deniedByExpiry(c)
 	if t.counted != c.Record {
 		t.count(c.Record)
 	}
@@ -302,7 +310,7 @@ func (p *previewer) addAddresses(to *flows.End, from flows.End, only end) {
 func (p *previewer) sorted() (out []Finding) {
 	byText := map[string]Finding{}
 	for _, t := range p.findings {
-		byText[fmt.Sprintf("%s %s %03d %05d %t %#v %s", t.Source.Title(), t.Dest.Title(), t.Port.Protocol, t.Port.Number, t.Port.Other, t.Decision, t.Doubt)] = t.Finding
+		byText[fmt.Sprintf("%s %s %03d %05d %t %#v %s %v", t.Source.Title(), t.Dest.Title(), t.Port.Protocol, t.Port.Number, t.Port.Other, t.Decision, t.Doubt, nameOf(t.Dest.Identity))] = t.Finding
 	}
 	for _, text := range slices.Sorted(maps.Keys(byText)) {
 		out = append(out, byText[text])

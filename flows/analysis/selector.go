@@ -2,9 +2,11 @@ package analysis
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/causeway-net/causeway/flows"
 )
@@ -22,6 +24,18 @@ var (
 type labelSelector struct {
 	Labels map[string]string `json:"matchLabels,omitempty" yaml:"matchLabels,omitempty"`
 	Absent []requirement     `json:"matchExpressions,omitempty" yaml:"matchExpressions,omitempty"`
+}
+
+// calico returns the selector in Calico's syntax. Label values have no quotes.
+func (s *labelSelector) calico() string {
+	var terms []string
+	for _, key := range slices.Sorted(maps.Keys(s.Labels)) {
+		terms = append(terms, fmt.Sprintf("%s == '%s'", key, s.Labels[key]))
+	}
+	for _, r := range s.Absent {
+		terms = append(terms, "!has("+r.Key+")")
+	}
+	return cmp.Or(strings.Join(terms, " && "), "all()")
 }
 
 type requirement struct {

@@ -30,17 +30,19 @@ type Suggestion struct {
 	Opened []Finding `json:"opened"`
 }
 
-// NetworkPolicy is a Kubernetes NetworkPolicy with the order and the style in which people write its fields.
+// NetworkPolicy is a NetworkPolicy of Kubernetes or Calico, with the order and the style in which people write its fields.
 type NetworkPolicy struct {
 	APIVersion string            `json:"apiVersion" yaml:"apiVersion"`
 	Kind       string            `json:"kind" yaml:"kind"`
 	Metadata   map[string]string `json:"metadata" yaml:"metadata,flow"`
-	Spec       struct {
-		Pods    *labelSelector `json:"podSelector" yaml:"podSelector,flow"`
-		Types   []string       `json:"policyTypes" yaml:"policyTypes,flow"`
-		Ingress []*rule        `json:"ingress,omitempty" yaml:"ingress,omitempty"`
-		Egress  []*rule        `json:"egress,omitempty" yaml:"egress,omitempty"`
-	} `json:"spec" yaml:"spec"`
+	Spec       any               `json:"spec" yaml:"spec"` // kubernetesSpec or domainSpec
+}
+
+type kubernetesSpec struct {
+	Pods    *labelSelector `json:"podSelector" yaml:"podSelector,flow"`
+	Types   []string       `json:"policyTypes" yaml:"policyTypes,flow"`
+	Ingress []*rule        `json:"ingress,omitempty" yaml:"ingress,omitempty"`
+	Egress  []*rule        `json:"egress,omitempty" yaml:"egress,omitempty"`
 }
 
 type rule struct {
@@ -54,10 +56,10 @@ type rulePort struct {
 	Protocol string `json:"protocol" yaml:"protocol"`
 }
 
-func newPolicy(namespace, name string, pods *labelSelector) NetworkPolicy {
-	p := NetworkPolicy{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy", Metadata: map[string]string{"name": name, "namespace": namespace}}
-	p.Spec.Pods, p.Spec.Types = pods, []string{"Ingress", "Egress"}
-	return p
+var bothTypes = []string{"Ingress", "Egress"}
+
+func newPolicy(namespace, name string, spec any) NetworkPolicy {
+	return NetworkPolicy{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy", Metadata: map[string]string{"name": name, "namespace": namespace}, Spec: spec}
 }
 
 // YAML returns one document for each policy.
@@ -89,6 +91,7 @@ type draft struct {
 	name            string
 	pods            *labelSelector
 	ingress, egress portPeers
+	domains         map[flows.Port][]string
 }
 
 type portPeers map[flows.Port]*peers
@@ -115,6 +118,9 @@ func (p *peers) addHosts(addresses []netip.Addr) {
 
 type suggester struct {
 	cluster     *Cluster
+	present     *evaluator
+	mode        DomainMode
+	unread      bool // an outside address has no name because the answers were not read
 	namespace   string
 	dns         *Service
 	nodes       []netip.Addr
@@ -124,23 +130,29 @@ type suggester struct {
 	out         *Suggestion
 }
 
-// Suggest returns a NetworkPolicy for each workload of a namespace that has recorded flows.
-func Suggest(report *flows.Report, c *Cluster, namespace string) (*Suggestion, error) {
+// Suggest returns a NetworkPolicy for each workload of a namespace that has recorded flows, and a second one for its
+// DNS names.
+func Suggest(report *flows.Report, c *Cluster, namespace string, mode DomainMode) (*Suggestion, error) {
 	in := c.convert(c.Objects)
 	present, err := newEvaluator(report, c, in)
 	if err != nil {
 		return nil, err
 	}
-	edges := present.findEdges(report.Records, namespace)
+	s := newSuggester(report, c, in, namespace)
+	s.present, s.mode = present, mode
+	edges := s.findEdges(report.Records)
 	if len(edges) == 0 {
 		return nil, fmt.Errorf("namespace %s: %w", namespace, ErrNoRecords)
 	}
-	s := newSuggester(report, c, in, namespace)
 	omitted := map[string]bool{} // true if the flow was answered
 	for e, v := range edges {
 		if v.omitted != "" {
 			text := flowText(e.from.identity(), e.to.identity(), e.port)
 			s.out.Omitted[v.omitted], omitted[text] = append(s.out.Omitted[v.omitted], text), omitted[text] || v.answered
+			for _, dest := range v.recordedAs {
+				text := flowText(e.from.identity(), dest, e.port)
+				omitted[text] = omitted[text] || v.answered
+			}
 			continue
 		}
 		if v.egress {
@@ -197,8 +209,12 @@ func (s *suggester) allow(workload name, other party, port flows.Port, egress, m
 		ports = dnsPorts // a truncated answer is repeated over TCP
 	}
 	for _, pods := range s.selectors(workload) {
-		d := cmp.Or(s.drafts[canonical(pods)], &draft{workload.name, pods, portPeers{}, portPeers{}})
+		d := cmp.Or(s.drafts[canonical(pods)], &draft{workload.name, pods, portPeers{}, portPeers{}, map[flows.Port][]string{}})
 		s.drafts[canonical(pods)], d.name = d, min(d.name, workload.name)
+		if other.kind == domainKind {
+			d.domains[port] = append(d.domains[port], string(other.domains))
+			continue
+		}
 		direction := d.ingress
 		if egress {
 			direction = d.egress
@@ -232,7 +248,7 @@ func (s *suggester) finish() {
 			if len(s.cluster.NodeLocalDNS) > 0 {
 				d.egress.at(port).addHosts(s.cluster.NodeLocalDNS)
 			}
-			if len(d.egress) > 0 && len(s.dns.Selector) > 0 {
+			if len(d.egress)+len(d.domains) > 0 && len(s.dns.Selector) > 0 {
 				d.egress.at(port).add(s.podPeer(dnsService.Namespace, &labelSelector{Labels: s.dns.Selector}))
 			}
 		}
@@ -241,22 +257,25 @@ func (s *suggester) finish() {
 		for n := 2; byName[name].Kind != ""; n++ {
 			name = fmt.Sprint(base, "-", n)
 		}
-		p := newPolicy(s.namespace, name, d.pods)
-		p.Spec.Ingress, p.Spec.Egress = s.rules(name+" ingress", d.ingress), s.rules(name+" egress", d.egress)
-		for _, r := range p.Spec.Egress {
+		spec := kubernetesSpec{d.pods, bothTypes, s.rules(name+" ingress", d.ingress), s.rules(name+" egress", d.egress)}
+		for _, r := range spec.Egress {
 			r.From, r.To = nil, r.From
 		}
-		byName[name] = p
+		if byName[name] = newPolicy(s.namespace, name, spec); len(d.domains) > 0 {
+			byName[name+"-domains"] = s.domainPolicy(name+"-domains", d)
+		}
 	}
 	s.out.Policies = append(s.out.Policies, sortedValues(byName)...)
+}
+
+func comparePorts(a, b flows.Port) int {
+	return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Protocol, b.Protocol))
 }
 
 // rules returns one ingress rule for all ports that have the same peers.
 func (s *suggester) rules(title string, of portPeers) (out []*rule) {
 	byPeers := map[string]*rule{}
-	for _, port := range slices.SortedFunc(maps.Keys(of), func(a, b flows.Port) int {
-		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Protocol, b.Protocol))
-	}) {
+	for _, port := range slices.SortedFunc(maps.Keys(of), comparePorts) {
 		blocks, widened := outsideBlocks(of[port].outside)
 		if len(widened) > 0 {
 			s.out.warn("%s %s has too many addresses to list, and is widened to %s", title, port, list(widened))
@@ -277,7 +296,7 @@ func (s *suggester) rules(title string, of portPeers) (out []*rule) {
 
 // check previews the text of the policies, with a default-deny.
 func (s *suggester) check(report *flows.Report, omitted map[string]bool) error {
-	text := YAML(append(slices.Clip(s.out.Policies), newPolicy(s.namespace, "default-deny-of-the-check", &labelSelector{}))...)
+	text := YAML(append(slices.Clip(s.out.Policies), newPolicy(s.namespace, "default-deny-of-the-check", kubernetesSpec{Pods: &labelSelector{}, Types: bothTypes}))...)
 	manifests, err := file.ParseManifests("suggestion", text, s.namespace, s.cluster.Options())
 	if err != nil {
 		return err

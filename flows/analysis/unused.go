@@ -2,13 +2,16 @@ package analysis
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
 )
@@ -27,6 +30,8 @@ type UnusedRule struct {
 	Rule      int              `json:"rule"` // the index in the object
 	Action    model.RuleAction `json:"action"`
 	Notes     []string         `json:"notes,omitempty"`
+	// Unknown is set if the rule may match records whose DNS names were not recorded.
+	Unknown bool `json:"unknown,omitempty"`
 }
 
 type ruleID struct {
@@ -42,7 +47,8 @@ func Unused(report *flows.Report, c *Cluster, namespace string) (*Usage, error) 
 	}
 	r := e.rulesets[0]
 	out := &Usage{Coverage: newCoverage(report, c, r.inputs), Unused: []UnusedRule{}}
-	matched, vague := e.matchedRules(report.Records)
+	matched := e.matchedRules(e.connections(report.Records))
+	possible, vague := e.possibleRules(report.Records), e.countVague(report.Records)
 	if vague > 0 {
 		out.warn("%s addresses, ports or labels that listed rules may match", plural.Count(vague, "record lacks", "records lack"))
 	}
@@ -67,12 +73,18 @@ func Unused(report *flows.Report, c *Cluster, namespace string) (*Usage, error) 
 					continue
 				}
 				notes := r.unusedNotes(&p, &rule, id.chain)
+				if possible[id] {
+					notes = append(notes, "unknown: records without DNS names may match")
+				}
 				if at := created[p.Key()]; at.After(report.Since) {
 					notes = append(notes, "created "+at.Format(time.RFC3339)+", within the period")
 				}
-				out.Unused = append(out.Unused, UnusedRule{p.ID, id.chain.Direction.String(), id.index, rule.Action, notes})
+				out.Unused = append(out.Unused, UnusedRule{p.ID, id.chain.Direction.String(), id.index, rule.Action, notes, possible[id]})
 			}
 		}
+	}
+	if slices.ContainsFunc(out.Unused, func(u UnusedRule) bool { return u.Unknown }) {
+		out.warn("%s", unknownNames)
 	}
 	return out, nil
 }
@@ -92,11 +104,53 @@ func (r *ruleset) unusedNotes(p *model.Policy, rule *model.Rule, chain policy.Ch
 	return notes
 }
 
-// matchedRules returns the rules that the records reach and match, and the number of incomplete records.
-func (e *evaluator) matchedRules(records []flows.Record) (matched map[ruleID]bool, vague int) {
+// possibleRules returns the rules that records with unknown DNS names may match. It tries each name alone, because an
+// earlier rule would hide the later ones.
+func (e *evaluator) possibleRules(records []flows.Record) map[ruleID]bool {
+	if e.ruleNames.all == "" {
+		return nil
+	}
+	return e.matchedRules(func(yield func(connection) bool) {
+		tried := map[[3]*hop]bool{}
+		for c := range e.connections(records) {
+			c, unknown := e.withAnyName(c)
+			if !unknown {
+				continue
+			}
+			var path [3]*hop
+			if e.path(path[:0], c); tried[path] {
+				continue
+			}
+			tried[path] = true
+			for _, name := range e.rulesets[0].patternsAt(path[0]) {
+				if c.names = domain.Names(name); (c.Dest.Type != flows.Workload || mayNamePod(name)) && !yield(c) {
+					return
+				}
+			}
+		}
+	})
+}
+
+// patternsAt returns the DNS names in the policies that a hop meets.
+func (r *ruleset) patternsAt(h *hop) (out []string) {
+	for _, stage := range h.results[0].Stages {
+		for _, tier := range cmp.Or(trace.PathOf(r.program, &stage), &policy.Path{}).Tiers {
+			for _, id := range tier.Chains {
+				chain := r.program.Chains[id]
+				for _, set := range chain.Domains() {
+					out = append(out, set.Patterns()...)
+				}
+			}
+		}
+	}
+	return out
+}
+
+// matchedRules returns the rules that the connections reach and match.
+func (e *evaluator) matchedRules(connections iter.Seq[connection]) (matched map[ruleID]bool) {
 	r, reached := e.rulesets[0], map[*hop]bool{}
 	var hops []*hop
-	for c := range e.connections(records) {
+	for c := range connections {
 		for _, variant := range slices.Compact([]connection{c, c.relabelled()}) {
 			hops = e.path(hops[:0], variant)
 			for _, h := range hops {
@@ -114,11 +168,17 @@ func (e *evaluator) matchedRules(records []flows.Record) (matched map[ruleID]boo
 			}
 		}
 	}
+	return matched
+}
+
+// countVague returns the number of incomplete records.
+func (e *evaluator) countVague(records []flows.Record) (vague int) {
+	r := e.rulesets[0]
 	incomplete := func(x flows.End) bool { return x.More || anonymous(x) || e.cluster.deleted(r.inputs, x.Namespace) }
 	for i := range records {
 		if x := &records[i]; x.Port.Other || incomplete(x.Source) || incomplete(x.Dest) {
 			vague++
 		}
 	}
-	return matched, vague
+	return vague
 }

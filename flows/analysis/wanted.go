@@ -19,7 +19,10 @@ const (
 	probePackets = 20
 )
 
-// party is a workload, or one address of any other end.
+// domainKind is the kind of a party that a rule matches by its single DNS name.
+const domainKind flows.Type = "domain"
+
+// party is a workload, a DNS name, or one address of any other end.
 type party struct {
 	name
 	addr netip.Addr
@@ -27,7 +30,7 @@ type party struct {
 
 func parties(x flows.End) iter.Seq[party] {
 	return func(yield func(party) bool) {
-		if x.Type == flows.Workload || anonymous(x) {
+		if x.Type == flows.Workload || anonymous(x) || len(x.Addresses) == 0 {
 			yield(party{name: nameOf(x.Identity)})
 			return
 		}
@@ -54,11 +57,13 @@ type evidence struct {
 	arrived, denied  time.Time // the last time
 	forbidden        bool      // the present policies confirm a denial
 	started, packets uint64
-	omitted          string // the reason for which the edge gets no rule
+	omitted          string            // the reason for which the edge gets no rule
+	recordedAs       []*flows.Identity // the destinations that have the edge's DNS name
 }
 
 // findEdges returns the flows that meet the policies of a namespace, and decides which of them to allow.
-func (e *evaluator) findEdges(records []flows.Record, namespace string) map[edge]*evidence {
+func (s *suggester) findEdges(records []flows.Record) map[edge]*evidence {
+	e, namespace := s.present, s.namespace
 	edges, servers := map[edge]*evidence{}, findListeners(records)
 	for i := range records {
 		r := &records[i]
@@ -67,12 +72,13 @@ func (e *evaluator) findEdges(records []flows.Record, namespace string) map[edge
 		if r.Source.Type == flows.Node && r.Source.Name == r.Node || r.SNAT && r.Reporter != flows.Dst {
 			ingress = false // a node always reaches its own pods, and another node's pod has a record of its own
 		}
-		if !egress && !ingress {
+		if !egress && !ingress || r.Expiry != 0 { // an expiry does not make the flow unwanted
 			continue
 		}
 		forbidden := r.Denied && e.denies(records[i:i+1])
+		destinations := s.destinations(r)
 		for from := range parties(r.Source) {
-			for to := range parties(r.Dest) {
+			for _, to := range destinations {
 				key := edge{from, to, r.Port}
 				if edges[key] == nil {
 					edges[key] = &evidence{}
@@ -81,6 +87,9 @@ func (e *evaluator) findEdges(records []flows.Record, namespace string) map[edge
 				v.ingress, v.egress, v.forward = v.ingress || ingress, v.egress || egress, v.forward || !servers.reversed(r)
 				v.forbidden = v.forbidden || forbidden
 				v.add(r)
+				if to.kind == domainKind && !slices.Contains(v.recordedAs, r.Dest.Identity) {
+					v.recordedAs = append(v.recordedAs, r.Dest.Identity)
+				}
 			}
 		}
 	}
@@ -151,6 +160,8 @@ func (v *evidence) objection(e edge) string {
 		return UnknownPort.Text()
 	case anonymous(flows.End{Identity: e.from.identity()}) || anonymous(flows.End{Identity: e.to.identity()}):
 		return UnknownEnd.Text()
+	case e.to.kind == flows.Network && !e.to.addr.IsValid():
+		return "the addresses were not recorded"
 	case e.port.Protocol != model.ProtocolTCP && e.port.Protocol != model.ProtocolUDP && e.port.Protocol != model.ProtocolSCTP, e.port.Number == 0:
 		return "NetworkPolicy has only ports of TCP, UDP and SCTP; use a Calico policy"
 	case !v.answered && e.port.Protocol != model.ProtocolUDP:

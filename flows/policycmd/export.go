@@ -17,8 +17,9 @@ import (
 // An export file is a gzip stream with the header and the tables as two lines of JSON, and then the records in
 // encoding/gob, which decodes several times faster. The Go names of the records' fields are part of the format.
 const (
-	exportFormat  = "causeway-flows-export"
-	exportVersion = 1
+	exportFormat = "causeway-flows-export"
+	// Version 2 adds DNS names. A file without them has version 1, which older releases read.
+	exportVersion = 2
 )
 
 // Export is the input of all analyses.
@@ -59,8 +60,12 @@ func (e *Export) Write(w io.Writer) error {
 	t := exportTables{Report: *e.Report, Records: len(e.Report.Records), Cluster: *e.Cluster}
 	t.Report.Records = nil
 	identities, decisions, refs := map[*flows.Identity]uint{}, map[string]uint{}, make([][3]uint, t.Records)
+	version := 1
 	for i := range refs {
 		r := &e.Report.Records[i]
+		if r.DNS.Read {
+			version = exportVersion
+		}
 		key, _ := json.Marshal(r.Decisions) // the type always encodes
 		refs[i] = [3]uint{
 			intern(identities, &t.Identities, r.Source.Identity, r.Source.Identity), intern(identities, &t.Identities, r.Dest.Identity, r.Dest.Identity),
@@ -69,7 +74,7 @@ func (e *Export) Write(w io.Writer) error {
 	}
 	zip := gzip.NewWriter(w)
 	lines, records := json.NewEncoder(zip), gob.NewEncoder(zip)
-	err := errors.Join(lines.Encode(exportHeader{exportFormat, exportVersion}), lines.Encode(t))
+	err := errors.Join(lines.Encode(exportHeader{exportFormat, version}), lines.Encode(t))
 	for i := 0; i < len(refs) && err == nil; i++ {
 		r := exportRecord{e.Report.Records[i], refs[i]}
 		r.Source.Identity, r.Dest.Identity, r.Decisions = nil, nil, nil
@@ -96,8 +101,8 @@ func ReadExport(r io.Reader) (*Export, error) {
 	if err != nil || decodeLine(&header) != nil || header.Format != exportFormat {
 		return nil, errors.New("it is not a compressed file of `flows export`")
 	}
-	if header.Version != exportVersion {
-		return nil, fmt.Errorf("it has version %d, but this release reads version %d; upgrade causewayctl", header.Version, exportVersion)
+	if header.Version < 1 || header.Version > exportVersion {
+		return nil, fmt.Errorf("it has version %d, but this release reads versions 1 to %d; upgrade causewayctl", header.Version, exportVersion)
 	}
 	var t exportTables
 	if err = decodeLine(&t); err == nil {

@@ -158,6 +158,8 @@ func suggestCommand(open query.Open, asJSON *bool) *cobra.Command {
 	cmd := &cobra.Command{Use: "suggest -n NAMESPACE", Short: "Print NetworkPolicies that allow the recorded flows of a namespace", Args: cobra.NoArgs}
 	in := newInput(cmd, open, true)
 	namespace := cmd.Flags().StringP("namespace", "n", "", "namespace to write policies for")
+	domains := analysis.ExactDomains
+	cmd.Flags().Var(&domains, "domains", "recorded DNS names to write instead of addresses: exact, wildcard (also where there were too many to record) or none")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *namespace == "" {
 			return errors.New("name a namespace with -n")
@@ -166,7 +168,7 @@ func suggestCommand(open query.Open, asJSON *bool) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		s, err := analysis.Suggest(e.Report, e.Cluster, *namespace)
+		s, err := analysis.Suggest(e.Report, e.Cluster, *namespace, domains)
 		if err != nil {
 			return err
 		}

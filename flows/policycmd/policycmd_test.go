@@ -155,7 +155,7 @@ func TestExportFile(t *testing.T) {
 	}
 	text := string(must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(data))))))
 	for want, edited := range map[string]string{
-		"version 2":         strings.Replace(text, `"version":1`, `"version":2`, 1),
+		"version 3":         strings.Replace(text, `"version":1`, `"version":3`, 1),
 		"invalid reference": strings.Replace(text, `"identities":`, `"other":`, 1),
 		"is null":           strings.Replace(text, `"identities":[`, `"identities":[null,`, 1),
 		"incomplete":        strings.Replace(text, `},"records":`, `},"records":1`, 1),

@@ -84,6 +84,9 @@ func printFindings(w io.Writer, title string, findings []analysis.Finding) {
 		if f.Doubt != "" {
 			reason = f.Doubt.Text()
 		}
+		if f.Expired {
+			reason += "; the DNS name had expired (see dnsExtraTTL)"
+		}
 		connections := fmt.Sprint(f.Connections)
 		if f.Failed {
 			connections += " failed"

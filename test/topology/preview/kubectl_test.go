@@ -68,7 +68,7 @@ func (b *bed) suggestion(t *testing.T) {
 		defer f.Close()
 		must(t, e.Write(f))
 	}
-	s, err := analysis.Suggest(e.Report, e.Cluster, "shop")
+	s, err := analysis.Suggest(e.Report, e.Cluster, "shop", analysis.ExactDomains)
 	must(t, err)
 	policies := string(analysis.YAML(s.Policies...)) +
 		"---\n{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny, namespace: shop}, spec: {podSelector: {}, policyTypes: [Ingress, Egress]}}"
