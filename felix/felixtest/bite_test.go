@@ -3,10 +3,12 @@ package felixtest
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -74,12 +76,25 @@ func TestWrongProgramIsFound(t *testing.T) {
 			}
 		}
 	}
+	patterns := func(old, with string) func(*policy.Program) { // adds the edited patterns
+		return peers(func(p *policy.Peer) {
+			text := strings.Join(p.Domains.Patterns(), " ")
+			p.Domains = domain.NewSet(strings.Fields(text + " " + strings.ReplaceAll(text, old, with))...)
+		})
+	}
 	for name, spoil := range map[string]func(*policy.Program){
 		"pass is allow":           becomes(policy.Pass, policy.Allow),
 		"pass is deny":            becomes(policy.Pass, policy.Deny),
 		"pass is return":          becomes(policy.Pass, policy.Return),
 		"log is allow":            becomes(policy.Log, policy.Allow),
 		"staged is enforced":      becomes(policy.Return, policy.Deny),
+		"no domains":              peers(func(p *policy.Peer) { p.Domains = nil }),
+		"wildcard without label":  patterns("*.", ""),
+		"wildcard without prefix": patterns("a.*", "*"),
+		"one domain of several": peers(func(p *policy.Peer) {
+			all := p.Domains.Patterns()
+			p.Domains = domain.NewSet(all[:min(1, len(all))]...)
+		}),
 		"no protocol":             rule(func(r *policy.Rule) { r.Protocol = 0 }),
 		"no notProtocol":          rule(func(r *policy.Rule) { r.NotProtocol = 0 }),
 		"no ICMP":                 rule(func(r *policy.Rule) { r.ICMP = nil }),
@@ -103,6 +118,17 @@ func TestWrongProgramIsFound(t *testing.T) {
 		"policies in wrong order": paths(func(p *policy.Path) {
 			tiers(p, func(t *policy.Tier) { t.Chains = slices.Clone(t.Chains); slices.Reverse(t.Chains) })
 		}),
+		"fans lack the ports of names": func(prog *policy.Program) {
+			named := func(id policy.ChainID) bool { c := prog.Chains[id]; return len(c.Domains()) > 0 }
+			paths(func(p *policy.Path) {
+				tiers(p, func(t *policy.Tier) {
+					t.Fans = slices.Clone(t.Fans)
+					for i, f := range t.Fans {
+						t.Fans[i].Ranges = slices.DeleteFunc(slices.Clone(f.Ranges), func(r policy.FanRange) bool { return named(t.Chains[f.From+r.Chains[0]]) })
+					}
+				})
+			})(prog)
+		},
 		"tiers in wrong order":  paths(func(p *policy.Path) { slices.Reverse(p.Tiers) }),
 		"end of tier passes":    paths(func(p *policy.Path) { tiers(p, func(t *policy.Tier) { t.End = policy.Pass }) }),
 		"end of tier denies":    paths(func(p *policy.Path) { tiers(p, func(t *policy.Tier) { t.End = policy.Deny }) }),
@@ -134,7 +160,7 @@ func TestWrongProgramIsFound(t *testing.T) {
 				}
 				spoil(trial.Program)
 				for range 400 {
-					if trial.Ask(g.Packet()) != nil {
+					if trial.Ask(g.NamedPacket()) != nil {
 						return
 					}
 				}

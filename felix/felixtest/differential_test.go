@@ -44,7 +44,7 @@ func TestEngineAgainstGoldenModel(t *testing.T) {
 		ask := func(n int) {
 			check(trial.Flush())
 			for range n {
-				p := g.Packet()
+				p := g.NamedPacket()
 				asked++
 				check(trial.Ask(p))
 				if trial.World.Verdict(p).Allowed {

@@ -123,7 +123,10 @@ func (g *Generator) next() Change {
 		return maybe(sa, there)
 	case n < 50:
 		s := g.networkSet(g.IntN(3))
-		_, there := w.NetworkSets[s.ID]
+		old, there := w.NetworkSets[s.ID]
+		if there && g.in(70) { // each field may stay as it is
+			s.Labels, s.Nets, s.Domains = one(g, s.Labels, old.Labels), one(g, s.Nets, old.Nets), one(g, s.Domains, old.Domains)
+		}
 		return maybe(s, there)
 	case n < 55:
 		s := g.service(g.IntN(3))
@@ -257,7 +260,7 @@ func (g *Generator) net() netip.Prefix {
 }
 
 func (g *Generator) networkSet(i int) model.NetworkSet {
-	s := model.NetworkSet{ID: model.NetworkSetID{Name: fmt.Sprintf("set%d", i)}, Labels: g.labels(), Nets: some(g, 5, g.net)}
+	s := model.NetworkSet{ID: model.NetworkSetID{Name: fmt.Sprintf("set%d", i)}, Labels: g.labels(), Nets: some(g, 5, g.net), Domains: some(g, 2, g.pattern)}
 	if i == 1 {
 		s.ID.Namespace = nsName(0)
 	}

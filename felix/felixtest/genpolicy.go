@@ -79,7 +79,11 @@ func (g *Generator) rule(p *model.Policy, dir Direction) model.Rule {
 	switch p.ID.Kind {
 	case model.PolicyKubernetes, model.PolicyStagedKubernetes:
 		return g.kubernetesRule(dir)
-	case model.PolicyCluster:
+	}
+	switch {
+	case dir == egress && g.in(25):
+		return g.domainRule(p)
+	case p.ID.Kind == model.PolicyCluster:
 		return g.clusterRule(dir)
 	}
 	return g.calicoRule(p, dir)

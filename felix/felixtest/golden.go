@@ -332,7 +332,7 @@ func (w *World) askPolicies(policies []model.Policy, dir Direction, p trace.Pack
 			rules = pol.Egress
 		}
 		for _, r := range rules {
-			if !w.rule(&pol, &r, p) {
+			if !w.rule(&pol, &r, dir, p) {
 				continue
 			}
 			switch {
@@ -414,7 +414,7 @@ func (w *World) accountSelects(selector string, e *model.PolicyEndpoint) bool {
 }
 
 // rule reports whether the rule matches the packet.
-func (w *World) rule(pol *model.Policy, r *model.Rule, p trace.Packet) bool {
+func (w *World) rule(pol *model.Policy, r *model.Rule, dir Direction, p trace.Packet) bool {
 	version := 6
 	if p.Src.Is4() {
 		version = 4
@@ -427,22 +427,29 @@ func (w *World) rule(pol *model.Policy, r *model.Rule, p trace.Packet) bool {
 		r.NotICMP != nil && isICMP(r.NotICMP, p):
 		return false
 	}
-	return w.entity(pol, &r.Source, p.Src, p.SrcPort, p.Protocol, false) && w.entity(pol, &r.Destination, p.Dst, p.DstPort, p.Protocol, true)
+	var names []string
+	if dir == egress && r.Action == model.RuleAllow && !pol.Untracked {
+		names = strings.Fields(string(p.Names))
+	}
+	return w.entity(pol, &r.Source, p.Src, p.SrcPort, p.Protocol, false, nil) && w.entity(pol, &r.Destination, p.Dst, p.DstPort, p.Protocol, true, names)
 }
 
 func isICMP(m *model.ICMPMatch, p trace.Packet) bool {
 	return m.Type == int(p.ICMPType) && (m.Code == nil || *m.Code == int(p.ICMPCode))
 }
 
-// entity reports whether one end of the packet's way matches.
-func (w *World) entity(pol *model.Policy, r *model.EntityRule, a netip.Addr, port uint16, protocol uint8, destination bool) bool {
+// entity reports whether one end of the packet's way matches. names are the DNS names that count for it.
+func (w *World) entity(pol *model.Policy, r *model.EntityRule, a netip.Addr, port uint16, protocol uint8, destination bool, names []string) bool {
+	if len(r.Domains) > 0 && !anyDomain(r.Domains, names) {
+		return false
+	}
 	if len(r.Nets) > 0 && !anyNet(r.Nets, a) || anyNet(r.NotNets, a) {
 		return false
 	}
-	if selectsSomething(pol, r) && !w.anyone(pol, r, a) {
+	if selectsSomething(pol, r) && !w.anyone(pol, r, a) && !w.anySetDomain(pol, r, names) {
 		return false
 	}
-	if r.NotSelector != "" && w.anyone(pol, &model.EntityRule{NamespaceSelector: "all() || global()", Selector: r.NotSelector}, a) {
+	if r.NotSelector != "" && w.anyone(pol, excluded(r), a) {
 		return false
 	}
 	if r.NodeSelector != "" && !w.anyNode(r.NodeSelector, a) {
@@ -472,23 +479,30 @@ func (w *World) anyone(pol *model.Policy, r *model.EntityRule, a netip.Addr) boo
 			return true
 		}
 	}
-	if pol.ID.Kind.PodsOnly() || len(r.ServiceAccounts) > 0 || r.ServiceAccountSelector != "" {
-		return false
-	}
 	for _, s := range w.NetworkSets {
-		if !anyNet(s.Nets, a) || !w.chosenNamespace(pol, r, s.ID.Namespace) {
-			continue
-		}
-		labels := map[string]string{}
-		maps.Copy(labels, s.Labels)
-		if s.ID.Namespace != "" {
-			labels["projectcalico.org/namespace"] = s.ID.Namespace
-		}
-		if w.selects(r.Selector, labels, s.ID.Namespace) {
+		if anyNet(s.Nets, a) && w.chosenSet(pol, r, &s) {
 			return true
 		}
 	}
 	return false
+}
+
+// excluded returns a rule that selects the objects that r's NotSelector matches.
+func excluded(r *model.EntityRule) *model.EntityRule {
+	return &model.EntityRule{NamespaceSelector: "all() || global()", Selector: r.NotSelector}
+}
+
+// chosenSet reports whether the rule selects the network set.
+func (w *World) chosenSet(pol *model.Policy, r *model.EntityRule, s *model.NetworkSet) bool {
+	if pol.ID.Kind.PodsOnly() || len(r.ServiceAccounts) > 0 || r.ServiceAccountSelector != "" || !w.chosenNamespace(pol, r, s.ID.Namespace) {
+		return false
+	}
+	labels := map[string]string{}
+	maps.Copy(labels, s.Labels)
+	if s.ID.Namespace != "" {
+		labels["projectcalico.org/namespace"] = s.ID.Namespace
+	}
+	return w.selects(r.Selector, labels, s.ID.Namespace)
 }
 
 // chosen reports whether the rule selects the endpoint; a rule without selectors selects all.

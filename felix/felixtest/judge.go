@@ -61,10 +61,10 @@ func (d *Disagreement) Error() string {
 	if d.Golden.Untracked {
 		says += ", untracked"
 	}
-	return fmt.Sprintf("%s\ngolden model: %s\ntracer: %s", d.Packet, says, d.Result)
+	return fmt.Sprintf("%s, names %q\ngolden model: %s\ntracer: %s", d.Packet, d.Packet.Names, says, d.Result)
 }
 
-// Ask puts a packet to both, unless it is not possible. The error is a *Disagreement.
+// Ask puts a packet to both, unless it is not possible. If their verdicts differ, the error is a *Disagreement.
 func (t *Trial) Ask(p trace.Packet) error {
 	if !t.World.Possible(p) {
 		return nil
@@ -75,7 +75,7 @@ func (t *Trial) Ask(p trace.Packet) error {
 		same = r.Stages[len(r.Stages)-1].Point == v.At
 	}
 	if same {
-		return nil
+		return checkFans(t.Program, p, &r)
 	}
 	return &Disagreement{Packet: p, Golden: v, Result: r}
 }
