@@ -15,12 +15,12 @@ import (
 // suggest checks that the policies have each text, or lack it after "!", and do not depend on the records' order.
 func (w *world) suggest(texts ...string) *Suggestion {
 	w.Helper()
-	s, err := Suggest(&w.report, &w.Cluster, "shop", ExactDomains)
+	s, err := Suggest(&w.report, &w.Cluster, "shop", w.mode)
 	if err != nil || len(s.Broken) > 0 {
 		w.Fatalf("%s, %v", canonical(s), err)
 	}
 	slices.Reverse(w.report.Records)
-	if again, _ := Suggest(&w.report, &w.Cluster, "shop", ExactDomains); canonical(again) != canonical(s) {
+	if again, _ := Suggest(&w.report, &w.Cluster, "shop", w.mode); canonical(again) != canonical(s) {
 		w.Errorf("two results:\n%s\n%s", canonical(s), canonical(again))
 	}
 	got := string(YAML(s.Policies...))

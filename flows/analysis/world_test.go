@@ -18,6 +18,7 @@ type world struct {
 	*testing.T
 	Cluster
 	report flows.Report
+	mode   DomainMode
 }
 
 // at is an end on a node.
@@ -29,7 +30,7 @@ type at struct {
 var monday = time.Date(2026, 3, 2, 0, 0, 0, 0, time.UTC)
 
 func newWorld(t *testing.T, objects ...string) *world {
-	w := &world{T: t, report: flows.Report{Since: monday, Until: monday.Add(flows.Retention), Nodes: []string{"n1", "n2"}}}
+	w := &world{T: t, mode: ExactDomains, report: flows.Report{Since: monday, Until: monday.Add(flows.Retention), Nodes: []string{"n1", "n2"}}}
 	for _, name := range []string{"shop", "ops", "kube-system"} {
 		objects = append(objects, "{apiVersion: v1, kind: Namespace, metadata: {name: "+name+"}}")
 	}

@@ -3,21 +3,14 @@ package recorder
 import (
 	"hash/maphash"
 	"slices"
-	"time"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/internal/domain"
 )
 
-const (
-	// expiryLag covers the time from a name's expiry to its removal from the kernel, and the delay of an event.
-	expiryLag flows.Millis = 1000
-	// maxExamined limits the resolutions of one address from which a row's names are chosen.
-	maxExamined = 256
-	// maxCauses limits the expired names that are tried as the cause of a denial.
-	maxCauses = 16
-)
+// expiryLag covers the time from a name's expiry to its removal from the kernel, and the delay of an event.
+const expiryLag flows.Millis = 1000
 
 // names are the DNS names of an observation's destination.
 type names struct {
@@ -31,13 +24,7 @@ type names struct {
 // namesOf looks up the names. last is the last verdict of the observation's key, or nil.
 func (v *verdicts) namesOf(o *observation, last *hashedVerdict) (n names) {
 	if n.dns.Read = o.SourceID != 0 && v.names.ReadsDNS(o.Source); n.dns.Read {
-		if v.spent > 3*evaluationBudget {
-			n.dns.More = true
-		} else {
-			began := time.Now()
-			n.choose(v.names.Resolved(o.Source, o.Dest), o)
-			v.spent += time.Since(began)
-		}
+		n.choose(v.names.Resolved(o.Source, o.Dest), o)
 	}
 	// A deleted pod's names are gone before its connections end. A connection can also be older than the first read answer.
 	if len(n.all) == 0 && o.continued {
@@ -65,7 +52,7 @@ func (n *names) choose(all domain.Resolutions, o *observation) {
 	if len(shown) == 0 {
 		shown = expired
 	}
-	n.all, n.dns = all, flows.NewDNS(shown[:min(len(shown), maxExamined)]...)
+	n.all, n.dns = all, flows.NewDNS(shown...)
 	n.dns.Expired = len(all) > 0 && len(n.valid) == 0
 }
 
@@ -92,7 +79,7 @@ func (n *names) evaluate(o *observation, with func(domain.Names) conntrack.Evalu
 	case !e.Allowed && n.mayHaveExpired(o):
 		causes := slices.DeleteFunc(slices.Clone(n.all), func(r domain.Resolution) bool { return !r.Expired || !r.Matched })
 		slices.SortFunc(causes, func(a, b domain.Resolution) int { return b.Expires.Compare(a.Expires) })
-		for _, r := range causes[:min(len(causes), maxCauses)] {
+		for _, r := range causes {
 			if with(r.Chain).Allowed {
 				n.dns = flows.DNS{Chains: string(r.Chain), Read: true, Expired: true, More: len(valid) > 0}
 				o.Expiry = flows.Expiry(max((o.began-flows.MillisOf(r.Expires)+999)/1000, 1))

@@ -71,7 +71,7 @@ func (v *verdicts) of(o *observation, source, dest local) *hashedVerdict {
 	switch {
 	case e.Allowed != o.Denied && (o.Denied || meetsPods(&e.Result, source, dest)):
 		out = v.intern(flows.Verdict{Decisions: verdict.Decisions(&e.Result, v.policy.WrittenIndex), In: e.In, Out: e.Out, DNS: n.dns})
-	case ok:
+	case ok && (cached.DNS == n.dns || o.continued):
 		return cached.hashedVerdict
 	default: // cached too, or the connection's end would meet the rules of the address's next owner
 		out = v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.ByChangedRules}}, DNS: n.dns})

@@ -6,8 +6,8 @@ import (
 	"github.com/causeway-net/causeway/flows"
 )
 
-// The limits of the different verdicts with DNS names. Allowed and denied rows have separate ones. Summaries by parent
-// domain and by site each have a further quarter.
+// The limits of the different verdicts with DNS names. Allowed and denied rows have separate ones. Each level of
+// summary has a further quarter.
 const (
 	namesOfParent = 64  // of one source identity
 	namesOfSite   = 256 // of one source identity
@@ -21,7 +21,12 @@ func (t *Table) limitNames(r flows.Row, v *flows.Verdict) (flows.Row, *flows.Ver
 		return r, v
 	}
 	parent, site := v.DNS.Summary(flows.ParentWildcard), v.DNS.Summary(flows.SiteWildcard)
-	for level, coarser := range []flows.DNS{parent, site, {Read: true, More: true}} {
+	queried := v.DNS.Summary(func(name string) string { return name }) // without the CNAME targets, which can be random too
+	for level, coarser := range []flows.DNS{queried, parent, site, {Read: true, More: true}} {
+		// A summary from an earlier table counts on its own level.
+		if v.DNS == coarser {
+			continue
+		}
 		if t.chargeNames(&r.Key, level, parent.Chains, site.Chains) {
 			break
 		}
