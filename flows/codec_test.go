@@ -72,7 +72,7 @@ func TestFormat(t *testing.T) {
 
 // FuzzDecode checks that every segment that Decode accepts can be joined and printed.
 func FuzzDecode(f *testing.F) {
-	zip, _ := gzip.NewReader(bytes.NewReader(sample().Encode()[len(magic)+1:]))
+	zip, _ := gzip.NewReader(bytes.NewReader(namedSample().Encode()[len(magic)+1:]))
 	plain, _ := io.ReadAll(zip)
 	f.Add(plain)
 	f.Fuzz(func(t *testing.T, plain []byte) {

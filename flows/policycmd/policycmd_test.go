@@ -24,6 +24,9 @@ import (
 // fixture has real agents' records from test/topology/preview. Never rewrite it: users keep such files.
 const fixture = "testdata/export-v1.gz"
 
+// namedFixture has records with DNS names, from test/topology/dnspolicy.
+const namedFixture = "testdata/export-v2.gz"
+
 func run(stdin, line string) (stdout, stderr string, code int) {
 	root := &cobra.Command{SilenceUsage: true, SilenceErrors: true}
 	open := func(*cobra.Command) (query.Source, error) { return query.Source{}, errors.New("no cluster") }
@@ -93,6 +96,11 @@ func TestExitCodes(t *testing.T) {
 		{"", "unused --since 1h", 1, "--since does not apply"},
 		{"", "unused --from=", 1, "--from"},
 		{"", "unused -n shop", 0, "0 of 0 rules"},
+		{"", "suggest -n shop --domains all", 1, "must be exact, wildcard or none"},
+		{"", "suggest -n shop --from " + namedFixture, 0, "- api.example.org\n          - auto.example.org\n        ports: [443]"},
+		{"", "suggest -n shop --json --from " + namedFixture, 0, `"domains": [`},
+		{"", "suggest -n shop --domains none --from " + namedFixture, 0, "198.18.0.1/32"},
+		{"", "unused -n shop --from " + namedFixture, 0, "0 of 3 rules"},
 		{"", "suggest -n typo", 1, "no flow records"},
 		{"", "preview -f testdata/db.yaml" + none, 1, "no flow records"},
 		{"", "unused" + none, 1, "no flow records"},

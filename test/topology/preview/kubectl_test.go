@@ -89,6 +89,20 @@ func (b *bed) suggestion(t *testing.T) {
 	b.kubectl(t, "delete", policies)
 }
 
+// suggestedNames checks that the API server admits suggested policies with DNS names.
+func (b *bed) suggestedNames(t *testing.T) {
+	f, err := os.Open("../../../flows/policycmd/testdata/export-v2.gz")
+	must(t, err)
+	defer f.Close()
+	e, err := policycmd.ReadExport(f)
+	must(t, err)
+	s, err := analysis.Suggest(e.Report, e.Cluster, "shop", analysis.ExactDomains)
+	must(t, err)
+	if b.kubectl(t, "create", string(analysis.YAML(s.Policies...))); !strings.Contains(fmt.Sprint(b.cluster(t)), "domains:[api.example.org") {
+		t.Error("the stored policies lack the names")
+	}
+}
+
 // kubectlApply checks the fields that kubectl keeps: defaulted policyTypes, and labels from other tools.
 func (b *bed) kubectlApply(t *testing.T, report *flows.Report, passing []bool) []bool {
 	const policy = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: applied, namespace: shop}, spec: {podSelector: {}, " +

@@ -45,6 +45,7 @@ func TestLongKubernetes(t *testing.T) {
 	report, passing := b.record(t)
 	passing = b.kubectlApply(t, report, passing)
 	b.randomChanges(t, report, passing)
+	b.suggestedNames(t)
 }
 
 // record sends all probes until each has a record. Some are recorded as denied, at egress or at ingress. The report
