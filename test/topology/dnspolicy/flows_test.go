@@ -146,7 +146,7 @@ func TestLongFlowExpiry(t *testing.T) {
 		if o := b.previewFlows(t, egressPolicy("staged", allow(name)), "[[api.example.org] [] []]"); !o.Denied[0].Expired {
 			t.Errorf("the cause is missing: %+v", o.Denied)
 		}
-		staged.setRules(t, allow(name))
+		b.apply(t, "enforced", egressPolicy("staged", allow(name)))
 		staged.denied(t, addrs[:]...)
 		sh(t, b.node, `grep -qF '"dest_domains":["%s"],"dest_domains_stale":true,"dest_domains_expired_seconds":' /var/lib/causeway/flows/flows.log`, name)
 	})
