@@ -52,6 +52,7 @@ func TestLongRestarts(t *testing.T) {
 		b.survives(t, "long-lived sockets", (*bed).socketsAcrossRestart)
 		b.survives(t, "changes meanwhile", (*bed).changesWhileStopped)
 		b.survives(t, "host endpoint removed", (*bed).hostNames)
+		b.survives(t, "foreign chains", (*bed).foreignChains)
 		b.survives(t, "backend switch", (*bed).switchBackends)
 	})
 }
@@ -124,6 +125,16 @@ func (b *bed) hostNames(t *testing.T, c victim) {
 		b.put(t, "host", "")
 		wait.Until(t, "the host has no policy", func() bool { return reaches(t, b.node, b.fresh().at(https)[0], silence) })
 	}
+}
+
+// foreignChains has another program delete base chains while answers are queued (kube-network-policies#402).
+func (b *bed) foreignChains(t *testing.T, c victim) {
+	_, remove := b.nodeCache(t, nodeLocalIP)
+	defer remove()
+	for _, c := range []client{c.client, c.overTCP(), c.using(nodeLocalIP)} {
+		defer c.repeat(t, 20*time.Millisecond, client.visitNew)()
+	}
+	sh(t, b.node, "for i in $(seq 30); do nft 'table inet other { chain in { type filter hook input priority 0; }; }'; nft delete table inet other; done")
 }
 
 // TestLongFaults breaks the processes, the kernel's objects and the state file.

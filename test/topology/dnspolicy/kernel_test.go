@@ -29,6 +29,7 @@ func TestLongKernel(t *testing.T) {
 	t.Run("NodeLocal", b.nodeLocal)
 	b.survives(t, "agent frozen", (*bed).agentFrozen)
 	b.survives(t, "restarts", (*bed).restarts)
+	b.survives(t, "foreign chains", (*bed).foreignChains)
 	t.Run("flowtable", b.flowtable)
 	t.Run("IPVS", b.ipvs)
 	t.Run("WireGuard", b.wireGuard)
