@@ -50,6 +50,7 @@ var (
 	dnsmasqIP   = pairOf("192.0.2.20", "2001:db8::20")
 	clusterIP   = pairOf("10.96.0.10", "fd00:96::10")
 	nodeLocalIP = pairOf("169.254.20.10", "fd00:53::10")
+	loopbackIP  = pairOf("127.0.0.53", "::1")
 	untrustedIP = pairOf("192.0.2.30", "2001:db8::30")
 )
 
@@ -106,7 +107,7 @@ func newBed(t *testing.T, topology, node, outside string) *bed {
 	})
 	b := &bed{
 		Fabric: f, manifests: operator.ManifestsOf(f), node: f.Node(node), outside: f.Node(outside), agent: f.Node(node).Daemon("agent"),
-		trusted: []pair{mockIP, dnsmasqIP, clusterIP, nodeLocalIP}, policies: map[string]string{},
+		trusted: []pair{mockIP, dnsmasqIP, clusterIP, nodeLocalIP, loopbackIP}, policies: map[string]string{},
 	}
 	for _, server := range []pair{mockIP, dnsmasqIP, untrustedIP} {
 		sh(t, b.outside, "ip address add %s dev lo; ip address add %s dev lo nodad", server[0], server[1])

@@ -157,6 +157,7 @@ func TestLongFaults(t *testing.T) {
 
 func (b *bed) agentFrozen(t *testing.T, c victim) {
 	must(t, b.agent.Signal(t.Context(), syscall.SIGSTOP))
+	defer b.awaitProblem(t, "answers passed unread", true)
 	defer c.recovers(t)
 	defer func() { must(t, b.agent.Signal(t.Context(), syscall.SIGCONT)) }()
 	time.Sleep(3 * time.Second) // the heartbeat expires

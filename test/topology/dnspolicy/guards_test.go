@@ -14,11 +14,12 @@ import (
 
 type message = dnsmessage.Message
 
-func receive(t *testing.T, conn net.Conn) {
+func receive(t *testing.T, conn net.Conn) message {
 	t.Helper()
 	must(t, conn.SetReadDeadline(time.Now().Add(lab.Slow(20*time.Second))))
-	_, err := dnstest.Read(conn)
+	m, err := dnstest.Read(conn)
 	must(t, err)
+	return m
 }
 
 // guards has the trusted server send bad answers. Each must reach the client, and none may open its address.
@@ -102,5 +103,45 @@ func (b *bed) untrusted(t *testing.T) {
 		c.servers = server.at
 		c.denied(t, c.resolveNew(t)...)
 	}
+	b.awaitProblem(t, c.pod.Name+".*dnsTrustedServers", true)
 	c.using(mockIP).learns(t)
+}
+
+// wrongSender has a matching answer with the trusted source address come from another pod or from the outside host,
+// before the answer of the real server behind the Service.
+func (b *bed) wrongSender(t *testing.T) {
+	c := b.newClient(t, allow(knownName)).using(clusterIP)
+	server, neighbour := b.serverPod(t, "n1"), b.serverPod(t, "n1")
+	defer b.proxy(t, addressesOf(server).at(53), false)()
+	for i, v6 := range families {
+		listen := func(in dnstest.Space, at pair) (conn *net.UDPConn) {
+			err := in.Do(func() (err error) {
+				conn, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(at.at(53)[i]))
+				return err
+			})
+			closing(t)(conn, err)
+			return conn
+		}
+		for _, in := range []shell{neighbour, b.outside} {
+			sh(t, in, "ip address add %s dev lo nodad", clusterIP[i])
+			defer sh(t, in, "ip address delete %s dev lo", clusterIP[i])
+		}
+		genuine := listen(server, addressesOf(server))
+		conn := c.send(t, knownName, v6)
+		query := receive(t, genuine)
+		answer := func(from *net.UDPConn) netip.Addr {
+			addr := b.fresh()[i]
+			reply := dnstest.Reply(query, dnstest.Record(knownName, 60, addr))
+			packed, err := reply.Pack()
+			must(t, err)
+			_, err = from.WriteTo(packed, conn.LocalAddr())
+			must(t, err)
+			return addr
+		}
+		forged := []netip.Addr{answer(listen(neighbour, clusterIP)), answer(listen(b.outside, clusterIP))}
+		good := answer(genuine)
+		wait.Until(t, "the real answer arrives", func() bool { return dnstest.Addresses(receive(t, conn))[0] == good })
+		c.allowed(t, good)
+		c.denied(t, forged...)
+	}
 }

@@ -22,6 +22,7 @@ func TestPaths(t *testing.T) {
 	eachBackend(t, allBackends, func(t *testing.T, b *bed) {
 		b.start(t, 2)
 		t.Run("Services", b.services)
+		t.Run("wrong sender", b.wrongSender)
 		t.Run("NodeLocal", b.nodeLocal)
 		t.Run("trusted servers", b.trustedServers)
 		t.Run("host", b.host)
@@ -193,6 +194,10 @@ func (b *bed) host(t *testing.T) {
 		defer remove()
 		host.using(nodeLocalIP).learns(t)
 		host.denied(t, c.using(nodeLocalIP).resolveNew(t)...)
+	})
+	t.Run("loopback", func(t *testing.T) {
+		serve(t, b.node, loopbackIP.at(53))
+		host.using(loopbackIP).learns(t)
 	})
 	open := host.open(t, host.resolveNew(t)...)
 	b.apply(t, "host", hostPolicy("*", "", allow(anyHost, "other.test")))
