@@ -81,11 +81,11 @@ func (b *bed) killed(t *testing.T, c victim) {
 }
 
 func (b *bed) socketsAcrossRestart(t *testing.T, c victim) {
-	visit := c.sockets(t)
-	visit()
+	old := c.sockets(t)
+	old.use(t)
 	b.stop(t)
 	b.resume(t)
-	visit()
+	old.useUnknown(t)
 }
 
 // changesWhileStopped removes a name from a rule, and replaces a pod without a DEL.

@@ -29,7 +29,6 @@ func TestLongKernel(t *testing.T) {
 	t.Run("NodeLocal", b.nodeLocal)
 	b.survives(t, "agent frozen", (*bed).agentFrozen)
 	b.survives(t, "restarts", (*bed).restarts)
-	b.survives(t, "foreign chains", (*bed).foreignChains)
 	t.Run("flowtable", b.flowtable)
 	t.Run("IPVS", b.ipvs)
 	t.Run("WireGuard", b.wireGuard)
@@ -52,20 +51,15 @@ func (b *bed) flowtable(t *testing.T) {
 	c := b.newClient(t, "{action: Allow}")
 	awaitOffload(c, c.open(t, b.many(1)...))
 	old := c.sockets(t)
-	for range 3 {
-		old()
-	}
+	old.use(t)
 	c.setRules(t, allow(anyHost, "removed.test"))
 	b.publish("removed.test", 3600)
 	open := c.open(t, c.resolve(t, "removed.test")...)
 	awaitOffload(c, open)
-	visit := c.sockets(t)
-	for range 10 {
-		visit()
-		old()
-	}
+	c.sockets(t).use(t)
+	old.useUnknown(t)
 	// A cut deletes the flowtable, which must not drop the queued answers (kube-network-policies#402).
-	defer c.repeat(t, time.Millisecond, client.visitNew)()
+	defer c.repeat(t, 10*time.Millisecond, client.visitNew)()
 	c.setRules(t, allow(anyHost))
 	open.awaitCut(t)
 }

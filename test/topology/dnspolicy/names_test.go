@@ -2,7 +2,10 @@ package dnspolicy
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -21,7 +24,7 @@ func TestNames(t *testing.T) {
 			"patterns": b.patterns, "chains": b.chains, "APIs": b.apis, "order": b.order, "large answers": b.largeAnswers,
 			"long-lived sockets": b.longLivedSockets, "pipelining": b.pipelining, "glibc": b.glibc, "isolation": b.isolation,
 			"reused pod": b.reusedPod, "changed rules": b.changedRules, "guards": b.guards, "untrusted": b.untrusted,
-			"first policy": b.firstPolicy,
+			"first policy": b.firstPolicy, "staged first": b.stagedFirst,
 		})
 	})
 }
@@ -99,7 +102,7 @@ func (b *bed) apis(t *testing.T) {
 	}
 }
 
-// order checks that a name does not override an earlier Deny, and that a staged policy opens nothing.
+// order checks that a name overrides neither an earlier Deny nor notNets, and that a staged policy opens nothing.
 func (b *bed) order(t *testing.T) {
 	blocked := b.publish("blocked.order.test", 60)
 	b.publish("staged.test", 60)
@@ -109,6 +112,10 @@ func (b *bed) order(t *testing.T) {
 	c.denied(t, c.resolve(t, "blocked.order.test")...)
 	c.denied(t, c.resolve(t, "staged.test")...)
 	c.learns(t)
+	b.publish("open.order.test", 60)
+	c.setRules(t, fmt.Sprintf("{action: Allow, destination: {domains: ['*.order.test'], notNets: ['%s', '%s']}}", blocked[0], blocked[1]))
+	c.visits(t, "open.order.test")
+	c.denied(t, blocked[:]...)
 }
 
 func (b *bed) largeAnswers(t *testing.T) { b.newClient(t, allow(anyHost)).large(t, b.mock, 1000) }
@@ -125,39 +132,58 @@ func (c client) large(t *testing.T, server *dnstest.Server, n int) {
 	}
 }
 
-// sockets opens a UDP and a TCP socket of each family. The result visits a fresh address with a query on each.
-func (c client) sockets(t *testing.T) (visit func()) {
-	var steps []func() error
+// sockets are a UDP and a TCP socket to the server in each family.
+type sockets struct {
+	client
+	conns []net.Conn
+}
+
+func (c client) sockets(t *testing.T) sockets {
+	s := sockets{client: c}
 	for _, c.TCP = range []bool{false, true} {
-		for i, v6 := range families {
+		for _, v6 := range families {
 			conn, err := c.family(v6).Dial()
 			closing(t)(conn, err)
-			steps = append(steps, func() error {
-				addr := c.bed.fresh()[i]
-				_, err := c.Exchange(conn, dnstest.Name(addr), v6)
-				if err == nil {
-					err = c.tryAll(addr)
-				}
-				if err != nil {
-					return fmt.Errorf("long-lived %s socket: %w", conn.LocalAddr().Network(), err)
-				}
-				return nil
-			})
+			s.conns = append(s.conns, conn)
 		}
 	}
-	return func() {
-		t.Helper()
-		for _, step := range steps {
-			must(t, step())
-		}
+	return s
+}
+
+// query resolves a fresh address on one socket.
+func (s sockets) query(t *testing.T, i int) netip.Addr {
+	t.Helper()
+	addr := s.bed.fresh()[i%2]
+	_, err := s.Exchange(s.conns[i], dnstest.Name(addr), addr.Is6())
+	must(t, err)
+	return addr
+}
+
+// use visits five fresh addresses with each socket.
+func (s sockets) use(t *testing.T) {
+	t.Helper()
+	for i := range 5 * len(s.conns) {
+		s.allowed(t, s.query(t, i%len(s.conns)))
 	}
 }
 
-func (b *bed) longLivedSockets(t *testing.T) {
-	visit := b.newClient(t, allow(anyHost)).using(dnsmasqIP).sockets(t)
-	for range 10 {
-		visit()
+// useUnknown is for sockets whose start the agent has not seen. It cannot find the messages of such a TCP connection,
+// so the next answer opens nothing, and the agent closes the connection after it.
+func (s sockets) useUnknown(t *testing.T) {
+	t.Helper()
+	for i := range families {
+		s.allowed(t, s.query(t, i))
+		tcp := i + len(families)
+		s.denied(t, s.query(t, tcp))
+		if _, err := dnstest.Read(s.conns[tcp]); !errors.Is(err, io.EOF) {
+			t.Errorf("the TCP connection was not closed: %v", err)
+		}
 	}
+	s.bed.awaitProblem(t, "TCP connection", true)
+}
+
+func (b *bed) longLivedSockets(t *testing.T) {
+	b.newClient(t, allow(anyHost)).using(dnsmasqIP).sockets(t).use(t)
 }
 
 // pipelining sends 20 queries on a TCP connection before it reads an answer, in segments that split the messages.
@@ -275,5 +301,16 @@ func (b *bed) firstPolicy(t *testing.T) {
 	c.setRules(t, allow("first.test"))
 	open.awaitCut(t)
 	c.visits(t, "first.test")
+	open.alive(t)
+}
+
+// stagedFirst enforces a staged policy, which must keep the addresses and connections of the pod.
+func (b *bed) stagedFirst(t *testing.T) {
+	c := b.newClient(t, "{action: Allow}")
+	b.apply(t, "staged first", strings.Replace(egressPolicy(c.pod.Namespace, allow(anyHost)), "kind: ", "kind: Staged", 1))
+	addrs := c.resolveNew(t)
+	open := c.open(t, addrs...)
+	c.rejudge(t, allow(anyHost))
+	c.allowed(t, addrs...)
 	open.alive(t)
 }
