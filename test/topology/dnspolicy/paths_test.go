@@ -17,8 +17,8 @@ import (
 
 var nodeIP = pairOf("10.10.0.11", "fd00:10:10::11")
 
-// TestPaths checks the places of the server and of the client.
-func TestPaths(t *testing.T) {
+// TestLongPaths checks the places of the server and of the client.
+func TestLongPaths(t *testing.T) {
 	eachBackend(t, allBackends, func(t *testing.T, b *bed) {
 		b.start(t, 2)
 		t.Run("Services", b.services)
