@@ -290,7 +290,7 @@ func (c client) repeat(t *testing.T, pause time.Duration, step func(client) erro
 	}
 }
 
-// keepVisiting repeats visits of a name whose addresses the client has resolved before.
-func (c client) keepVisiting(t *testing.T, name string) (stop func()) {
-	return c.repeat(t, 5*time.Millisecond, func(c client) error { return errors.Join(c.visit(name, false), c.visit(name, true)) })
+// keepVisiting repeats visits of knownName, which the client has resolved before.
+func (c client) keepVisiting(t *testing.T) (stop func()) {
+	return c.repeat(t, 5*time.Millisecond, func(c client) error { return errors.Join(c.visit(knownName, false), c.visit(knownName, true)) })
 }

@@ -59,7 +59,7 @@ func TestLongRestarts(t *testing.T) {
 
 // restarts must lose no query and no SYN (cilium#21059).
 func (b *bed) restarts(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	for range 3 {
 		b.stop(t)
 		b.resume(t)
@@ -71,7 +71,7 @@ func (b *bed) restarts(t *testing.T, c victim) {
 func (b *bed) killed(t *testing.T, c victim) {
 	last := c.resolveNew(t)
 	b.kill(t)
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	unseen := c.resolveNew(t)
 	c.denied(t, unseen...)
 	b.resume(t)
@@ -104,7 +104,7 @@ func (b *bed) changesWhileStopped(t *testing.T, c victim) {
 
 // switchBackends removes base chains, at which the kernel drops all queued packets (kube-network-policies#402).
 func (b *bed) switchBackends(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	b.switchTo(t, map[backend]backend{nftables: iptables, iptables: legacy, legacy: nftables}[b.backend], "")
 }
 
@@ -172,20 +172,20 @@ func (b *bed) signalParser(t *testing.T, signal syscall.Signal) (pid int) {
 }
 
 func (b *bed) parserKilled(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	for range 2 {
 		b.signalParser(t, syscall.SIGKILL)
 		c.recovers(t)
 	}
-	b.awaitProblem(t, "parser", true)
+	b.awaitProblem(t, "parser.*killed", true)
 }
 
 func (b *bed) parserFrozen(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	frozen := b.signalParser(t, syscall.SIGSTOP)
 	wait.Until(t, "the agent ends the parser", func() bool { return b.parser(t) != frozen })
 	c.recovers(t)
-	b.awaitProblem(t, "parser", true)
+	b.awaitProblem(t, "parser.*within", true)
 }
 
 func (b *bed) rulesRemoved(t *testing.T, c victim) {
@@ -215,7 +215,7 @@ func (b *bed) taken(t *testing.T, c victim, config netlink.HeaderType, number ui
 		Data:   append(binary.BigEndian.AppendUint16([]byte{unix.AF_UNSPEC, unix.NFNETLINK_V0}, number), bind...),
 	})
 	must(t, err)
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	must(t, b.agent.Start(t.Context()))
 	b.awaitProblem(t, strconv.Itoa(int(number)), true)
 	c.denied(t, c.resolveNew(t)...)
