@@ -52,13 +52,14 @@ func TestLongRestarts(t *testing.T) {
 		b.survives(t, "long-lived sockets", (*bed).socketsAcrossRestart)
 		b.survives(t, "changes meanwhile", (*bed).changesWhileStopped)
 		b.survives(t, "host endpoint removed", (*bed).hostNames)
+		b.survives(t, "foreign chains", (*bed).foreignChains)
 		b.survives(t, "backend switch", (*bed).switchBackends)
 	})
 }
 
 // restarts must lose no query and no SYN (cilium#21059).
 func (b *bed) restarts(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	for range 3 {
 		b.stop(t)
 		b.resume(t)
@@ -70,7 +71,7 @@ func (b *bed) restarts(t *testing.T, c victim) {
 func (b *bed) killed(t *testing.T, c victim) {
 	last := c.resolveNew(t)
 	b.kill(t)
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	unseen := c.resolveNew(t)
 	c.denied(t, unseen...)
 	b.resume(t)
@@ -80,11 +81,11 @@ func (b *bed) killed(t *testing.T, c victim) {
 }
 
 func (b *bed) socketsAcrossRestart(t *testing.T, c victim) {
-	visit := c.sockets(t)
-	visit()
+	old := c.sockets(t)
+	old.use(t)
 	b.stop(t)
 	b.resume(t)
-	visit()
+	old.useUnknown(t)
 }
 
 // changesWhileStopped removes a name from a rule, and replaces a pod without a DEL.
@@ -103,7 +104,7 @@ func (b *bed) changesWhileStopped(t *testing.T, c victim) {
 
 // switchBackends removes base chains, at which the kernel drops all queued packets (kube-network-policies#402).
 func (b *bed) switchBackends(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	b.switchTo(t, map[backend]backend{nftables: iptables, iptables: legacy, legacy: nftables}[b.backend], "")
 }
 
@@ -126,6 +127,16 @@ func (b *bed) hostNames(t *testing.T, c victim) {
 	}
 }
 
+// foreignChains has another program delete base chains while answers are queued (kube-network-policies#402).
+func (b *bed) foreignChains(t *testing.T, c victim) {
+	_, remove := b.nodeCache(t, nodeLocalIP)
+	defer remove()
+	for _, c := range []client{c.client, c.overTCP(), c.using(nodeLocalIP)} {
+		defer c.repeat(t, 20*time.Millisecond, client.visitNew)()
+	}
+	sh(t, b.node, "for i in $(seq 30); do nft 'table inet other { chain in { type filter hook input priority 0; }; }'; nft delete table inet other; done")
+}
+
 // TestLongFaults breaks the processes, the kernel's objects and the state file.
 func TestLongFaults(t *testing.T) {
 	eachBackend(t, twoBackends, func(t *testing.T, b *bed) {
@@ -146,6 +157,7 @@ func TestLongFaults(t *testing.T) {
 
 func (b *bed) agentFrozen(t *testing.T, c victim) {
 	must(t, b.agent.Signal(t.Context(), syscall.SIGSTOP))
+	defer b.awaitProblem(t, "answers passed unread", true)
 	defer c.recovers(t)
 	defer func() { must(t, b.agent.Signal(t.Context(), syscall.SIGCONT)) }()
 	time.Sleep(3 * time.Second) // the heartbeat expires
@@ -160,20 +172,20 @@ func (b *bed) signalParser(t *testing.T, signal syscall.Signal) (pid int) {
 }
 
 func (b *bed) parserKilled(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	for range 2 {
 		b.signalParser(t, syscall.SIGKILL)
 		c.recovers(t)
 	}
-	b.awaitProblem(t, "parser", true)
+	b.awaitProblem(t, "parser.*killed", true)
 }
 
 func (b *bed) parserFrozen(t *testing.T, c victim) {
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	frozen := b.signalParser(t, syscall.SIGSTOP)
 	wait.Until(t, "the agent ends the parser", func() bool { return b.parser(t) != frozen })
 	c.recovers(t)
-	b.awaitProblem(t, "parser", true)
+	b.awaitProblem(t, "parser.*within", true)
 }
 
 func (b *bed) rulesRemoved(t *testing.T, c victim) {
@@ -203,7 +215,7 @@ func (b *bed) taken(t *testing.T, c victim, config netlink.HeaderType, number ui
 		Data:   append(binary.BigEndian.AppendUint16([]byte{unix.AF_UNSPEC, unix.NFNETLINK_V0}, number), bind...),
 	})
 	must(t, err)
-	defer c.keepVisiting(t, knownName)()
+	defer c.keepVisiting(t)()
 	must(t, b.agent.Start(t.Context()))
 	b.awaitProblem(t, strconv.Itoa(int(number)), true)
 	c.denied(t, c.resolveNew(t)...)

@@ -47,24 +47,20 @@ func (b *bed) flowtable(t *testing.T) {
 			return strings.Count(sh(t, b.node, "for a in %s %s; do conntrack -L -s $a -p tcp --dport %d; done", own[0], own[1], https), "[OFFLOAD]") >= len(open)
 		})
 	}
+	b.newClient(t, allow(anyHost)) // starts the parser, for which the rules of a running pod wait only a second
 	// The sockets are older than the pod's first rule with a name.
 	c := b.newClient(t, "{action: Allow}")
 	awaitOffload(c, c.open(t, b.many(1)...))
 	old := c.sockets(t)
-	for range 3 {
-		old()
-	}
+	old.use(t)
 	c.setRules(t, allow(anyHost, "removed.test"))
 	b.publish("removed.test", 3600)
 	open := c.open(t, c.resolve(t, "removed.test")...)
 	awaitOffload(c, open)
-	visit := c.sockets(t)
-	for range 10 {
-		visit()
-		old()
-	}
+	c.sockets(t).use(t)
+	old.useUnknown(t)
 	// A cut deletes the flowtable, which must not drop the queued answers (kube-network-policies#402).
-	defer c.repeat(t, time.Millisecond, client.visitNew)()
+	defer c.repeat(t, 10*time.Millisecond, client.visitNew)()
 	c.setRules(t, allow(anyHost))
 	open.awaitCut(t)
 }
