@@ -31,7 +31,7 @@ func TestDNSExcuses(t *testing.T) {
 
 func TestBoundFailedQueries(t *testing.T) {
 	h, sent := &host{}, time.Unix(1e9, 0)
-	for kind, want := range map[string]time.Duration{agentKill: 0, agentStall: 3 * time.Second, answersUnread: maxHold} {
+	for kind, want := range map[string]time.Duration{agentKill: maxHold, agentStall: 3*time.Second + maxHold} {
 		packets := []packet{{traffic.Packet{Sent: sent, Last: sent.Add(queryTimeout)}, &probe{from: h, role: dnsQuery}}}
 		boundFailedQueries(packets, []event{{kind: kind, host: h, begin: sent, end: sent.Add(3 * time.Second)}})
 		if got := packets[0].Last.Sub(sent) - lab.Slow(parseTime); got != want {

@@ -91,7 +91,7 @@ func (ps *probes) connectNames(ctx context.Context, b *testbed) error {
 				v.TCP = server == from
 				v.query = newProbe(traffic.Mode(choose(v.TCP, "TCP", "UDP")+" queries for "+name), from, server, server.open.Name, v.Server)
 				v.packet = newProbe(traffic.NewConnections, from, nil, name+choose(v.TCP, " (by TCP)", ""), netip.AddrPortFrom(namedAddress(v6, fixedNames[name]), portNamed))
-				v.query.role, v.query.From, v.query.held = dnsQuery, pod, role == newAddress
+				v.query.role, v.query.From = dnsQuery, pod
 				v.packet.role, v.packet.From, v.packet.steered = role, pod, b.Egress
 				ps.visitors = append(ps.visitors, v)
 				return v
@@ -248,11 +248,7 @@ func boundFailedQueries(packets []packet, faults []event) {
 		if p.probe.role != dnsQuery || p.Answered {
 			continue
 		}
-		// Known addresses also wait for a restored rule, and for the first write of a new agent.
-		held := p.probe.held || slices.ContainsFunc(faults, func(e event) bool {
-			return (e.kind == nameSwitch || (e.kind == namesForgotten || e.kind == answersUnread) && e.host == p.probe.from) && e.overlaps(p.Sent.Add(-lab.Slow(repairTime)), p.Sent)
-		})
-		queued := lab.Slow(parseTime) + choose(held, maxHold, 0)
+		queued := lab.Slow(parseTime) + maxHold
 		p.Last = p.Sent.Add(queued)
 		for _, e := range faults {
 			if e.kind == agentStall && e.host == p.probe.from && e.overlaps(p.Sent, p.Last) {

@@ -65,7 +65,8 @@ const (
 	// deferralTime replaces it if a filter makes the node re-advertise routes. GoBGP then sends nothing until all
 	// peers are back (docs/bgp.md, "When the agent or the speaker restarts").
 	deferralTime = 7 * time.Second
-	// parseTime is the time that the agent has to release a DNS answer. A new address may add maxHold (docs/dns-policy.md).
+	// parseTime is the time that the agent has to read a DNS answer. It may then hold it for maxHold (docs/dns-policy.md),
+	// after a restart also for a known address.
 	parseTime, maxHold = time.Second / 4, 2 * time.Second
 	// heartbeatTolerance is the stall of an agent in which no answer may pass unread.
 	heartbeatTolerance = time.Second

@@ -39,7 +39,6 @@ type probe struct {
 	steered  bool  // the packets pass a holder of the egress address
 	noPods   bool  // both ends are hosts
 	role     nameRole
-	held     bool // the answers to these queries wait for the kernel
 }
 
 func newProbe(mode traffic.Mode, from, to *host, receiver string, target netip.AddrPort) *probe {
