@@ -157,7 +157,7 @@ func (d *Dataplane) AddStatus(st *status.Status, detailed bool) {
 func (d *Dataplane) policyStatus() status.Policy {
 	st := d.policy.Status()
 	out := status.Policy{
-		Synced: st.Synced, Waiting: st.Waiting, Backend: d.filter.Backend(),
+		Synced: st.Synced, Waiting: st.Waiting, Backend: d.filter.Backend(), DNSNames: true,
 		Endpoints: st.Size.Endpoints, Policies: st.Size.Policies, Chains: st.Size.Chains, Sets: st.Size.Sets, Members: st.Size.Members,
 		Changes: st.Changes.Count, ChangeSeconds: st.Changes.Took.Seconds(), LastChange: st.Changes.Last.Seconds(),
 		Connections: status.Connections{

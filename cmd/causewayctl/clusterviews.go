@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-net/causeway/internal/ctl/dns"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/reach"
 	"github.com/causeway-net/causeway/internal/model"
@@ -235,7 +236,9 @@ func sortedNodes(m map[string]any) []string {
 
 // clusterProblems lists each problem once, with the nodes that report it.
 func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*clusterTable, error) {
-	out, err := queryAll(cmd, f, "EFFECT\tNODES\tPROBLEM", statusArgs, func(_ string, st status.Status, add func(int, string)) {
+	var old dns.OldAgents
+	out, err := queryAll(cmd, f, "EFFECT\tNODES\tPROBLEM", statusArgs, func(node string, st status.Status, add func(int, string)) {
+		old.Add(node, &st)
 		for _, text := range st.Warnings {
 			add(3, "Warning\t"+nodesPlaceholder+"\t"+oneCell(text))
 		}
@@ -247,7 +250,7 @@ func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*cluste
 	if err != nil {
 		return nil, err
 	}
-	out.Problems = rollout.Problems(cmd.Context(), f.RESTConfig(), f.Namespace())
+	out.Problems = append(rollout.Problems(cmd.Context(), f.RESTConfig(), f.Namespace()), old.Problems(cmd.Context(), f.RESTConfig())...)
 	for _, p := range out.Problems {
 		severity, effect := effectOf(p)
 		out.rows = append(out.rows, row{severity: severity, text: effect + "\t-\t" + oneCell(p.String())})

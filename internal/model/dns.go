@@ -10,7 +10,7 @@ import (
 type DNS struct {
 	// ExtraTTL is added to the lifetime of each learned address (dnsExtraTTL).
 	ExtraTTL time.Duration `json:"ExtraTTL,omitempty"`
-	// CacheEpoch is dnsCacheEpoch. A change discards all learned addresses.
+	// CacheEpoch is dnsCacheEpoch. A change ends the lifetime of all learned addresses.
 	CacheEpoch int `json:"CacheEpoch,omitempty"`
 	// AllPods learns the names of all pods, for flow records (flowLogsDestDomainsByClient). It is never set without them.
 	AllPods bool `json:"AllPods,omitempty"`

@@ -21,6 +21,8 @@ type Policy struct {
 	Waiting bool     `json:"waiting,omitempty"`
 	Missing []string `json:"missing,omitempty"`
 	Error   string   `json:"error,omitempty"` // why rules are not in the kernel
+	// DNSNames is set by every agent that supports DNS names in rules.
+	DNSNames bool `json:"dnsNames,omitempty"`
 
 	Endpoints int `json:"endpoints"` // pods and interfaces of this node
 	Policies  int `json:"policies"`  // in force for one of them
