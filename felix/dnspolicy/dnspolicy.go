@@ -118,7 +118,7 @@ func (l *Learner) Resolved(client, addr netip.Addr) domain.Resolutions {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c := l.cache.ByAddress(client); c != nil {
+	if c := l.cache.LastOwner(client); c != nil {
 		return c.Resolved(addr)
 	}
 	return nil
@@ -131,7 +131,7 @@ func (l *Learner) Reads(client netip.Addr) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c := l.cache.ByAddress(client)
+	c := l.cache.LastOwner(client)
 	return c != nil && c.Watched
 }
 

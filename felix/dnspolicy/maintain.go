@@ -38,6 +38,7 @@ func (l *Learner) maintain(ctx context.Context) error {
 			l.cache.Expire(now)
 		}
 		l.requestSave()
+		l.updateUsed()
 		host := l.synced && l.cache.WatchesHost()
 		// A sweep reads all connections. It gets at most a fifth of the time.
 		sweep := l.synced && (now.Sub(swept) > sweepInterval || l.cache.OverLimit() && now.Sub(swept) > 4*sweepTook)
@@ -91,7 +92,6 @@ func (l *Learner) sweep(ctx context.Context) {
 	for _, c := range clients {
 		l.mu.Lock()
 		l.cache.Sweep(c, quota, inUse, read, time.Now())
-		l.updateUsed()
 		l.mu.Unlock()
 	}
 }

@@ -27,6 +27,7 @@ type Cache struct {
 
 	clients  map[string]*Client // by interface
 	byAddr   map[netip.Addr]*Client
+	departed map[netip.Addr]*departed
 	expiries expiryHeap
 	usage    Usage
 	evicted  uint64
@@ -43,7 +44,7 @@ type Cache struct {
 func New(limits Limits) *Cache {
 	return &Cache{
 		limits: limits, version: 1, chains: map[policy.ChainID]*namedChain{}, endpoints: map[string]policy.Endpoint{},
-		clients: map[string]*Client{}, byAddr: map[netip.Addr]*Client{},
+		clients: map[string]*Client{}, byAddr: map[netip.Addr]*Client{}, departed: map[netip.Addr]*departed{},
 		dirtySets: map[*addressSet]bool{}, dirtyChains: map[policy.ChainID]bool{},
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 func TestCostOfAnAnswer(t *testing.T) {
@@ -110,4 +112,23 @@ func TestManyNamesOfOneAddress(t *testing.T) {
 	}
 	n.setPolicy("names", "", false)
 	n.wantOpen(true, 0, 1)
+}
+
+func TestDeletedPod(t *testing.T) {
+	n := newPods(t, 2, DefaultLimits)
+	for pod := range 2 {
+		n.learn(pod, "a.test", 1)
+		n.engine.RemoveEndpoint(model.PolicyEndpointID{Name: fmt.Sprint(pod)})
+	}
+	n.sync()
+	n.engine.RemovePolicy(model.PolicyID{Kind: model.PolicyGlobal, Name: "names"})
+	n.setPod(2, 1, "")
+	n.sync()
+	n.advance(0)
+	if n.LastOwner(podAddr(0)).Resolved(target(1)).Live() != "a.test" || n.LastOwner(podAddr(1)) != nil {
+		t.Error("the names must stay until another pod has the address")
+	}
+	if n.advance(2 * departedFor); !n.Empty() {
+		t.Error("the names stay for ever")
+	}
 }

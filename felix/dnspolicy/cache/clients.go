@@ -110,8 +110,12 @@ func (c *Cache) addChains(to map[policy.ChainID]bool, path *policy.Path) {
 func (c *Cache) updatePod(name string) (changed bool) {
 	ep := c.endpoints[name]
 	if old := c.clients[name]; old != nil && !slices.Equal(old.addrs, ep.Addresses) {
+		c.addDeparted(old)
 		c.removeClient(old)
 		changed = true
+	}
+	for _, a := range ep.Addresses {
+		delete(c.departed, a)
 	}
 	if len(ep.Addresses) == 0 { // removed, not attached yet, or a host endpoint
 		return changed

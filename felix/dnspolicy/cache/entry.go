@@ -148,6 +148,7 @@ func (c *Cache) account(e *entry, n int) {
 
 // Expire ends the entries whose time has passed.
 func (c *Cache) Expire(now time.Time) {
+	c.expireDeparted(now)
 	for len(c.expiries) > 0 && !c.expiries[0].expires.After(now) {
 		c.expire(c.expiries[0], now)
 	}

@@ -15,7 +15,7 @@ func (c *Cache) Clients() []*Client {
 }
 
 // Empty reports whether there is no client.
-func (c *Cache) Empty() bool { return len(c.clients) == 0 }
+func (c *Cache) Empty() bool { return len(c.clients)+len(c.departed) == 0 }
 
 // Pod returns the pod with an address, or nil.
 func (c *Cache) Pod(addr netip.Addr) *Client { return c.byAddr[addr] }

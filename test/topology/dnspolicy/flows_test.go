@@ -156,6 +156,7 @@ func TestLongFlowExpiry(t *testing.T) {
 func TestLongFlowNames(t *testing.T) {
 	eachBackend(t, []backend{iptables}, func(t *testing.T, b *bed) {
 		const visits = 1200
+		const maxFlows = 400 // each stored interval keeps up to 81 names of one domain, and the run can span several
 		b.startRecording(t, "flowLogsLocalReporter: Enabled, flowLogsDestDomainsByClient: true")
 		shared := b.fresh()[0]
 		run := func(c client, n int) {
@@ -180,8 +181,8 @@ func TestLongFlowNames(t *testing.T) {
 			for _, f := range answer.Flows {
 				started += f.Started
 			}
-			if t.Logf("%s: %d connections in %d flows", pattern, started, len(answer.Flows)); started != want || len(answer.Flows) > 100 {
-				t.Errorf("want %d connections in at most 100 flows", want)
+			if t.Logf("%s: %d connections in %d flows", pattern, started, len(answer.Flows)); started != want || len(answer.Flows) > maxFlows {
+				t.Errorf("want %d connections in at most %d flows", want, maxFlows)
 			}
 		}
 		suggested := sh(t, b.node, "causewayctl policy suggest -n batch --domains wildcard 2>/dev/null")
