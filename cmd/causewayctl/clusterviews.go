@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-net/causeway/internal/ctl/dns"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/reach"
 	"github.com/causeway-net/causeway/internal/model"
@@ -236,7 +235,7 @@ func sortedNodes(m map[string]any) []string {
 
 // clusterProblems lists each problem once, with the nodes that report it.
 func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*clusterTable, error) {
-	var old dns.OldAgents
+	var old fleet.OldAgents
 	out, err := queryAll(cmd, f, "EFFECT\tNODES\tPROBLEM", statusArgs, func(node string, st status.Status, add func(int, string)) {
 		old.Add(node, &st)
 		for _, text := range st.Warnings {

@@ -16,7 +16,10 @@ func TestFeatures(t *testing.T) {
 	err := With(func(c *Conn) error {
 		for _, f := range features {
 			for _, family := range []Family{IP, IP6, INet} {
-				if _, err := f.try(c, family); err != nil && (f != Dup || family != INet) {
+				_, err := f.try(c, family)
+				if f == Queue && errors.Is(err, unix.ENOENT) {
+					t.Log("this kernel has no nft_queue; make test-vm checks that probe")
+				} else if err != nil && (f != Dup || family != INet) {
 					t.Errorf("%s in %s: %v", f.module, family, err)
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,8 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/dnspolicy"
+	"github.com/causeway-net/causeway/felix/dnspolicy/parser"
 	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/encapguard"
+	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
@@ -27,7 +31,15 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
+func TestMain(m *testing.M) {
+	if slices.Equal(os.Args[1:], []string{parser.Command}) {
+		if err := parser.Serve(); err != nil {
+			panic(err)
+		}
+		return
+	}
+	sandbox.Main(m, sandbox.Node())
+}
 
 var (
 	must    = kerneltest.Must
@@ -52,6 +64,7 @@ var features = map[owned.Table]feature{
 	owned.Flowtable:    {buildFlowtable, `interfaces { "eth0" }`},
 	owned.Limits:       {buildLimits, `to { "cali1" }`},
 	owned.DSCP:         {buildDSCP, "sources-ip6 { fd00::7 }"},
+	owned.DNS:          {buildDNS, `pods { "cali1" }`},
 	owned.Egress[0]:    {buildEgress, "nodes { 192.0.2.1 }"},
 	owned.Egress[1]:    {buildEgress, "nodes { 2001:db8::1 }"},
 	owned.WireGuard[0]: {buildWireGuard, ""},
@@ -88,6 +101,20 @@ func buildDSCP(_ *testing.T) task.Task {
 	})
 	m.Set(snapshot())
 	return m
+}
+
+type noPolicy struct{ enforce.Backend }
+
+func (noPolicy) Apply(*policy.Delta) {}
+func (noPolicy) InSync()             {}
+
+func buildDNS(t *testing.T) task.Task {
+	l := dnspolicy.New(dnspolicy.Config{Log: discard, StateDir: t.TempDir(), Resync: noResync, Allowed: func(netip.Addr) {}})
+	l.Set(&model.Snapshot{Felix: model.Felix{DNS: model.DNS{AllPods: true}}})
+	b := l.Wrap(noPolicy{})
+	b.Apply(&policy.Delta{Endpoints: []policy.Endpoint{{Interface: "cali1", Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.7")}}}})
+	b.InSync()
+	return l
 }
 
 func snapshot() *model.Snapshot {
@@ -175,12 +202,16 @@ func start(t *testing.T, table owned.Table) {
 	wait.Until(t, "the table has "+member, func() bool { return slices.Contains(words(table), member) })
 }
 
+// timedElements matches the elements that packets add to a set.
+var timedElements = regexp.MustCompile(`elements = {[^}]* timeout [^}]*}`)
+
 // words returns the sorted words of a table's listing, or nil if the table is missing.
 func words(table owned.Table) []string {
 	out, err := sandbox.Output("nft", "-s", "list "+table.String())
 	if err != nil {
 		return nil
 	}
+	out = timedElements.ReplaceAllString(out, "")
 	return slices.Sorted(slices.Values(strings.FieldsFunc(out, func(r rune) bool { return strings.ContainsRune(" ,\t\n", r) })))
 }
 

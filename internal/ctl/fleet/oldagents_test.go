@@ -1,4 +1,4 @@
-package dns
+package fleet
 
 import (
 	"fmt"

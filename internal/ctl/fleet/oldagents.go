@@ -1,4 +1,4 @@
-package dns
+package fleet
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-net/causeway/internal/status"
 )
 
-const listTimeout = 30 * time.Second
+const policyListTimeout = 30 * time.Second
 
 // OldAgents lists the nodes whose agents do not know destination.domains. Such an agent allows every address for the
 // rule, and cannot report that.
@@ -56,7 +56,7 @@ func (o OldAgents) Problems(ctx context.Context, api *rest.Config) (out []model.
 }
 
 func listPolicies(ctx context.Context, api *rest.Config, resource string) (*unstructured.UnstructuredList, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := context.WithTimeout(ctx, policyListTimeout)
 	defer cancel()
 	client, err := dynamic.NewForConfig(api)
 	if err != nil {
