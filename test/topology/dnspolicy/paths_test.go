@@ -267,7 +267,7 @@ func TestLongEgress(t *testing.T) {
 			b.backend = backend
 			b.configure(t, "egressIPSupport: EnabledPerNamespaceOrPerPod")
 			b.write(t, "peers", strings.ReplaceAll(b.manifests.Read(t, "peers.yaml"), ", failureDetectionMode: BFDIfDirectlyConnected", ""))
-			for node, via := range map[string]pair{"spine": mockIP, "tor1": pairOf("10.255.1.0", "fd00:255:1::1")} {
+			for node, via := range map[string]pair{"spine": mockIP, "tor1": pairOf("10.255.1.0", "fd00:255:1::1"), "tor2": pairOf("10.255.2.0", "fd00:255:2::1")} {
 				sh(t, b.Node(node), "ip route add %s via %s; ip route add %s via %s", dnstest.Ranges[0], via[0], dnstest.Ranges[1], via[1])
 			}
 			sh(t, b.outside, `nft 'table inet partner { chain in { type filter hook input priority 0; meta l4proto != {tcp, udp} accept;
