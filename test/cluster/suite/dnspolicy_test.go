@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -277,6 +278,17 @@ func (b *namesBed) services(t *testing.T) {
 		apply(t, "apiVersion: v1\nkind: Service\nmetadata: {name: %s, namespace: %s}\nspec: {%s}", s[0], b.ns, s[1])
 		b.awaitRecords(t, s[0], 1)
 	}
+	// kube-proxy rejects connections until it has the endpoint.
+	clusterIPs, err := resolverOf(backend).Resolve("virtual."+b.ns+".svc.cluster.local", false)
+	must(t, err)
+	eventually(t, time.Minute, func() error {
+		return b.each(func(p *cluster.Pod) error {
+			if err := dropped(p, clusterIPs[0]); errors.Is(err, syscall.ECONNREFUSED) {
+				return err
+			}
+			return nil
+		})
+	})
 	must(t, b.each(func(p *cluster.Pod) error {
 		// Policy applies after kube-proxy's NAT, so the name of a cluster IP does not allow its backends (antrea-io/antrea#2667).
 		virtual, err := resolverOf(p).Resolve("virtual."+b.ns+".svc.cluster.local", false)
