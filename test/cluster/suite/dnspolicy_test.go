@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -278,15 +277,16 @@ func (b *namesBed) services(t *testing.T) {
 		apply(t, "apiVersion: v1\nkind: Service\nmetadata: {name: %s, namespace: %s}\nspec: {%s}", s[0], b.ns, s[1])
 		b.awaitRecords(t, s[0], 1)
 	}
-	// kube-proxy rejects connections until it has the endpoint.
+	// Each node must reach the Service first, because kube-proxy rejects connections until it has the endpoint.
 	clusterIPs, err := resolverOf(backend).Resolve("virtual."+b.ns+".svc.cluster.local", false)
 	must(t, err)
 	eventually(t, time.Minute, func() error {
 		return b.each(func(p *cluster.Pod) error {
-			if err := dropped(p, clusterIPs[0]); errors.Is(err, syscall.ECONNREFUSED) {
+			conn, _, err := dnstest.Client{In: p.Node, Timeout: time.Second}.Connect(netip.AddrPortFrom(clusterIPs[0], namedPort))
+			if err != nil {
 				return err
 			}
-			return nil
+			return conn.Close()
 		})
 	})
 	must(t, b.each(func(p *cluster.Pod) error {
