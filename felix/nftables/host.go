@@ -39,10 +39,13 @@ func (h *Host) Run(ctx context.Context, tx *knftables.Transaction) error {
 }
 
 // Read returns what stands in the table.
-func (h *Host) Read(context.Context) (s State, err error) {
+func (h *Host) Read(ctx context.Context) (State, error) { return h.ReadExcept(ctx, nil) }
+
+// ReadExcept is Read without the members of some sets.
+func (h *Host) ReadExcept(_ context.Context, sets map[string]bool) (s State, err error) {
 	err = h.within(func() error {
 		return nft.With(func(conn *nft.Conn) (err error) {
-			s, err = readState(conn)
+			s, err = readState(conn, sets)
 			return err
 		})
 	})

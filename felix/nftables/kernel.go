@@ -17,7 +17,9 @@ type Kernel interface {
 	Edit(ctx context.Context, members []Member) error
 	// Read returns what stands in the table.
 	Read(ctx context.Context) (State, error)
-	// Members returns the keys of a set that the kernel fills by itself.
+	// ReadExcept is Read without the members of some sets.
+	ReadExcept(ctx context.Context, sets map[string]bool) (State, error)
+	// Members returns the keys of a set without ranges.
 	Members(ctx context.Context, set string) ([]string, error)
 	// Count hands over how much each rule of a chain has met; of all chains where it is empty.
 	Count(ctx context.Context, chain string, f func(chain, comment string, packets, bytes uint64)) error

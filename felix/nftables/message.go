@@ -30,14 +30,14 @@ func generation(conn *nft.Conn) (uint32, error) {
 	return got[0].U32(unix.NFTA_GEN_ID), err
 }
 
-// readState reads the table. It starts again if a transaction was committed meanwhile.
-func readState(conn *nft.Conn) (State, error) {
+// readState reads the table, without the members of the sets in skip. It starts again if a transaction was committed meanwhile.
+func readState(conn *nft.Conn, skip map[string]bool) (State, error) {
 	for range 20 {
 		before, err := generation(conn)
 		if err != nil {
 			return State{}, err
 		}
-		s, err := readOnce(conn)
+		s, err := readOnce(conn, skip)
 		if err != nil {
 			return State{}, err
 		}
@@ -52,7 +52,7 @@ func readState(conn *nft.Conn) (State, error) {
 	return State{}, errors.New("no consistent read in 20 attempts, because other processes keep changing nftables")
 }
 
-func readOnce(conn *nft.Conn) (State, error) {
+func readOnce(conn *nft.Conn, skip map[string]bool) (State, error) {
 	tables, err := conn.Query(nft.INet, unix.NFT_MSG_GETTABLE, unix.NLM_F_DUMP, nil)
 	at := slices.IndexFunc(tables, func(o nft.Object) bool { return o.Text(unix.NFTA_TABLE_NAME) == TableName })
 	if err != nil || at < 0 {
@@ -92,7 +92,7 @@ func readOnce(conn *nft.Conn) (State, error) {
 			continue
 		}
 		s.sets[name] = &content{keyLen: x.KeyLen, flags: x.Flags & (flagInterval | flagMap), members: map[string]string{}}
-		if x.Flags&unix.NFT_SET_EVAL != 0 { // the kernel adds its members
+		if skip[name] || x.Flags&unix.NFT_SET_EVAL != 0 { // the kernel adds the members of the latter
 			continue
 		}
 		if err := readMembers(conn, name, s.sets[name]); err != nil {

@@ -87,6 +87,7 @@ type Policy struct {
 	// Of Run's goroutine.
 	due      time.Time // when what was refused is tried again
 	failures int       // in a row
+	drifts   int       // the healer's count at the last whole read
 	clumsy   string    // the last error of Edit
 	unread   bool      // the last try to read the table failed: the next round begins with it
 	changed  bool      // somebody else has changed the table, and it is not healed yet
@@ -174,8 +175,9 @@ func (p *Policy) apply(ctx context.Context, resync bool) error {
 		_ = p.bring(ctx, light) // what is wrong is wrong below, too
 	}
 	if again := p.retry(); resync || again || p.unread || !p.begun {
+		verified := p.verifySets(ctx)
 		p.unread = true
-		if err := p.read(ctx); err != nil {
+		if err := p.read(ctx, verified); err != nil {
 			p.ended(ctx, nil, err, seen...)
 			return err
 		}
@@ -260,8 +262,8 @@ func (p *Policy) retry() bool {
 }
 
 // read learns what stands in the kernel.
-func (p *Policy) read(ctx context.Context) error {
-	now, err := p.kernel.Read(ctx)
+func (p *Policy) read(ctx context.Context, verified map[string]bool) error {
+	now, err := p.readExcept(ctx, verified)
 	if err != nil {
 		return fmt.Errorf("read table inet %s: %w", TableName, err)
 	}
@@ -316,7 +318,7 @@ func (p *Policy) writePlan(ctx context.Context) (more bool, err error) {
 			return false, ctx.Err()
 		}
 		// What we take to be there may not be there any more.
-		if err2 := p.read(ctx); err2 != nil {
+		if err2 := p.read(ctx, nil); err2 != nil {
 			return false, errors.Join(err, err2)
 		}
 		if n == 0 {
