@@ -2,7 +2,6 @@ package dnspolicy
 
 import (
 	"context"
-	"time"
 
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/policy"
@@ -24,15 +23,14 @@ type expander struct {
 
 func (x expander) Apply(d *policy.Delta) {
 	l := x.l
+	l.awaitCapture(d)
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.mu.Lock()
 	hadHost := l.synced && l.cache.WatchesHost()
-	if l.cache.Update(d) {
+	if l.cache.Update(d) || l.upcoming != nil {
+		l.upcoming = nil
 		l.requestPass()
-		if l.synced && len(d.Chains)+len(d.Endpoints) > 0 && l.cache.Watched() > 0 {
-			l.awaitCapture()
-		}
 	}
 	newHost := !hadHost && l.cache.WatchesHost()
 	l.mu.Unlock()
@@ -43,17 +41,6 @@ func (x expander) Apply(d *policy.Delta) {
 	d = l.cache.Flush(d)
 	l.mu.Unlock()
 	x.Backend.Apply(d)
-}
-
-// captureTimeout is the longest time that a delta waits for the capture of a new client's answers.
-const captureTimeout = time.Second
-
-// awaitCapture delays a running pod's first rule with names until its answers are read. It is called with mu held.
-func (l *Learner) awaitCapture() {
-	ctx, cancel := context.WithTimeout(context.Background(), captureTimeout)
-	defer cancel()
-	request := l.passes.requested
-	_ = l.passes.ended.Wait(ctx, func() bool { return l.passes.done >= request })
 }
 
 func (x expander) InSync() {

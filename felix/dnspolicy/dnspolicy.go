@@ -57,7 +57,9 @@ type Learner struct {
 	settings model.DNS
 	servers  model.DNSServers
 	clients  map[*cache.Client]*clientState
+	upcoming []string // the interfaces that awaitCapture adds to the watched clients
 	passes   passes
+	stopped  bool // no further pass runs
 	saves    saves
 	health   health
 	beat     time.Time // the reader's last heartbeat; zero without a reader
@@ -89,6 +91,7 @@ func (l *Learner) Run(ctx context.Context) error {
 	defer l.table.Close()
 	defer l.save(true)
 	defer func() { _ = l.stopReader() }()
+	defer l.endWaits()
 	return task.Run(ctx, l.log, l.loop, task.Func("expiry", l.maintain), task.Func("state file", l.runSaves))
 }
 

@@ -128,7 +128,9 @@ func (h *holder) finish(answers []heldAnswer, failed error) {
 	}
 	if failed != nil {
 		l.health.Late += uint64(len(answers))
-		l.health.late.add(len(answers), failed, time.Now())
+		if l.health.late.add(len(answers), failed, time.Now()) {
+			l.log.Warn("DNS answers are released before their addresses are allowed", "client", answers[0].client.String(), "error", failed)
+		}
 	}
 	l.mu.Unlock()
 	if err := h.release(ids); err != nil {

@@ -66,7 +66,7 @@ func (l *Learner) setBeat(beat time.Time) {
 	defer l.mu.Unlock()
 	if now := time.Now(); l.stalled(now) {
 		l.cache.Renew(now)
-		l.health.overrun()
+		l.noteOverrun()
 	}
 	l.beat = beat
 }

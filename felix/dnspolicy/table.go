@@ -1,9 +1,9 @@
 package dnspolicy
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -27,24 +27,18 @@ func (l *Learner) requestPass() {
 	l.loop.Poke()
 }
 
-// awaitPass waits for the requested passes, if one of the interfaces is watched.
-func (l *Learner) awaitPass(ctx context.Context, interfaces []string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.passes.done == l.passes.requested && !l.servers.Pending || !slices.ContainsFunc(l.watched(), func(c *cache.Client) bool { return slices.Contains(interfaces, c.Interface) }) {
-		return nil
-	}
-	// The watch of the servers' Services starts with the cluster's first policy with names.
-	bounded, cancel := context.WithDeadline(ctx, cmp.Or(l.health.serversAwaited, time.Now()).Add(serversTimeout))
-	defer cancel()
-	_ = l.passes.ended.Wait(bounded, func() bool { return !l.servers.Pending })
-	request := l.passes.requested
-	return l.passes.ended.Wait(ctx, func() bool { return l.passes.done >= request })
-}
-
 // watched is called with mu held.
 func (l *Learner) watched() []*cache.Client {
 	return slices.DeleteFunc(l.cache.Clients(), func(c *cache.Client) bool { return !c.Watched })
+}
+
+// captured returns the interfaces of the clients whose packets are captured. It is called with mu held.
+func (l *Learner) captured() []string {
+	out := slices.Clone(l.upcoming)
+	for _, c := range l.watched() {
+		out = append(out, c.Interface)
+	}
+	return out
 }
 
 func sameServers(a, b model.DNSServers) bool {
@@ -54,7 +48,7 @@ func sameServers(a, b model.DNSServers) bool {
 // applyTable reconciles the reader and the table. Until the policy is known, the reader uses the previous agent's table.
 func (l *Learner) applyTable(ctx context.Context, resync bool) (err error) {
 	l.mu.Lock()
-	clients, servers, synced, request := l.watched(), l.servers, l.synced, l.passes.requested
+	clients, servers, synced, request, wasLearning := l.captured(), l.servers, l.synced, l.passes.requested, l.health.Learning
 	maps.DeleteFunc(l.clients, func(c *cache.Client, _ *clientState) bool { return !c.Watched })
 	l.mu.Unlock()
 
@@ -63,6 +57,11 @@ func (l *Learner) applyTable(ctx context.Context, resync bool) (err error) {
 		_ = l.stopReader()
 	} else {
 		err = l.startReader(ctx)
+	}
+	if wasLearning && l.reader != nil && l.table.Stale() {
+		if err := capture.Heartbeat(); err != nil {
+			l.interrupted(fmt.Errorf("another process has removed the rules: %w", err))
+		}
 	}
 	if synced {
 		tableErr = l.syncTable(ctx, clients, servers, resync)
@@ -93,16 +92,11 @@ func (l *Learner) applyTable(ctx context.Context, resync bool) (err error) {
 	return err
 }
 
-func (l *Learner) syncTable(ctx context.Context, clients []*cache.Client, servers model.DNSServers, resync bool) error {
+func (l *Learner) syncTable(ctx context.Context, clients []string, servers model.DNSServers, resync bool) error {
 	if len(clients) == 0 {
 		return l.table.Sync(ctx, nil, resync)
 	}
-	var pods []string
-	for _, c := range clients {
-		if c.Interface != cache.Host {
-			pods = append(pods, c.Interface)
-		}
-	}
+	pods := slices.DeleteFunc(slices.Clone(clients), func(name string) bool { return name == cache.Host })
 	chains := capture.Servers(servers)
 	if servers.Pending {
 		have, err := l.table.Read()

@@ -36,7 +36,11 @@ type recent struct {
 	err   error
 }
 
-func (r *recent) add(n int, err error, now time.Time) { *r = recent{r.active(now) + n, now, err} }
+// add reports whether these occurrences are the first after a pause.
+func (r *recent) add(n int, err error, now time.Time) (first bool) {
+	*r = recent{r.active(now) + n, now, err}
+	return r.count == n
+}
 
 func (r *recent) active(now time.Time) int {
 	if r == nil || now.Sub(r.last) > warnFor {
@@ -48,18 +52,28 @@ func (r *recent) active(now time.Time) int {
 func (l *Learner) overrun() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.health.overrun()
+	l.noteOverrun()
 }
 
-func (h *health) overrun() {
-	h.Overruns++
-	h.overruns.add(1, nil, time.Now())
+// noteOverrun is called with mu held.
+func (l *Learner) noteOverrun() {
+	l.health.Overruns++
+	if l.health.overruns.add(1, nil, time.Now()) {
+		l.log.Warn("DNS answers passed unread, because the agent was too slow")
+	}
 }
 
 func (l *Learner) interrupted(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.health.interruptions.add(1, err, time.Now())
+	l.noteInterruption(err)
+}
+
+// noteInterruption is called with mu held.
+func (l *Learner) noteInterruption(err error) {
+	if l.health.interruptions.add(1, err, time.Now()) {
+		l.log.Warn("DNS answers pass unread", "error", err)
+	}
 }
 
 func (l *Learner) noteUntrusted(p *capture.Packet) {

@@ -45,6 +45,26 @@ func (c *Cache) Update(d *policy.Delta) (changed bool) {
 	return changed
 }
 
+// UpcomingClients returns the interfaces of the running clients that Update would start to watch. It changes nothing.
+func (c *Cache) UpcomingClients(d *policy.Delta) (out []string) {
+	newNames := slices.ContainsFunc(d.Chains, func(chain policy.Chain) bool { return len(chain.Domains()) > 0 })
+	if !newNames && (len(c.chains) == 0 || len(d.Endpoints) == 0) {
+		return nil
+	}
+	next := New(c.limits)
+	next.chains, next.endpoints = maps.Clone(c.chains), maps.Clone(c.endpoints)
+	next.Update(d)
+	next.Resync()
+	for _, client := range next.Clients() {
+		name := client.Interface
+		running := name == Host || len(c.endpoints[name].Addresses) > 0
+		if now := c.clients[name]; running && (now == nil || !now.Watched) {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
 // updateChains reports whether the DNS names of a chain have changed.
 func (c *Cache) updateChains(d *policy.Delta) (changed bool) {
 	set := func(chain policy.Chain) {

@@ -3,6 +3,7 @@ package cache
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -79,12 +80,30 @@ func (n *node) setPod(pod, addr int, app string) {
 func (n *node) sync() *policy.Delta {
 	d := n.engine.Flush()
 	n.must(n.symbolic.Apply(d))
-	n.Update(d)
+	n.update(d)
 	d = n.Flush(d)
 	n.must(n.kernel.Apply(d))
 	n.must(n.kernel.Apply(&policy.Delta{Chains: n.kernelChains()})) // no chain refers to a removed set
 	n.stored = append(n.stored, n.Journal()...)
 	return d
+}
+
+// update compares UpcomingClients with the effect of Update.
+func (n *node) update(d *policy.Delta) {
+	watched := func(name string) bool { return n.clients[name] != nil && n.clients[name].Watched }
+	want := []string{Host}
+	for name, ep := range n.endpoints {
+		if len(ep.Addresses) > 0 {
+			want = append(want, name)
+		}
+	}
+	want = slices.DeleteFunc(want, watched)
+	got := n.UpcomingClients(d)
+	n.Update(d)
+	want = slices.DeleteFunc(want, func(name string) bool { return !watched(name) })
+	if slices.Sort(want); !slices.Equal(got, want) {
+		n.t.Fatalf("upcoming clients %q, want %q", got, want)
+	}
 }
 
 func (n *node) kernelChains() (out []policy.Chain) {

@@ -194,6 +194,7 @@ func (b *bed) rulesRemoved(t *testing.T, c victim) {
 		c.awaitDenied(t, b.many(1)...)
 		c.recovers(t)
 	}
+	b.awaitProblem(t, "unread.*removed the rules", true)
 }
 
 // The message types NFQNL_MSG_CONFIG and NFULNL_MSG_CONFIG.

@@ -47,7 +47,6 @@ func (b *bed) flowtable(t *testing.T) {
 			return strings.Count(sh(t, b.node, "for a in %s %s; do conntrack -L -s $a -p tcp --dport %d; done", own[0], own[1], https), "[OFFLOAD]") >= len(open)
 		})
 	}
-	b.newClient(t, allow(anyHost)) // starts the parser, for which the rules of a running pod wait only a second
 	// The sockets are older than the pod's first rule with a name.
 	c := b.newClient(t, "{action: Allow}")
 	awaitOffload(c, c.open(t, b.many(1)...))
