@@ -511,7 +511,7 @@ type FelixConfigurationSpec struct {
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Pattern=`^([0-9]+(\.[0-9]+)?(ms|s|m|h))*$`
 	DNSExtraTTL *metav1.Duration `json:"dnsExtraTTL,omitempty"`
-	// DNSCacheEpoch discards all learned addresses when it changes.
+	// DNSCacheEpoch ends the lifetime of all learned addresses when it changes. Established connections stay.
 	DNSCacheEpoch *int `json:"dnsCacheEpoch,omitempty"`
 	// DNSCacheFile is the file of learned addresses.
 	DNSCacheFile string `json:"dnsCacheFile,omitempty"`

@@ -364,7 +364,7 @@ spec:
                   description: DisableConntrackInvalidCheck disables the dropping of packets in conntrack state INVALID.
                   type: boolean
                 dnsCacheEpoch:
-                  description: DNSCacheEpoch discards all learned addresses when it changes.
+                  description: DNSCacheEpoch ends the lifetime of all learned addresses when it changes. Established connections stay.
                   type: integer
                 dnsCacheFile:
                   description: DNSCacheFile is the file of learned addresses.
