@@ -308,7 +308,9 @@ func (b *bed) firstPolicy(t *testing.T) {
 func (b *bed) stagedFirst(t *testing.T) {
 	c := b.newClient(t, "{action: Allow}")
 	b.apply(t, "staged first", strings.Replace(egressPolicy(c.pod.Namespace, allow(anyHost)), "kind: ", "kind: Staged", 1))
-	addrs := c.resolveNew(t)
+	b.publish("staged."+dnstest.Zone, 3600)
+	b.publish("staged-tcp."+dnstest.Zone, 3600)
+	addrs := append(c.resolve(t, "staged."+dnstest.Zone), c.overTCP().resolve(t, "staged-tcp."+dnstest.Zone)...)
 	open := c.open(t, addrs...)
 	c.rejudge(t, allow(anyHost))
 	c.allowed(t, addrs...)

@@ -274,6 +274,11 @@ func TestLongEgress(t *testing.T) {
 				ip saddr != 198.51.100.1 drop; ip6 saddr != 2001:db8:e::1 drop; }; }'`)
 			b.start(t, 3)
 			b.WaitEstablished(t, time.Minute)
+			for _, n := range b.Agents()[:3] {
+				wait.Until(t, n.Name()+" has its routes", func() bool { return operator.Status(t, n).Speaker.Synced })
+			}
+			// Each holder ranks last for one more second. The standby is active briefly if its second ends first.
+			time.Sleep(lab.Slow(2 * time.Second))
 			for _, name := range []string{"n3", "n1"} {
 				t.Run("from "+name, func(t *testing.T) { b.egressFrom(t, b.Node(name)) })
 			}
