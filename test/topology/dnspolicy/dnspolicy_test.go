@@ -240,9 +240,11 @@ func addPod(t *testing.T, n *lab.Node, namespace, name string, addresses ...neti
 	return p
 }
 
-func serve(t *testing.T, in dnstest.Space, at []netip.AddrPort) *dnstest.Server {
-	server, err := dnstest.Serve(in, at...)
-	closing(t)(server, err)
+// serve waits for the ports. The child of a parallel test keeps a copy of each closed socket until its execve(2).
+func serve(t *testing.T, in dnstest.Space, at []netip.AddrPort) (server *dnstest.Server) {
+	t.Helper()
+	wait.Succeeds(t, func() (err error) { server, err = dnstest.Serve(in, at...); return err })
+	closing(t)(server, nil)
 	return server
 }
 

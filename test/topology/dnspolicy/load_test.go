@@ -16,18 +16,22 @@ import (
 )
 
 // TestLongFirstPacket resolves new addresses with dnsmasq and TTL 0, and connects at once (kube-network-policies#157).
+// Its labs run one at a time, because each uses all CPUs.
 func TestLongFirstPacket(t *testing.T) {
-	eachBackend(t, allBackends, func(t *testing.T, b *bed) {
-		b.start(t, 1)
-		t.Run("10,000 times", func(t *testing.T) { b.visitMany(t, 1, 10_000) })
-		t.Run("parallel", func(t *testing.T) { b.visitMany(t, 32, 100) })
-		t.Run("1,000 addresses", b.thousandAddresses)
-		t.Run("policy churn", b.churn)
-		t.Run("110 pods", b.fullNode)
-		if st := b.counters(t); st.Late+st.Overruns+st.Evicted > 0 || len(st.Rejected) > 0 {
-			t.Errorf("%+v", st)
-		}
-	})
+	for _, backend := range allBackends {
+		t.Run(backend.name, func(t *testing.T) {
+			b := oneSubnet(t, backend)
+			b.start(t, 1)
+			t.Run("10,000 times", func(t *testing.T) { b.visitMany(t, 1, 10_000) })
+			t.Run("parallel", func(t *testing.T) { b.visitMany(t, 32, 100) })
+			t.Run("1,000 addresses", b.thousandAddresses)
+			t.Run("policy churn", b.churn)
+			t.Run("110 pods", b.fullNode)
+			if st := b.counters(t); st.Late+st.Overruns+st.Evicted > 0 || len(st.Rejected) > 0 {
+				t.Errorf("%+v", st)
+			}
+		})
+	}
 }
 
 // parallel calls f(0) to f(n-1) at the same time.
