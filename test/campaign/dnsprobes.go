@@ -33,6 +33,9 @@ const (
 	dnsPort = 53
 	// queryTimeout exceeds the longest stall of an agent plus maxHold.
 	queryTimeout = 6 * time.Second
+	// Visits use the ports above the ephemeral range in turn. A random port can match the conntrack entry of an earlier
+	// visit, and masquerading may then drop the packet (docs/operations.md, "natOutgoing with several uplinks").
+	firstVisitPort, visitPorts = 61000, 4500
 
 	knownName, rotatingName, serversName = "known.allowed.test", "rotating.allowed.test", "servers.allowed.test"
 	forbiddenName                        = "allowed.test.example.org"
@@ -191,7 +194,7 @@ func (vs *visits) visit(v *visitor) {
 	// The packet's time includes the query, because a fault can affect either.
 	id := vs.begin(v.packet, began)
 	err := v.In.Do(func() error {
-		conn, err := net.Dial("udp", target.String())
+		conn, err := net.DialUDP("udp", &net.UDPAddr{Port: int(firstVisitPort + id%visitPorts)}, net.UDPAddrFromAddrPort(target))
 		if err != nil {
 			return err
 		}
