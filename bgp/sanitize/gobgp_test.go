@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"reflect"
 	"testing"
 
 	"github.com/osrg/gobgp/v3/pkg/apiutil"
@@ -80,6 +81,9 @@ func (r *rig) validate(m *bgp.BGPMessage) error {
 		param := body.OptParams[0].(*bgp.OptionParameterCapability)
 		size := 0
 		for _, c := range param.Capability {
+			if err := checkIsolated(c); err != nil {
+				return err
+			}
 			size += c.Len()
 			switch c := c.(type) {
 			case *bgp.CapMultiProtocol:
@@ -109,6 +113,23 @@ func (r *rig) validate(m *bgp.BGPMessage) error {
 		return err
 	}
 	return nil
+}
+
+// checkIsolated checks that a capability is unchanged by the copy that ListPeer makes (pkg/server/server.go, toConfig).
+// That copy is decoded without the following capabilities.
+func checkIsolated(c bgp.ParameterCapabilityInterface) error {
+	encoded, err := c.Serialize()
+	if err != nil {
+		return err
+	}
+	isolated, err := bgp.DecodeCapability(encoded)
+	if err == nil {
+		_, err = isolated.Serialize() // It replaces a nil value with an empty one.
+	}
+	if err == nil && !reflect.DeepEqual(c, isolated) {
+		err = fmt.Errorf("the capability %+v is decoded as %+v", isolated, c)
+	}
+	return err
 }
 
 // meaning is the content of UPDATEs, as GoBGP has parsed them.

@@ -46,6 +46,7 @@ type open struct {
 	addPath   map[family]byte
 	restart   []byte   // the value of the last Graceful Restart capability
 	others    [][]byte // well-formed capabilities without an effect; the gobgp CLI shows them
+	fqdn      []byte   // the last well-formed FQDN capability
 }
 
 func parseOpen(body []byte) (open, *Error) {
@@ -101,6 +102,10 @@ func (o *open) add(code byte, v []byte) bool {
 			if v[3] >= addPathReceive && v[3] <= addPathReceive|addPathSend {
 				o.addPath[family(v)] = v[3]
 			}
+		}
+	case capFQDN:
+		if safeCapability(code, v) {
+			o.fqdn = appendCapability(nil, code, v)
 		}
 	default:
 		if safeCapability(code, v) {
@@ -182,12 +187,13 @@ func (s *Session) receiveOpen(out, body []byte) ([]byte, *Error) {
 	if len(addPath) > 0 {
 		caps = appendCapability(caps, capAddPath, addPath)
 	}
-	for _, c := range slices.Concat(o.others, foreign) {
+	// The FQDN capability is the last one, because GoBGP reads its domain name up to the end of the parameter.
+	for _, c := range append(slices.Concat(o.others, foreign), o.fqdn) {
 		if len(caps)+len(c) <= maxCapabilities {
 			caps = append(caps, c...)
 		}
 	}
-	o.others = nil
+	o.others, o.fqdn = nil, nil
 	return appendMessage(out, typeOpen, body[:openFixedLength], []byte{byte(len(caps) + 2), capabilitiesParameter, byte(len(caps))}, caps), nil
 }
 

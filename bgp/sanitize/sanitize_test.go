@@ -147,20 +147,24 @@ func TestTwoOctetPeer(t *testing.T) {
 }
 
 var unusualCapabilities = map[string][]byte{
-	"a host name beyond its capability": wire.Capability(73, 200, 'a'),
-	"a host name that is not UTF-8":     wire.Capability(73, 2, 0xff, 0xfe, 0),
-	"a host name of 253 bytes":          wire.Capability(73, slices.Concat([]byte{253}, bytes.Repeat([]byte{'a'}, 253), []byte{0})...),
-	"a host name":                       wire.Capability(73, 1, 'a', 0),
-	"an empty software version":         wire.Capability(75, 0, 0),
-	"a long software version":           wire.Capability(75, append([]byte{65}, bytes.Repeat([]byte{'a'}, 65)...)...),
-	"a software version":                wire.Capability(75, 3, 'F', 'R', 'R'),
-	"an empty graceful restart":         wire.Capability(64),
-	"graceful restart":                  wire.Capability(64, 0, 120, 0, 25, 70, 0, 0, 1, 1, 0x80),
-	"an empty ADD-PATH":                 wire.Capability(69),
-	"a short extended next hop":         wire.Capability(5, 0, 1),
-	"a short long-lived restart":        wire.Capability(71, 0, 1, 1),
-	"60 other families":                 bytes.Repeat(wire.Capability(1, 0, 25, 0, 70), 60),
-	"an unassigned one of 255 bytes":    wire.Capability(200, make([]byte, 255)...),
+	"a host name beyond its capability":   wire.Capability(73, 200, 'a'),
+	"a host name that is not UTF-8":       wire.Capability(73, 2, 0xff, 0xfe, 0),
+	"a host name of 253 bytes":            wire.Capability(73, slices.Concat([]byte{253}, bytes.Repeat([]byte{'a'}, 253), []byte{0})...),
+	"a host name":                         wire.Capability(73, 1, 'a', 0),
+	"a host name and a domain":            wire.Capability(73, []byte("\x03tor\x0bexample.org")...),
+	"VPNv4":                               wire.Capability(1, 0, 1, 0, 128),
+	"an unassigned one that is not UTF-8": wire.Capability(48, 0xff),
+	"an empty software version":           wire.Capability(75, 0, 0),
+	"a long software version":             wire.Capability(75, append([]byte{65}, bytes.Repeat([]byte{'a'}, 65)...)...),
+	"a software version":                  wire.Capability(75, 3, 'F', 'R', 'R'),
+	"an empty graceful restart":           wire.Capability(64),
+	"graceful restart":                    wire.Capability(64, 0, 120, 0, 25, 70, 0, 0, 1, 1, 0x80),
+	"an empty ADD-PATH":                   wire.Capability(69),
+	"a short extended next hop":           wire.Capability(5, 0, 1),
+	"a short long-lived restart":          wire.Capability(71, 0, 1, 1),
+	"an empty long-lived restart":         wire.Capability(71),
+	"60 other families":                   bytes.Repeat(wire.Capability(1, 0, 25, 0, 70), 60),
+	"an unassigned one of 255 bytes":      wire.Capability(200, make([]byte, 255)...),
 }
 
 // TestCapabilities checks that an unusual capability does not hide those after it.
@@ -175,6 +179,33 @@ func TestCapabilities(t *testing.T) {
 		if _, fault := newRig(t).receive(wire.Open(65001, 90, peerID, c)); fault == nil || fault.Code != openError {
 			t.Errorf("the capability %x: %v", c, fault)
 		}
+	}
+}
+
+// TestCapabilityPairs checks that GoBGP decodes each capability independently of the next one.
+func TestCapabilityPairs(t *testing.T) {
+	for _, first := range unusualCapabilities {
+		for _, second := range unusualCapabilities {
+			establishedRig(t, wire.Open(65001, 90, peerID, wire.IPv4Unicast, first, second))
+		}
+	}
+}
+
+func TestFQDN(t *testing.T) {
+	parsed, fault := newRig(t).receive(wire.Open(65001, 90, peerID, wire.IPv4Unicast,
+		unusualCapabilities["a host name and a domain"], unusualCapabilities["a software version"], unusualCapabilities["VPNv4"]))
+	if fault != nil {
+		t.Fatal(fault)
+	}
+	var names []string
+	capabilities := parsed[0].Body.(*bgp.BGPOpen).OptParams[0].(*bgp.OptionParameterCapability).Capability
+	for _, c := range capabilities {
+		if c, ok := c.(*bgp.CapFQDN); ok {
+			names = append(names, c.HostName, c.DomainName)
+		}
+	}
+	if want := []string{"tor", "example.org"}; !slices.Equal(names, want) || len(capabilities) != 4 {
+		t.Errorf("got %q in %d capabilities, want %q in 4", names, len(capabilities), want)
 	}
 }
 
