@@ -157,6 +157,7 @@ func buildWireGuard(t *testing.T) task.Task {
 	})
 	snap := snapshot()
 	snap.Felix.WireGuard = model.WireGuard{Required: true, Devices: [2]model.WireGuardDevice{{Enabled: true}, {Enabled: true}}}
+	e.SetMTU(1500) // Without it the MSS rule follows in a later pass, from the MTU of the new device.
 	e.Set(e.Complete(snap))
 	return e.Beside(idle)
 }
