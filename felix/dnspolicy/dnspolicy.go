@@ -75,6 +75,7 @@ func New(cfg Config) *Learner {
 	l.saves.wake, l.saves.ended.L = make(chan struct{}, 1), &l.mu
 	l.loop = (&reconcile.Loop{Name: l.String(), Log: cfg.Log, Apply: l.applyTable, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
 	l.table = owned.New(owned.DNS, cfg.Log, l.loop.Poke)
+	l.table.Damaged = l.interrupted
 	now := time.Now()
 	if err := l.file.load(func(r cache.Record) error { return l.cache.Restore(r, now) }); err != nil {
 		l.log.Warn("cannot restore all learned addresses", "error", err)

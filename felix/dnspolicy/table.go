@@ -3,7 +3,6 @@ package dnspolicy
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -48,7 +47,7 @@ func sameServers(a, b model.DNSServers) bool {
 // applyTable reconciles the reader and the table. Until the policy is known, the reader uses the previous agent's table.
 func (l *Learner) applyTable(ctx context.Context, resync bool) (err error) {
 	l.mu.Lock()
-	clients, servers, synced, request, wasLearning := l.captured(), l.servers, l.synced, l.passes.requested, l.health.Learning
+	clients, servers, synced, request := l.captured(), l.servers, l.synced, l.passes.requested
 	maps.DeleteFunc(l.clients, func(c *cache.Client, _ *clientState) bool { return !c.Watched })
 	l.mu.Unlock()
 
@@ -57,11 +56,6 @@ func (l *Learner) applyTable(ctx context.Context, resync bool) (err error) {
 		_ = l.stopReader()
 	} else {
 		err = l.startReader(ctx)
-	}
-	if wasLearning && l.reader != nil && l.table.Stale() {
-		if err := capture.Heartbeat(); err != nil {
-			l.interrupted(fmt.Errorf("another process has removed the rules: %w", err))
-		}
 	}
 	if synced {
 		tableErr = l.syncTable(ctx, clients, servers, resync)

@@ -15,6 +15,9 @@ import (
 //
 // Most features call only Sync. A feature that plans its objects incrementally calls Stale, Read and Write.
 type Reconciler struct {
+	// Damaged is called during a read if another process has changed or removed objects of the last Sync. Optional.
+	Damaged func(error)
+
 	table   Table
 	log     *slog.Logger
 	changed func()
@@ -25,6 +28,7 @@ type Reconciler struct {
 	unwatch func()
 
 	have      Contents          // the kernel's objects after the last Sync; nil if they are unknown
+	declared  Contents          // the objects of the last successful Sync, until the next read
 	inherited map[string]string // fingerprints of the chains of earlier releases; nil before the first read
 }
 
@@ -71,7 +75,7 @@ func (r *Reconciler) converge(ctx context.Context, have, want Contents) error {
 	if err := r.Write(ctx, changes); err != nil {
 		return err
 	}
-	r.have = want
+	r.have, r.declared = want, want
 	return nil
 }
 
@@ -110,7 +114,27 @@ func (r *Reconciler) Read() (Contents, error) {
 			have.add(c)
 		}
 	}
+	if r.Damaged != nil {
+		r.reportDamage(have)
+	}
+	r.declared = nil
 	return have, nil
+}
+
+func (r *Reconciler) reportDamage(have Contents) {
+	var names []string
+	for key, o := range r.declared {
+		if !have[key].Satisfies(o) {
+			names = append(names, key.Name)
+		}
+	}
+	slices.Sort(names)
+	switch names = slices.Compact(names); {
+	case len(names) == 1 && names[0] != Active().Name:
+		r.Damaged(fmt.Errorf("another process has changed %q in %s", names[0], r.table))
+	case len(names) > 0:
+		r.Damaged(fmt.Errorf("another process has changed or removed %s", r.table))
+	}
 }
 
 // Write applies changes in one transaction.
@@ -157,6 +181,6 @@ func (r *Reconciler) Close() {
 		r.unwatch()
 		r.conn.Close()
 	}
-	r.conn, r.have = nil, nil
+	r.conn, r.have, r.declared = nil, nil, nil
 	r.stale.Store(false)
 }

@@ -122,6 +122,30 @@ func TestDamage(t *testing.T) {
 	}
 }
 
+// TestDamageIsReported checks that only foreign changes of declared objects are reported, and each only once.
+func TestDamageIsReported(t *testing.T) {
+	r := newRig(t)
+	var got string
+	r.Damaged = func(err error) { got += strings.TrimPrefix(err.Error(), "another process has ") }
+	for command, want := range map[string]string{
+		"add element inet t seen { 10.0.0.1 }": "",
+		"flush map inet t links":               `changed "links" in table inet t`,
+		"insert rule inet t count accept":      `changed "count" in table inet t`,
+		"add table inet t { flags dormant; }":  "changed or removed table inet t",
+		"flush ruleset":                        "changed or removed table inet t",
+	} {
+		got = ""
+		r.sync(nil, false)
+		r.sync(sample(), false)
+		r.nft(command)
+		r.sync(sample(Element("hosts", "fd00::2", "")), false)
+		r.sync(sample(), true)
+		if r.sync(sample(), true); got != want {
+			t.Errorf("after %s: got %q, want %q", command, got, want)
+		}
+	}
+}
+
 // TestAdoptedChain checks that the rules of an earlier release stay until another process changes them.
 func TestAdoptedChain(t *testing.T) {
 	r := newRig(t)

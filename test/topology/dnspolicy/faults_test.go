@@ -189,12 +189,17 @@ func (b *bed) parserFrozen(t *testing.T, c victim) {
 }
 
 func (b *bed) rulesRemoved(t *testing.T, c victim) {
+	for kind, name := range map[string]string{"set": "pods", "chain": "answer"} {
+		sh(t, b.node, "nft flush %s inet %s %s", kind, table, name)
+		c.recovers(t)
+		b.awaitProblem(t, `unread.*changed "`+name, true)
+	}
 	for _, command := range []string{"flush table inet " + table, "delete table inet " + table, "flush ruleset"} {
 		sh(t, b.node, "nft %s", command)
 		c.awaitDenied(t, b.many(1)...)
 		c.recovers(t)
 	}
-	b.awaitProblem(t, "unread.*removed the rules", true)
+	b.awaitProblem(t, "unread.*removed table", true)
 }
 
 // The message types NFQNL_MSG_CONFIG and NFULNL_MSG_CONFIG.
