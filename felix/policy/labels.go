@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,12 +12,12 @@ import (
 
 // Labels that Calico adds to what an object has itself.
 const (
-	labelNamespace    = "projectcalico.org/namespace"
-	labelOrchestrator = "projectcalico.org/orchestrator"
-	labelAccount      = "projectcalico.org/serviceaccount"
+	labelNamespace    = model.LabelNamespace
+	labelOrchestrator = model.LabelOrchestrator
+	labelAccount      = model.LabelServiceAccount
 	labelName         = "projectcalico.org/name"
-	namespacePrefix   = "pcns." // before the keys of a namespace's labels
-	accountPrefix     = "pcsa." // before the keys of a service account's
+	namespacePrefix   = model.NamespaceLabelPrefix
+	accountPrefix     = model.AccountLabelPrefix
 	orchestrator      = "k8s"
 )
 
@@ -123,6 +124,22 @@ func (g *group) each(f func(label)) {
 			}
 		}
 	}
+}
+
+// ownLabels returns the encoded labels of an object. An object in a namespace loses its reserved labels, because a
+// tenant could pose as another namespace or service account with them.
+func ownLabels(namespace string, labels map[string]string) string {
+	if namespace == "" {
+		return encode(labels)
+	}
+	for key := range labels {
+		if model.ReservedLabel(key) {
+			labels = maps.Clone(labels)
+			maps.DeleteFunc(labels, func(key, _ string) bool { return model.ReservedLabel(key) })
+			break
+		}
+	}
+	return encode(labels)
 }
 
 // encode makes one string of labels, the same for equal maps.

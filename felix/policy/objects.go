@@ -84,7 +84,7 @@ func (e *Engine) SetEndpoint(m model.PolicyEndpoint) error {
 		ep.item.endpoint = ep
 		e.endpoints[m.ID] = ep
 	}
-	key := groupKey{class: endpointClass(m.ID.Kind), namespace: m.ID.Namespace, account: m.ServiceAccount, own: encode(m.Labels)}
+	key := groupKey{class: endpointClass(m.ID.Kind), namespace: m.ID.Namespace, account: m.ServiceAccount, own: ownLabels(m.ID.Namespace, m.Labels)}
 	ports := clonePorts(m.Ports)
 	if ep.item.group != nil && ep.item.group.own == key.own {
 		key.own = ep.item.group.own // the same text once
@@ -232,7 +232,7 @@ func (e *Engine) SetNetworkSet(m model.NetworkSet) error {
 		e.peers.replace(it, nets)
 		e.sight(nets)
 	}
-	e.peers.put(it, groupKey{class: classNetworkSet, namespace: m.ID.Namespace, own: encode(m.Labels)})
+	e.peers.put(it, groupKey{class: classNetworkSet, namespace: m.ID.Namespace, own: ownLabels(m.ID.Namespace, m.Labels)})
 	return nil
 }
 
