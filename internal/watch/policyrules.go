@@ -54,6 +54,21 @@ func (c *checker) protocol(field string, p *v3.Protocol) uint8 {
 	return uint8(n)
 }
 
+// impliedIPVersion returns 4 for the protocol name ICMP, 6 for the name ICMPv6, and otherwise 0.
+// As in Calico, the numbers 1 and 58 match packets of both families.
+func impliedIPVersion(p *v3.Protocol) int {
+	if p == nil || p.Type != intstr.String {
+		return 0
+	}
+	switch protocols[strings.ToLower(p.StrVal)] {
+	case model.ProtocolICMP:
+		return 4
+	case model.ProtocolICMPv6:
+		return 6
+	}
+	return 0
+}
+
 // portsOf reports whether the protocol has ports that rules can match.
 func portsOf(p uint8) bool {
 	switch p {
@@ -84,6 +99,9 @@ func (c *checker) rule(id model.PolicyID, field string, r *v3.Rule, ingress bool
 		case p == model.ProtocolICMPv6 && out.IPVersion == 4:
 			c.bad(field+".ipVersion", "is 4 with protocol ICMPv6; use ICMP for IPv4")
 		}
+	}
+	if out.IPVersion == 0 {
+		out.IPVersion = impliedIPVersion(r.Protocol)
 	}
 	out.ICMP = c.icmp(field+".icmp", r.ICMP, out.Protocol)
 	out.NotICMP = c.icmp(field+".notICMP", r.NotICMP, out.Protocol)
@@ -198,13 +216,18 @@ func (c *checker) network(field, s string) (netip.Prefix, bool) {
 
 var portName = regexp.MustCompile(`^[a-zA-Z0-9_.-]{1,128}$`)
 
+// ports converts a rule's ports. A rule without a protocol may have named ports only: the pod's
+// port of that name has the protocol.
 func (c *checker) ports(field string, in []v3.Port, protocol uint8) []model.RulePort {
-	if len(in) > 0 && !portsOf(protocol) {
-		c.bad(field, "is set; the rule's protocol must then be one with ports: TCP, UDP, SCTP or UDPLite")
-	}
 	var out []model.RulePort
+	needsProtocol := false
 	for i, p := range in {
-		out = append(out, c.port(at(field, i), p.String()))
+		port := c.port(at(field, i), p.String())
+		needsProtocol = needsProtocol || port.Name == "" || protocol != 0
+		out = append(out, port)
+	}
+	if needsProtocol && !portsOf(protocol) {
+		c.bad(field, "is set; the rule's protocol must then be one with ports: TCP, UDP, SCTP or UDPLite")
 	}
 	return out
 }
