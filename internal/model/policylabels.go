@@ -22,3 +22,13 @@ func ReservedLabel(key string) bool {
 	}
 	return strings.HasPrefix(key, NamespaceLabelPrefix) || strings.HasPrefix(key, AccountLabelPrefix)
 }
+
+// The profiles of host endpoints. Any other profile does not exist, and denies.
+const (
+	// AllowProfile allows everything.
+	AllowProfile = "projectcalico-default-allow"
+	// NamespaceProfilePrefix precedes a namespace's name. That profile has the namespace's labels, and allows everything.
+	NamespaceProfilePrefix = "kns."
+	// AccountProfilePrefix precedes NAMESPACE.NAME of a service account. That profile has its labels, and no rules.
+	AccountProfilePrefix = "ksa."
+)

@@ -145,8 +145,10 @@ func (l *Lab) Forget() error {
 	return nil
 }
 
-func (l *Lab) send(p trace.Packet, tag uint32) error {
-	b := build(p, tag)
+func (l *Lab) send(p trace.Packet, tag uint32) error { return l.transmit(p, build(p, tag)) }
+
+// transmit sends the IP packet b on the path of p.
+func (l *Lab) transmit(p trace.Packet, b []byte) error {
 	var to unix.Sockaddr
 	fd := l.out4
 	switch {

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -33,6 +34,8 @@ import (
 type Config struct {
 	Links []string     // the host's interfaces; those of workloads begin with trace.WorkloadPrefix
 	Host  []netip.Addr // the host's own addresses
+	// Addresses are further addresses of the host, by link. Those in Host are on lo.
+	Addresses map[string][]netip.Addr
 	// Routes say by which link an address is reached. SetRoutes changes them.
 	Routes map[netip.Prefix]string
 }
@@ -91,6 +94,10 @@ func (l *Lab) build(cfg Config) error {
 		// Without ARP and neighbour discovery every address of a route is there.
 		fmt.Fprintf(&b, "link add %s type veth peer %s netns %s\n", name, name, l.FarNS)
 		fmt.Fprintf(&b, "link set %s arp off addrgenmode none up\n", name)
+		for _, a := range cfg.Addresses[name] {
+			l.host[a] = true
+			fmt.Fprintf(&b, "address add %s dev %s\n", netip.PrefixFrom(a, a.BitLen()), name)
+		}
 	}
 	settings := map[string]string{
 		"net/ipv4/ip_forward": "1", "net/ipv4/conf/all/rp_filter": "0", "net/ipv4/conf/default/rp_filter": "0",
@@ -129,7 +136,7 @@ func (l *Lab) build(cfg Config) error {
 	if err := sandbox.Do(l.HostNS, l.openHost); err != nil {
 		return err
 	}
-	if err := errors.Join(l.awaitLinks(), l.usable(cfg.Host...)); err != nil {
+	if err := errors.Join(l.awaitLinks(), l.usable(slices.Collect(maps.Keys(l.host))...)); err != nil {
 		return err
 	}
 	return l.SetRoutes(cfg.Routes)
@@ -218,7 +225,7 @@ func (l *Lab) openFar() (err error) {
 const protocolVRRP = 112
 
 // protocols of packets that can be sent.
-var protocols = []int{unix.IPPROTO_ICMP, unix.IPPROTO_IGMP, protocolVRRP, unix.IPPROTO_TCP, unix.IPPROTO_UDP, unix.IPPROTO_GRE, unix.IPPROTO_ICMPV6, unix.IPPROTO_SCTP, unix.IPPROTO_UDPLITE}
+var protocols = []int{unix.IPPROTO_ICMP, unix.IPPROTO_IGMP, unix.IPPROTO_IPIP, protocolVRRP, unix.IPPROTO_TCP, unix.IPPROTO_UDP, unix.IPPROTO_GRE, unix.IPPROTO_ICMPV6, unix.IPPROTO_SCTP, unix.IPPROTO_UDPLITE}
 
 func (l *Lab) openHost() (err error) {
 	for name, k := range l.links {

@@ -14,8 +14,10 @@ import (
 const magic = 0x6b74_6573
 
 // build makes the packet with its IP header. tag makes it known where it arrives.
-func build(p trace.Packet, tag uint32) []byte {
-	body := transport(p, tag)
+func build(p trace.Packet, tag uint32) []byte { return withHeader(p, transport(p, tag)) }
+
+// withHeader prepends the IP header of p.
+func withHeader(p trace.Packet, body []byte) []byte {
 	if p.Src.Is4() {
 		h := make([]byte, 20, 20+len(body))
 		h[0], h[8], h[9] = 0x45, 64, p.Protocol
@@ -145,6 +147,9 @@ func parse(b []byte) (tag uint32, dst netip.Addr, ok bool) {
 }
 
 func tagOf(protocol uint8, b []byte) (uint32, bool) {
+	if tag, ok := trailerTag(b); ok {
+		return tag, true
+	}
 	at, withMagic := tagAt(protocol)
 	if len(b) < at+4 || withMagic && binary.BigEndian.Uint32(b[at-4:]) != magic {
 		return 0, false

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -94,19 +95,27 @@ func (m Manifest) Decode(into any) error {
 func (m Manifest) Convert(opt watch.Options) (*watch.Object, error) {
 	kind, _ := m.Content["kind"].(string)
 	apiVersion, _ := m.Content["apiVersion"].(string)
-	_, _, create := kindOf(kind, apiVersion, opt)
-	if create == nil {
-		return nil, fmt.Errorf("%s: the kind %q is not known", m.Key, kind)
-	}
 	if kind == watch.KindNode && apiVersion == apiV3 {
 		data, _ := stdjson.Marshal(m.Content) // it was decoded from JSON
 		if d := parse(rawDocument{text: string(data)}, opt, true); len(d.versions) == 1 && d.versions[0].object != nil {
 			return d.versions[0].object, nil
 		}
 	}
-	obj := create()
-	if err := m.Decode(obj); err != nil {
+	obj, err := m.Typed(opt)
+	if err != nil {
 		return nil, err
 	}
 	return watch.Check(obj, opt), nil
+}
+
+// Typed returns the content in the Go type of its kind, which must be one that a directory datastore reads.
+func (m Manifest) Typed(opt watch.Options) (metav1.Object, error) {
+	kind, _ := m.Content["kind"].(string)
+	apiVersion, _ := m.Content["apiVersion"].(string)
+	_, _, create := kindOf(kind, apiVersion, opt)
+	if create == nil {
+		return nil, fmt.Errorf("%s: the kind %q is not known", m.Key, kind)
+	}
+	obj := create()
+	return obj, m.Decode(obj)
 }

@@ -1,0 +1,212 @@
+package meaning
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	cnpv1alpha2 "sigs.k8s.io/network-policy-api/apis/v1alpha2"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// Difference is a deliberate difference from Calico 3.32. docs/compatibility.md has the reasons.
+type Difference struct {
+	Problem, Remedy string
+	// Avoidable is set if the remedy gives the object one meaning in both products.
+	Avoidable bool
+}
+
+// The differences.
+var (
+	Loopback = Difference{
+		Problem: `Calico applies a HostEndpoint "*" to the host's loopback traffic. Causeway allows that traffic.`,
+		Remedy:  "To filter it, add a HostEndpoint for the interface lo, and allow the agent's and kube-proxy's health ports.",
+	}
+	LinkMessages = Difference{
+		Problem: "Causeway's host endpoints always allow neighbour discovery, MLD, IGMP and path MTU errors, and BFD wherever BGP is a failsafe port.",
+		Remedy:  "If these packets must be dropped, use the host's own firewall.",
+	}
+	ReservedLabels = Difference{
+		Problem:   "Calico lets these NetworkSets pose as pods, or as members of another namespace or service account. Causeway ignores such labels.",
+		Remedy:    "Remove the labels pcns.*, pcsa.* and projectcalico.org/*, and select the set by a label of its own.",
+		Avoidable: true,
+	}
+	NamespacesPeer = Difference{
+		Problem:   "In Calico the peer `namespaces` of a ClusterNetworkPolicy also matches network sets and host endpoints. In Causeway it matches only pods.",
+		Remedy:    "Write the peer as `pods` with an empty podSelector, and list other addresses in `networks`.",
+		Avoidable: true,
+	}
+	NodesPeer = Difference{
+		Problem:   "Calico does not support the peer `nodes`: it skips an Accept rule, and any other rule denies everything. Causeway applies the rule.",
+		Remedy:    "List the nodes' addresses in `networks`.",
+		Avoidable: true,
+	}
+	ServiceNamespace = Difference{
+		Problem:   "In Calico a Service without a namespace matches nothing. Causeway uses the policy's namespace.",
+		Remedy:    "Set the namespace, or remove the rule.",
+		Avoidable: true,
+	}
+	NumericPortProtocol = Difference{
+		Problem:   "In Calico a rule without a protocol misses a named port whose protocol is a number. In Causeway it matches.",
+		Remedy:    "Write the port's protocol as TCP, UDP or SCTP.",
+		Avoidable: true,
+	}
+	ThirdList = Difference{
+		Problem:   "Felix ignores the third and fourth of a rule's lists of ports and nets, if each has several entries. Causeway applies all of them.",
+		Remedy:    "Split the rule, so that at most two of these lists have several entries.",
+		Avoidable: true,
+	}
+)
+
+// Finding is a field that has a Difference.
+type Finding struct {
+	Difference
+	Object model.Object
+	Field  string
+}
+
+func (f Finding) String() string { return strings.TrimSuffix(f.Object.String()+": "+f.Field, ": ") }
+
+// Differences returns the fields of a cluster's objects that Calico enforces differently.
+func Differences(objects []metav1.Object) []Finding {
+	d := differences{bareNames: map[string]bool{}}
+	for _, o := range objects {
+		d.survey(o)
+	}
+	for _, o := range objects {
+		d.check(o)
+	}
+	return d.findings
+}
+
+type differences struct {
+	findings []Finding
+
+	namespacedSets bool            // some network set or host endpoint has a namespace's labels
+	bareNames      map[string]bool // the port names in rules without a protocol
+}
+
+func (d *differences) add(kind Difference, object model.Object, field string) {
+	d.findings = append(d.findings, Finding{kind, object, field})
+}
+
+// survey records the facts on which the findings of other objects depend.
+func (d *differences) survey(o metav1.Object) {
+	switch o := o.(type) {
+	case *v3.NetworkSet:
+		d.namespacedSets = true
+	case *v3.GlobalNetworkSet:
+		d.namespacedSets = d.namespacedSets || hasReservedLabel(o)
+	case *v3.HostEndpoint:
+		d.namespacedSets = d.namespacedSets || hasReservedLabel(o) || slices.ContainsFunc(o.Spec.Profiles, namespaceProfile)
+	}
+	p, _ := asPolicy(o)
+	for _, r := range p.rules() {
+		if r.Protocol != nil {
+			continue
+		}
+		for _, port := range slices.Concat(r.Source.Ports, r.Source.NotPorts, r.Destination.Ports, r.Destination.NotPorts) {
+			d.bareNames[port.String()] = true
+		}
+	}
+}
+
+func (d *differences) check(o metav1.Object) {
+	switch o := o.(type) {
+	case *v3.HostEndpoint:
+		d.checkHostEndpoint(o)
+	case *v3.NetworkSet:
+		if hasReservedLabel(o) {
+			d.add(ReservedLabels, keyOf(v3.KindNetworkSet, o), ".metadata.labels")
+		}
+	case *cnpv1alpha2.ClusterNetworkPolicy:
+		d.checkClusterPolicy(o)
+	}
+	p, _ := asPolicy(o)
+	for _, r := range p.rules() {
+		if matchBlocks(r.Rule) > 2 {
+			d.add(ThirdList, p.key, r.field)
+		}
+		for _, e := range r.entities() {
+			if e.Services != nil && e.Services.Namespace == "" {
+				d.add(ServiceNamespace, p.key, e.field+".services")
+			}
+		}
+	}
+}
+
+func (d *differences) checkHostEndpoint(h *v3.HostEndpoint) {
+	key := keyOf(v3.KindHostEndpoint, h)
+	d.add(LinkMessages, key, "")
+	if h.Spec.InterfaceName == "*" {
+		d.add(Loopback, key, "")
+	}
+	for i, p := range h.Spec.Ports {
+		if p.Protocol.Type == intstr.Int && d.bareNames[p.Name] {
+			d.add(NumericPortProtocol, key, fmt.Sprintf(".spec.ports[%d].protocol", i))
+		}
+	}
+}
+
+func (d *differences) checkClusterPolicy(p *cnpv1alpha2.ClusterNetworkPolicy) {
+	key := keyOf(string(model.PolicyCluster), p)
+	for i, r := range p.Spec.Ingress {
+		for j, peer := range r.From {
+			if peer.Namespaces != nil && d.namespacedSets {
+				d.add(NamespacesPeer, key, fmt.Sprintf(".spec.ingress[%d].from[%d]", i, j))
+			}
+		}
+	}
+	for i, r := range p.Spec.Egress {
+		for j, peer := range r.To {
+			field := fmt.Sprintf(".spec.egress[%d].to[%d]", i, j)
+			if peer.Namespaces != nil && d.namespacedSets {
+				d.add(NamespacesPeer, key, field)
+			}
+			if peer.Nodes != nil {
+				d.add(NodesPeer, key, field)
+			}
+		}
+	}
+}
+
+// matchBlocks counts the lists that Felix cannot match with one rule of the kernel. It evaluates them with two mark
+// bits, and does not clear the second bit between lists (felix/rules/policy.go, matchBlockBuilder).
+func matchBlocks(r *v3.Rule) int {
+	n := 0
+	for _, e := range []*v3.EntityRule{&r.Source, &r.Destination} {
+		if len(e.Nets) > 1 {
+			n++
+		}
+		if portMatches(e.Ports) > 1 {
+			n++
+		}
+	}
+	return n
+}
+
+// multiportSlots is the number of ports in one multiport match. A range takes two.
+const multiportSlots = 15
+
+// portMatches returns the number of kernel matches for a list of ports. Each name is a set of its own.
+func portMatches(ports []v3.Port) int {
+	names, slots := 0, 0
+	for _, p := range ports {
+		text := p.String()
+		switch {
+		case strings.Contains(text, ":"):
+			slots += 2
+		case strings.Trim(text, "0123456789") == "":
+			slots++
+		default:
+			names++
+		}
+	}
+	return names + (slots+multiportSlots-1)/multiportSlots
+}
+
+func namespaceProfile(name string) bool { return strings.HasPrefix(name, model.NamespaceProfilePrefix) }

@@ -1,0 +1,95 @@
+package policies
+
+import (
+	"maps"
+	"slices"
+)
+
+// removal is one part of a set that can be left out: an object, a field or an element of a list.
+type removal struct {
+	object int
+	path   []any // of keys and indexes; empty for the whole object
+}
+
+// removals lists the parts of a set, each before its own parts. Of the layout's objects only the labels can go.
+func (s *Set) removals() []removal {
+	var out []removal
+	var walk func(object int, path []any, value any)
+	visit := func(object int, path []any, step, value any) {
+		path = append(slices.Clone(path), step)
+		out = append(out, removal{object, path})
+		walk(object, path, value)
+	}
+	walk = func(object int, path []any, value any) {
+		switch v := value.(type) {
+		case map[string]any:
+			for _, key := range slices.Sorted(maps.Keys(v)) {
+				visit(object, path, key, v[key])
+			}
+		case []any:
+			for i := range v {
+				visit(object, path, i, v[i])
+			}
+		}
+	}
+	for i, o := range s.Objects {
+		if labels, ok := o["metadata"].(fields)["labels"]; ok {
+			visit(i, []any{"metadata"}, "labels", labels)
+		}
+		if Fixed(o) || o["kind"] == "FelixConfiguration" {
+			continue
+		}
+		if o["kind"] != "Tier" { // a policy cannot be without its tier
+			out = append(out, removal{object: i})
+		}
+		walk(i, []any{"spec"}, o["spec"])
+	}
+	return out
+}
+
+// without returns a copy of the set that lacks a part. Unchanged objects are shared.
+func (s *Set) without(r removal) *Set {
+	out := &Set{Seed: s.Seed, Objects: slices.Clone(s.Objects)}
+	if len(r.path) == 0 {
+		out.Objects = slices.Delete(out.Objects, r.object, r.object+1)
+	} else {
+		out.Objects[r.object] = remove(s.Objects[r.object], r.path).(fields)
+	}
+	return out
+}
+
+func remove(value any, path []any) any {
+	last := len(path) == 1
+	if key, ok := path[0].(string); ok {
+		m := maps.Clone(value.(fields))
+		if last {
+			delete(m, key)
+		} else {
+			m[key] = remove(m[key], path[1:])
+		}
+		return m
+	}
+	i, elements := path[0].(int), slices.Clone(value.([]any))
+	if last {
+		return slices.Delete(elements, i, i+1)
+	}
+	elements[i] = remove(elements[i], path[1:])
+	return elements
+}
+
+// Shrink removes objects, and then their parts, as long as the set still fails.
+func Shrink(s *Set, fails func(*Set) bool) *Set {
+	for _, wholeObjects := range []bool{true, false} {
+		for i := 0; i < len(s.removals()); i++ {
+			r := s.removals()[i]
+			if wholeObjects && len(r.path) > 0 {
+				continue
+			}
+			if smaller := s.without(r); fails(smaller) {
+				s = smaller
+				i-- // the next part now has this index
+			}
+		}
+	}
+	return s
+}
