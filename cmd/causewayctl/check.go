@@ -17,6 +17,7 @@ type checked struct {
 	InForce   []checkedObject  `json:"inForce"`
 	Problems  []model.Problem  `json:"problems"`
 	Converted []file.Converted `json:"converted,omitempty"`
+	Changed   []model.Problem  `json:"changedMeaning,omitempty"`
 }
 
 type checkedObject struct {
@@ -35,6 +36,8 @@ func checkCommand(asJSON *bool) *cobra.Command {
 		Long: `Read manifests as an agent with --datastore file:///DIRECTORY would, and list the objects that would be applied
 and all problems. All files and directories are read as one set.
 
+It also lists the policy fields that release ef5fdc6 and earlier ones enforced differently. Read these before an upgrade.
+
 The exit status is 1 if a file or object would be rejected, or if an object exceeds a limit of its CRD.
 For an Installation of Calico's operator, the equivalent objects, flags and Helm values are printed.`,
 		Args: cobra.MinimumNArgs(1),
@@ -43,7 +46,7 @@ For an Installation of Calico's operator, the equivalent objects, flags and Helm
 			if err != nil {
 				return err
 			}
-			out := checked{InForce: []checkedObject{}, Problems: append([]model.Problem{}, r.Problems...), Converted: r.Converted}
+			out := checked{InForce: []checkedObject{}, Problems: append([]model.Problem{}, r.Problems...), Converted: r.Converted, Changed: r.Changed}
 			for _, o := range r.Accepted {
 				object := checkedObject{Object: o.Key, Source: o.Source}
 				if withContent {
@@ -97,4 +100,7 @@ func printChecked(w io.Writer, c checked) {
 		fmt.Fprintf(w, "%s\t%s\n", o.Object, o.Source)
 	}
 	printProblems(w, status.Status{Problems: c.Problems})
+	for _, p := range c.Changed {
+		fmt.Fprintf(w, "Changed after ef5fdc6\t%s\n", p)
+	}
 }

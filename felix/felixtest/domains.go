@@ -24,10 +24,10 @@ func anyDomain(patterns, names []string) bool {
 	})
 }
 
-// anySetDomain reports whether a network set that the rule selects, and does not exclude, has one of the names.
+// anySetDomain reports whether a network set that the rule selects has one of the names.
 func (w *World) anySetDomain(pol *model.Policy, r *model.EntityRule, names []string) bool {
 	for _, s := range w.NetworkSets {
-		if anyDomain(s.Domains, names) && w.chosenSet(pol, r, &s) && (r.NotSelector == "" || !w.chosenSet(pol, excluded(r), &s)) {
+		if anyDomain(s.Domains, names) && w.chosen(pol, r, w.setLabels(&s)) {
 			return true
 		}
 	}

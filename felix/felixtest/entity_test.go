@@ -21,6 +21,7 @@ const (
 	docEntity    = "https://docs.tigera.io/calico/latest/reference/resources/networkpolicy#entityrule"
 	docPorts     = "https://docs.tigera.io/calico/latest/reference/resources/networkpolicy#ports"
 	docScopes    = "https://docs.tigera.io/calico/latest/reference/resources/networkpolicy#selectors (scopes, all() and global())"
+	calicoPrefix = "projectcalico/calico libcalico-go/lib/backend/syncersv1/updateprocessors/rules.go: a namespaceSelector only gets a prefix, so a negation matches objects without a namespace"
 	calicoNarrow = "projectcalico/calico libcalico-go/lib/backend/syncersv1/updateprocessors/rules.go: a namespaced policy is limited to its namespace as soon as any selector field is used, notSelector too"
 )
 
@@ -49,14 +50,14 @@ var entityCases = []struct{ source, end, namespaced, global string }{
 	{docEntity, `{selector: all(), notSelector: app == 'b'}`, "one/c", "one/c two/c globalset"},
 	// namespaceSelector
 	{docEntity, `namespaceSelector: has(team)`, "one/b one/b:81 one/c oneset", "one/b one/b:81 one/c oneset"},
-	{docEntity, `namespaceSelector: "!has(team)"`, "two/b two/c twoset", "two/b two/c twoset"},
-	{docEntity, `namespaceSelector: team != 'red'`, "two/b two/c twoset", "two/b two/c twoset"},
+	{calicoPrefix, `namespaceSelector: "!has(team)"`, "two/b two/c twoset host globalset", "two/b two/c twoset host globalset"},
+	{calicoPrefix, `namespaceSelector: team != 'red'`, "two/b two/c twoset host globalset", "two/b two/c twoset host globalset"},
 	{docEntity, `namespaceSelector: projectcalico.org/name == 'two'`, "two/b two/c twoset", "two/b two/c twoset"},
 	{docScopes, `namespaceSelector: all()`, "one/b one/b:81 one/c two/b two/c oneset twoset", "one/b one/b:81 one/c two/b two/c oneset twoset"},
 	{docScopes, `namespaceSelector: global()`, "host globalset", "host globalset"},
 	{docScopes, `namespaceSelector: "!global()"`, "one/b one/b:81 one/c two/b two/c oneset twoset", "one/b one/b:81 one/c two/b two/c oneset twoset"},
 	{docScopes, `namespaceSelector: global() || has(team)`, "one/b one/b:81 one/c host globalset oneset", "one/b one/b:81 one/c host globalset oneset"},
-	{docEntity, `{namespaceSelector: "!has(team)", selector: app == 'b'}`, "two/b twoset", "two/b twoset"},
+	{calicoPrefix, `{namespaceSelector: "!has(team)", selector: app == 'b'}`, "two/b twoset host", "two/b twoset host"},
 	{docScopes, `{namespaceSelector: global(), selector: app == 'b'}`, "host", "host"},
 	{docEntity, `{namespaceSelector: all(), notSelector: app == 'b'}`, "one/c two/c", "one/c two/c"},
 	{docScopes, `{namespaceSelector: global(), notSelector: app == 'b'}`, "globalset", "globalset"},

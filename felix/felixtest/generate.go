@@ -250,7 +250,10 @@ func (g *Generator) hostEndpoint(i int) model.PolicyEndpoint {
 	e.Addresses = some(g, 2, func() netip.Addr { return hostAddr(g.in(50), 1+g.IntN(3)+i/3*3) })
 	slices.SortFunc(e.Addresses, netip.Addr.Compare)
 	e.Addresses = slices.Compact(e.Addresses)
-	e.Profiles = some(g, 1, func() string { return one(g, "projectcalico-default-allow", "kns.ns0", "other") })
+	e.Profiles = some(g, 2, func() string { return one(g, "projectcalico-default-allow", "kns.ns0", "ksa.ns0.web", "other") })
+	if e.Interface == "eth1" && g.in(30) {
+		e.OtherInterfaces = one(g, []string{"eth2"}, []string{"eth0", "eth2"})
+	}
 	return e
 }
 
@@ -291,7 +294,7 @@ func (g *Generator) host() model.HostPolicy {
 		}
 		return f
 	}
-	return model.HostPolicy{FailsafeIn: some(g, 2, safe), FailsafeOut: some(g, 2, safe),
+	return model.HostPolicy{FailsafeIn: some(g, 2, safe), FailsafeOut: some(g, 2, safe), PodTunnels: model.PodTunnels{VXLANPort: one[uint16](g, 0, 0, 99)},
 		EndpointToHost: one(g, model.EndpointToHostDrop, model.EndpointToHostAccept, model.EndpointToHostReturn)}
 }
 

@@ -96,22 +96,29 @@ func (w *World) Verdict(p trace.Packet) Verdict {
 	}
 
 	// Before it is tracked and before Services are translated. There the failsafe ports are
-	// open, and, as nothing is tracked, what answers from them. What an untracked policy allows passes the host's
-	// other ones; it is not tracked unless it is forwarded.
+	// open, and, as nothing is tracked, what answers from them. A packet that is allowed here skips the other
+	// ingress policies of the host endpoint.
 	passed := false
-	if in != nil && !fromPod && !linkMessage(p) {
-		safe := isFailsafe(w.Host.FailsafeIn, p.Protocol, first.DstPort, p.Src)
-		answer := isFailsafe(w.Host.FailsafeOut, p.Protocol, p.SrcPort, p.Src)
-		if !safe && !answer {
+	if p.In != "" && !linkMessage(p) && !isFailsafe(w.Host.FailsafeIn, p.Protocol, first.DstPort, p.Src) {
+		if in != nil && !fromPod && !isFailsafe(w.Host.FailsafeOut, p.Protocol, p.SrcPort, p.Src) {
 			switch w.ask(in, ingress, untracked, first) {
 			case model.RuleDeny:
 				return drop(trace.UntrackedIngress)
 			case model.RuleAllow:
-				passed, v.Untracked = true, p.Out == ""
+				passed, v.Untracked = true, true
 			}
 		}
-		if !safe && !passed && w.ask(in, ingress, preDNAT, first) == model.RuleDeny {
-			return drop(trace.PreDNAT)
+		host := in
+		if fromPod || in != nil && !w.hasPreDNAT(in) {
+			host = w.at(model.AllInterfaces)
+		}
+		if host != nil && !passed {
+			switch w.ask(host, ingress, preDNAT, first) {
+			case model.RuleDeny:
+				return drop(trace.PreDNAT)
+			case model.RuleAllow:
+				passed = true
+			}
 		}
 	}
 
@@ -122,22 +129,22 @@ func (w *World) Verdict(p trace.Packet) Verdict {
 		if toPod || out == nil {
 			break // it reaches its own pods always (probes)
 		}
-		if !isFailsafe(w.Host.FailsafeOut, p.Protocol, p.DstPort, p.Dst) && !linkMessage(p) {
-			if !isFailsafe(w.Host.FailsafeIn, p.Protocol, p.SrcPort, p.Dst) {
-				switch w.ask(out, egress, untracked, p) {
-				case model.RuleDeny:
-					return drop(trace.UntrackedEgress)
-				case model.RuleAllow:
-					v.Untracked = true
-				}
+		if !isFailsafe(w.Host.FailsafeOut, p.Protocol, first.DstPort, first.Dst) && !linkMessage(p) &&
+			!isFailsafe(w.Host.FailsafeIn, p.Protocol, p.SrcPort, first.Dst) {
+			switch w.ask(out, egress, untracked, first) {
+			case model.RuleDeny:
+				return drop(trace.UntrackedEgress)
+			case model.RuleAllow:
+				v.Untracked = true
 			}
-			if !v.Untracked && w.ask(out, egress, local, p) == model.RuleDeny {
-				return drop(trace.HostEgress)
-			}
+		}
+		if !v.Untracked && !isFailsafe(w.Host.FailsafeOut, p.Protocol, p.DstPort, p.Dst) && !linkMessage(p) &&
+			w.ask(out, egress, local, p) == model.RuleDeny {
+			return drop(trace.HostEgress)
 		}
 
 	case p.Out == "" && fromPod: // from a pod to its own host
-		if w.ask(in, egress, local, p) == model.RuleDeny {
+		if w.closedTunnel(p) || w.ask(in, egress, local, p) == model.RuleDeny {
 			return drop(trace.WorkloadEgress)
 		}
 		if w.Host.EndpointToHost != model.EndpointToHostAccept && w.Host.EndpointToHost != model.EndpointToHostReturn {
@@ -151,16 +158,23 @@ func (w *World) Verdict(p trace.Packet) Verdict {
 		}
 
 	default: // forwarded
-		if in != nil && !fromPod && !passed && w.ask(in, ingress, forwarded, p) == model.RuleDeny {
+		hostIn, hostOut := in, out
+		if fromPod {
+			hostIn = w.at(model.AllInterfaces)
+		}
+		if toPod {
+			hostOut = w.at(model.AllInterfaces)
+		}
+		if hostIn != nil && !passed && w.ask(hostIn, ingress, forwarded, p) == model.RuleDeny {
 			return drop(trace.ForwardIngress)
 		}
-		if fromPod && w.ask(in, egress, local, p) == model.RuleDeny {
+		if fromPod && (w.closedTunnel(p) || w.ask(in, egress, local, p) == model.RuleDeny) {
 			return drop(trace.WorkloadEgress)
 		}
 		if toPod && (out == nil || w.ask(out, ingress, local, p) == model.RuleDeny) {
 			return drop(trace.WorkloadIngress)
 		}
-		if out != nil && !toPod && !passed && w.ask(out, egress, forwarded, p) == model.RuleDeny {
+		if hostOut != nil && w.ask(hostOut, egress, forwarded, p) == model.RuleDeny {
 			return drop(trace.ForwardEgress)
 		}
 	}
@@ -196,19 +210,33 @@ func (w *World) at(link string) *model.PolicyEndpoint {
 	if link == "" {
 		return nil
 	}
-	var every *model.PolicyEndpoint
+	var first *model.PolicyEndpoint
 	for _, e := range w.Endpoints {
-		switch e.Interface {
-		case link:
-			return &e
-		case "*":
-			every = &e
+		named := e.Interface == link || slices.Contains(e.OtherInterfaces, link)
+		if named && (first == nil || e.ID.Name < first.ID.Name) {
+			first = &e
 		}
 	}
-	if strings.HasPrefix(link, trace.WorkloadPrefix) {
-		return nil
+	if first != nil || link == model.AllInterfaces || strings.HasPrefix(link, trace.WorkloadPrefix) {
+		return first
 	}
-	return every
+	return w.at(model.AllInterfaces)
+}
+
+// hasPreDNAT reports whether a preDNAT policy selects the endpoint. In Calico a staged one counts too.
+func (w *World) hasPreDNAT(e *model.PolicyEndpoint) bool {
+	for _, pol := range w.Policies {
+		if pol.PreDNAT && w.subject(&pol, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// closedTunnel reports whether the packet is IPIP or VXLAN that a pod must not send.
+func (w *World) closedTunnel(p trace.Packet) bool {
+	closed := w.Host.PodTunnels
+	return p.Protocol == 4 && closed.IPIP || p.Protocol == 17 && p.DstPort != 0 && p.DstPort == closed.VXLANPort
 }
 
 // linkMessage reports whether a host's link, or the path beyond it, needs the message to work: RFC 4890, section
@@ -247,6 +275,9 @@ func (w *World) ask(e *model.PolicyEndpoint, dir Direction, at layer, p trace.Pa
 			return model.RuleDeny
 		}
 	}
+	if at == untracked && e.Interface == model.AllInterfaces {
+		return ""
+	}
 	tiers := slices.SortedFunc(maps.Values(w.Tiers), func(a, b model.Tier) int {
 		return cmp.Or(cmp.Compare(a.Order, b.Order), strings.Compare(a.Name, b.Name))
 	})
@@ -274,7 +305,10 @@ func (w *World) ask(e *model.PolicyEndpoint, dir Direction, at layer, p trace.Pa
 		return model.RuleAllow
 	}
 	for _, profile := range e.Profiles {
-		if profile == "projectcalico-default-allow" || strings.HasPrefix(profile, "kns.") {
+		if _, exists := w.profileLabels(profile); !exists {
+			return model.RuleDeny
+		}
+		if !strings.HasPrefix(profile, "ksa.") { // a service account's profile has no rules
 			return model.RuleAllow
 		}
 	}
@@ -347,72 +381,6 @@ func (w *World) askPolicies(policies []model.Policy, dir Direction, p trace.Pack
 	return ""
 }
 
-// subject reports whether the policy selects the endpoint.
-func (w *World) subject(pol *model.Policy, e *model.PolicyEndpoint) bool {
-	if e.Unknown {
-		return false
-	}
-	pod := e.ID.Kind == model.EndpointWorkload
-	if !pod && (pol.ID.Kind.PodsOnly() || pol.ID.Namespace != "") {
-		return false
-	}
-	if pol.ID.Namespace != "" && e.ID.Namespace != pol.ID.Namespace {
-		return false
-	}
-	s := pol.Subject
-	return w.selects(s.Selector, w.labels(e), e.ID.Namespace) &&
-		(s.NamespaceSelector == "" || w.namespaceSelects(s.NamespaceSelector, e.ID.Namespace)) &&
-		(s.ServiceAccountSelector == "" || w.accountSelects(s.ServiceAccountSelector, e))
-}
-
-// labels are what a selector sees of an endpoint: its own, and what Calico adds.
-func (w *World) labels(e *model.PolicyEndpoint) map[string]string {
-	out := map[string]string{}
-	maps.Copy(out, e.Labels)
-	if e.ID.Kind == model.EndpointWorkload {
-		out["projectcalico.org/orchestrator"] = "k8s"
-		if e.ID.Namespace != "" {
-			out["projectcalico.org/namespace"] = e.ID.Namespace
-		}
-		if e.ServiceAccount != "" {
-			out["projectcalico.org/serviceaccount"] = e.ServiceAccount
-		}
-	}
-	return out
-}
-
-func (w *World) selects(selector string, labels map[string]string, namespace string) bool {
-	return w.selectors.parse(selector)(labels, namespace == "")
-}
-
-// namespaceSelects puts a namespace selector, which is not empty, to a namespace. What has
-// no namespace is selected where the selector says global() only; a namespace that was not
-// seen has no labels.
-func (w *World) namespaceSelects(selector, namespace string) bool {
-	if namespace == "" && !strings.Contains(selector, "global()") {
-		return false
-	}
-	labels := map[string]string{}
-	if ns, known := w.Namespaces[namespace]; known {
-		maps.Copy(labels, ns.Labels)
-		labels["projectcalico.org/name"] = namespace
-	}
-	return w.selectors.parse(selector)(labels, namespace == "")
-}
-
-// accountSelects puts a service account selector, which is not empty, to a pod's account.
-func (w *World) accountSelects(selector string, e *model.PolicyEndpoint) bool {
-	if e.ID.Kind != model.EndpointWorkload || e.ServiceAccount == "" {
-		return false
-	}
-	labels := map[string]string{}
-	if sa, known := w.ServiceAccounts[[2]string{e.ID.Namespace, e.ServiceAccount}]; known {
-		maps.Copy(labels, sa.Labels)
-		labels["projectcalico.org/name"] = e.ServiceAccount
-	}
-	return w.selectors.parse(selector)(labels, false)
-}
-
 // rule reports whether the rule matches the packet.
 func (w *World) rule(pol *model.Policy, r *model.Rule, dir Direction, p trace.Packet) bool {
 	version := 6
@@ -446,10 +414,13 @@ func (w *World) entity(pol *model.Policy, r *model.EntityRule, a netip.Addr, por
 	if len(r.Nets) > 0 && !anyNet(r.Nets, a) || anyNet(r.NotNets, a) {
 		return false
 	}
+	if len(r.NotNets) > 0 && !slices.ContainsFunc(r.NotNets, func(n netip.Prefix) bool { return n.Addr().Is4() == a.Is4() }) {
+		return false
+	}
 	if selectsSomething(pol, r) && !w.anyone(pol, r, a) && !w.anySetDomain(pol, r, names) {
 		return false
 	}
-	if r.NotSelector != "" && w.anyone(pol, excluded(r), a) {
+	if r.NotSelector != "" && !selectsSomething(pol, r) && w.anyone(pol, &model.EntityRule{Selector: r.NotSelector}, a) {
 		return false
 	}
 	if r.NodeSelector != "" && !w.anyNode(r.NodeSelector, a) {
@@ -475,60 +446,16 @@ func selectsSomething(pol *model.Policy, r *model.EntityRule) bool {
 // anyone reports whether an endpoint or network set that the rule selects has the address.
 func (w *World) anyone(pol *model.Policy, r *model.EntityRule, a netip.Addr) bool {
 	for _, e := range w.Endpoints {
-		if slices.Contains(e.Addresses, a) && w.chosen(pol, r, &e) {
+		if slices.Contains(e.Addresses, a) && !e.Unknown && w.chosen(pol, r, w.labels(&e)) {
 			return true
 		}
 	}
 	for _, s := range w.NetworkSets {
-		if anyNet(s.Nets, a) && w.chosenSet(pol, r, &s) {
+		if anyNet(s.Nets, a) && w.chosen(pol, r, w.setLabels(&s)) {
 			return true
 		}
 	}
 	return false
-}
-
-// excluded returns a rule that selects the objects that r's NotSelector matches.
-func excluded(r *model.EntityRule) *model.EntityRule {
-	return &model.EntityRule{NamespaceSelector: "all() || global()", Selector: r.NotSelector}
-}
-
-// chosenSet reports whether the rule selects the network set.
-func (w *World) chosenSet(pol *model.Policy, r *model.EntityRule, s *model.NetworkSet) bool {
-	if pol.ID.Kind.PodsOnly() || len(r.ServiceAccounts) > 0 || r.ServiceAccountSelector != "" || !w.chosenNamespace(pol, r, s.ID.Namespace) {
-		return false
-	}
-	labels := map[string]string{}
-	maps.Copy(labels, s.Labels)
-	if s.ID.Namespace != "" {
-		labels["projectcalico.org/namespace"] = s.ID.Namespace
-	}
-	return w.selects(r.Selector, labels, s.ID.Namespace)
-}
-
-// chosen reports whether the rule selects the endpoint; a rule without selectors selects all.
-func (w *World) chosen(pol *model.Policy, r *model.EntityRule, e *model.PolicyEndpoint) bool {
-	if e.Unknown || pol.ID.Kind.PodsOnly() && e.ID.Kind != model.EndpointWorkload {
-		return false
-	}
-	if !w.chosenNamespace(pol, r, e.ID.Namespace) || !w.selects(r.Selector, w.labels(e), e.ID.Namespace) {
-		return false
-	}
-	if len(r.ServiceAccounts) > 0 && (e.ID.Kind != model.EndpointWorkload || !slices.Contains(r.ServiceAccounts, e.ServiceAccount)) {
-		return false
-	}
-	return r.ServiceAccountSelector == "" || w.accountSelects(r.ServiceAccountSelector, e)
-}
-
-// chosenNamespace reports whether the rule means a namespace: what its namespace selector
-// selects, or else, in a policy with a namespace that selects something, that one.
-func (w *World) chosenNamespace(pol *model.Policy, r *model.EntityRule, namespace string) bool {
-	switch {
-	case r.NamespaceSelector != "":
-		return w.namespaceSelects(r.NamespaceSelector, namespace)
-	case pol.ID.Namespace != "" && selectsSomething(pol, r):
-		return namespace == pol.ID.Namespace
-	}
-	return true
 }
 
 func (w *World) anyNode(selector string, a netip.Addr) bool {
@@ -560,7 +487,7 @@ func (w *World) anyPort(pol *model.Policy, r *model.EntityRule, ports []model.Ru
 			continue
 		}
 		for _, e := range w.Endpoints {
-			if slices.Contains(e.Addresses, a) && w.chosen(pol, r, &e) &&
+			if slices.Contains(e.Addresses, a) && !e.Unknown && (!selectsSomething(pol, r) || w.chosen(pol, r, w.labels(&e))) &&
 				slices.Contains(e.Ports, model.EndpointPort{Name: want.Name, Protocol: protocol, Port: port}) {
 				return true
 			}

@@ -78,7 +78,7 @@ func (p *reader) not() expr {
 		e := p.or()
 		p.must(")")
 		return e
-	case p.take("all()"):
+	case p.take("all()"), p.take("all( )"):
 		return func(map[string]string, bool) bool { return true }
 	case p.take("global()"):
 		return func(_ map[string]string, g bool) bool { return g }

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -26,18 +25,18 @@ func (e *Invalid) Error() string {
 
 // compiled is a valid policy in the form that rules are made of.
 type compiled struct {
-	tier             string
-	order            float64
-	sortKey          string
-	subject          *selector.Selector
-	holds            [2]bool // by Direction
-	rules            [2][]ruleForm
-	verdicts         [2]verdicts
-	layer            Layer
-	forward, needed  bool
-	hostsToo, staged bool
-	remotePods       bool            // its rules select pods that may be anywhere
-	notes            []model.Problem // what is in force and not acted on
+	tier            string
+	order           float64
+	sortKey         string
+	subject         *selector.Selector
+	holds           [2]bool // by Direction
+	rules           [2][]ruleForm
+	verdicts        [2]verdicts
+	layer           Layer
+	forward, needed bool
+	staged          bool
+	remotePods      bool            // its rules select pods that may be anywhere
+	notes           []model.Problem // what is in force and not acted on
 }
 
 // ruleForm is a rule before it is split by family and by what one rule of a kernel can match.
@@ -99,7 +98,7 @@ func compile(p *model.Policy) (*compiled, error) {
 	c := &compiler{id: p.ID, parsed: p.Parsed, forward: p.ApplyOnForward, untracked: p.Untracked}
 	out := &compiled{
 		tier: p.Tier, order: p.Order, sortKey: p.SortKey, holds: [2]bool{p.ForIngress, p.ForEgress}, forward: p.ApplyOnForward,
-		needed: p.AssumeNeeded, staged: p.ID.Kind.Staged(), hostsToo: p.ID.Namespace == "" && !p.ID.Kind.PodsOnly(),
+		needed: p.AssumeNeeded, staged: p.ID.Kind.Staged(),
 	}
 	if p.Untracked {
 		out.layer = LayerUntracked
@@ -118,75 +117,6 @@ func compile(p *model.Policy) (*compiled, error) {
 	}
 	out.notes, out.remotePods = c.notes, out.remote()
 	return out, nil
-}
-
-func (c *compiler) subject(p *model.Policy) *selector.Selector {
-	of := []*selector.Selector{
-		c.selector(".spec.selector", p.Subject.Selector),
-		c.namespaces(".spec.namespaceSelector", p.Subject.NamespaceSelector),
-		c.accounts(".spec.serviceAccountSelector", p.Subject.ServiceAccountSelector),
-	}
-	if p.ID.Namespace != "" {
-		of = append(of, selector.In(labelNamespace, p.ID.Namespace))
-	}
-	if p.ID.Kind.PodsOnly() {
-		of = append(of, selector.In(labelOrchestrator, orchestrator))
-	}
-	return selector.And(of...)
-}
-
-func (c *compiler) parse(text string) (*selector.Selector, error) {
-	if s, ok := c.parsed[text].(*selector.Selector); ok {
-		return s, nil
-	}
-	return selector.Parse(text)
-}
-
-// selector reads a selector of an object's own labels. global() means what all() does: it
-// tells apart namespaces only.
-func (c *compiler) selector(field, text string) *selector.Selector {
-	s, err := c.parse(text)
-	if err != nil {
-		var e *selector.Error
-		if errors.As(err, &e) {
-			c.wrong(field, "%q: column %d: expected %s, found %s", e.Selector, e.Column, e.Expected, e.Found)
-		} else {
-			c.wrong(field, "%v", err)
-		}
-		return selector.All()
-	}
-	if s.NamesGlobal() {
-		s = s.Rewrite("", selector.All(), selector.All())
-	}
-	return s
-}
-
-// namespaces reads a selector of namespaces' labels: what it matches is in a namespace
-// whose labels match. global() matches what is in none.
-func (c *compiler) namespaces(field, text string) *selector.Selector {
-	if strings.TrimSpace(text) == "" {
-		return selector.All()
-	}
-	s, err := c.parse(text)
-	if err != nil {
-		return c.selector(field, text)
-	}
-	there := selector.Has(labelNamespace)
-	out := s.Rewrite(namespacePrefix, there, selector.Not(there))
-	if s.NamesGlobal() {
-		return out
-	}
-	return selector.And(out, there)
-}
-
-// accounts reads a selector of service accounts' labels.
-func (c *compiler) accounts(field, text string) *selector.Selector {
-	if strings.TrimSpace(text) == "" {
-		return selector.All()
-	}
-	s := c.selector(field, text)
-	there := selector.Has(labelAccount)
-	return selector.And(s.Rewrite(accountPrefix, there, there), there)
 }
 
 func (c *compiler) rules(d Direction, rules []model.Rule, staged bool) []ruleForm {
@@ -252,17 +182,18 @@ func icmp(m *model.ICMPMatch) *ICMPMatch {
 func (c *compiler) peer(field string, e *model.EntityRule, r *model.Rule, own, dst bool) peerForm {
 	out := peerForm{domains: domain.NewSet(e.Domains...)}
 	for i, f := range families {
-		out.nets[i] = netsForm(ofFamily(e.Nets, f), len(e.Nets) > 0, ofFamily(e.NotNets, f))
+		not := ofFamily(e.NotNets, f)
+		out.nets[i] = netsForm(ofFamily(e.Nets, f), len(e.Nets) > 0, not)
+		if len(e.NotNets) > 0 && len(not) == 0 { // felix/rules/policy.go, FilterRuleToIPVersion
+			out.nets[i] = netForm{none: true}
+		}
 	}
 	positive := c.matching(field, e)
 	if positive != nil {
 		out.in = append(out.in, setForm{definition{source: fromSelector, text: positive.String()}, positive})
 	}
-	if e.NotSelector != "" {
+	if e.NotSelector != "" && positive == nil {
 		s := c.selector(field+".notSelector", e.NotSelector)
-		if c.id.Kind.PodsOnly() {
-			s = selector.And(s, selector.In(labelOrchestrator, orchestrator))
-		}
 		out.notIn = append(out.notIn, setForm{definition{source: fromSelector, text: s.String()}, s})
 	}
 	if e.NodeSelector != "" {
@@ -305,30 +236,6 @@ func netsForm(nets []netip.Prefix, asked bool, not []netip.Prefix) netForm {
 	return out
 }
 
-// matching makes one selector of all that the address must match; nil when any address does. In a policy
-// with a namespace a NotSelector alone makes one, too: that of the namespace.
-func (c *compiler) matching(field string, e *model.EntityRule) *selector.Selector {
-	if e.Selector == "" && e.NamespaceSelector == "" && len(e.ServiceAccounts) == 0 && e.ServiceAccountSelector == "" &&
-		(e.NotSelector == "" || c.id.Namespace == "") {
-		return nil
-	}
-	of := []*selector.Selector{
-		c.selector(field+".selector", e.Selector),
-		c.namespaces(field+".namespaceSelector", e.NamespaceSelector),
-		c.accounts(field+".serviceAccounts.selector", e.ServiceAccountSelector),
-	}
-	if len(e.ServiceAccounts) > 0 {
-		of = append(of, selector.In(labelAccount, e.ServiceAccounts...))
-	}
-	if e.NamespaceSelector == "" && c.id.Namespace != "" {
-		of = append(of, selector.In(labelNamespace, c.id.Namespace))
-	}
-	if c.id.Kind.PodsOnly() {
-		of = append(of, selector.In(labelOrchestrator, orchestrator))
-	}
-	return selector.And(of...)
-}
-
 // ports compiles port numbers into sorted ranges and names into sets of the endpoints that
 // the rule selects.
 func (c *compiler) ports(ports []model.RulePort, protocol uint8, selects *selector.Selector, own bool) (ranges []model.PortRange, named []setForm) {
@@ -340,9 +247,6 @@ func (c *compiler) ports(ports []model.RulePort, protocol uint8, selects *select
 		s := selects
 		if s == nil {
 			s = selector.All()
-			if c.id.Kind.PodsOnly() {
-				s = selector.In(labelOrchestrator, orchestrator)
-			}
 		}
 		// A packet's own end is an address of this node, unless the host forwards it.
 		d := definition{source: fromPorts, text: s.String(), port: p.Name, protocol: protocol, local: own && !c.forward}

@@ -1,10 +1,6 @@
 package policy
 
-import (
-	"slices"
-
-	"github.com/causeway-net/causeway/internal/domain"
-)
+import "github.com/causeway-net/causeway/internal/domain"
 
 // moveDomains records that a network set with DNS names begins or ceases to match the set's selector.
 func (s *set) moveDomains(it *item, in bool) {
@@ -30,9 +26,7 @@ func (e *Engine) domainEnds(f *peerForm, fam int) []Peer {
 	}
 	var patterns []string
 	for it := range e.sets[f.in[0].definition].withDomains {
-		if !slices.ContainsFunc(f.notIn, func(s setForm) bool { return e.sets[s.definition].withDomains[it] }) {
-			patterns = append(patterns, it.domains...)
-		}
+		patterns = append(patterns, it.domains...)
 	}
 	if len(patterns) == 0 {
 		return nil

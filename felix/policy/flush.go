@@ -160,7 +160,7 @@ func (e *Engine) refan(p *policy) {
 	}
 	for g := range p.subject.groups {
 		for _, it := range g.items {
-			iface := it.endpoint.iface
+			iface := it.endpoint.ifaces[0]                                     // only workloads have fans
 			if ep := e.shown[iface]; ep != nil && ep.longest() >= e.fanLeast { // others are looked at anyway, or have none
 				e.dirtyInterfaces[iface] = struct{}{}
 			}
@@ -189,7 +189,7 @@ func (e *Engine) flushInterface(d *Delta, iface string) {
 		}
 		return
 	}
-	now := e.endpoint(of[0])
+	now := e.endpoint(of[0], iface)
 	var ties []tie
 	if g := of[0].here.group; g != nil && g.asked == e.flushes {
 		ties = g.paths.ties

@@ -216,7 +216,7 @@ type Tier struct {
 // Endpoint is a local endpoint as it is dispatched to.
 type Endpoint struct {
 	ID        model.PolicyEndpointID
-	Interface string // unique among endpoints; "*" (hosts only): every interface that is no workload's and no other host endpoint's
+	Interface string // unique among endpoints; "*" (hosts only): every interface but lo that is no other host endpoint's
 	// Addresses are a workload's own, and Sources what it may send from: its addresses and
 	// those granted. Sorted. A pod that is bound to this node and not attached yet has neither: its
 	// chains are made ahead, so that to attach it changes sets alone.
@@ -229,12 +229,13 @@ type Endpoint struct {
 	Ingress, Egress Path
 	// The rest is for hosts only. ForwardIngress and ForwardEgress decide on what the host
 	// forwards in and out by the interface; what they do not decide goes on to the workload's policy.
+	// Those of "*" also apply to the interfaces of workloads.
 	ForwardIngress, ForwardEgress Path
-	// UntrackedIngress and UntrackedEgress come first, before connection tracking, for forwarded
-	// packets too; what they allow passes the host's other paths. It is not tracked where it ends or begins on the
-	// host. What is forwarded is: workloads' policies, and the translation of addresses, know answers by that.
+	// UntrackedIngress and UntrackedEgress come first, before connection tracking. "*" has neither. A packet that they
+	// allow is not tracked, and skips this endpoint's other paths of the same direction.
 	UntrackedIngress, UntrackedEgress Path
-	// PreDNAT comes next, for incoming and forwarded packets; what it allows goes on.
+	// PreDNAT comes next. A packet that it allows skips Ingress and ForwardIngress. That of "*" also applies to the
+	// interfaces of workloads, and of host endpoints that have no tier here.
 	PreDNAT Path
 }
 

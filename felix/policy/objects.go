@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -29,7 +28,7 @@ func (e *Engine) handDown(name string, labels []label, known bool) {
 	if ns.known != known {
 		for g := range e.subjects.inNamespace[name] {
 			for _, it := range g.items {
-				e.dirtyInterfaces[it.endpoint.iface] = struct{}{}
+				e.markDirty(it.endpoint)
 			}
 		}
 	}
@@ -42,6 +41,7 @@ func (e *Engine) handDown(name string, labels []label, known bool) {
 	if ns.groups == 0 && !known {
 		delete(e.parents.namespaces, name)
 	}
+	e.profileChanged(model.NamespaceProfilePrefix + name)
 }
 
 // SetServiceAccount adds or changes a service account.
@@ -69,6 +69,7 @@ func (e *Engine) handDownAccount(k accountKey, labels []label, known bool) {
 	if sa.groups == 0 && !known {
 		delete(e.parents.accounts, k)
 	}
+	e.profileChanged(model.AccountProfilePrefix + k.namespace + "." + k.name)
 }
 
 // SetEndpoint adds or changes an endpoint, of this node or another. The error says which
@@ -84,12 +85,13 @@ func (e *Engine) SetEndpoint(m model.PolicyEndpoint) error {
 		ep.item.endpoint = ep
 		e.endpoints[m.ID] = ep
 	}
-	key := groupKey{class: endpointClass(m.ID.Kind), namespace: m.ID.Namespace, account: m.ServiceAccount, own: ownLabels(m.ID.Namespace, m.Labels)}
+	key := groupKey{class: endpointClass(m.ID.Kind), namespace: m.ID.Namespace, account: m.ServiceAccount, own: ownLabels(m.ID.Namespace, e.inheritLabels(&m))}
 	ports := clonePorts(m.Ports)
 	if ep.item.group != nil && ep.item.group.own == key.own {
 		key.own = ep.item.group.own // the same text once
 	}
-	local := m.Interface != ""
+	// Another node's host endpoint can list an address of this node, such as a virtual one.
+	local := m.Interface != "" || m.ID.Kind == model.EndpointHost
 	if m.Unknown {
 		e.peers.remove(&ep.item)
 	}
@@ -110,25 +112,26 @@ func (e *Engine) SetEndpoint(m model.PolicyEndpoint) error {
 
 // attach brings a local endpoint's own side up to date.
 func (e *Engine) attach(ep *endpoint, m *model.PolicyEndpoint, key groupKey) {
-	if ep.here != nil && (m.Interface != ep.iface || m.Unknown != ep.unknown) {
+	ifaces := m.Interfaces()
+	if ep.here != nil && (!slices.Equal(ifaces, ep.ifaces) || m.Unknown != ep.unknown) {
 		e.detach(ep)
 	}
 	if m.Interface == "" {
 		return
 	}
 	ep.unknown = m.Unknown
-	ep.profiles = slices.ContainsFunc(m.Profiles, func(p string) bool {
-		return p == "projectcalico-default-allow" || strings.HasPrefix(p, "kns.")
-	})
+	ep.profiles = e.profilesAllow(m.Profiles)
 	ep.sources = sources(ep.item.prefixes, m.AllowedSources)
-	e.dirtyInterfaces[m.Interface] = struct{}{}
 	if ep.here == nil {
-		ep.iface = m.Interface
+		ep.ifaces = ifaces
 		ep.here = &item{endpoint: ep}
-		of := e.byInterface[ep.iface]
-		i, _ := slices.BinarySearchFunc(of, ep, func(a, b *endpoint) int { return a.id.Compare(b.id) })
-		e.byInterface[ep.iface] = slices.Insert(of, i, ep)
+		for _, iface := range ifaces {
+			of := e.byInterface[iface]
+			i, _ := slices.BinarySearchFunc(of, ep, func(a, b *endpoint) int { return a.id.Compare(b.id) })
+			e.byInterface[iface] = slices.Insert(of, i, ep)
+		}
 	}
+	e.markDirty(ep)
 	if !m.Unknown {
 		e.subjects.put(ep.here, key)
 	}
@@ -137,9 +140,11 @@ func (e *Engine) attach(ep *endpoint, m *model.PolicyEndpoint, key groupKey) {
 func (e *Engine) detach(ep *endpoint) {
 	e.subjects.remove(ep.here)
 	ep.here = nil
-	e.dirtyInterfaces[ep.iface] = struct{}{}
-	takeInOrder(e.byInterface, ep.iface, ep)
-	ep.iface = ""
+	e.markDirty(ep)
+	for _, iface := range ep.ifaces {
+		takeInOrder(e.byInterface, iface, ep)
+	}
+	ep.ifaces = nil
 }
 
 func takeInOrder(m map[string][]*endpoint, k string, ep *endpoint) {
@@ -157,6 +162,7 @@ func (e *Engine) RemoveEndpoint(id model.PolicyEndpointID) {
 		return
 	}
 	delete(e.endpoints, id)
+	delete(e.withProfiles, id)
 	e.peers.remove(&ep.item)
 	if ep.here != nil {
 		e.detach(ep)

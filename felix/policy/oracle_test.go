@@ -134,6 +134,9 @@ func (w *world) verdict(t *testing.T, m model.PolicyEndpoint, l Layer, forward b
 	if m.Unknown || !host && !known {
 		return Deny, "unknown"
 	}
+	if l == LayerUntracked && m.Interface == model.AllInterfaces {
+		return 0, "not for all interfaces"
+	}
 	tiers := []model.Tier{{Name: model.TierAdmin, Order: 1000, DefaultAction: model.RulePass}}
 	if _, ok := w.tiers["default"]; !ok {
 		tiers = append(tiers, model.Tier{Name: "default", Order: 1e6, DefaultAction: model.RuleDeny})
@@ -255,23 +258,11 @@ func sees(t *testing.T, text string, labels map[string]string) bool {
 	return s.Matches(labels)
 }
 
-// where asks namespace and service account selectors.
-func where(t *testing.T, nsSelector, saSelector string, labels map[string]string) bool {
+// inherits evaluates a selector of the labels with a prefix. all and global are the values of all() and global().
+func inherits(t *testing.T, text, prefix string, labels map[string]string, all, global bool) bool {
 	t.Helper()
-	_, in := labels[labelNamespace]
-	switch nsSelector {
-	case "":
-	case "global()":
-		if in {
-			return false
-		}
-	default:
-		if !in || !sees(t, nsSelector, cutPrefix(labels, "pcns.")) {
-			return false
-		}
-	}
-	_, has := labels[labelAccount]
-	return saSelector == "" || has && sees(t, saSelector, cutPrefix(labels, "pcsa."))
+	value := map[bool]string{false: "!all()", true: "all()"}
+	return sees(t, strings.NewReplacer("all()", value[all], "global()", value[global]).Replace(text), cutPrefix(labels, prefix))
 }
 
 func (w *world) subject(t *testing.T, p *model.Policy, m model.PolicyEndpoint) bool {
@@ -280,7 +271,18 @@ func (w *world) subject(t *testing.T, p *model.Policy, m model.PolicyEndpoint) b
 		return false
 	}
 	l := w.labelsOf(m)
-	return sees(t, p.Subject.Selector, l) && where(t, p.Subject.NamespaceSelector, p.Subject.ServiceAccountSelector, l)
+	s := p.Subject
+	_, hasAccount := l[labelAccount]
+	switch {
+	case p.ID.Namespace != "" || p.ID.Kind.PodsOnly():
+		hasAccount = true
+	case s.NamespaceSelector != "":
+		s.Selector = strings.ReplaceAll(s.Selector, "all()", "has("+labelNamespace+")")
+	case s.ServiceAccountSelector != "":
+		s.Selector = strings.ReplaceAll(s.Selector, "all()", "has("+labelAccount+")")
+	}
+	return sees(t, s.Selector, l) && inherits(t, s.NamespaceSelector, "pcns.", l, !host, true) &&
+		inherits(t, s.ServiceAccountSelector, "pcsa.", l, hasAccount, true)
 }
 
 func (w *world) ruleMatches(t *testing.T, p *model.Policy, r *model.Rule, m model.PolicyEndpoint, d Direction, k packet) bool {
@@ -310,6 +312,9 @@ func (w *world) entity(t *testing.T, p *model.Policy, e *model.EntityRule, r *mo
 	if len(e.Nets) > 0 && !slices.ContainsFunc(e.Nets, holds) || slices.ContainsFunc(e.NotNets, holds) {
 		return false
 	}
+	if len(e.NotNets) > 0 && len(ofFamily(e.NotNets, FamilyOf(a))) == 0 {
+		return false
+	}
 	if e.Service != nil {
 		return slices.ContainsFunc(w.services[*e.Service].Endpoints, func(s model.ServiceEndpoint) bool {
 			return s.Addr == a && (!dst || s.Port != 0 && s.Protocol == proto && s.Port == port)
@@ -322,22 +327,22 @@ func (w *world) entity(t *testing.T, p *model.Policy, e *model.EntityRule, r *mo
 		}
 		return found
 	}
+	// found: the address belongs to an object that the rule selects, or the rule selects none.
+	found := e.Selector == "" && e.NamespaceSelector == "" && len(e.ServiceAccounts) == 0 && e.ServiceAccountSelector == "" && (e.NotSelector == "" || p.ID.Namespace == "")
+	anyAddress := found
 	selected := func(l map[string]string) bool {
-		if p.ID.Kind.PodsOnly() && l[labelOrchestrator] != "k8s" {
+		if anyAddress {
+			return true
+		}
+		namespace, in := l[labelNamespace]
+		if p.ID.Kind.PodsOnly() && l[labelOrchestrator] != "k8s" || e.NamespaceSelector == "" && p.ID.Namespace != "" && namespace != p.ID.Namespace {
 			return false
 		}
-		asks := e.Selector != "" || e.NotSelector != "" || e.NamespaceSelector != "" || len(e.ServiceAccounts) > 0 || e.ServiceAccountSelector != ""
-		if asks && e.NamespaceSelector == "" && p.ID.Namespace != "" && l[labelNamespace] != p.ID.Namespace {
-			return false
-		}
-		return sees(t, e.Selector, l) && where(t, e.NamespaceSelector, e.ServiceAccountSelector, l) &&
+		return sees(t, e.Selector, l) && (e.NotSelector == "" || !sees(t, e.NotSelector, l)) &&
+			inherits(t, e.NamespaceSelector, "pcns.", l, in, !in) && inherits(t, e.ServiceAccountSelector, "pcsa.", l, true, true) &&
 			(len(e.ServiceAccounts) == 0 || slices.Contains(e.ServiceAccounts, l[labelAccount]))
 	}
-	notSelected := func(l map[string]string) bool {
-		return e.NotSelector != "" && (!p.ID.Kind.PodsOnly() || l[labelOrchestrator] == "k8s") && sees(t, e.NotSelector, l)
-	}
-	// Who has the address, and which of the rule's named ports are its at this packet's port.
-	found := e.Selector == "" && e.NamespaceSelector == "" && len(e.ServiceAccounts) == 0 && e.ServiceAccountSelector == "" && (e.NotSelector == "" || p.ID.Namespace == "")
+	notSelected := func(l map[string]string) bool { return anyAddress && e.NotSelector != "" && sees(t, e.NotSelector, l) }
 	names := map[string]bool{}
 	for _, x := range w.endpoints {
 		if x.Unknown || !slices.Contains(x.Addresses, a) {
@@ -351,7 +356,7 @@ func (w *world) entity(t *testing.T, p *model.Policy, e *model.EntityRule, r *mo
 			continue
 		}
 		found = true
-		if own && !p.ApplyOnForward && x.Interface == "" {
+		if own && !p.ApplyOnForward && x.Interface == "" && x.ID.Kind == model.EndpointWorkload {
 			continue // a port of the own end is one of this node's
 		}
 		for _, q := range x.Ports {

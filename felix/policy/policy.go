@@ -53,6 +53,8 @@ type Engine struct {
 	tunnelPorts []model.FailsafePort
 	exemptMark  uint32
 
+	withProfiles map[model.PolicyEndpointID]model.PolicyEndpoint // host endpoints whose profiles can change
+
 	byInterface map[string][]*endpoint // local ones, by ID; the first has the interface
 	shown       map[string]*Endpoint   // by interface, as the backend has it
 	sets        map[definition]*set
@@ -104,7 +106,7 @@ type usedSet struct {
 // endpoint is an endpoint in both indexes.
 type endpoint struct {
 	id       model.PolicyEndpointID
-	iface    string // of a local one
+	ifaces   []string // of a local one; only a host endpoint can have several
 	unknown  bool
 	profiles bool           // of a host: they allow what no tier decides
 	sources  []netip.Prefix // local ones
@@ -128,7 +130,8 @@ func New(cfg Config) *Engine {
 		netsets: map[model.NetworkSetID]*item{}, nodeItems: map[string]*item{}, services: map[model.ServiceID]*service{},
 		byInterface: map[string][]*endpoint{}, shown: map[string]*Endpoint{}, sets: map[definition]*set{},
 		dirtyPolicies: map[*policy]struct{}{}, dirtyInterfaces: map[string]struct{}{}, dirtySets: map[*set]struct{}{},
-		ties: tieIndex{byInterface: map[string][]tie{}, interfaces: map[tie]int{}},
+		withProfiles: map[model.PolicyEndpointID]model.PolicyEndpoint{},
+		ties:         tieIndex{byInterface: map[string][]tie{}, interfaces: map[tie]int{}},
 	}
 	e.peers = newIndex(&e.parents, e.peerMoved)
 	e.nodes = newIndex(&e.parents, e.peerMoved)
@@ -156,7 +159,7 @@ func (e *Engine) subjectMoved(s *sel, it *item, in bool) {
 	for _, p := range s.policies {
 		if p.now.holdsFor(it.endpoint) {
 			e.count(p, in)
-			e.dirtyInterfaces[it.endpoint.iface] = struct{}{}
+			e.markDirty(it.endpoint)
 		}
 	}
 }
@@ -174,10 +177,7 @@ func (e *Engine) count(p *policy, in bool) {
 
 // holdsFor says whether the policy holds for an endpoint that its subject matches.
 func (c *compiled) holdsFor(ep *endpoint) bool {
-	if ep.id.Kind == model.EndpointHost {
-		return c.hostsToo
-	}
-	return c.layer == LayerFilter
+	return ep.id.Kind == model.EndpointHost || c.layer == LayerFilter
 }
 
 // SetTier adds or changes a tier. Policies that waited for it come into force.
@@ -224,6 +224,13 @@ func (e *Engine) admit(name string) {
 			p.waiting, p.problems = nil, nil
 			e.enforce(p, w)
 		}
+	}
+}
+
+// markDirty makes the next Flush render the interfaces of a local endpoint.
+func (e *Engine) markDirty(ep *endpoint) {
+	for _, iface := range ep.ifaces {
+		e.dirtyInterfaces[iface] = struct{}{}
 	}
 }
 
@@ -317,7 +324,7 @@ func (e *Engine) leave(p *policy) {
 func (e *Engine) subjectOf(p *policy, it *item, in bool) {
 	if p.now.holdsFor(it.endpoint) {
 		e.count(p, in)
-		e.dirtyInterfaces[it.endpoint.iface] = struct{}{}
+		e.markDirty(it.endpoint)
 	}
 }
 
@@ -332,7 +339,7 @@ func (e *Engine) release(name string) {
 // placedLike reports whether endpoints ask both in the same place.
 func (c *compiled) placedLike(o *compiled) bool {
 	return c.tier == o.tier && c.order == o.order && c.sortKey == o.sortKey && c.holds == o.holds && c.layer == o.layer && c.forward == o.forward &&
-		c.staged == o.staged && c.hostsToo == o.hostsToo && c.verdicts == o.verdicts && c.subject.String() == o.subject.String()
+		c.staged == o.staged && c.verdicts == o.verdicts && c.subject.String() == o.subject.String()
 }
 
 // SetHost sets what holds for every host endpoint of the node, and for every rule that logs.
@@ -346,7 +353,7 @@ func (e *Engine) SetHost(h model.HostPolicy) {
 	h.FailsafeIn, h.FailsafeOut = append(withBFD(h.FailsafeIn), e.tunnelPorts...), append(withBFD(h.FailsafeOut), e.tunnelPorts...)
 	h.ExemptMark = e.exemptMark
 	if slices.Equal(h.FailsafeIn, e.host.FailsafeIn) && slices.Equal(h.FailsafeOut, e.host.FailsafeOut) && h.EndpointToHost == e.host.EndpointToHost &&
-		h.LogLimit == e.host.LogLimit && h.LogBurst == e.host.LogBurst && h.ExemptMark == e.host.ExemptMark {
+		h.LogLimit == e.host.LogLimit && h.LogBurst == e.host.LogBurst && h.ExemptMark == e.host.ExemptMark && h.PodTunnels == e.host.PodTunnels {
 		return
 	}
 	e.host, e.hostNew = h, true
@@ -376,6 +383,7 @@ func (e *Engine) Problems() []model.Problem {
 			out = append(out, model.Problem{Object: id.Object(), Field: ".spec.tier", Message: fmt.Sprintf("is %s, which was deleted; the last valid version of the policy still applies. Must be the name of a Tier", p.now.tier), Ignored: true})
 		}
 	}
+	out = append(out, e.ignoredUntracked()...)
 	for i, of := range e.byInterface {
 		for _, ep := range of[1:] {
 			kind := "Pod"

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -109,9 +110,9 @@ type paths struct {
 	ties                                []tie
 }
 
-// endpoint makes a local endpoint's dispatch.
-func (e *Engine) endpoint(ep *endpoint) *Endpoint {
-	out := &Endpoint{ID: ep.id, Interface: ep.iface}
+// endpoint makes a local endpoint's dispatch for one of its interfaces.
+func (e *Engine) endpoint(ep *endpoint, iface string) *Endpoint {
+	out := &Endpoint{ID: ep.id, Interface: iface}
 	host := ep.id.Kind == model.EndpointHost
 	if !host {
 		for _, p := range ep.item.prefixes {
@@ -142,8 +143,28 @@ func (e *Engine) endpoint(ep *endpoint) *Endpoint {
 	}
 	out.ForwardIngress, out.ForwardEgress = g.paths.forward[Ingress], g.paths.forward[Egress]
 	out.ForwardIngress.Default, out.ForwardEgress.Default = Allow, Allow
-	out.UntrackedIngress, out.UntrackedEgress = g.paths.untracked[Ingress], g.paths.untracked[Egress]
+	if iface != model.AllInterfaces { // felix/dataplane/linux/endpoint_mgr.go, updateHostEndpoints
+		out.UntrackedIngress, out.UntrackedEgress = g.paths.untracked[Ingress], g.paths.untracked[Egress]
+	}
 	out.PreDNAT = g.paths.preDNAT[Ingress]
+	return out
+}
+
+// ignoredUntracked reports the doNotTrack policies that select the host endpoint of all interfaces.
+func (e *Engine) ignoredUntracked() []model.Problem {
+	of := e.byInterface[model.AllInterfaces]
+	if len(of) == 0 || of[0].here.group == nil {
+		return nil
+	}
+	var out []model.Problem
+	for _, s := range of[0].here.group.matches {
+		for _, p := range s.policies {
+			if p.now.layer == LayerUntracked {
+				message := fmt.Sprintf(`has no effect on %s, whose interfaceName is "*"; select a HostEndpoint that names the interface`, of[0].id)
+				out = append(out, model.Problem{Object: p.id.Object(), Field: ".spec.doNotTrack", Message: message, Ignored: true})
+			}
+		}
+	}
 	return out
 }
 

@@ -30,7 +30,7 @@ type definition struct {
 	source   source
 	text     string // canonical selector, Service or prefixes
 	port     string // name of the port
-	protocol uint8  // of the port
+	protocol uint8  // of the port; 0 matches every protocol
 	local    bool   // of local endpoints only
 }
 
@@ -277,7 +277,7 @@ func (s *set) move(it *item, in bool) {
 		return
 	}
 	for _, port := range it.ports {
-		if port.Name != s.port || port.Protocol != s.protocol {
+		if port.Name != s.port || s.protocol != 0 && port.Protocol != s.protocol {
 			continue
 		}
 		for _, p := range it.prefixes {

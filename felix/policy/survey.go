@@ -87,7 +87,7 @@ func (e *Engine) Workloads() []model.Workload {
 		if ep.here == nil || ep.here.group == nil || ep.id.Kind != model.EndpointWorkload || len(ep.item.prefixes) == 0 {
 			continue
 		}
-		w := model.Workload{Name: strings.TrimPrefix(ep.id.Namespace+"/"+ep.id.Name, "/"), Interface: ep.iface, Labels: map[string]string{}}
+		w := model.Workload{Name: strings.TrimPrefix(ep.id.Namespace+"/"+ep.id.Name, "/"), Interface: ep.ifaces[0], Labels: map[string]string{}}
 		for _, p := range ep.item.prefixes {
 			w.Addresses = append(w.Addresses, p.Addr())
 		}

@@ -118,7 +118,7 @@ func (w *way) describe(m *policy.Peer) string {
 // stages other than workload, host and forward policy.
 func PathOf(prog *policy.Program, s *Stage) *policy.Path {
 	ep, ok := prog.Endpoints[s.Interface]
-	if !ok {
+	if !ok || ep.ID != s.Endpoint {
 		ep, ok = prog.Endpoints["*"]
 	}
 	if !ok {

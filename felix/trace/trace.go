@@ -125,10 +125,13 @@ const (
 	BySetting                      // HostPolicy.EndpointToHost
 	ByNoEndpoint                   // the link is a workload's of whom there are no rules
 	ByLink                         // one of policy.LinkMessages
+	ByPreDNAT                      // a preDNAT policy allowed it before
+	ByTunnel                       // HostPolicy.PodTunnels
 )
 
 var reasonNames = [...]string{"none", "rule", "end of tier", "default", "no policy", "failsafe port", "untracked policy",
-	"source address", "defaultEndpointToHostAction", "no such endpoint", "what a link needs"}
+	"source address", "defaultEndpointToHostAction", "no such endpoint", "what a link needs",
+	"preDNAT policy", "IPIP or VXLAN from a pod"}
 
 func (r Reason) String() string { return reasonNames[r] }
 
@@ -206,7 +209,7 @@ func Trace(prog *policy.Program, p Packet) Result {
 	if !allowed {
 		addCauses(prog, p, &w.stages[len(w.stages)-1])
 	}
-	return Result{Allowed: allowed, Untracked: w.untracked && (p.In == "" || p.Out == ""), Stages: w.stages, SourcePort: w.sourcePort}
+	return Result{Allowed: allowed, Untracked: w.untracked, Stages: w.stages, SourcePort: w.sourcePort}
 }
 
 // Allowed is Trace's answer without the reasons, at less cost.

@@ -14,6 +14,7 @@ type way struct {
 	prog      *policy.Program
 	pkt       Packet
 	untracked bool // an untracked policy allowed it
+	preDNAT   bool // a preDNAT policy allowed it
 	record    bool
 	stages    []Stage
 
@@ -46,21 +47,44 @@ func dispatch(prog *policy.Program, name string) end {
 
 func (e end) host() bool { return !e.workload && e.ep != nil }
 
+// wildcard returns the interface as one of the host endpoint "*". Its ep is nil if the node has none.
+func wildcard(prog *policy.Program, name string) end {
+	if ep, ok := prog.Endpoints[model.AllInterfaces]; ok && name != "" {
+		return end{name: name, ep: &ep}
+	}
+	return end{name: name}
+}
+
+// forwardEnd returns the host endpoint whose forward policies apply to an interface.
+func (w *way) forwardEnd(e end) end {
+	if e.workload {
+		return wildcard(w.prog, e.name)
+	}
+	return e
+}
+
+// preDNATEnd returns the host endpoint whose preDNAT policies apply to an interface.
+func (w *way) preDNATEnd(e end) end {
+	if e.host() && len(e.ep.PreDNAT.Tiers) > 0 {
+		return e
+	}
+	if all := wildcard(w.prog, e.name); all.host() && len(all.ep.PreDNAT.Tiers) > 0 {
+		return all
+	}
+	return e
+}
+
 // walk takes the packet along its way; false: it was dropped.
 func (w *way) walk() bool {
 	in, out := dispatch(w.prog, w.pkt.In), dispatch(w.prog, w.pkt.Out)
-	switch {
-	case in.workload:
-		if !w.source(in) {
-			return false
-		}
-	case in.host():
-		if !w.unrouted(UntrackedIngress, in, &in.ep.UntrackedIngress) {
-			return false
-		}
-		if !w.untracked && !w.unrouted(PreDNAT, in, &in.ep.PreDNAT) {
-			return false
-		}
+	if in.workload && !w.source(in) {
+		return false
+	}
+	if in.host() && !w.unrouted(UntrackedIngress, in, &in.ep.UntrackedIngress) {
+		return false
+	}
+	if e := w.preDNATEnd(in); e.host() && !w.untracked && !w.unrouted(PreDNAT, e, &e.ep.PreDNAT) {
+		return false
 	}
 	switch {
 	case w.pkt.In == "" && w.pkt.Out == "":
@@ -88,10 +112,7 @@ func (w *way) source(in end) bool {
 // unrouted is a point before the packet is tracked, or before it is translated. A failsafe
 // port goes on, and so does, where nothing is tracked yet, what answers one.
 func (w *way) unrouted(at Point, e end, path *policy.Path) bool {
-	p := w.pkt
-	if at != UntrackedEgress {
-		p = p.first()
-	}
+	p := w.pkt.first()
 	there, back := w.prog.Host.FailsafeIn, w.prog.Host.FailsafeOut
 	if at == UntrackedEgress {
 		there, back = back, there
@@ -107,8 +128,10 @@ func (w *way) unrouted(at Point, e end, path *policy.Path) bool {
 		return w.note(at, e, outcome{reason: ByLink})
 	}
 	o := w.path(path, &p)
-	if at != PreDNAT && o.action == policy.Allow {
-		w.untracked = true
+	if at == PreDNAT {
+		w.preDNAT = o.action == policy.Allow
+	} else {
+		w.untracked = o.action == policy.Allow
 	}
 	return w.note(at, e, o)
 }
@@ -116,7 +139,7 @@ func (w *way) unrouted(at Point, e end, path *policy.Path) bool {
 // input is the way to the host itself.
 func (w *way) input(in end) bool {
 	if in.workload {
-		if !w.note(WorkloadEgress, in, w.path(&in.ep.Egress, &w.pkt)) {
+		if !w.note(WorkloadEgress, in, w.egress(in)) {
 			return false
 		}
 		o := outcome{reason: BySetting, action: policy.Deny}
@@ -147,13 +170,20 @@ func (w *way) output(out end) bool {
 	return w.note(HostEgress, out, w.host(&out.ep.Egress, failsafe(w.prog.Host.FailsafeOut, p.Protocol, p.DstPort, p.Dst)))
 }
 
-// forward is the way from one interface to another. An untracked policy's word holds for the
-// host's endpoints; a workload's policy decides nevertheless.
+// egress evaluates a packet that a workload sends.
+func (w *way) egress(in end) outcome {
+	if w.prog.Host.PodTunnels.Closes(w.pkt.Protocol, w.pkt.DstPort) {
+		return outcome{action: policy.Deny, reason: ByTunnel}
+	}
+	return w.path(&in.ep.Egress, &w.pkt)
+}
+
+// forward is the way from one interface to another.
 func (w *way) forward(in, out end) bool {
-	if in.host() && !w.note(ForwardIngress, in, w.through(&in.ep.ForwardIngress)) {
+	if e := w.forwardEnd(in); e.host() && w.reports(in, &e.ep.ForwardIngress) && !w.note(ForwardIngress, e, w.through(&e.ep.ForwardIngress)) {
 		return false
 	}
-	if in.workload && !w.note(WorkloadEgress, in, w.path(&in.ep.Egress, &w.pkt)) {
+	if in.workload && !w.note(WorkloadEgress, in, w.egress(in)) {
 		return false
 	}
 	if out.workload {
@@ -165,7 +195,13 @@ func (w *way) forward(in, out end) bool {
 			return false
 		}
 	}
-	return !out.host() || w.note(ForwardEgress, out, w.through(&out.ep.ForwardEgress))
+	e := w.forwardEnd(out)
+	return !e.host() || !w.reports(out, &e.ep.ForwardEgress) || w.note(ForwardEgress, e, w.path(&e.ep.ForwardEgress, &w.pkt))
+}
+
+// reports reports whether a forward path is a stage for an interface. On a workload's interface an empty one is not.
+func (w *way) reports(e end, path *policy.Path) bool {
+	return !e.workload || len(path.Tiers) > 0 || path.Default == policy.Deny
 }
 
 func (w *way) host(path *policy.Path, safe bool) outcome {
@@ -187,9 +223,13 @@ func (w *way) link() bool {
 	return slices.ContainsFunc(rules, func(r policy.Rule) bool { return w.matches(&r, &w.pkt) })
 }
 
+// through evaluates a path of a host endpoint, unless one of its earlier paths has allowed the packet.
 func (w *way) through(path *policy.Path) outcome {
-	if w.untracked {
+	switch {
+	case w.untracked:
 		return outcome{action: policy.Allow, reason: ByUntracked}
+	case w.preDNAT:
+		return outcome{action: policy.Allow, reason: ByPreDNAT}
 	}
 	return w.path(path, &w.pkt)
 }

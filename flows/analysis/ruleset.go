@@ -207,6 +207,10 @@ func (r *ruleset) trace(node string, p trace.Packet, source, dest *subject) trac
 		added = r.bind(added, p.FirstDst, nil)
 	}
 	r.program.Host = r.host(node)
+	if all, ok := r.program.Endpoints[hostLink(node, model.AllInterfaces)]; ok { // it also applies to pods' interfaces
+		r.program.Endpoints[model.AllInterfaces] = all
+		defer delete(r.program.Endpoints, model.AllInterfaces)
+	}
 	result := trace.Trace(r.program, p)
 	for _, m := range added {
 		delete(r.program.Sets[m.set], m.member)

@@ -66,7 +66,7 @@ func (c *changes) policy(p *policy) {
 	if s.ApplyOnForward && !s.DoNotTrack {
 		c.add(".spec.applyOnForward", `on a HostEndpoint "*" the policy now also applies to pods' interfaces; allow the pools' addresses`)
 	}
-	if p.key.Namespace == "" && !strings.Contains(s.Selector, "all()") {
+	if p.key.Namespace == "" && strings.TrimSpace(s.Selector) != "all()" {
 		if field, ok := selectsHosts(s.NamespaceSelector, s.ServiceAccountSelector); ok {
 			c.add(".spec"+field, `now also selects host endpoints; to exclude them, write "all() && (%s)"`, cmp.Or(s.NamespaceSelector, s.ServiceAccountSelector))
 		}
@@ -105,9 +105,9 @@ func matchesUnlabelled(text string, all bool) bool {
 }
 
 func (c *changes) notNets(r rule, e entity) {
-	for version, name := range map[int]string{4: "IPv4", 6: "IPv6"} {
+	for _, version := range []int{4, 6} {
 		if lacksFamily(e.NotNets, version) && matchedFamily(r.Rule, version) {
-			c.add(e.field+".notNets", "has no %s network, so the rule no longer matches %[1]s; if it should, add a rule with ipVersion %d", name, version)
+			c.add(e.field+".notNets", "has no IPv%d network, so the rule no longer matches IPv%[1]d; if it should, add a rule with ipVersion: %[1]d", version)
 		}
 	}
 }

@@ -105,9 +105,9 @@ type Policy struct {
 	ForEgress  bool   `json:"ForEgress"`
 	Ingress    []Rule `json:"Ingress"`
 	Egress     []Rule `json:"Egress"`
-	// Untracked (doNotTrack): before connection tracking, for host endpoints only; what it
-	// allows is not tracked and meets no other policy. PreDNAT: before addresses of services are
-	// translated, ingress of host endpoints only; what it allows goes on to the other policies.
+	// Untracked (doNotTrack): before connection tracking, for host endpoints that name an interface; what it
+	// allows is not tracked. PreDNAT: before addresses of services are translated, ingress of host endpoints only.
+	// A packet that either allows skips the host endpoint's other policies of that direction.
 	// Neither has an end-of-tier action: what they do not decide goes on.
 	Untracked bool `json:"Untracked"`
 	PreDNAT   bool `json:"PreDNAT"`
@@ -122,12 +122,11 @@ type Policy struct {
 }
 
 // Subject selects the endpoints that a policy holds for. All that it says must match; empty
-// selectors select all. A policy with a namespace selects workloads of that namespace
-// only; others select workloads and, unless PolicyKind.PodsOnly, host endpoints.
+// selectors select all. A policy with a namespace selects the endpoints with that namespace's label.
 type Subject struct {
 	Selector               string `json:"Selector"`               // labels of the endpoint
-	NamespaceSelector      string `json:"NamespaceSelector"`      // namespace labels; matches host endpoints only if empty or global()
-	ServiceAccountSelector string `json:"ServiceAccountSelector"` // labels of its service account; selects no host endpoint unless empty
+	NamespaceSelector      string `json:"NamespaceSelector"`      // labels of its namespace; a negation also matches host endpoints
+	ServiceAccountSelector string `json:"ServiceAccountSelector"` // labels of its service account; the same holds
 }
 
 // RuleAction is what a rule does with a packet.
@@ -180,19 +179,19 @@ type ICMPMatch struct {
 // EntityRule matches one end of a packet's way; all that it says must match, and what is
 // empty matches all.
 type EntityRule struct {
-	// Nets: the address is in one of them. NotNets: it is in none. A prefix of the other
-	// family holds no address, so that Nets of one family alone match nothing of the
-	// other, and NotNets of one family match all of the other.
+	// Nets: the address is in one of them. NotNets: it is in none. If a list has prefixes, but none of
+	// a packet's family, the rule does not match that packet.
 	Nets    []netip.Prefix `json:"Nets"`
 	NotNets []netip.Prefix `json:"NotNets"`
 	// Selector matches addresses of endpoints (workloads and hosts) and network sets by
 	// label; NamespaceSelector by the labels of their namespace (global(): those
-	// without one; anything else: only those that have one). In a policy with a namespace any selector, NotSelector
+	// without one; all(): those with one; a negation matches both). In a policy with a namespace any selector, NotSelector
 	// too, narrows the match to endpoints and network sets of that namespace unless NamespaceSelector is set
 	// (Calico's libcalico-go/lib/backend/syncersv1/updateprocessors/rules.go, GetEntityRuleSelector).
 	Selector          string `json:"Selector"`
 	NamespaceSelector string `json:"NamespaceSelector"`
-	// NotSelector: no endpoint or network set that matches has the address, of whatever namespace.
+	// NotSelector excludes objects from those that the other selectors match. Without other selectors it
+	// excludes the addresses of all objects that it matches.
 	NotSelector string `json:"NotSelector"`
 	// ServiceAccounts and ServiceAccountSelector match pods by the name of their service
 	// account (one of these) and by its labels.
@@ -207,8 +206,8 @@ type EntityRule struct {
 	// Domains match the addresses to which the source has resolved one of these names. They are results of
 	// domain.Parse. Only the destination of an egress rule with the action Allow has them.
 	Domains []string `json:"Domains,omitempty"`
-	// Ports: the port is one of them. NotPorts: it is none. They need a Protocol with
-	// ports: TCP, UDP, SCTP or UDPLite.
+	// Ports: the port is one of them. NotPorts: it is none. Numbers need a Protocol with
+	// ports: TCP, UDP, SCTP or UDPLite. Without a Protocol a name matches the port of any protocol.
 	Ports    []RulePort `json:"Ports"`
 	NotPorts []RulePort `json:"NotPorts"`
 }
@@ -296,9 +295,11 @@ type PolicyEndpoint struct {
 	ServiceAccount string            `json:"account,omitempty"`   // of a workload; name in its namespace
 	Addresses      []netip.Addr      `json:"addresses,omitempty"` // of a host: its expectedIPs
 	Ports          []EndpointPort    `json:"ports,omitempty"`
-	// Interface is the host's end of the link, there already or to come (or the host's own interface; "*": all that are no
-	// workload's) on this node; empty for endpoints of other nodes.
+	// Interface is the host's end of the link, there already or to come (or the host's own interface, or
+	// AllInterfaces) on this node; empty for endpoints of other nodes.
 	Interface string `json:"interface,omitempty"`
+	// OtherInterfaces are the further interfaces that have one of a host endpoint's addresses.
+	OtherInterfaces []string `json:"otherInterfaces,omitempty"`
 	// UID and StaticUID are those of the object of a pod of this node; a runtime knows a static pod by the second.
 	// Policies do not use them: they say whether the pod that is attached is this one.
 	UID       string `json:"uid,omitempty"`
@@ -311,9 +312,19 @@ type PolicyEndpoint struct {
 	AllowedSources []netip.Prefix `json:"sources,omitempty"`
 	// Limits of a workload on this node (qos.projectcalico.org/*). A host endpoint has only DSCP. Policies do not use them.
 	Limits Limits `json:"limits,omitzero"`
-	// Profiles of a host endpoint: projectcalico-default-allow and kns.<namespace> allow
-	// what no tier decides; others do nothing.
+	// Profiles of a host endpoint, in order. They decide what no tier decides; see AllowProfile.
 	Profiles []string `json:"profiles,omitempty"`
+}
+
+// AllInterfaces is the Interface of a host endpoint for the whole node.
+const AllInterfaces = "*"
+
+// Interfaces returns all interfaces of the endpoint on this node.
+func (e *PolicyEndpoint) Interfaces() []string {
+	if e.Interface == "" {
+		return nil
+	}
+	return append([]string{e.Interface}, e.OtherInterfaces...)
 }
 
 // EndpointPort is a named port of an endpoint.
@@ -390,8 +401,25 @@ type HostPolicy struct {
 	// packets it logs before that holds, at least 1. Empty: it logs each packet.
 	LogLimit string `json:"LogLimit"`
 	LogBurst int    `json:"LogBurst"`
+	// PodTunnels are the encapsulated packets that pods must not send.
+	PodTunnels PodTunnels `json:"PodTunnels,omitzero"`
 	// ExemptMark is a bit of the packet mark. The host's own packets with it pass host endpoints as on a failsafe port.
 	ExemptMark uint32 `json:"-"`
+}
+
+// PodTunnels selects the tunnels that are closed to pods, which could bypass egress policy with them. The zero value
+// closes none.
+type PodTunnels struct {
+	IPIP      bool   `json:"IPIP"`
+	VXLANPort uint16 `json:"VXLANPort"`
+}
+
+// ProtocolIPIP is the protocol number of IPv4 in IP.
+const ProtocolIPIP uint8 = 4
+
+// Closes reports whether a pod must not open a connection with this protocol and destination port.
+func (t PodTunnels) Closes(protocol uint8, port uint16) bool {
+	return t.IPIP && protocol == ProtocolIPIP || t.VXLANPort != 0 && protocol == ProtocolUDP && port == t.VXLANPort
 }
 
 // FailsafePort is a port that host endpoints never close.

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -131,6 +132,10 @@ func mergeFelixConfigurations(configs map[string]felixConfiguration, node string
 		out.dataplane.FlowLogs.Enabled = true
 	}
 	out.dataplane.DNS.AllPods = out.dataplane.DNS.AllPods && out.dataplane.FlowLogs.Enabled
+	out.host.PodTunnels.IPIP = !out.dataplane.PodsIPIP
+	if !out.dataplane.PodsVXLAN {
+		out.host.PodTunnels.VXLANPort = uint16(cmp.Or(out.dataplane.VXLANPort, model.DefaultVXLANPort))
+	}
 	if out.host.LogLimit != "" {
 		out.host.LogBurst = clampLogBurst(out.host.LogLimit, out.logBurst)
 	}

@@ -186,6 +186,7 @@ func (p *Policies) Set(o *Object) {
 		p.changes.set(v)
 	case hostEndpoint:
 		p.hosts[o.Key.Name] = v
+		p.refer(hostReferrer(o.Key), references{accounts: slices.ContainsFunc(v.endpoint.Profiles, isAccountProfile)})
 		p.showHost(o.Key.Name)
 		p.showHashedHost(o.Key.Name, v.node)
 	case kubeControllers:
@@ -215,6 +216,7 @@ func (p *Policies) remove(key model.Object) {
 	case v3.KindHostEndpoint:
 		node := p.hosts[key.Name].node
 		delete(p.hosts, key.Name)
+		p.refer(hostReferrer(key), references{})
 		p.showHost(key.Name)
 		p.showHashedHost(key.Name, node)
 	case v3.KindKubeControllersConfiguration:
@@ -251,6 +253,11 @@ func PolicyObject(kind string) bool {
 		return true
 	}
 	return false
+}
+
+// hostReferrer returns the key of a HostEndpoint in Policies.refs.
+func hostReferrer(key model.Object) model.PolicyID {
+	return model.PolicyID{Kind: model.PolicyKind(key.Kind), Name: key.Name}
 }
 
 // referencesOf lists what a policy names.
@@ -453,7 +460,13 @@ func (p *Policies) showHost(name string) {
 	}
 	ep := h.endpoint
 	if h.node == p.node {
-		if ep.Interface = h.interfaceOf(p.interfaces); ep.Interface == "" && p.interfaces != nil {
+		names := h.interfacesOf(p.interfaces)
+		if len(names) > 1 {
+			ep.OtherInterfaces = names[1:]
+		}
+		if len(names) > 0 {
+			ep.Interface = names[0]
+		} else if p.interfaces != nil {
 			problem.Message = "are on no interface of node " + p.node + ", so nothing is protected; list an address of the interface, or set interfaceName"
 		}
 	}

@@ -20,13 +20,13 @@ type hostEndpoint struct {
 }
 
 // allInterfaces is the interfaceName of a HostEndpoint for the whole node.
-const allInterfaces = "*"
+const allInterfaces = model.AllInterfaces
 
 func (c *checker) hostEndpoint(h *v3.HostEndpoint) hostEndpoint {
 	s := &h.Spec
 	out := hostEndpoint{node: s.Node, iface: s.InterfaceName, endpoint: model.PolicyEndpoint{
 		ID:     model.PolicyEndpointID{Kind: model.EndpointHost, Name: h.Name},
-		Labels: h.Labels, Profiles: s.Profiles,
+		Labels: h.Labels,
 	}}
 	if s.Node == "" {
 		c.bad(".spec.node", "is missing; must be the name of the node")
@@ -59,13 +59,25 @@ func (c *checker) hostEndpoint(h *v3.HostEndpoint) hostEndpoint {
 		}
 		out.endpoint.Ports = append(out.endpoint.Ports, model.EndpointPort{Name: p.Name, Protocol: protocol, Port: p.Port})
 	}
-	for i, name := range s.Profiles {
-		if name != profileAllow && !strings.HasPrefix(name, "kns.") {
-			c.ignored(at(".spec.profiles", i), "is %q, which is ignored; the only supported profiles are %s and kns.<namespace>", name, profileAllow)
+	out.endpoint.Profiles = c.profiles(s.Profiles)
+	return out
+}
+
+// profiles converts the profiles of a HostEndpoint.
+func (c *checker) profiles(names []string) []string {
+	out := slices.Clone(names)
+	for i, name := range names {
+		switch {
+		case strings.HasPrefix(name, model.NamespaceProfilePrefix) && !c.opt.NamespaceLabels:
+			out[i] = profileAllow // a directory has no Namespace objects, so every namespace exists and has no labels
+		case name != profileAllow && !strings.HasPrefix(name, model.NamespaceProfilePrefix) && !isAccountProfile(name):
+			c.ignored(at(".spec.profiles", i), "is %q, which does not exist and therefore denies; the profiles are %s, kns.<namespace> and ksa.<namespace>.<name>", name, profileAllow)
 		}
 	}
 	return out
 }
+
+func isAccountProfile(name string) bool { return strings.HasPrefix(name, model.AccountProfilePrefix) }
 
 // What Calico puts on HostEndpoints that it makes by itself.
 const (
@@ -167,16 +179,18 @@ func (c *checker) kubeControllersConfiguration(k *v3.KubeControllersConfiguratio
 	return out
 }
 
-// interfaceOf finds the interface of a HostEndpoint of this node; empty: there is none.
-func (h *hostEndpoint) interfaceOf(interfaces map[string][]netip.Addr) string {
+// interfacesOf returns the sorted interfaces of a HostEndpoint of this node. Without an interfaceName these are all that
+// have one of its addresses.
+func (h *hostEndpoint) interfacesOf(interfaces map[string][]netip.Addr) []string {
 	if h.iface != "" {
-		return h.iface
+		return []string{h.iface}
 	}
-	found := ""
+	var out []string
 	for name, addrs := range interfaces {
-		if (found == "" || name < found) && slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(h.endpoint.Addresses, a) }) {
-			found = name
+		if slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(h.endpoint.Addresses, a) }) {
+			out = append(out, name)
 		}
 	}
-	return found
+	slices.Sort(out)
+	return out
 }

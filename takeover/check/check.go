@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 
@@ -68,6 +69,7 @@ type checker struct {
 	cluster   *detect.Cluster
 	converted []*unstructured.Unstructured
 	objects   []watch.Sourced         // the input of an agent
+	typed     []metav1.Object         // the same objects before their conversion
 	stored    map[model.Object]string // the name under which Calico stores each converted object
 	faulty    map[string]bool         // kinds of which an object has a blocker
 	nodes     map[string]*node

@@ -121,6 +121,7 @@ func (c *checker) addObject(o metav1.Object) *watch.Object {
 		c.blockPolicy(model.Problem{Object: checked.Key, Message: "has domains, allowedEgressDomains or domainNames, which Calico ignores; add them after `takeover finish`"})
 	}
 	c.objects = append(c.objects, watch.Sourced{Object: checked})
+	c.typed = append(c.typed, o)
 	return checked
 }
 
@@ -188,7 +189,7 @@ func (c *checker) addProblem(p model.Problem) {
 		c.reject(p)
 	case kind == v3.KindFelixConfiguration:
 		c.addIgnoredSetting(strings.TrimPrefix(p.Field, ".spec."), p.Object.String()+": "+p.Field, p.String())
-	case export.Enforced(kind) && (unknown || kind == string(model.PolicyCluster) || strings.HasPrefix(p.Field, ".spec.profiles")):
+	case export.Enforced(kind) && (unknown || kind == string(model.PolicyCluster)):
 		c.blockPolicy(p)
 	case kind == watch.KindNode, kind == v3.KindBGPConfiguration && p.Field == ".spec.programClusterRoutes",
 		unknown && (kind == v3.KindBGPFilter || kind == v3.KindBGPPeer || kind == v3.KindIPPool):

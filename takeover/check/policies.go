@@ -78,6 +78,7 @@ func (c *checker) checkPolicies(ctx context.Context) error {
 			}
 		}
 	}
+	c.checkMeaning()
 	c.checkTies(in.policies)
 	return c.checkIPVS(ctx, in.policies)
 }

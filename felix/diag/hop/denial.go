@@ -48,6 +48,8 @@ func remedy(s *trace.Stage) string {
 		return "the pod must use its own address as the source"
 	case trace.BySetting:
 		return "set defaultEndpointToHostAction: Return in the FelixConfiguration. All pods then reach the ports of their nodes that the host's firewall and their egress policies allow"
+	case trace.ByTunnel:
+		return "set allowIPIPPacketsFromWorkloads or allowVXLANPacketsFromWorkloads in the FelixConfiguration. Pods can then bypass egress policies through a tunnel"
 	case trace.ByNoEndpoint:
 		return "run causewayctl status to see why the pod's policy is not programmed"
 	case trace.ByDefault:

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/meaning"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/watch"
 )
@@ -21,6 +22,8 @@ type Result struct {
 	// Content has the objects of Accepted as they were read, except Secrets (I7).
 	Content   map[model.Object]map[string]any
 	Converted []Converted
+	// Changed are the fields of Accepted that earlier releases enforced differently. They are no faults.
+	Changed []model.Problem
 }
 
 // Check reads files and directories as one datastore. It returns the objects that would be applied on the node
@@ -85,12 +88,29 @@ func Check(paths []string, opt watch.Options) (Result, error) {
 			out.Accepted = append(out.Accepted, o)
 			if o.Key.Kind != watch.KindSecret {
 				out.Content[o.Key] = reviewed.content[o.Object]
+				out.Changed = append(out.Changed, changes(o, out.Content[o.Key], opt)...)
 			}
 		}
 	}
 	out.Problems = truncateList(out.Problems)
 	truncateTexts(out.Problems)
 	return out, nil
+}
+
+// changes returns the result of meaning.Changes for an accepted object.
+func changes(o watch.Sourced, content map[string]any, opt watch.Options) []model.Problem {
+	if !watch.PolicyObject(o.Key.Kind) || o.Key.Kind == watch.KindNode {
+		return nil
+	}
+	typed, err := Manifest{Key: o.Key, Content: content}.Typed(opt)
+	if err != nil {
+		return []model.Problem{{Object: o.Key, Source: o.Source, Message: "cannot be compared with earlier releases: " + err.Error()}}
+	}
+	out := meaning.Changes(typed)
+	for i := range out {
+		out[i].Source = o.Source
+	}
+	return out
 }
 
 // blank reports whether text has only comments, blank lines and document markers, as after a failed export.

@@ -1,6 +1,7 @@
 package policies
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -104,26 +105,34 @@ const (
 
 // Models returns the verdicts of the golden model and of the tracer, which `explain` and the preview use.
 func (c *Cluster) Models(probes []Probe) (Results, error) {
+	trial, err := c.trial()
+	if err != nil {
+		return nil, err
+	}
+	return Results{
+		golden:  c.verdicts(probes, func(p trace.Packet) bool { return trial.World.Verdict(p).Allowed }),
+		explain: c.verdicts(probes, func(p trace.Packet) bool { return trace.Trace(trial.Program, p).Allowed }),
+	}, nil
+}
+
+func (c *Cluster) trial() (*felixtest.Trial, error) {
 	trial := felixtest.NewTrial()
 	for _, input := range c.inputs {
 		if err := trial.Change(felixtest.Change{Object: input}); err != nil {
 			return nil, err
 		}
 	}
-	if err := trial.Flush(); err != nil {
-		return nil, err
-	}
-	var byModel, byTracer []byte
-	for _, p := range probes {
-		a, b := byte(unknown), byte(unknown)
+	return trial, trial.Flush()
+}
+
+func (c *Cluster) verdicts(probes []Probe, allowed func(trace.Packet) bool) Verdicts {
+	out := bytes.Repeat([]byte{unknown}, len(probes))
+	for i, p := range probes {
 		if p.modelled() && !c.mayEscapeDNAT(p) {
-			a = verdict(trial.World.Verdict(p.Packet).Allowed)
-			b = verdict(trace.Trace(trial.Program, p.Packet).Allowed)
+			out[i] = verdict(allowed(p.Packet))
 		}
-		byModel = append(byModel, a)
-		byTracer = append(byTracer, b)
 	}
-	return Results{golden: Verdicts(byModel), explain: Verdicts(byTracer)}, nil
+	return Verdicts(out)
 }
 
 // mayEscapeDNAT reports whether a doNotTrack policy can keep the packet from being translated. The models take the

@@ -36,7 +36,7 @@ func (s *Set) removals() []removal {
 		if labels, ok := o["metadata"].(fields)["labels"]; ok {
 			visit(i, []any{"metadata"}, "labels", labels)
 		}
-		if Fixed(o) || o["kind"] == "FelixConfiguration" {
+		if Fixed(o) {
 			continue
 		}
 		if o["kind"] != "Tier" { // a policy cannot be without its tier
@@ -48,32 +48,38 @@ func (s *Set) removals() []removal {
 }
 
 // without returns a copy of the set that lacks a part. Unchanged objects are shared.
-func (s *Set) without(r removal) *Set {
+func (s *Set) without(r removal) *Set { return s.with(r, nil) }
+
+// with is like without, but puts a value other than nil in the place of a field.
+func (s *Set) with(r removal, value any) *Set {
 	out := &Set{Seed: s.Seed, Objects: slices.Clone(s.Objects)}
 	if len(r.path) == 0 {
 		out.Objects = slices.Delete(out.Objects, r.object, r.object+1)
 	} else {
-		out.Objects[r.object] = remove(s.Objects[r.object], r.path).(fields)
+		out.Objects[r.object] = replace(s.Objects[r.object], r.path, value).(fields)
 	}
 	return out
 }
 
-func remove(value any, path []any) any {
+func replace(in any, path []any, value any) any {
 	last := len(path) == 1
 	if key, ok := path[0].(string); ok {
-		m := maps.Clone(value.(fields))
-		if last {
+		m := maps.Clone(in.(fields))
+		switch {
+		case !last:
+			m[key] = replace(m[key], path[1:], value)
+		case value != nil:
+			m[key] = value
+		default:
 			delete(m, key)
-		} else {
-			m[key] = remove(m[key], path[1:])
 		}
 		return m
 	}
-	i, elements := path[0].(int), slices.Clone(value.([]any))
+	i, elements := path[0].(int), slices.Clone(in.([]any))
 	if last {
 		return slices.Delete(elements, i, i+1)
 	}
-	elements[i] = remove(elements[i], path[1:])
+	elements[i] = replace(elements[i], path[1:], value)
 	return elements
 }
 
@@ -82,7 +88,8 @@ func Shrink(s *Set, fails func(*Set) bool) *Set {
 	for _, wholeObjects := range []bool{true, false} {
 		for i := 0; i < len(s.removals()); i++ {
 			r := s.removals()[i]
-			if wholeObjects && len(r.path) > 0 {
+			// Felix needs its failsafe ports to reach the API server.
+			if wholeObjects && len(r.path) > 0 || s.Objects[r.object]["kind"] == "FelixConfiguration" {
 				continue
 			}
 			if smaller := s.without(r); fails(smaller) {
