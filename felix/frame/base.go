@@ -35,19 +35,29 @@ func (f *Frame) Base(has Features) []Chain {
 		when(has.Untracked, Rule{In: Others, Do: Jump, To: shared(HostUntrackedIn)}),
 	)
 	input := slices.Concat(
-		[]Rule{forbidden},
+		[]Rule{forbidden, {In: Workloads, Do: Goto, To: shared(WorkloadToHost)}},
 		when(has.Untracked, untracked),
-		[]Rule{{In: Workloads, Do: Goto, To: shared(WorkloadToHost)}},
+		when(has.PreDNAT, Rule{Marked: f.admitted(), Do: Accept}),
 		when(has.Any, f.Encapsulated(Rule{ToLocal: true})...),
 		when(has.Any, Rule{Do: Jump, To: shared(HostIngress)}),
 	)
+	// Without forward policies, host endpoints only drop the INVALID packets.
+	forwarded := Invalid
+	if has.Forward {
+		forwarded = AnyState
+	}
 	forward := slices.Concat(
 		[]Rule{forbidden, {In: Workloads, Do: Tracked}, {Out: Workloads, Do: Tracked}},
-		when(has.Forward, Rule{In: Others, Do: Jump, To: shared(HostForwardIn)}),
-		[]Rule{{In: Workloads, Do: Apply, To: shared(WorkloadEgress)}, {Out: Workloads, Do: Apply, To: shared(WorkloadIngress)}},
-		when(has.Forward, Rule{Out: Others, Do: Jump, To: shared(HostForwardOut)}),
+		when(has.Any, Rule{State: forwarded, Do: Jump, To: shared(HostForwardIn)}),
+		[]Rule{
+			{In: Workloads, Do: Jump, To: shared(WorkloadTunnels)},
+			{In: Workloads, Do: Apply, To: shared(WorkloadEgress)},
+			{Out: Workloads, Do: Apply, To: shared(WorkloadIngress)},
+		},
+		when(has.Any, Rule{State: forwarded, Do: Jump, To: shared(HostForwardOut)}),
 		// Tailscale masquerades a packet only if no other bit of its mask is set.
 		when(has.Forward, Rule{Clear: f.verdict()}),
+		when(has.PreDNAT, Rule{Clear: f.verdict() | f.admitted()}),
 	)
 	output := slices.Concat(
 		// The host can always reach its own workloads. Packets with a non-local source, which IPVS forwards through
@@ -68,7 +78,7 @@ func (f *Frame) Base(has Features) []Chain {
 		}
 	}
 	add(has.Untracked, RawOutput, Rule{Out: Others, Do: Jump, To: shared(HostUntrackedOut)})
-	add(has.PreDNAT, ManglePrerouting, Rule{In: Others, Do: Jump, To: shared(HostPreDNAT)})
+	add(has.PreDNAT, ManglePrerouting, Rule{Do: Jump, To: shared(HostPreDNAT)})
 	add(has.Any, ManglePostrouting, Rule{Marked: f.Marks.Translated, Do: Jump, To: shared(HostTranslated)})
 	return out
 }
@@ -95,7 +105,7 @@ func (f *Frame) Encapsulated(at Rule) []Rule {
 	for _, family := range f.Families {
 		t := f.Tunnels[family]
 		if t.IPIP {
-			add(family, protocolIPIP, nil, 0)
+			add(family, model.ProtocolIPIP, nil, 0)
 		}
 		if t.VXLANPort != 0 {
 			add(family, model.ProtocolUDP, &model.PortRange{First: t.VXLANPort, Last: t.VXLANPort}, t.VXLANVNI)
@@ -103,8 +113,6 @@ func (f *Frame) Encapsulated(at Rule) []Rule {
 	}
 	return out
 }
-
-const protocolIPIP = 4
 
 // ICMPv6 types (RFC 4861, RFC 2710, RFC 3810).
 var (
@@ -115,8 +123,8 @@ var (
 	routerMessages = []uint8{134, 137}
 )
 
-// ToHost returns the chain for packets from a workload to its host. Its last rule goes to WorkloadToHostEnd, which
-// Hosts returns.
+// ToHost returns the chain for packets from a workload to its host. It calls WorkloadTunnels and WorkloadToHostEnd,
+// which Hosts returns.
 func (f *Frame) ToHost() Chain {
 	var messages []Rule
 	if slices.Contains(f.Families, policy.IPv6) {
@@ -127,6 +135,7 @@ func (f *Frame) ToHost() Chain {
 	}
 	return Chain{shared(WorkloadToHost), append(messages,
 		Rule{Do: Tracked},
+		Rule{Do: Jump, To: shared(WorkloadTunnels)},
 		Rule{Do: Apply, To: shared(WorkloadEgress)},
 		Rule{Do: Goto, To: shared(WorkloadToHostEnd)},
 	)}

@@ -28,9 +28,10 @@ func (f *Frame) verdict() uint32 { return f.Marks.Accept | f.Marks.Pass }
 // tailscaleMark is the mark that Tailscale sets in the forward hook, possibly before Causeway's rules run.
 const tailscaleMark = 0x40000
 
-// untrackedForward returns the mark bit of a forwarded packet that an untracked policy has allowed. It is not
-// Tailscale's bit, or Tailscale's packets would skip the forward policies. Forbidden is otherwise only a conntrack mark.
-func (f *Frame) untrackedForward() uint32 {
+// admitted returns the mark bit of an incoming packet that an untracked or a preDNAT policy has allowed. Such a packet
+// skips the other ingress policies of host endpoints. It is not Tailscale's bit, or Tailscale's packets would skip the
+// forward policies. Forbidden is otherwise only a conntrack mark.
+func (f *Frame) admitted() uint32 {
 	if f.Marks.Untracked == tailscaleMark {
 		return f.Marks.Forbidden
 	}
@@ -71,6 +72,7 @@ const (
 	WorkloadEgress    // policies of the source workload
 	WorkloadToHost    // packets from a workload to its host
 	WorkloadToHostEnd // applies HostPolicy.EndpointToHost after WorkloadToHost
+	WorkloadTunnels   // applies HostPolicy.PodTunnels before WorkloadEgress
 
 	// Host endpoints.
 	HostIngress
@@ -81,7 +83,7 @@ const (
 	HostUntrackedIn
 	HostUntrackedOut
 	HostPreDNAT
-	HostNoTrack // disables conntrack for packets addressed to the host
+	HostNoTrack // disables conntrack for incoming packets
 
 	LinkMessages // policy.LinkMessages, rendered like a policy's chain
 	Policy       // one policy in one direction
@@ -115,6 +117,7 @@ const (
 	Established       // ESTABLISHED or RELATED
 	New               // NEW
 	Translated        // DNAT
+	Invalid           // INVALID
 )
 
 // Rule is a backend-independent rule. A packet must match every field that is set. A backend may render it as several

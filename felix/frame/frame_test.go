@@ -52,6 +52,11 @@ func TestOrder(t *testing.T) {
 	undecided := host("eth0", func(e *policy.Endpoint) { e.Ingress, e.UntrackedIngress = deny, path(0, []string{"none"}) })
 	undecided.UntrackedIngress.Tiers[0].End = policy.Pass
 	preDNAT := host("eth0", func(e *policy.Endpoint) { e.PreDNAT = deny })
+	admitting := host("eth0", func(e *policy.Endpoint) {
+		e.PreDNAT, e.Ingress, e.ForwardIngress = path(0, []string{"allow"}), deny, deny
+	})
+	admittingAll := host("*", func(e *policy.Endpoint) { e.PreDNAT = path(0, []string{"allow"}) })
+	guardingAll := host("*", func(e *policy.Endpoint) { e.PreDNAT = deny })
 	trustedFirst := host("eth0", func(e *policy.Endpoint) { e.UntrackedIngress, e.PreDNAT = path(0, []string{"allow"}), deny })
 	for _, c := range []struct {
 		name   string
@@ -118,6 +123,16 @@ func TestOrder(t *testing.T) {
 		{"untracked policy allows before preDNAT", []policy.Endpoint{trustedFirst}, packet{in: "eth0", protocol: tcp, port: 80, state: New}, true},
 		{"preDNAT policy", []policy.Endpoint{preDNAT, open}, packet{in: "eth0", out: "cali1", protocol: tcp, port: 80, state: New}, false},
 		{"preDNAT: failsafe port", []policy.Endpoint{preDNAT, open}, packet{in: "eth0", out: "cali1", protocol: tcp, port: 22, state: New}, true},
+		{"preDNAT allow overrides host ingress policy", []policy.Endpoint{admitting}, packet{in: "eth0", state: New}, true},
+		{"preDNAT allow overrides forward ingress policy", []policy.Endpoint{admitting, open}, packet{in: "eth0", out: "cali1", state: New}, true},
+		{"preDNAT allow does not admit an invalid packet", []policy.Endpoint{admitting}, packet{in: "eth0"}, false},
+		{"preDNAT allow does not override workload policy", []policy.Endpoint{admittingAll, isolated}, packet{in: "cali2", state: New}, false},
+		{"an existing admitted mark is cleared", []policy.Endpoint{admitting, host("eth1", func(e *policy.Endpoint) { e.Ingress = deny })},
+			packet{in: "eth1", state: New, mark: marks.Untracked | marks.Forbidden}, false},
+		{"preDNAT policy of * on a workload's interface", []policy.Endpoint{guardingAll, open}, packet{in: "cali1", state: New}, false},
+		{"preDNAT policy of * on a named interface without one", []policy.Endpoint{guardingAll, host("eth0", func(*policy.Endpoint) {})}, packet{in: "eth0", state: New}, false},
+		{"an invalid packet to a failsafe port", []policy.Endpoint{closed}, packet{in: "eth0", protocol: tcp, port: 22}, false},
+		{"an invalid forwarded packet of a host endpoint", []policy.Endpoint{closed}, packet{in: "eth1", out: "eth0"}, false},
 		{"preDNAT: established connection", []policy.Endpoint{preDNAT, open}, packet{in: "eth0", out: "cali1", state: Established}, true},
 	} {
 		f := &Frame{
@@ -184,15 +199,14 @@ func TestTiers(t *testing.T) {
 	}
 }
 
-// TestNotTracked checks that an untracked policy disables conntrack only for the host's own traffic. Forwarded packets
-// remain tracked.
+// TestNotTracked checks that an untracked policy disables conntrack for the packets that it allows, also forwarded ones.
 func TestNotTracked(t *testing.T) {
 	allow := path(0, []string{"allow"})
 	eps := []policy.Endpoint{host("eth0", func(e *policy.Endpoint) { e.UntrackedIngress, e.UntrackedEgress = allow, allow })}
 	for _, c := range []struct {
 		p       packet
 		tracked bool
-	}{{packet{in: "eth0", state: New}, false}, {packet{out: "eth0", state: New}, false}, {packet{in: "eth0", out: "eth1", state: New}, true}, {packet{in: "eth1", state: New}, true}} {
+	}{{packet{in: "eth0", state: New}, false}, {packet{out: "eth0", state: New}, false}, {packet{in: "eth0", out: "eth1", state: New}, false}, {packet{in: "eth1", state: New}, true}} {
 		n := newNode(t, &Frame{Marks: marks, Families: []policy.Family{policy.IPv4}}, eps, map[string]policy.Action{"allow": policy.Allow})
 		if !n.passes(c.p) || n.tracked != c.tracked {
 			t.Errorf("%+v: tracked %v", c.p, n.tracked)

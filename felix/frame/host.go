@@ -15,6 +15,8 @@ type stage struct {
 	// stages before conntrack, where reply packets need their own rules.
 	failsafe Action
 	replies  bool
+	// admits is true if an allowed packet gets the mark Frame.admitted.
+	admits bool
 	// allowed applies to packets that a policy allows. byDefault applies to packets that no policy matches, if the
 	// endpoint's default is to allow.
 	allowed, byDefault Rule
@@ -36,7 +38,7 @@ var stages = []stage{
 	{kind: HostUntrackedOut, path: func(e *policy.Endpoint) *policy.Path { return &e.UntrackedEgress },
 		failsafe: Return, replies: true, allowed: Rule{Do: NoTrack}, byDefault: Rule{Do: NoTrack}},
 	{kind: HostPreDNAT, path: func(e *policy.Endpoint) *policy.Path { return &e.PreDNAT },
-		failsafe: Return, allowed: Rule{Do: Return}},
+		failsafe: Return, admits: true, allowed: Rule{Do: Return}},
 }
 
 // notTracked applies to incoming packets that an untracked policy allows. See policy.Endpoint.UntrackedIngress.
@@ -59,8 +61,6 @@ func HostPath(k Kind, ep *policy.Endpoint) *policy.Path {
 // needs reports whether any host endpoint needs chains of kind k.
 func (f Features) needs(k Kind) bool {
 	switch k {
-	case HostForwardIn, HostForwardOut:
-		return f.Forward
 	case HostUntrackedIn, HostUntrackedOut:
 		return f.Untracked
 	case HostPreDNAT:
@@ -69,13 +69,14 @@ func (f Features) needs(k Kind) bool {
 	return f.Any
 }
 
-// Hosts returns the chains of the host endpoints, their dispatch chains, and WorkloadToHostEnd. At most one endpoint
-// may have the interface "*". The chains call LinkMessages, which the backend must provide.
+// Hosts returns the chains of the host endpoints, their dispatch chains, WorkloadToHostEnd and WorkloadTunnels.
+// At most one endpoint may have the interface "*".
+// The chains call LinkMessages, which the backend must provide.
 func (f *Frame) Hosts(hosts []policy.Endpoint) []Chain {
 	has := FeaturesOf(hosts)
-	out := []Chain{f.toHostEnd()}
+	out := []Chain{f.toHostEnd(), f.workloadTunnels()}
 	if has.Untracked {
-		out = append(out, Chain{shared(HostNoTrack), []Rule{{ToLocal: true, Do: NoTrack}, {Set: f.Marks.Untracked | f.untrackedForward()}}})
+		out = append(out, Chain{shared(HostNoTrack), []Rule{{Set: f.admitted()}, {Do: NoTrack}}})
 	}
 	for i := range stages {
 		if p := &stages[i]; has.needs(p.kind) {
@@ -98,6 +99,35 @@ func (f *Frame) toHostEnd() Chain {
 	return Chain{shared(WorkloadToHostEnd), []Rule{end}}
 }
 
+// workloadTunnels returns the chain that denies the tunnels of workloads, also on a node that has no tunnel itself.
+func (f *Frame) workloadTunnels() Chain {
+	out := Chain{Name: shared(WorkloadTunnels)}
+	if f.Host == nil {
+		return out
+	}
+	closed := f.Host.PodTunnels
+	vxlan := &model.PortRange{First: closed.VXLANPort, Last: closed.VXLANPort}
+	out.Rules = slices.Concat(
+		when(closed.IPIP, Rule{Protocols: []uint8{model.ProtocolIPIP}, Do: Deny, Comment: "allowIPIPPacketsFromWorkloads"}),
+		when(closed.VXLANPort != 0, Rule{Protocols: []uint8{model.ProtocolUDP}, DstPort: vxlan, Do: Deny, Comment: "allowVXLANPacketsFromWorkloads"}),
+	)
+	return out
+}
+
+// endpointRules returns the rules of one host endpoint for one stage.
+func (f *Frame) endpointRules(p *stage, ep *policy.Endpoint) []Rule {
+	allowed := p.allowed
+	if p.admits {
+		allowed.Set = f.admitted()
+	}
+	return slices.Concat(
+		f.exemption(p),
+		when(!p.replies, Rule{State: Invalid, Do: Drop}), // a stage with replies precedes conntrack
+		f.failsafes(p),
+		f.Path(p.path(ep), allowed, p.byDefault),
+	)
+}
+
 // stageChains returns the chain of each host endpoint for one stage, followed by the dispatch chain.
 func (f *Frame) stageChains(p *stage, hosts []policy.Endpoint, has Features) []Chain {
 	by := func(l Link, r Rule) Rule {
@@ -115,7 +145,10 @@ func (f *Frame) stageChains(p *stage, hosts []policy.Endpoint, has Features) []C
 	)
 	for i := range hosts {
 		ep := &hosts[i]
-		c := Chain{Name{Kind: p.kind, Interface: ep.Interface}, append(f.failsafes(p), f.Path(p.path(ep), p.allowed, p.byDefault)...)}
+		if p.kind == HostPreDNAT && len(ep.PreDNAT.Tiers) == 0 && ep.PreDNAT.Default != policy.Deny {
+			continue // the interface meets the preDNAT policies of "*"
+		}
+		c := Chain{Name{Kind: p.kind, Interface: ep.Interface}, f.endpointRules(p, ep)}
 		out = append(out, c)
 		if ep.Interface == "*" { // the wildcard endpoint does not apply to loopback traffic
 			rest = []Rule{by("lo", Rule{Do: Return}), {Do: Goto, To: c.Name, Comment: ep.ID.String()}}
@@ -133,19 +166,24 @@ func (f *Frame) stageChains(p *stage, hosts []policy.Endpoint, has Features) []C
 // preamble returns the rules of a stage that precede the dispatch to host endpoints.
 func (f *Frame) preamble(p *stage, has Features) []Rule {
 	unmark := Rule{Clear: f.verdict()}
-	// An untracked policy has allowed the packet. Without such policies the bit is another program's.
-	allowed := func(bit uint32) []Rule { return when(has.Untracked, Rule{Marked: bit, Do: Return}) }
+	established := Rule{State: Established, Do: Return}
 	switch p.kind {
 	case HostIngress, HostEgress:
 		return append([]Rule{{State: Established, Do: Accept}, unmark}, f.linkMessages(Accept)...)
 	case HostTranslated:
 		return []Rule{{Clear: f.verdict() | f.Marks.Translated}, {Out: Workloads, Do: Return}, {State: Established, Do: Return}}
-	case HostUntrackedIn, HostUntrackedOut:
-		return append([]Rule{{Clear: f.verdict() | f.Marks.Untracked | f.untrackedForward()}}, f.linkMessages(Return)...)
+	case HostUntrackedIn:
+		return append([]Rule{{Clear: f.verdict() | f.Marks.Untracked | f.admitted()}}, f.linkMessages(Return)...)
+	case HostUntrackedOut:
+		return append([]Rule{{Clear: f.verdict() | f.Marks.Untracked}}, f.linkMessages(Return)...)
 	case HostPreDNAT:
-		return slices.Concat(allowed(f.Marks.Untracked), []Rule{{State: Established, Do: Return}, unmark}, f.linkMessages(Return))
+		// Without untracked policies their bit is another program's.
+		untracked := when(has.Untracked, Rule{Marked: f.Marks.Untracked, Do: Return})
+		return slices.Concat(untracked, []Rule{established, {Clear: f.verdict() | f.admitted()}}, f.linkMessages(Return))
+	case HostForwardIn:
+		return append(when(has.Untracked || has.PreDNAT, Rule{Marked: f.admitted(), Do: Return}), established, unmark)
 	}
-	return append(allowed(f.untrackedForward()), Rule{State: Established, Do: Return}, unmark)
+	return []Rule{established, unmark}
 }
 
 // linkMessages returns rules that apply the action end to packets that match policy.LinkMessages.
@@ -154,6 +192,14 @@ func (f *Frame) linkMessages(end Action) []Rule {
 		{Protocols: policy.LinkMessages.Protocols(f.Families...), Do: Jump, To: shared(LinkMessages)},
 		{Marked: f.Marks.Accept, Do: end},
 	}
+}
+
+// exemption returns the rule that exempts the host's own packets with HostPolicy.ExemptMark at one stage.
+func (f *Frame) exemption(p *stage) []Rule {
+	if f.Host == nil || p.failsafe == Next {
+		return nil
+	}
+	return when(f.Host.ExemptMark != 0, Rule{Marked: f.Host.ExemptMark, Do: p.failsafe, Comment: "tunnel or probe of egress addresses"})
 }
 
 // failsafes returns the rules that keep the failsafe ports open at one stage.
@@ -165,7 +211,7 @@ func (f *Frame) failsafes(p *stage) []Rule {
 	if p.kind.Out() {
 		to, from = from, to
 	}
-	out := when(f.Host.ExemptMark != 0, Rule{Marked: f.Host.ExemptMark, Do: p.failsafe, Comment: "tunnel or probe of egress addresses"})
+	var out []Rule
 	add := func(ports []model.FailsafePort, reply bool) {
 		for _, x := range ports {
 			r := Rule{Protocols: []uint8{x.Protocol}, Do: p.failsafe, Comment: "failsafe port"}

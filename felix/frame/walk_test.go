@@ -166,6 +166,9 @@ func (n *node) matches(r *Rule, p *packet) bool {
 		return !net.IsValid() || p.peer != "" && net.Contains(netip.MustParseAddr(p.peer))
 	}
 	state := p.state
+	if state == AnyState && n.tracked {
+		state = Invalid
+	}
 	if r.State == Translated && p.translatedLater {
 		state = Translated
 	}

@@ -115,6 +115,12 @@ func NewHost(family Family, backend Backend, lockTimeout time.Duration) *Host {
 	return &Host{family: family, wanted: backend, timeout: lockTimeout, children: map[uint32]time.Time{}}
 }
 
+// Within makes h work in another network namespace. enter runs a function on a thread there.
+func (h *Host) Within(enter func(func() error) error) *Host {
+	h.enter = enter
+	return h
+}
+
 // in runs f where the host's namespace is.
 func (h *Host) in(f func() error) error {
 	if h.enter == nil {

@@ -132,6 +132,7 @@ func (s *ruleset) hosts(e *edit) {
 		}
 		unknown := Rule{Action: Drop(), Comment: "not known yet"}
 		chains[Filter] = append(chains[Filter], Chain{Name: frameChains[frame.WorkloadToHostEnd].name, Adopt: true, Rules: []Rule{unknown}})
+		chains[Filter] = append(chains[Filter], Chain{Name: frameChains[frame.WorkloadTunnels].name, Adopt: true})
 	} else {
 		eps = s.hostEndpoints()
 		has = frame.FeaturesOf(eps)

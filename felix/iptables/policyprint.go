@@ -29,6 +29,7 @@ var frameChains = [...]frameChain{
 	frame.WorkloadEgress:    {Filter, fromWorkload, "cali-we-"},
 	frame.WorkloadToHost:    {Filter, "cali-wl-host", ""},
 	frame.WorkloadToHostEnd: {Filter, "cali-wl-host-end", ""},
+	frame.WorkloadTunnels:   {Filter, "cali-wl-tunnels", ""},
 	frame.HostIngress:       {Filter, "cali-hep-in", "cali-hi-"},
 	frame.HostEgress:        {Filter, "cali-hep-out", "cali-ho-"},
 	frame.HostTranslated:    {Mangle, "cali-translated", "cali-ht-"},
@@ -152,7 +153,7 @@ func (s *ruleset) printAction(out []Rule, r *frame.Rule, match []string) []Rule 
 	return out
 }
 
-var states = [...]string{frame.Established: established, frame.New: "NEW", frame.Translated: "DNAT"}
+var states = [...]string{frame.Established: established, frame.New: "NEW", frame.Translated: "DNAT", frame.Invalid: "INVALID"}
 
 // headers returns the matches for r's protocols, ports and ICMPv6 types. Each element is one alternative, and needs its
 // own iptables rule.

@@ -45,7 +45,7 @@ func (s *ruleset) hosts() {
 			end.rules = []rule{{"accept", "guarded by rules of iptables"}}
 		}
 		chains := []*chain{end}
-		for _, k := range frame.HostKinds() {
+		for _, k := range append(frame.HostKinds(), frame.WorkloadTunnels) {
 			chains = append(chains, &chain{name: frameChains[k].name, adopt: true})
 		}
 		s.put("/hosts", chains)

@@ -33,6 +33,7 @@ var frameChains = [...]frameChain{
 	frame.WorkloadEgress:    {name: "workload-egress", prefix: "we-"},
 	frame.WorkloadToHost:    {name: "workload-host"},
 	frame.WorkloadToHostEnd: {name: "workload-host-end"},
+	frame.WorkloadTunnels:   {name: "workload-tunnels"},
 	frame.HostIngress:       {name: "host-ingress", prefix: "hi-"},
 	frame.HostEgress:        {name: "host-egress", prefix: "ho-"},
 	frame.HostTranslated:    {name: "host-translated", prefix: "ht-"},
@@ -87,7 +88,10 @@ func (s *ruleset) print(rules []frame.Rule) []rule {
 	return out
 }
 
-var states = [...]string{frame.AnyState: "", frame.Established: "ct state established,related", frame.New: "ct state new", frame.Translated: "ct status dnat"}
+var states = [...]string{
+	frame.AnyState: "", frame.Established: "ct state established,related", frame.New: "ct state new", frame.Translated: "ct status dnat",
+	frame.Invalid: "ct state invalid",
+}
 
 // matches returns the match expressions of a rule.
 func (s *ruleset) matches(r *frame.Rule) string {

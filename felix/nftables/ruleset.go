@@ -334,7 +334,7 @@ func (s *ruleset) needs(ep *policy.Endpoint) map[string]bool {
 		}
 	}
 	if s.workloads(ep.Interface) {
-		for _, kind := range []frame.Kind{frame.SourceCheck, frame.WorkloadIngress, frame.WorkloadEgress, frame.WorkloadToHost, frame.WorkloadToHostEnd} {
+		for _, kind := range []frame.Kind{frame.SourceCheck, frame.WorkloadIngress, frame.WorkloadEgress, frame.WorkloadToHost, frame.WorkloadToHostEnd, frame.WorkloadTunnels} {
 			out[frameChains[kind].name] = true
 		}
 		for _, name := range []string{ingressChain(ep.Interface), egressChain(ep.Interface), toWorkload, fromWorkload, sources4, sources6, grants4, grants6} {

@@ -51,8 +51,8 @@ var (
 		Avoidable: true,
 	}
 	NumericPortProtocol = Difference{
-		Problem:   "In Calico a rule without a protocol misses a named port whose protocol is a number. In Causeway it matches.",
-		Remedy:    "Write the port's protocol as TCP, UDP or SCTP.",
+		Problem:   "Felix ignores a whole HostEndpoint if the protocol of one of its ports is a number. Causeway enforces it.",
+		Remedy:    "Write the protocol as TCP, UDP or SCTP, which makes Calico enforce it too, or delete the HostEndpoint.",
 		Avoidable: true,
 	}
 	ThirdList = Difference{
@@ -73,10 +73,7 @@ func (f Finding) String() string { return strings.TrimSuffix(f.Object.String()+"
 
 // Differences returns the fields of a cluster's objects that Calico enforces differently.
 func Differences(objects []metav1.Object) []Finding {
-	d := differences{bareNames: map[string]bool{}}
-	for _, o := range objects {
-		d.survey(o)
-	}
+	d := differences{namespacedSets: slices.ContainsFunc(objects, inNamespace)}
 	for _, o := range objects {
 		d.check(o)
 	}
@@ -84,35 +81,25 @@ func Differences(objects []metav1.Object) []Finding {
 }
 
 type differences struct {
-	findings []Finding
-
-	namespacedSets bool            // some network set or host endpoint has a namespace's labels
-	bareNames      map[string]bool // the port names in rules without a protocol
+	findings       []Finding
+	namespacedSets bool // some object is inNamespace
 }
 
 func (d *differences) add(kind Difference, object model.Object, field string) {
 	d.findings = append(d.findings, Finding{kind, object, field})
 }
 
-// survey records the facts on which the findings of other objects depend.
-func (d *differences) survey(o metav1.Object) {
+// inNamespace reports whether an object is a network set or a host endpoint that can have a namespace's labels.
+func inNamespace(o metav1.Object) bool {
 	switch o := o.(type) {
 	case *v3.NetworkSet:
-		d.namespacedSets = true
+		return true
 	case *v3.GlobalNetworkSet:
-		d.namespacedSets = d.namespacedSets || hasReservedLabel(o)
+		return hasReservedLabel(o)
 	case *v3.HostEndpoint:
-		d.namespacedSets = d.namespacedSets || hasReservedLabel(o) || slices.ContainsFunc(o.Spec.Profiles, namespaceProfile)
+		return hasReservedLabel(o) || slices.ContainsFunc(o.Spec.Profiles, namespaceProfile)
 	}
-	p, _ := asPolicy(o)
-	for _, r := range p.rules() {
-		if r.Protocol != nil {
-			continue
-		}
-		for _, port := range slices.Concat(r.Source.Ports, r.Source.NotPorts, r.Destination.Ports, r.Destination.NotPorts) {
-			d.bareNames[port.String()] = true
-		}
-	}
+	return false
 }
 
 func (d *differences) check(o metav1.Object) {
@@ -146,7 +133,7 @@ func (d *differences) checkHostEndpoint(h *v3.HostEndpoint) {
 		d.add(Loopback, key, "")
 	}
 	for i, p := range h.Spec.Ports {
-		if p.Protocol.Type == intstr.Int && d.bareNames[p.Name] {
+		if p.Protocol.Type == intstr.Int {
 			d.add(NumericPortProtocol, key, fmt.Sprintf(".spec.ports[%d].protocol", i))
 		}
 	}

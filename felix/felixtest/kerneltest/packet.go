@@ -14,10 +14,10 @@ import (
 const magic = 0x6b74_6573
 
 // build makes the packet with its IP header. tag makes it known where it arrives.
-func build(p trace.Packet, tag uint32) []byte { return withHeader(p, transport(p, tag)) }
+func build(p trace.Packet, tag uint32) []byte { return withHeader(p, transport(p, tag), tag) }
 
 // withHeader prepends the IP header of p.
-func withHeader(p trace.Packet, body []byte) []byte {
+func withHeader(p trace.Packet, body []byte, tag uint32) []byte {
 	if p.Src.Is4() {
 		h := make([]byte, 20, 20+len(body))
 		h[0], h[8], h[9] = 0x45, 64, p.Protocol

@@ -78,7 +78,7 @@ func (s Shot) build(tag uint32) []byte {
 		body[13] = s.TCPFlags
 		setChecksum(s.Packet, body, 16)
 	}
-	return withHeader(s.Packet, body)
+	return withHeader(s.Packet, body, tag)
 }
 
 func setChecksum(p trace.Packet, body []byte, offset int) {

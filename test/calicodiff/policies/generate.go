@@ -202,7 +202,9 @@ func (g random) hostEndpoint(name string) fields {
 	}))
 	var ports []fields
 	for _, name := range distinct(g, 2, func() string { return pick(g, "http", "dns") }) {
-		ports = append(ports, fields{"name": name, "protocol": pick[any](g, "TCP", "TCP", "TCP", "UDP", "UDP", 6), "port": pick(g, 80, 81, 53)})
+		port := fields{"name": name, "protocol": pick(g, "TCP", "TCP", "UDP"), "port": pick(g, 80, 81, 53)}
+		g.maybe(1, port, "protocol", 6)
+		ports = append(ports, port)
 	}
 	g.maybe(50, spec, "ports", ports)
 	labels := g.posingLabels(8, reservedLabels)
@@ -219,9 +221,5 @@ func (g random) cidr(v6, all bool) string {
 	if all && g.percent(8) {
 		return netip.PrefixFrom(addr, 0).Masked().String()
 	}
-	p := netip.PrefixFrom(addr, addr.BitLen()-pick(g, 0, 2, 8, 8, 16, 16, 24, 31))
-	if g.percent(90) {
-		p = p.Masked()
-	}
-	return p.String()
+	return netip.PrefixFrom(addr, addr.BitLen()-pick(g, 0, 2, 8, 8, 16, 16, 24, 31)).Masked().String()
 }

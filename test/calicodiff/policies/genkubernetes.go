@@ -60,9 +60,7 @@ func (g random) kubernetesPeer() fields {
 	return fields{"ipBlock": block}
 }
 
-func (g random) network(v6 bool) netip.Prefix {
-	return netip.MustParsePrefix(g.cidr(v6, true)).Masked()
-}
+func (g random) network(v6 bool) netip.Prefix { return netip.MustParsePrefix(g.cidr(v6, true)) }
 
 func (g random) kubernetesPort() fields {
 	port := fields{}

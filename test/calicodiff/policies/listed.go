@@ -56,7 +56,7 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 		return p.loopback() && !m.Calico
 	case meaning.LinkMessages:
 		return (linkMessage(p) || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784) && !m.Calico
-	case meaning.ReservedLabels, meaning.NumericPortProtocol:
+	case meaning.ReservedLabels:
 		return slices.ContainsFunc(c.cluster.inputs, func(input model.PolicyInput) bool { return input.Key() == f.Object && has(input) })
 	case meaning.NamespacesPeer:
 		return slices.ContainsFunc(c.cluster.inputs, has)
@@ -66,7 +66,7 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 			return ok && s.ID.Namespace == f.Object.Namespace && slices.ContainsFunc(s.Endpoints, func(e model.ServiceEndpoint) bool { return involves(e.Addr) })
 		})
 	}
-	return f.Difference == meaning.ThirdList
+	return f.Difference == meaning.ThirdList || f.Difference == meaning.NumericPortProtocol
 }
 
 // linkMessage reports whether the probe is one of the messages in RFC 4890, section 4.4.1, or of their IPv4 counterparts.

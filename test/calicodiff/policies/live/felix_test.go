@@ -9,10 +9,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
-	"github.com/vishvananda/netlink"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -113,19 +113,17 @@ func (f *felix) sync() {
 	patch := fmt.Appendf(nil, `{"spec": {"nets": ["%s/32"]}}`, f.marker)
 	_, err := f.client.Resource(sets).Patch(f.t.Context(), "sync", types.MergePatchType, patch, metav1.PatchOptions{})
 	f.must(err)
-	if !(sandbox.Wait{Timeout: 2 * time.Minute, Interval: 15 * time.Millisecond}).Reached(f.hasMarker) {
+	if !(sandbox.Wait{Timeout: 2 * time.Minute, Interval: 30 * time.Millisecond}).Reached(f.hasMarker) {
 		log, _ := os.ReadFile(f.log.Name())
 		f.t.Fatalf("Felix does not program %s; its log ends with:\n%s", f.marker, log[max(0, len(log)-6000):])
 	}
 }
 
 func (f *felix) hasMarker() bool {
-	var sets []netlink.IPSetResult
-	_ = f.lab.Within(func() (err error) { // a list that Felix interrupts is repeated
-		sets, err = netlink.IpsetListAll()
+	var members string
+	_ = f.lab.Within(func() (err error) { // a listing that Felix interrupts is repeated
+		members, err = sandbox.Output("ipset", "save")
 		return err
 	})
-	return slices.ContainsFunc(sets, func(s netlink.IPSetResult) bool {
-		return slices.ContainsFunc(s.Entries, func(e netlink.IPSetEntry) bool { return e.IP.Equal(f.marker.AsSlice()) })
-	})
+	return strings.Contains(members, " "+f.marker.String()+"\n")
 }
