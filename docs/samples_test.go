@@ -177,6 +177,7 @@ var samples = map[string]map[string]sample{
 		".spec.nftablesMode":                         {set: `{spec: {nftablesMode: Enabled}}`},
 		".spec.nftablesFlowTableOffload":             {set: `{spec: {nftablesFlowTableOffload: All}}`},
 		".spec.defaultEndpointToHostAction":          {set: `{spec: {defaultEndpointToHostAction: Drop}}`},
+		".spec.disableConntrackInvalidCheck":         {set: `{spec: {disableConntrackInvalidCheck: true}}`},
 		".spec.workloadSourceSpoofing":               {set: `{spec: {workloadSourceSpoofing: Any}}`},
 		".spec.logActionRateLimit":                   {set: `{spec: {logActionRateLimit: 10/second}}`},
 		".spec.logActionRateLimitBurst":              {given: `{spec: {logActionRateLimit: 10/second}}`, set: `{spec: {logActionRateLimitBurst: 7}}`},

@@ -120,9 +120,10 @@ func (f *Frame) endpointRules(p *stage, ep *policy.Endpoint) []Rule {
 	if p.admits {
 		allowed.Set = f.admitted()
 	}
+	keepsInvalid := p.replies || f.Host != nil && f.Host.KeepInvalid // a stage with replies precedes conntrack
 	return slices.Concat(
 		f.exemption(p),
-		when(!p.replies, Rule{State: Invalid, Do: Drop}), // a stage with replies precedes conntrack
+		when(!keepsInvalid, Rule{State: Invalid, Do: Drop}),
 		f.failsafes(p),
 		f.Path(p.path(ep), allowed, p.byDefault),
 	)

@@ -353,7 +353,8 @@ func (e *Engine) SetHost(h model.HostPolicy) {
 	h.FailsafeIn, h.FailsafeOut = append(withBFD(h.FailsafeIn), e.tunnelPorts...), append(withBFD(h.FailsafeOut), e.tunnelPorts...)
 	h.ExemptMark = e.exemptMark
 	if slices.Equal(h.FailsafeIn, e.host.FailsafeIn) && slices.Equal(h.FailsafeOut, e.host.FailsafeOut) && h.EndpointToHost == e.host.EndpointToHost &&
-		h.LogLimit == e.host.LogLimit && h.LogBurst == e.host.LogBurst && h.ExemptMark == e.host.ExemptMark && h.PodTunnels == e.host.PodTunnels {
+		h.LogLimit == e.host.LogLimit && h.LogBurst == e.host.LogBurst && h.ExemptMark == e.host.ExemptMark &&
+		h.PodTunnels == e.host.PodTunnels && h.KeepInvalid == e.host.KeepInvalid {
 		return
 	}
 	e.host, e.hostNew = h, true

@@ -30,6 +30,10 @@ var (
 		Problem: "Causeway's host endpoints always allow neighbour discovery, MLD, IGMP and path MTU errors, and BFD wherever BGP is a failsafe port.",
 		Remedy:  "If these packets must be dropped, use the host's own firewall.",
 	}
+	InvalidAtPods = Difference{
+		Problem: "In Causeway disableConntrackInvalidCheck applies only to host endpoints. The INVALID packets of pods are always dropped.",
+		Remedy:  "Route both directions of a pod's connections through the pod's interface.",
+	}
 	ReservedLabels = Difference{
 		Problem:   "Calico lets these NetworkSets pose as pods, or as members of another namespace or service account. Causeway ignores such labels.",
 		Remedy:    "Remove the labels pcns.*, pcsa.* and projectcalico.org/*, and select the set by a label of its own.",
@@ -109,6 +113,10 @@ func (d *differences) check(o metav1.Object) {
 	case *v3.NetworkSet:
 		if hasReservedLabel(o) {
 			d.add(ReservedLabels, keyOf(v3.KindNetworkSet, o), ".metadata.labels")
+		}
+	case *v3.FelixConfiguration:
+		if disabled := o.Spec.DisableConntrackInvalidCheck; disabled != nil && *disabled {
+			d.add(InvalidAtPods, keyOf(v3.KindFelixConfiguration, o), ".spec.disableConntrackInvalidCheck")
 		}
 	case *cnpv1alpha2.ClusterNetworkPolicy:
 		d.checkClusterPolicy(o)

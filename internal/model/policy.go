@@ -401,6 +401,8 @@ type HostPolicy struct {
 	// packets it logs before that holds, at least 1. Empty: it logs each packet.
 	LogLimit string `json:"LogLimit"`
 	LogBurst int    `json:"LogBurst"`
+	// KeepInvalid (disableConntrackInvalidCheck) leaves INVALID packets to the policies of host endpoints.
+	KeepInvalid bool `json:"KeepInvalid,omitempty"`
 	// PodTunnels are the encapsulated packets that pods must not send.
 	PodTunnels PodTunnels `json:"PodTunnels,omitzero"`
 	// ExemptMark is a bit of the packet mark. The host's own packets with it pass host endpoints as on a failsafe port.

@@ -102,6 +102,7 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 		bind("failsafeInboundHostPorts", s.FailsafeInboundHostPorts, parseFailsafePorts, &h.FailsafeIn).policyOnly(),
 		bind("failsafeOutboundHostPorts", s.FailsafeOutboundHostPorts, parseFailsafePorts, &h.FailsafeOut).policyOnly(),
 		bind("defaultEndpointToHostAction", s.DefaultEndpointToHostAction, parseHostAction, &h.EndpointToHost).policyOnly(),
+		bind("disableConntrackInvalidCheck", s.DisableConntrackInvalidCheck, parseBool, &h.KeepInvalid).policyOnly(),
 		bind("workloadSourceSpoofing", s.WorkloadSourceSpoofing, parseSpoofing, &out.spoofing).policyOnly(),
 		bind("logActionRateLimit", s.LogActionRateLimit, parseLogLimit, &h.LogLimit).policyOnly(),
 		bind("logActionRateLimitBurst", s.LogActionRateLimitBurst, parseLogBurst, &out.logBurst).policyOnly(),

@@ -48,6 +48,7 @@ func (g random) felixConfiguration() fields {
 	g.maybe(25, spec, "allowIPIPPacketsFromWorkloads", true)
 	g.maybe(25, spec, "allowVXLANPacketsFromWorkloads", true)
 	g.maybe(25, spec, "vxlanPort", 4790)
+	g.maybe(15, spec, "disableConntrackInvalidCheck", true)
 	g.maybe(50, spec, "failsafeInboundHostPorts", g.failsafePorts())
 	g.maybe(50, spec, "failsafeOutboundHostPorts", g.failsafePorts())
 	return object(calicoAPI, "FelixConfiguration", "", "default", nil, spec)

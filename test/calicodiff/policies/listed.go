@@ -56,6 +56,9 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 		return p.loopback() && !m.Calico
 	case meaning.LinkMessages:
 		return (linkMessage(p) || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784) && !m.Calico
+	case meaning.InvalidAtPods:
+		atPod := slices.Contains(localLinks(), p.In) || slices.Contains(localLinks(), p.Out)
+		return atPod && !p.modelled() && m.Calico
 	case meaning.ReservedLabels:
 		return slices.ContainsFunc(c.cluster.inputs, func(input model.PolicyInput) bool { return input.Key() == f.Object && has(input) })
 	case meaning.NamespacesPeer:
