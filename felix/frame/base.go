@@ -80,7 +80,7 @@ func (f *Frame) Base(has Features) []Chain {
 	add(has.Untracked, RawOutput, Rule{Out: Others, Do: Jump, To: shared(HostUntrackedOut)})
 	add(has.PreDNAT, ManglePrerouting, Rule{Do: Jump, To: shared(HostPreDNAT)})
 	add(has.Any, ManglePostrouting, Rule{Marked: f.Marks.Translated, Do: Jump, To: shared(HostTranslated)})
-	return out
+	return f.withIPVS(out, has)
 }
 
 // shared returns the name of the chain of kind k that is common to all interfaces.

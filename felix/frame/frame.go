@@ -20,6 +20,8 @@ type Frame struct {
 	// Tunnels describes the encapsulation between nodes, which host endpoints always allow. felix/encapguard checks the
 	// senders of these packets.
 	Tunnels map[policy.Family]model.EncapGuard
+	// IPVS is set if kube-proxy runs in IPVS mode. See ipvs.go.
+	IPVS bool
 }
 
 // verdict returns the mark bits that an endpoint's chains set. They are cleared before its policies are evaluated.
@@ -85,6 +87,19 @@ const (
 	HostPreDNAT
 	HostNoTrack // disables conntrack for incoming packets
 
+	// kube-proxy's IPVS mode. IPVSInput and IPVSOutput are base chains.
+	IPVSInput        // follows IPVS in the input hook
+	IPVSOutput       // precedes Output
+	IPVSDefer        // selects the packets to defer
+	IPVSMarkWorkload // marks a workload's packet as deferred
+	IPVSMarkHost     // marks another interface's packet as deferred
+	IPVSLocal        // deferred packets to the host
+	IPVSForward      // deferred packets that IPVS sends to a backend
+	IPVSSender       // selects one of the next two
+	IPVSFromWorkload // egress policies of the sender; Name.Interface is the class
+	IPVSFromHost     // forward policies of the input interface; Name.Interface is the class
+	IPVSDone         // removes the mark
+
 	LinkMessages // policy.LinkMessages, rendered like a policy's chain
 	Policy       // one policy in one direction
 	Fan          // a node of the tree that selects policies by port (policy.Fan)
@@ -106,6 +121,8 @@ type Link string
 const (
 	Workloads Link = "/workloads" // any workload interface
 	Others    Link = "/others"    // any interface that is not a workload's
+	// EgressLinks matches the links of egress addresses.
+	EgressLinks Link = "/egress"
 )
 
 // State matches packets by conntrack state.

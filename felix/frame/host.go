@@ -83,7 +83,7 @@ func (f *Frame) Hosts(hosts []policy.Endpoint) []Chain {
 			out = append(out, f.stageChains(p, hosts, has)...)
 		}
 	}
-	return out
+	return append(out, f.ipvsHosts(hosts, has)...)
 }
 
 func (f *Frame) toHostEnd() Chain {

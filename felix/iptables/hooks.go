@@ -30,8 +30,8 @@ func (r *Reconciler) SetAppend(on bool) {
 
 // kubeProxyChains are the filter chains that kube-proxy calls from FORWARD (iptablesJumpChains in
 // pkg/proxy/iptables/proxier.go). They reject connections to Services without endpoints, and drop those that
-// loadBalancerSourceRanges or a traffic policy Local exclude.
-var kubeProxyChains = []string{"KUBE-PROXY-FIREWALL", "KUBE-FORWARD", "KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES"}
+// loadBalancerSourceRanges or a traffic policy Local exclude. The last two are called from INPUT in IPVS mode.
+var kubeProxyChains = []string{"KUBE-PROXY-FIREWALL", "KUBE-FORWARD", "KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-IPVS-FILTER", "KUBE-NODE-PORT"}
 
 // jumpsToKubeProxy reports whether a saved rule jumps to one of kubeProxyChains.
 func jumpsToKubeProxy(spec string) bool {

@@ -89,7 +89,7 @@ type Hook struct {
 	// hooks of one chain stand in the order in which TableState lists them.
 	Append bool
 	// AfterKubeProxy puts the rule behind the other hooks, and behind the jumps to kube-proxy's chains that directly
-	// follow them. All other rules come after it.
+	// follow them. All other rules come after it. In INPUT it follows all of these jumps.
 	AfterKubeProxy bool
 }
 

@@ -57,6 +57,7 @@ type Policy struct {
 	chains    map[policy.ChainID]uint64 // the step that last changed a policy's chain
 	frame     uint64                    // the step that last changed what every workload needs
 	gone      map[string]uint64         // sets given up → the step whose rules name them no more
+	ipvs      bool                      // of the last SetIPVS
 }
 
 // placed is an endpoint and the step that last changed its own rules.
@@ -70,6 +71,7 @@ type policyFamily struct {
 	to     *Reconciler
 	rules  *ruleset
 	mangle map[string]Chain // all of table mangle's
+	nat    mirror
 }
 
 type policyStep struct {
@@ -78,6 +80,7 @@ type policyStep struct {
 	touched []string // sets that were declared for it
 	synced  bool
 	guards  map[Family]model.EncapGuard
+	ipvs    *bool
 }
 
 // PolicyConfig says what a Policy works with.
@@ -101,6 +104,8 @@ type PolicyConfig struct {
 	Known []string
 	// ExemptMark applies until a delta has model.HostPolicy.ExemptMark. Optional.
 	ExemptMark uint32
+	// IPVS applies until the first SetIPVS. Optional.
+	IPVS bool
 }
 
 // NewPolicy makes a Policy and declares what holds before the first delta. Call it before
@@ -128,10 +133,12 @@ func NewPolicy(cfg PolicyConfig) (*Policy, error) {
 		members: newMembership(cfg.Known), endpoints: map[string]*placed{}, chains: map[policy.ChainID]uint64{}, gone: map[string]uint64{},
 	}
 	p.stepped.L = &p.mu
+	p.ipvs = cfg.IPVS
 	first := policyStep{begin: true}
 	for _, r := range cfg.Rules {
 		f := &policyFamily{to: r, rules: newRuleset(dialect{r.family, cfg.Marks, cfg.NFLOG}, cfg.Workloads, cfg.Known), mangle: map[string]Chain{}}
 		f.rules.exemptMark = cfg.ExemptMark
+		f.rules.ipvs = cfg.IPVS
 		if !r.declared(Raw) {
 			r.Set(Raw, ReversePath(cfg.Workloads))
 		}
@@ -152,6 +159,7 @@ func NewPolicy(cfg PolicyConfig) (*Policy, error) {
 
 // write hands an edit to the Reconciler.
 func (f *policyFamily) write(e *edit) {
+	f.writeMirror(e)
 	for _, t := range []Table{Raw, Mangle, Filter} {
 		chains := e.chains[t]
 		if t == Mangle {
@@ -249,7 +257,7 @@ func (p *Policy) place(d *policy.Delta) (edits []memberEdit) {
 		case !strings.HasPrefix(ep.Interface, p.prefix):
 		case unruled(ep):
 			step = 0 // it has no rules of its own
-		case old != nil && sameRules(&old.Endpoint, ep):
+		case old != nil && sameRules(&old.Endpoint, ep) && !p.changesIPVS(&old.Endpoint, ep):
 			step = old.step
 		}
 		p.endpoints[ep.Interface] = &placed{*ep, step}
@@ -358,6 +366,8 @@ func (p *Policy) step(ctx context.Context, steps []policyStep, upTo uint64) {
 				f.rules.apply(e, s.delta)
 			case s.synced:
 				f.rules.inSync(e)
+			case s.ipvs != nil:
+				f.rules.setIPVS(e, *s.ipvs)
 			case s.guards != nil:
 				f.rules.guard = s.guards[f.rules.family]
 				f.rules.hosts(e)
@@ -401,6 +411,9 @@ func (p *Policy) leave(ctx context.Context, upTo uint64) {
 	}
 	if written {
 		left = p.update(p.members.settle(upTo))
+		for _, f := range p.families {
+			f.removeMirror()
+		}
 	}
 	p.mu.Unlock()
 	if len(left) > 0 {

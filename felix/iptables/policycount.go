@@ -93,11 +93,20 @@ func (s *ruleset) counted() (known map[[2]string]counted, used []Table) {
 		}
 		for i := range rules {
 			for _, made := range s.rule(nil, &rules[i], remark(id, &rules[i])) {
-				if l, err := compile(made); err == nil {
-					known[[2]string{name, l.digest}] = counted{id, rules[i].Index, rules[i].Action}
+				forms := []Rule{made}
+				if s.ipvs {
+					forms = append(forms, mirrorRule(made))
+				}
+				for _, r := range forms {
+					if l, err := compile(r); err == nil {
+						known[[2]string{name, l.digest}] = counted{id, rules[i].Index, rules[i].Action}
+					}
 				}
 			}
 		}
+	}
+	if s.ipvs {
+		used = append(used, NAT)
 	}
 	return known, used
 }

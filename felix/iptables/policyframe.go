@@ -40,6 +40,10 @@ func (s *ruleset) base(e *edit, has frame.Features) {
 		case frame.RawOutput:
 			hook(Raw, "OUTPUT", made.Rules...)
 			continue
+		case frame.IPVSOutput:
+			hook(Filter, "OUTPUT", made.Rules...)
+			hooks[Filter] = append(hooks[Filter], s.ipvsAcceptHook())
+			continue
 		case frame.ManglePrerouting:
 			hook(Mangle, "PREROUTING", jump)
 		case frame.ManglePostrouting:
@@ -58,7 +62,7 @@ func (s *ruleset) base(e *edit, has frame.Features) {
 			}
 			// Without host endpoints only workloads' packets go to the chain. Above all those of tunnels do not, which
 			// pass at once.
-			if !has.Any && !has.Untracked {
+			if relays := s.ipvs && c.Name.Kind == frame.Output; !has.Any && !has.Untracked && !relays {
 				jump.Match = workloads(flag)
 			}
 			hook(Filter, chain, jump)
@@ -148,6 +152,7 @@ func (s *ruleset) hosts(e *edit) {
 			}
 		}
 	}
+	chains[Filter] = append(chains[Filter], s.ipvsHosts(eps)...)
 	for _, t := range []Table{Filter, Raw, Mangle} {
 		s.put(e, t, "/hosts", chains[t])
 	}

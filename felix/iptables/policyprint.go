@@ -39,6 +39,17 @@ var frameChains = [...]frameChain{
 	frame.HostUntrackedOut:  {Raw, "cali-untracked-out", "cali-huo-"},
 	frame.HostPreDNAT:       {Mangle, "cali-pre-dnat", "cali-hpd-"},
 	frame.HostNoTrack:       {Raw, "cali-notrack-host", ""},
+	frame.IPVSInput:         {Filter, "cali-ipvs-INPUT", ""}, // only its mirror in the nat table has a hook
+	frame.IPVSOutput:        {table: Filter},
+	frame.IPVSDefer:         {Filter, "cali-ipvs-defer", ""},
+	frame.IPVSMarkWorkload:  {Filter, "cali-ipvs-mark-wl", ""},
+	frame.IPVSMarkHost:      {Filter, "cali-ipvs-mark-hep", ""},
+	frame.IPVSLocal:         {Filter, "cali-ipvs-local", ""},
+	frame.IPVSForward:       {Filter, "cali-ipvs-forward", ""},
+	frame.IPVSSender:        {Filter, "cali-ipvs-sender", ""},
+	frame.IPVSFromWorkload:  {Filter, "cali-ipvs-wl", "cali-ipvs-wl-"},
+	frame.IPVSFromHost:      {Filter, "cali-ipvs-hep", "cali-ipvs-hep-"},
+	frame.IPVSDone:          {Filter, "cali-ipvs-done", ""},
 	frame.LinkMessages:      {name: "cali-link"}, // exists in each table that needs it
 	frame.Fan:               {table: Filter},     // chainName generates the names
 }
@@ -206,6 +217,8 @@ func (s *ruleset) link(flag string, l frame.Link) []string {
 		return nil
 	case frame.Workloads:
 		return []string{flag, s.prefix + "+"}
+	case frame.EgressLinks:
+		return []string{flag, model.EgressDevice + "+"}
 	case frame.Others:
 		return []string{"!", flag, s.prefix + "+"}
 	}
@@ -231,5 +244,5 @@ func portMatch(proto uint8, flag string, ports *model.PortRange) []string {
 // frame returns the frame for the current configuration.
 func (s *ruleset) frame() *frame.Frame {
 	family := policy.Family(s.family)
-	return &frame.Frame{Marks: s.marks, Families: []policy.Family{family}, Host: s.host, Tunnels: map[policy.Family]model.EncapGuard{family: s.guard}}
+	return &frame.Frame{Marks: s.marks, Families: []policy.Family{family}, Host: s.host, IPVS: s.ipvs, Tunnels: map[policy.Family]model.EncapGuard{family: s.guard}}
 }

@@ -151,7 +151,7 @@ func startRefusing(t testing.TB, l *kerneltest.Lab, b iptables.Backend, refuse s
 		rec.HealEvery(100 * time.Millisecond)
 		r.rules = append(r.rules, rec)
 	}
-	r.Policy, err = iptables.NewPolicy(iptables.PolicyConfig{Log: log, Rules: r.rules, Sets: sets, SetOwner: "policy", Known: known, NFLOG: true})
+	r.Policy, err = iptables.NewPolicy(iptables.PolicyConfig{Log: log, Rules: r.rules, Sets: sets, SetOwner: "policy", Known: known, NFLOG: true, IPVS: guardIPVS(t, l)})
 	if err != nil {
 		t.Fatal(err)
 	}

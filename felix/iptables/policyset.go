@@ -29,6 +29,7 @@ type ruleset struct {
 	translated map[policy.ChainID]bool
 	guard      model.EncapGuard
 	exemptMark uint32 // see EgressHooks
+	ipvs       bool   // see Policy.SetIPVS
 
 	fans policy.FanUse
 
@@ -101,6 +102,7 @@ func (s *ruleset) begin() *edit {
 	s.constant(e)
 	s.put(e, Filter, "/workloads", []Chain{{Name: toWorkload, Adopt: true}, {Name: fromWorkload, Adopt: true}})
 	s.sources(e)
+	s.ipvsWorkloads(e)
 	s.hosts(e)
 	return e
 }
@@ -128,6 +130,7 @@ func (s *ruleset) inSync(e *edit) {
 	s.kept = map[string]bool{}
 	s.workloads(e)
 	s.sources(e)
+	s.ipvsWorkloads(e)
 	s.hosts(e)
 }
 
@@ -189,6 +192,9 @@ func (s *ruleset) apply(e *edit, d *policy.Delta) {
 	if sources {
 		s.sources(e)
 	}
+	if len(d.Endpoints)+len(d.GoneEndpoints) > 0 {
+		s.ipvsWorkloads(e)
+	}
 	if hosts {
 		s.hosts(e)
 	}
@@ -249,7 +255,8 @@ func (s *ruleset) workload(ep *policy.Endpoint) []Chain {
 	spoofed := Rule{Action: Drop(), Comment: who + ": not its address"}
 	var chains []Chain
 	if s.granted(ep) == nil {
-		spoofed.Match = []string{"-m", "set", "!", "--match-set", memberSet(s.family, source), "src,src"}
+		// A packet that IPVS sends through the output hook has no input interface.
+		spoofed.Match = []string{"-i", s.prefix + "+", "-m", "set", "!", "--match-set", memberSet(s.family, source), "src,src"}
 		out.Rules = append(out.Rules, spoofed)
 	} else {
 		// What many may be granted alike cannot be members: see ipset.MaxInterfaces.
@@ -333,6 +340,7 @@ func (s *ruleset) sources(e *edit) {
 // needs lists the chains that decide on the packets of an interface, by table.
 func (s *ruleset) needs(ep *policy.Endpoint) map[Table][]string {
 	out := map[Table][]string{}
+	defer s.ipvsNeeds(out)
 	add := func(t Table, p *policy.Path, chains ...string) {
 		out[t] = append(out[t], chains...)
 		for _, tier := range p.Tiers {

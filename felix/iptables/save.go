@@ -56,7 +56,8 @@ type actualRule struct {
 type foreignChain struct {
 	rules int          // how many rules it has, ours among them
 	hooks []actualHook // ours, in order
-	// kubeProxy counts the jumps to kube-proxy's chains that precede all other foreign rules.
+	// kubeProxy counts the jumps to kube-proxy's chains that precede all other foreign rules. In INPUT it counts all
+	// foreign rules up to the last such jump, because the hook there accepts connections to any Service.
 	kubeProxy int
 }
 
@@ -115,8 +116,8 @@ func (a *actual) add(chain, spec string) bool {
 	if f == nil {
 		return false
 	}
-	if f.rules == len(f.hooks)+f.kubeProxy && jumpsToKubeProxy(spec) {
-		f.kubeProxy++
+	if foreign := f.rules - len(f.hooks); (foreign == f.kubeProxy || chain == "INPUT") && jumpsToKubeProxy(spec) {
+		f.kubeProxy = foreign + 1
 	}
 	f.rules++
 	if !strings.Contains(spec, Prefix) { // most of a busy table ends here

@@ -12,7 +12,7 @@ import (
 // frame is what the rules depend on now.
 func (s *ruleset) frame() *frame.Frame {
 	return &frame.Frame{
-		Marks: s.marks, Families: []policy.Family{policy.IPv4, policy.IPv6}, Host: s.host,
+		Marks: s.marks, Families: []policy.Family{policy.IPv4, policy.IPv6}, Host: s.host, IPVS: s.defers(),
 		Tunnels: map[policy.Family]model.EncapGuard{policy.IPv4: s.guards[0], policy.IPv6: s.guards[1]},
 	}
 }
@@ -44,7 +44,7 @@ func (s *ruleset) hosts() {
 		if len(s.guarded) > 0 {
 			end.rules = []rule{{"accept", "guarded by rules of iptables"}}
 		}
-		chains := []*chain{end}
+		chains := append(s.adoptIPVS(frame.IPVSHostKinds), end)
 		for _, k := range append(frame.HostKinds(), frame.WorkloadTunnels) {
 			chains = append(chains, &chain{name: frameChains[k].name, adopt: true})
 		}

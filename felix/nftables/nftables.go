@@ -54,6 +54,8 @@ type Config struct {
 	// MasqueradeTunnels gives the host's own packets the address of the tunnel that they enter, as Calico does. Calico
 	// nodes with a strict rp_filter drop them otherwise. Optional.
 	MasqueradeTunnels bool
+	// IPVS applies until the first SetIPVS. Optional.
+	IPVS bool
 	// Kernel is where the table stands. Optional: a Host of the network namespace that Run is called in.
 	Kernel Kernel
 	// Healed is called when the table is again as it should be that somebody else had changed: what it
@@ -117,6 +119,7 @@ func New(cfg Config) (*Policy, error) {
 		table: t, rules: newRuleset(dialect{cfg.Marks, cfg.NFLOG}, t, cfg.Workloads, cfg.Known, cfg.Guarded),
 	}
 	p.rules.masqueradeTunnels = cfg.MasqueradeTunnels
+	p.rules.ipvs = cfg.IPVS
 	p.news.L = &p.mu
 	p.loop = (&reconcile.Loop{Name: "nftables", Log: cfg.Log, Apply: p.apply, Resync: cfg.Resync}).Init()
 	p.heal = &healer{every: time.Second, poke: p.loop.PokeResync}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 // frameChain holds the nftables names of the chains of one frame.Kind.
@@ -43,6 +44,17 @@ var frameChains = [...]frameChain{
 	frame.HostUntrackedOut:  {name: "host-untracked-out", prefix: "huo-"},
 	frame.HostPreDNAT:       {name: "host-pre-dnat", prefix: "hpd-"},
 	frame.HostNoTrack:       {name: "host-notrack"},
+	frame.IPVSInput:         {name: "ipvs-input", base: &base{hook: knftables.InputHook, priority: 100}},  // IPVS has 99
+	frame.IPVSOutput:        {name: "ipvs-output", base: &base{hook: knftables.OutputHook, priority: -1}}, // before Felix clears marks
+	frame.IPVSDefer:         {name: "ipvs-defer"},
+	frame.IPVSMarkWorkload:  {name: "ipvs-mark-workload"},
+	frame.IPVSMarkHost:      {name: "ipvs-mark-host"},
+	frame.IPVSLocal:         {name: "ipvs-local"},
+	frame.IPVSForward:       {name: "ipvs-forward"},
+	frame.IPVSSender:        {name: "ipvs-sender"},
+	frame.IPVSFromWorkload:  {name: "ipvs-workload", prefix: "ipvs-workload-"},
+	frame.IPVSFromHost:      {name: "ipvs-host", prefix: "ipvs-host-"},
+	frame.IPVSDone:          {name: "ipvs-done"},
 	frame.Fan:               {}, // chainName generates the names for LinkMessages, Policy and Fan
 }
 
@@ -146,6 +158,8 @@ func (s *ruleset) link(what string, l frame.Link) string {
 		return ""
 	case frame.Workloads:
 		return what + " " + quoted(s.prefix+"*")
+	case frame.EgressLinks:
+		return what + " " + quoted(model.EgressDevice+"*")
 	case frame.Others:
 		return what + " != " + quoted(s.prefix+"*")
 	}

@@ -135,5 +135,5 @@ func (r *rig) Stop()      { r.stop() }
 
 // starting starts one that tells what it denies, as the agent does.
 func starting(t testing.TB, l *kerneltest.Lab, known ...string) kerneltest.Running {
-	return startWith(t, nftables.Config{Kernel: nftables.NewHost().Within(l.Within), Known: known, NFLOG: true})
+	return startWith(t, nftables.Config{Kernel: nftables.NewHost().Within(l.Within), Known: known, NFLOG: true, IPVS: l.HasIPVSLink()})
 }

@@ -48,6 +48,7 @@ type ruleset struct {
 	unsayable map[string]error           // endpoints whose interface's name no rule can have
 
 	masqueradeTunnels bool // Config.MasqueradeTunnels
+	ipvs              bool // see Policy.SetIPVS
 
 	fans   policy.FanUse
 	groups map[string]map[string]bool            // what was last said of chains that are made together
@@ -136,6 +137,7 @@ func (s *ruleset) begin() {
 	s.nflogChains()
 	s.beginGuard()
 	s.beginNAT()
+	s.ipvsWorkloads()
 	s.hosts()
 }
 
@@ -160,6 +162,7 @@ func (s *ruleset) inSync() {
 		s.forget(name)
 	}
 	clear(s.kept)
+	s.ipvsWorkloads()
 	s.hosts()
 	s.t.all()
 }
@@ -233,6 +236,9 @@ func (s *ruleset) apply(d *policy.Delta) {
 		s.t.removeChain(s.policyChain(id))
 		s.t.removeChain(s.chain6(id))
 		delete(s.chains, id)
+	}
+	if len(d.Endpoints)+len(d.GoneEndpoints) > 0 {
+		s.ipvsWorkloads()
 	}
 	if hosts {
 		s.hosts()
@@ -340,6 +346,7 @@ func (s *ruleset) needs(ep *policy.Endpoint) map[string]bool {
 		for _, name := range []string{ingressChain(ep.Interface), egressChain(ep.Interface), toWorkload, fromWorkload, sources4, sources6, grants4, grants6} {
 			out[name] = true
 		}
+		maps.Copy(out, s.groups[ipvsGroup])
 		for id := range s.fans.Of(ep.Interface) {
 			maps.Copy(out, s.groups[fanGroup+id])
 		}

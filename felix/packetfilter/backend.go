@@ -18,24 +18,23 @@ const guardTimeout = 5 * time.Second
 
 func (f *Filter) useIPTables() {
 	f.Guard.Use(encapguard.IPTables{Rules4: f.Rules[0], Rules6: f.Rules[1], Sets: f.Sets})
-	setNAT := func(v4, v6 model.OutgoingNAT) {
-		for i, n := range []model.OutgoingNAT{v4, v6} {
-			f.Rules[i].Set(iptables.NAT, iptables.NATOutgoing(n))
-		}
-	}
 	f.mu.Lock()
 	exempt := f.exempt
 	f.mu.Unlock()
 	backend, err := iptables.NewPolicy(iptables.PolicyConfig{
 		Log: f.cfg.Log, Rules: f.Rules[:], Sets: f.Sets, SetOwner: policySets, Marks: f.cfg.Marks, Known: f.cfg.Known, NFLOG: f.cfg.NFLOG,
-		ExemptMark: exempt,
+		ExemptMark: exempt, IPVS: f.startIPVS(),
 	})
-	// No extra readiness check is needed, because Ready already checks iptables.
-	if f.use(setNAT, func() error { return nil }, err) {
-		h := newHandover(backend, f.previousOfIPTables, true)
-		f.writable = [2]<-chan struct{}{h.finished.done, backend.Declared()}
-		f.cfg.Policy.Use(h, h.retire(backend.Written, f.retireNFTables))
+	if err != nil {
+		f.use(nil, nil, err)
+		return
 	}
+	f.ipvs.backend = backend
+	// No extra readiness check is needed, because Ready already checks iptables.
+	f.use(backend.SetNAT, func() error { return nil }, nil)
+	h := newHandover(backend, f.previousOfIPTables, true)
+	f.writable = [2]<-chan struct{}{h.finished.done, backend.Declared()}
+	f.cfg.Policy.Use(h, h.retire(backend.Written, f.retireNFTables))
 }
 
 // previousOfIPTables reports whether nftables, or the iptables backend that is not in use, has policy rules.
@@ -63,12 +62,13 @@ func (f *Filter) useNFTables() {
 	}
 	backend, err := nftables.New(nftables.Config{
 		Log: f.cfg.Log, Marks: f.cfg.Marks, Known: f.cfg.Known, Guarded: guarded, Resync: f.cfg.Resync, Healed: f.repaired, NFLOG: f.cfg.NFLOG,
-		MasqueradeTunnels: f.cfg.Calico,
+		MasqueradeTunnels: f.cfg.Calico, IPVS: f.startIPVS(),
 	})
 	if err != nil {
 		f.use(nil, nil, err)
 		return
 	}
+	f.ipvs.backend = backend
 	f.Guard.Use(backend)
 	f.use(backend.SetNAT, backend.Ready, nil)
 	// The start is not deferred. The table accepts the packets of pods that iptables still filters until it has their
@@ -165,6 +165,7 @@ func (f *Filter) startPassthrough() {
 	f.retired = true
 	f.setPassthrough()
 	close(f.retiring)
+	f.ipvs.loop.Poke()
 }
 
 // needsPassthrough reports whether iptables must be managed in addition to nftables. It returns false on a host without

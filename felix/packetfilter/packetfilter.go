@@ -58,6 +58,7 @@ type Filter struct {
 	nftables    bool
 	enabled     bool // nftablesMode was Enabled at the first Set
 	auto        *auto
+	ipvs        *ipvsMode
 	retiring    chan struct{} // closed when nftables enforces policy and our iptables rules can be removed
 	passthrough func() bool   // needsPassthrough, evaluated once
 	// writable delays the iptables Reconcilers until either channel is closed. The first closes when no other backend
@@ -74,6 +75,7 @@ type Filter struct {
 	toHost   model.EndpointToHostAction
 	exempt   uint32 // see SetExemptMark
 	retired  bool   // nftables enforces policy, and the policy rules in iptables are withdrawn
+	ipvsErr  error
 }
 
 // New returns a Filter. A previous agent's rules remain unchanged until the first Set.
@@ -89,6 +91,7 @@ func New(cfg Config) (f *Filter, err error) {
 		}
 	}
 	f.auto = &auto{log: cfg.Log, host: kernelHost{&f.Rules}}
+	f.ipvs = f.newIPVSMode()
 	if cfg.StateDir != "" {
 		f.auto.path = filepath.Join(cfg.StateDir, StateFile)
 	}
@@ -221,7 +224,7 @@ func (f *Filter) usesNFTables(ctx context.Context) bool {
 
 // Tasks returns the long-running tasks that the caller must run.
 func (f *Filter) Tasks() []task.Task {
-	out := []task.Task{f.Sets, f.Guard, task.Func("kube-proxy mode", f.recordProxyMode)}
+	out := []task.Task{f.Sets, f.Guard, task.Func("kube-proxy mode", f.recordProxyMode), task.Func("IPVS", f.followIPVS)}
 	for _, r := range f.Rules {
 		out = append(out, task.Func(r.String(), func(ctx context.Context) error { return f.run(ctx, r) }))
 	}

@@ -55,8 +55,9 @@ func (f *Filter) Warnings() []string {
 	select {
 	case <-f.chosen:
 		f.mu.Lock()
-		felix := f.felix
+		felix, ipvsErr := f.felix, f.ipvsErr
 		f.mu.Unlock()
+		warn(f.ipvs.loop, ipvsErr)
 		if b := f.iptablesBackend(&felix); b != f.iptables {
 			out = append(out, fmt.Sprintf("FelixConfiguration: iptablesBackend changed to %q: restart the agent to apply it; connections are not interrupted", cmp.Or(string(b), "auto")))
 		}
