@@ -2,7 +2,6 @@ package diag
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -21,16 +20,13 @@ var ignoredTables = append(owned.Names(), nftables.TableName, "kube-proxy")
 // Warnings reports the settings of kube-proxy, the host's firewall, foreign routing rules and rp_filter that affect pods.
 func (d *Diagnostics) Warnings() []string {
 	var out []string
-	if _, err := net.InterfaceByName("kube-ipvs0"); err == nil {
-		out = append(out, "kube-proxy works by IPVS: egress policies see the addresses of Services, not those of their pods")
-	}
 	for _, s := range d.blockedTraffic() {
 		out = append(out, "the host's firewall: "+s)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	routing, err := routingWarnings(d.cfg.Host.Snapshot(), d.cfg.Node, d.cfg.Host.Endpoints())
-	return slices.Concat(out, d.bypassWarnings(ctx), d.clusterCIDRWarnings(ctx), routing, status.Messages(err), d.reversePathWarnings(), d.drops.warnings())
+	return slices.Concat(out, d.bypassWarnings(ctx), d.ipvsWarnings(), d.clusterCIDRWarnings(ctx), routing, status.Messages(err), d.reversePathWarnings(), d.drops.warnings())
 }
 
 // blockedTraffic describes each kind of required traffic that the host's firewall drops.

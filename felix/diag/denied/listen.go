@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"sync"
 	"time"
@@ -224,11 +225,28 @@ func (l *Listener) handle(m nlmsg.Message) {
 	p.In, p.Out = l.name(in), l.name(out)
 	if f, err := conntrack.ParseAttributes(connection); err == nil && f.First != f.Destination && f.Source.Addr() == p.Src {
 		p.FirstDst, p.FirstDstPort = f.First.Addr(), f.First.Port()
+		if p.In == "" {
+			p.In = l.relayedFrom(p.Src)
+		}
 	}
 	l.to.add(p, staged, time.Now())
 	if !staged {
 		l.notify(p, payload)
 	}
+}
+
+// relayedFrom returns the interface of the route to the source of a packet in the output hook, which IPVS may have
+// forwarded. It returns "" if the source is the host.
+func (l *Listener) relayedFrom(source netip.Addr) string {
+	var routes []netlink.Route
+	_ = l.within(func() (err error) {
+		routes, err = netlink.RouteGet(source.AsSlice())
+		return err
+	})
+	if len(routes) == 0 || routes[0].Type == unix.RTN_LOCAL {
+		return ""
+	}
+	return l.name(routes[0].LinkIndex)
 }
 
 // name returns the name of an interface, or a placeholder if it was deleted. Names can be cached, because the kernel

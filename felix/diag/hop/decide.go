@@ -224,7 +224,11 @@ func (p *packet) findings(t trace.Packet) []firewall.Finding {
 
 // firewall evaluates the host's firewall.
 func (p *packet) firewall(context.Context) error {
-	for _, f := range p.findings(p.traced()) {
+	var findings []firewall.Finding
+	for _, t := range p.firewallPasses() {
+		findings = append(findings, p.findings(t)...)
+	}
+	for _, f := range findings {
 		if f.Refusal != 0 {
 			p.refuse(f.Refusal)
 			return nil

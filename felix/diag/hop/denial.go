@@ -83,7 +83,7 @@ func (p *packet) describeDenial(result *trace.Result) (why, fix string) {
 	case p.noTrack != "" && p.fib.Local && s.Point == trace.WorkloadEgress:
 		why += fmt.Sprintf("; the packet is untracked and this node has the address, so policy sees %s and no pod of a Service", to)
 		return why, fmt.Sprintf("allow %s by address (ipBlock or nets), in a policy of tier %s that selects %s", to, s.Tier, s.Endpoint)
-	case p.q.First.IsValid() && s.Point > trace.PreDNAT && (!p.nat.IPVS || s.Point != trace.WorkloadEgress):
+	case p.q.First.IsValid() && s.Point > trace.PreDNAT:
 		why += fmt.Sprintf("; policy sees the destination %s, after the translation of %s", to, p.q.First)
 		if h := s.Untranslated; h != nil {
 			why += fmt.Sprintf("; %s, %s rule %d, would allow it without the translation", h.Chain.Policy, h.Chain.Direction, h.Index)

@@ -1,7 +1,6 @@
 package hop
 
 import (
-	"net/netip"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/diag/dnscause"
@@ -14,14 +13,10 @@ const placeDNS = "DNS"
 // traceWithNames evaluates policy with the DNS names that the source has resolved, and sets Hop.DNS.
 func (p *packet) traceWithNames() trace.Result {
 	t := p.traced()
-	seen := t
-	if p.nat.IPVS && p.from != nil && t.FirstDst.IsValid() { // a pod's egress policy precedes IPVS
-		seen.Dst, seen.FirstDst = t.FirstDst, netip.Addr{}
-	}
-	state := dnscause.Read(p.cfg.DNS, seen, time.Now())
+	state := dnscause.Read(p.cfg.DNS, t, time.Now())
 	t.Names = state.Dst.Live()
 	result := p.cfg.Policy.Trace(t)
-	p.cfg.Policy.Rules(func(prog *policy.Program) { p.DNS = state.OfResult(prog, seen, &result) })
+	p.cfg.Policy.Rules(func(prog *policy.Program) { p.DNS = state.OfResult(prog, t, &result) })
 	if p.DNS != nil && p.DNS.Cause == "" {
 		p.Pass(placeDNS, "%s", p.DNS.Text)
 	}

@@ -94,7 +94,9 @@ func (p *packet) checkRefusal(original trace.Packet) {
 	}
 	// Our iptables rules may accept a pod's packet before kube-proxy's see it. It is then forwarded with the Service's
 	// address, and another node may translate it.
-	if why := refusal(true); why == firewall.NoEndpoints || why != 0 && refusal(false) != 0 {
+	why := refusal(true)
+	deferred := p.nat.IPVS || why == firewall.NoSuchPort && original.Out == "" // with IPVS, our accept rule follows kube-proxy's
+	if why == firewall.NoEndpoints || why != 0 && (deferred || refusal(false) != 0) {
 		p.refuse(why)
 		return
 	} else if why != 0 && original.Out != "" {
@@ -145,10 +147,23 @@ func (p *packet) checkBackend() {
 	}
 	p.masquerade = found[i].Masqueraded
 	p.Pass("Service", "%s is translated to %s, one of %d backends", p.q.First, to, len(found))
-	if p.nat.IPVS {
-		p.Warn("Service", "check this node's rules with causewayctl trace, to the Service's address",
-			"IPVS passes the packet through the input and output hooks, but policy and firewall are evaluated as for a forwarded packet")
+}
+
+// firewallPasses returns the packet as the host's firewall sees it. IPVS takes another sender's packet from the input
+// hook, where it has the Service's address, and sends it through the output hook unless the backend is this host.
+func (p *packet) firewallPasses() []trace.Packet {
+	t := p.traced()
+	if !p.nat.IPVS || t.In == "" || !t.FirstDst.IsValid() {
+		return []trace.Packet{t}
 	}
+	input, output := t, t
+	input.Dst, input.DstPort = t.FirstDst, t.FirstDstPort
+	input.FirstDst, input.Out = netip.Addr{}, ""
+	if t.Out == "" {
+		return []trace.Packet{input}
+	}
+	output.FirstDst, output.In = netip.Addr{}, ""
+	return []trace.Packet{input, output}
 }
 
 // RemedyClusterCIDR describes how kube-proxy can recognize the pods of all pools.
