@@ -36,7 +36,7 @@ func Objects(ctx context.Context, cfg *rest.Config, calico takeover.Calico) (*Re
 			}
 		}
 		c.checkObjects()
-		return c.checkPolicies(ctx)
+		return c.checkPolicies()
 	})
 }
 
@@ -107,7 +107,7 @@ func (c *checker) run(ctx context.Context) (err error) {
 	}
 	c.checkAWS(snapshot.Pools)
 	c.checkWireGuard(snapshot)
-	if err := c.checkPolicies(ctx); err != nil {
+	if err := c.checkPolicies(); err != nil {
 		return err
 	}
 	c.listSame()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,10 +19,8 @@ import (
 )
 
 // This file checks policy beside kube-proxy in IPVS mode, which is Kubespray's default. Packets for a Service pass the
-// input hook before IPVS selects a backend. Felix defers their policy to the output hook (felix/rules/static.go).
-// Causeway applies it in the input hook, as for a packet to the host.
-
-const proxyRemedy = "Switch kube-proxy to iptables or nftables; in Kubespray, set kube_proxy_mode."
+// input hook before IPVS selects a backend. Felix defers their policy to the output hook (felix/rules/static.go),
+// which a packet for a backend on the host never reaches.
 
 var (
 	ipvsFlag  = regexp.MustCompile(`--proxy-mode[= ]ipvs\b`)
@@ -68,74 +65,24 @@ func (configs proxyConfigs) read(ctx context.Context, client *detect.Client) err
 	return nil
 }
 
-func nodeAddresses(n *corev1.Node) (out []netip.Addr) {
-	for _, a := range n.Status.Addresses {
-		if addr, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP {
-			out = append(out, addr)
-		}
+// checkIPVS reports the connections that Causeway evaluates and Felix does not. c.converted has Felix's variables and defaults.
+func (c *checker) checkIPVS(policies []*model.Policy) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(c.nodes)), func(n *node) bool { return n.ipvs }) {
+		return
 	}
-	return out
-}
-
-// checkIPVS finds the egress rules that can match a Service's address and its backend differently.
-func (c *checker) checkIPVS(ctx context.Context, policies []*model.Policy) error {
-	const problem = "kube-proxy runs in IPVS mode. Calico applies egress rules to a Service's backend, but Causeway to the Service's address and port."
-	ipvs, backends := false, slices.Collect(maps.Keys(c.addresses))
-	for _, n := range c.nodes {
-		ipvs, backends = ipvs || n.ipvs, append(backends, n.addresses...)
-	}
-	if !ipvs {
-		return nil
-	}
-	c.checkIPVSInput()
-	var service netip.Addr // represents the range of the Services
-	if s, err := c.client.Core.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, "kubernetes", metav1.GetOptions{}); err == nil {
-		service, _ = netip.ParseAddr(s.Spec.ClusterIP) // no network contains an invalid address
-	} else if !apierrors.IsNotFound(err) {
-		return fmt.Errorf("get the Service kubernetes: %w", err)
-	}
-	separates := func(net netip.Prefix) bool {
-		return net.Bits() > 0 && slices.ContainsFunc(backends, func(a netip.Addr) bool {
-			return a.Is4() == net.Addr().Is4() && net.Contains(a) != net.Contains(service)
-		})
-	}
-	c.differ(problem, "Switch kube-proxy to iptables or nftables before you add egress rules that select pods or nodes.")
+	const difference = "kube-proxy runs in IPVS mode. Calico applies no policy to a connection to a Service if the backend is the node itself, " +
+		"such as its API server. Causeway applies "
 	for _, p := range policies {
-		if !p.ForEgress || p.Untracked {
-			continue
-		}
-		for i := range p.Egress {
-			switch to := &p.Egress[i].Destination; {
-			case p.Egress[i].Action == model.RuleLog:
-			case selectsEndpoints(to) || slices.ContainsFunc(slices.Concat(to.Nets, to.NotNets), separates):
-				c.faulty[string(p.ID.Kind)] = true
-				c.block(problem+" These policies would decide differently.", proxyRemedy, p.ID.String())
-			case len(to.Ports)+len(to.NotPorts) > 0:
-				c.differ("With IPVS, the egress rules of these policies match a Service's port instead of its targetPort.",
-					"Where the two differ, add the Service's port to the rule.", p.ID.String())
-			}
+		if p.ForEgress && !p.Untracked {
+			c.differ(difference+"these egress policies.", "Allow the node's address and the target port, if pods use such a Service.", p.ID.String())
 		}
 	}
-	return nil
-}
-
-// checkIPVSInput finds the host's protections that would also apply to Services. c.converted has Felix's variables and defaults.
-func (c *checker) checkIPVSInput() {
 	for _, o := range c.converted {
 		switch kind := o.GetKind(); {
 		case kind == v3.KindFelixConfiguration && strings.EqualFold(detect.Field(o, "spec", "defaultEndpointToHostAction"), "Drop"):
-			c.block("kube-proxy runs in IPVS mode, and defaultEndpointToHostAction is Drop. Causeway would drop the pods' connections to Services.",
-				proxyRemedy+" Or set the action to Return or Accept.", keyOf(o).String())
+			c.differ(difference+"defaultEndpointToHostAction, which is Drop.", "Set it to Return or Accept, if pods use such a Service.", keyOf(o).String())
 		case kind == v3.KindHostEndpoint:
-			c.differ("With IPVS, Causeway applies a HostEndpoint's ingress policies to NodePorts and other Services, also without applyOnForward.",
-				"Allow that traffic in the hosts' policies before you take a node.", keyOf(o).String())
+			c.differ(difference+"the ingress policies of these HostEndpoints.", "Allow the target port, if other hosts use such a Service.", keyOf(o).String())
 		}
 	}
-}
-
-// selectsEndpoints reports whether a rule needs the address of a pod or node. A Service's address has no labels or named ports.
-func selectsEndpoints(e *model.EntityRule) bool {
-	return e.Selector+e.NamespaceSelector+e.NotSelector+e.ServiceAccountSelector+e.NodeSelector != "" ||
-		len(e.ServiceAccounts) > 0 || e.Service != nil ||
-		slices.ContainsFunc(slices.Concat(e.Ports, e.NotPorts), func(p model.RulePort) bool { return p.Name != "" })
 }

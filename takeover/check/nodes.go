@@ -22,7 +22,6 @@ type node struct {
 	taken       bool   // it has the takeover's label, so calico-node must not run
 	calicoPod   string // NAMESPACE/NAME
 	calicoReady bool
-	addresses   []netip.Addr
 	ipvs        bool // its kube-proxy runs in IPVS mode
 }
 
@@ -49,7 +48,7 @@ func (c *checker) readNodes(ctx context.Context) error {
 		}
 		c.checkNodeAddress(n)
 		_, taken := n.Labels[takeover.Label]
-		c.nodes[n.Name] = &node{taken: taken, addresses: nodeAddresses(n)}
+		c.nodes[n.Name] = &node{taken: taken}
 		c.addObject(n)
 	})
 }

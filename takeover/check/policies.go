@@ -2,7 +2,6 @@ package check
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -53,7 +52,7 @@ func (in *policyInputs) Set(input model.PolicyInput) error {
 }
 
 // checkPolicies finds valid policies whose verdicts would change.
-func (c *checker) checkPolicies(ctx context.Context) error {
+func (c *checker) checkPolicies() error {
 	source := watch.NewPolicies(c.options, func(*watch.PolicyUpdate) {}, func() {})
 	for _, o := range c.objects {
 		if export.Enforced(o.Key.Kind) && o.Key.Kind != v3.KindHostEndpoint {
@@ -80,7 +79,8 @@ func (c *checker) checkPolicies(ctx context.Context) error {
 	}
 	c.checkMeaning()
 	c.checkTies(in.policies)
-	return c.checkIPVS(ctx, in.policies)
+	c.checkIPVS(in.policies)
+	return nil
 }
 
 // tied is a policy with the facts that checkTies compares.
