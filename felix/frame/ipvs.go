@@ -51,13 +51,12 @@ func (f *Frame) withIPVS(base []Chain, has Features) []Chain {
 			)
 			c.Rules = slices.Insert(c.Rules, 1, Rule{State: New, Do: Jump, To: shared(IPVSDefer)}, deferred.then(Return, 0))
 		case Output:
-			out = append(out, Chain{shared(IPVSOutput), []Rule{deferred.then(Jump, IPVSForward)}})
+			out = append(out, Chain{shared(IPVSOutput), append(f.deferAdmitted(has), deferred.then(Jump, IPVSForward))})
 			c.Rules = slices.Insert(c.Rules, 1, deferred.then(Goto, IPVSDone))
 		}
 		out = append(out, c)
 	}
-	return append(out, f.ipvsDefer(has), f.ipvsForward(has),
-		Chain{shared(IPVSSender), []Rule{{Marked: marks.FromHost, Do: Goto, To: shared(IPVSFromHost)}, {Do: Goto, To: shared(IPVSFromWorkload)}}},
+	return append(out, f.ipvsDefer(has), f.ipvsForward(has), f.ipvsSender(has),
 		// The outer packet of a tunnel would inherit the bit.
 		Chain{shared(IPVSDone), []Rule{{Clear: marks.Deferred}}},
 	)
@@ -73,8 +72,8 @@ func (r Rule) then(do Action, to Kind) Rule {
 // interface needs no mark: the output chain applies the ingress policies of a local backend.
 func (f *Frame) ipvsDefer(has Features) Chain {
 	rules := slices.Concat(
-		when(has.Untracked, Rule{Marked: f.Marks.Untracked, Do: Return}),
 		[]Rule{{In: Workloads, Protocols: ipvsProtocols, Do: Goto, To: shared(IPVSMarkWorkload)}},
+		when(has.Untracked || has.PreDNAT, Rule{Marked: f.admitted(), Do: Return}),
 	)
 	if !has.Any {
 		return Chain{shared(IPVSDefer), rules}
@@ -89,6 +88,28 @@ func (f *Frame) ipvsDefer(has Features) Chain {
 	)}
 }
 
+// deferAdmitted returns the rule for the packets that an untracked or a preDNAT policy has allowed. The input chain accepts
+// them at once. If IPVS forwards one, it must still meet the policies of its backend and of the output interface.
+func (f *Frame) deferAdmitted(has Features) []Rule {
+	marks := IPVSMarksOf(f.Marks)
+	allowed := marks.Deferred | marks.FromHost | f.newClasses(IPVSFromHost).bits(classAllowed)
+	return when(has.Untracked || has.PreDNAT,
+		Rule{Marked: f.admitted(), Unmarked: marks.Deferred, NotFromLocal: true, Clear: marks.All &^ allowed, Set: allowed})
+}
+
+// ipvsSender returns the chain that sets the Accept mark if the sender's side allows a packet.
+func (f *Frame) ipvsSender(has Features) Chain {
+	return Chain{shared(IPVSSender), slices.Concat(
+		[]Rule{
+			{Marked: IPVSMarksOf(f.Marks).FromHost, Do: Goto, To: shared(IPVSFromHost)},
+			{Do: Jump, To: shared(WorkloadTunnels)},
+			{Do: Jump, To: shared(IPVSFromWorkload)},
+		},
+		// Without an input interface, the dispatch chain selects the wildcard endpoint. It drops the packets that it denies.
+		when(has.Forward, Rule{Unmarked: f.Marks.Accept, Do: Return}, Rule{Do: Jump, To: shared(HostForwardIn)}, Rule{Do: Allow}),
+	)}
+}
+
 // ipvsForward returns the counterpart of the forward chain for a packet that IPVS sends to its backend.
 func (f *Frame) ipvsForward(has Features) Chain {
 	return Chain{shared(IPVSForward), slices.Concat(
@@ -97,7 +118,8 @@ func (f *Frame) ipvsForward(has Features) Chain {
 			{Unmarked: f.Marks.Accept, Do: Deny, Comment: "unknown sender"},
 			{Out: Workloads, Do: Apply, To: shared(WorkloadIngress)},
 		},
-		when(has.Forward, Rule{Out: Others, Do: Jump, To: shared(HostForwardOut)}),
+		when(has.Forward, Rule{Do: Jump, To: shared(HostForwardOut)}),
 		[]Rule{{Clear: f.verdict()}},
+		when(has.PreDNAT, Rule{Clear: f.admitted()}),
 	)}
 }

@@ -106,11 +106,8 @@ func (s *ruleset) printAction(out []Rule, r *frame.Rule, match []string) []Rule 
 		}
 		out = append(out, rule)
 	}
-	if r.Clear != 0 {
-		add(clearBits(r.Clear))
-	}
-	if r.Set != 0 {
-		add(setBits(r.Set))
+	if changed := r.Clear | r.Set; changed != 0 { // one rule, because the match may depend on the same bits
+		add(Target("MARK", "--set-xmark", hexMask(r.Set, changed)))
 	}
 	switch r.Do {
 	case frame.Accept:

@@ -70,13 +70,13 @@ func newIPVSNode(n *Node, start Start) *ipvsNode {
 		n.Log("this kernel has no IPVS; rules of nftables translate in its place")
 		s.imitateIPVS()
 	}
-	// A tunnel's outer or inner packet would inherit these bits.
+	// A tunnel's outer or inner packet would inherit these bits. The input hook keeps the bit of a preDNAT policy for IPVS.
 	m, err := policy.NewMarks(policy.DefaultMarkMask)
 	Must(n, err)
 	n.Lab.Run(n.T, "nft", fmt.Sprintf(`table inet leaks {
 		chain input { type filter hook input priority 200; meta mark and %#x != 0 drop; }
-		chain postrouting { type filter hook postrouting priority 200; meta mark and %#[1]x != 0 drop; }
-	}`, m.Translated|m.Untracked|m.Forbidden))
+		chain postrouting { type filter hook postrouting priority 200; meta mark and %#x != 0 drop; }
+	}`, m.Translated|m.Untracked, m.Translated|m.Untracked|m.Forbidden))
 	return s
 }
 
@@ -206,6 +206,11 @@ func (s *ipvsNode) egress() {
 	s.check("marked packets", pods...)
 	s.Lab.Run(s.T, "nft", "delete table inet marks")
 
+	s.Engine.SetHost(model.HostPolicy{EndpointToHost: model.EndpointToHostAccept, PodTunnels: model.PodTunnels{VXLANPort: 81}})
+	s.Flush()
+	s.check("VXLAN to a backend", "pod1", "pod2")
+	s.setEndpointToHost(model.EndpointToHostReturn)
+
 	// The address of pod0 moves to a pod with other policies.
 	moved := Pod(1, "app=b")
 	moved.Addresses = podAddrs(0)
@@ -268,6 +273,18 @@ func (s *ipvsNode) hostEndpoints() {
 	forward("out", "link == 'eth1'", policy.Egress, 81)
 	s.Flush()
 	s.check("forward egress", senders...)
+	forward("to-pods", "link == 'any'", policy.Egress, 80)
+	s.Flush()
+	s.check("forward egress of all interfaces", senders...)
+
+	pre := Global("pre", "has(host)", policy.Ingress, tcpAndUDP(model.RuleAllow, 1, 2, 4, 5, 6, 80, 30080)...)
+	pre.PreDNAT, pre.ApplyOnForward = true, true
+	Must(s, s.Engine.SetPolicy(pre))
+	s.Flush()
+	s.check("preDNAT", senders...)
+	s.Engine.RemovePolicy(pre.ID)
+	s.Engine.RemovePolicy(model.PolicyID{Kind: model.PolicyGlobal, Name: "to-pods"})
+	s.Flush()
 }
 
 // restartAndSwitch checks that the verdicts stay while a backend starts, and that it follows a change of the mode.
