@@ -65,6 +65,7 @@ func TestFelixFieldsMerge(t *testing.T) {
 		"failsafeInboundHostPorts":           {"[{port: 22}]", "[]"},
 		"failsafeOutboundHostPorts":          {"[{port: 22}]", "[]"},
 		"defaultEndpointToHostAction":        {"Drop", "Accept"},
+		"disableConntrackInvalidCheck":       {"true", "false"},
 		"workloadSourceSpoofing":             {"Any", "Disabled"},
 		"logActionRateLimit":                 {"1/second", "2/day"},
 		"logActionRateLimitBurst":            {"9", "0"},

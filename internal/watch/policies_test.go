@@ -165,7 +165,8 @@ func TestHostPolicy(t *testing.T) {
 	j.Set(Check(policyObject(t, "felix", "node.n2", `{defaultEndpointToHostAction: Accept}`), policyOptions))
 	j.Set(Check(policyObject(t, "felix", "node.n1", `{failsafeInboundHostPorts: [{protocol: tcp, port: 3}]}`), policyOptions))
 	want := model.HostPolicy{EndpointToHost: model.EndpointToHostDrop, FailsafeIn: []model.FailsafePort{tcp(3)},
-		FailsafeOut: []model.FailsafePort{tcp(1), {Protocol: model.ProtocolUDP, Port: 2, Net: netip.MustParsePrefix("10.0.0.0/8")}}}
+		FailsafeOut: []model.FailsafePort{tcp(1), {Protocol: model.ProtocolUDP, Port: 2, Net: netip.MustParsePrefix("10.0.0.0/8")}},
+		PodTunnels:  model.PodTunnels{IPIP: true, VXLANPort: 4789}}
 	if h := j.sync().host(); !reflect.DeepEqual(h, want) {
 		t.Errorf("%+v, want %+v", h, want)
 	}

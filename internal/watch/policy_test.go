@@ -323,7 +323,7 @@ func TestPolicyProblems(t *testing.T) {
 		{"hep", "a", `{node: n1, interfaceName: an-interface-too-long}`, "bad .spec.interfaceName is"},
 		{"hep", "a", `{node: n1, expectedIPs: [10.0.0.0/8]}`, `bad .spec.expectedIPs[0] is "10.0.0.0/8"; must be an address, such as 192.0.2.1`},
 		{"hep", "a", `{node: n1, interfaceName: "*", ports: [{name: a, protocol: ICMP, port: 1}]}`, "bad .spec.ports[0].protocol"},
-		{"hep", "a", `{node: n1, interfaceName: "*", profiles: [mine]}`, `ignored .spec.profiles[0] is "mine", which is ignored`},
+		{"hep", "a", `{node: n1, interfaceName: "*", profiles: [mine]}`, `ignored .spec.profiles[0] is "mine", which does not exist and therefore denies`},
 		{"kcc", "default", `{controllers: {node: {hostEndpoint: {autoCreate: Enabled, templates: [{generateName: x}]}}}}`, "ignored .spec.controllers.node.hostEndpoint.templates[0].interfaceCIDRs and interfacePattern are both missing"},
 		{"felix", "default", `{defaultEndpointToHostAction: Reject}`, `bad .spec.defaultEndpointToHostAction is "Reject"; must be Drop, Accept or Return`},
 		{"felix", "default", `{failsafeInboundHostPorts: [{protocol: icmp, port: 1}]}`, `bad .spec.failsafeInboundHostPorts[0].protocol is "icmp"`},

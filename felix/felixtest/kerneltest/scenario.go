@@ -276,10 +276,18 @@ func hostLink(t *testing.T, n *Node, start Start) {
 	check("filter")
 }
 
-// untracked has a policy without tracking for a service of the host: what is forwarded by that port to a pod, or to
-// another host, is answered all the same.
+// setUplinkEndpoints adds a host endpoint for each uplink, because untracked policies do not apply to "*".
+func (n *Node) setUplinkEndpoints() {
+	for _, name := range []string{"eth0", "eth1", "eth2"} {
+		Must(n, n.Engine.SetEndpoint(HostEndpoint(name)))
+	}
+}
+
+// untracked checks a policy without tracking for one port. Packets to that port are not tracked, also forwarded ones. The
+// reply of a pod therefore meets its egress policy.
 func untracked(t *testing.T, n *Node, start Start) {
-	Must(t, n.Engine.SetEndpoint(Pod(0, "app=a")), n.Engine.SetEndpoint(HostEndpoint("*")))
+	Must(t, n.Engine.SetEndpoint(Pod(0, "app=a")))
+	n.setUplinkEndpoints()
 	for _, d := range []policy.Direction{policy.Ingress, policy.Egress} {
 		p := Global("cache-"+d.String(), "has(host)", d, Port(model.RuleAllow, 17, 80))
 		if d == policy.Egress {
@@ -298,13 +306,14 @@ func untracked(t *testing.T, n *Node, start Start) {
 			back := there
 			back.Src, back.Dst, back.SrcPort, back.DstPort, back.In, back.Out = there.Dst, there.Src, 80, 4000, there.Out, there.In
 			Must(t, n.Lab.Forget())
-			got, err := n.Lab.Follow([]trace.Packet{there, back}, []bool{true, true})
-			if err != nil || !got[0] || !got[1] {
+			want := []bool{true, to != "pod0"}
+			got, err := n.Lab.Follow([]trace.Packet{there, back}, want)
+			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s and its answer: arrived %v (%v)", there, got, err)
 			}
 			text := n.Lab.Run(t, "conntrack", "-L", "-p", "udp", "-f", map[bool]string{false: "ipv4", true: "ipv6"}[v6])
-			if tracked := strings.Contains(text, "dport=80"); tracked != (to != "host") {
-				t.Errorf("%s: tracked %v", there, tracked)
+			if strings.Contains(text, "dport=80 [UNREPLIED]") || strings.Contains(text, "sport=4000 dport=80 src") {
+				t.Errorf("%s is tracked:\n%s", there, text)
 			}
 		}
 	}
@@ -347,7 +356,8 @@ func relayed(t *testing.T, n *Node, start Start) {
 	// the pod. IPVS keeps the mark.
 	cache := Global("cache", "has(host)", policy.Ingress, model.Rule{Action: model.RuleAllow})
 	cache.Untracked, cache.ApplyOnForward = true, true
-	Must(t, n.Engine.SetEndpoint(HostEndpoint("*")), n.Engine.SetPolicy(cache), n.Lab.Forget())
+	n.setUplinkEndpoints()
+	Must(t, n.Engine.SetPolicy(cache), n.Lab.Forget())
 	n.Flush()
 	marks, err := policy.NewMarks(policy.DefaultMarkMask)
 	Must(t, err)

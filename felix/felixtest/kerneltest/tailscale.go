@@ -13,7 +13,8 @@ func tailscale(t *testing.T, n *Node, start Start) {
 	forward := Global("forward", "has(host)", policy.Ingress, Port(model.RuleAllow, 6, 80))
 	cache := Global("cache", "has(host)", policy.Ingress, Port(model.RuleAllow, 6, 11211))
 	forward.ApplyOnForward, cache.ApplyOnForward, cache.Untracked = true, true, true
-	Must(t, n.Engine.SetEndpoint(HostEndpoint("*")), n.Engine.SetPolicy(forward), n.Engine.SetPolicy(cache))
+	n.setUplinkEndpoints()
+	Must(t, n.Engine.SetPolicy(forward), n.Engine.SetPolicy(cache))
 	n.start(start)
 	n.Backend.InSync()
 	n.Flush()

@@ -48,8 +48,8 @@ func TestStoredDomains(t *testing.T) {
 		return compiledRules(t, u)
 	}
 	stored := bytes.Join(memory.Lines(), []byte("\n"))
-	if got, want := load(stored), compiledRules(t, original); len(want) != 5 || !reflect.DeepEqual(got, want) {
-		t.Errorf("loaded %+v, want 5 rules as in %+v", got, want)
+	if got, want := load(stored), compiledRules(t, original); len(want) != 4 || !reflect.DeepEqual(got, want) {
+		t.Errorf("loaded %+v, want 4 rules as in %+v", got, want)
 	}
 	if got := load(bytes.ReplaceAll(stored, []byte(`"Domains"`), []byte(`"Unknown"`))); len(got) != 2 || got[0].Index != 2 || got[1].Index != 2 {
 		t.Errorf("an earlier release would load %+v, want only the Deny rule", got)
