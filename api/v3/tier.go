@@ -50,7 +50,7 @@ const (
 
 // TierSpec is the desired state of a Tier.
 type TierSpec struct {
-	// Order of the tier, lowest first; a tier without one comes last.
+	// Order of the tier, lowest first. The default is 1000000, as for the tier default. Ties are broken by name.
 	Order *float64 `json:"order,omitempty"`
 	// DefaultAction applies to a packet if the tier has policies for the endpoint and none of them allows, denies or
 	// passes it.

@@ -22,6 +22,11 @@ func Changes(o metav1.Object) []model.Problem {
 		if hasReservedLabel(o) {
 			c.add(".metadata.labels", "has reserved labels, which are now ignored; select the set by a label of its own")
 		}
+	case *v3.Tier:
+		c.object = keyOf(v3.KindTier, o)
+		if o.Spec.Order == nil {
+			c.add(".spec.order", "is not set, which now means 1000000; to keep the tier last, set an order above 10000000")
+		}
 	case *v3.HostEndpoint:
 		c.object = keyOf(v3.KindHostEndpoint, o)
 		c.hostEndpoint(o)

@@ -15,6 +15,7 @@ func TestChanges(t *testing.T) {
 	namespaced := func() metav1.Object { return &v3.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "shop"}} }
 	host := func() metav1.Object { return &v3.HostEndpoint{} }
 	set := func() metav1.Object { return &v3.NetworkSet{} }
+	tier := func() metav1.Object { return &v3.Tier{} }
 	rule := func(fields string) string { return "spec: {egress: [{action: Deny, " + fields + "}]}" }
 	const destination = ".spec.egress[0].destination"
 	for _, c := range []struct {
@@ -51,6 +52,8 @@ func TestChanges(t *testing.T) {
 		{host, "spec: {interfaceName: eth0, expectedIPs: [192.0.2.1, 192.0.2.2], profiles: [projectcalico-default-allow]}", ""},
 		{host, "spec: {profiles: [kns.shop]}", ".spec.profiles"},
 		{host, "metadata: {labels: {projectcalico.org/namespace: shop}}", ".metadata.labels"},
+		{tier, "spec: {}", ".spec.order"},
+		{tier, "spec: {order: 0}", ""},
 		{set, "metadata: {labels: {pcsa.role: backup}}", ".metadata.labels"},
 		{set, "metadata: {labels: {role: backup}}", ""},
 	} {

@@ -104,7 +104,11 @@ var tiersFixed = map[string]float64{
 }
 
 func (c *checker) tier(t *v3.Tier) model.Tier {
-	out := model.Tier{Name: t.Name, Order: model.OrderOf(t.Spec.Order), DefaultAction: model.RuleDeny}
+	// Calico gives a tier without an order that of the default tier (libcalico-go/lib/resources/tier.go).
+	out := model.Tier{Name: t.Name, Order: tiersFixed[model.TierDefault], DefaultAction: model.RuleDeny}
+	if t.Spec.Order != nil {
+		out.Order = *t.Spec.Order
+	}
 	if t.Name == model.TierAdmin || t.Name == model.TierBaseline {
 		out.DefaultAction = model.RulePass // as without an object
 	}

@@ -23,7 +23,7 @@ func Generate(seed uint64) *Set {
 	s := &Set{Seed: seed, Objects: slices.Concat(
 		[]fields{settings.felixConfiguration()},
 		labels.workloads(), labels.endpointSlices(), labels.tiers(), labels.networkSets(),
-		hosts, g.policies(len(hosts) > 0),
+		hosts, g.policies(len(hosts) > 0), g.corner(),
 	)}
 	return s.clone()
 }

@@ -55,7 +55,7 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 	case meaning.Loopback:
 		return p.loopback() && !m.Calico
 	case meaning.LinkMessages:
-		return (linkMessage(p) || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784) && !m.Calico
+		return linkMessage(p) && !m.Calico || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784 // a failsafe port skips preDNAT policies
 	case meaning.InvalidAtPods:
 		atPod := slices.Contains(localLinks(), p.In) || slices.Contains(localLinks(), p.Out)
 		return atPod && !p.modelled() && m.Calico
