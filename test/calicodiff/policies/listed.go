@@ -55,7 +55,9 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 	case meaning.Loopback:
 		return p.loopback() && !m.Calico
 	case meaning.LinkMessages:
-		return linkMessage(p) && !m.Calico || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784 // a failsafe port skips preDNAT policies
+		exempt := linkMessage(p) || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784
+		forwarded := p.In != "" && p.Out != "" // the exemption also skips a preDNAT policy that would allow the packet
+		return exempt && (!m.Calico || forwarded)
 	case meaning.InvalidAtPods:
 		atPod := slices.Contains(localLinks(), p.In) || slices.Contains(localLinks(), p.Out)
 		return atPod && !p.modelled() && m.Calico
