@@ -1,6 +1,7 @@
 package diag
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -8,21 +9,28 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/diag/denied"
+	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 )
 
-// ipvsWarnings names the egress rules that were written for a Service's address or port. In IPVS mode, releases up to
-// ef5fdc6 matched those instead of the backend's.
+// ipvsWarnings reports the causes of unexpected denials in kube-proxy's IPVS mode.
 func (d *Diagnostics) ipvsWarnings() []string {
 	if _, err := net.InterfaceByName("kube-ipvs0"); err != nil {
 		return nil
 	}
 	flows, _ := d.denied.Flows() // causewayctl denied reports the error
-	return serviceRules(flows, d.cfg.Policy.Trace)
+	out := serviceRules(flows, d.cfg.Policy.Trace)
+	endpoints := slices.SortedFunc(slices.Values(d.cfg.Policy.Endpoints()), func(a, b policy.Endpoint) int { return cmp.Compare(a.Interface, b.Interface) })
+	for _, pair := range frame.IPVSConflicts(endpoints) {
+		out = append(out, fmt.Sprintf("%s and %s: with IPVS, a connection to a Service must pass the policies of both, because the node has too many "+
+			"pods with source prefixes or HostEndpoints with applyOnForward: give both the same policies, or remove one from the node", pair[0].ID, pair[1].ID))
+	}
+	return out
 }
 
-// serviceRules returns a warning for each rule that would have allowed a denied flow without its translation.
+// serviceRules returns a warning for each rule that would have allowed a denied flow without its translation. In IPVS
+// mode, releases up to ef5fdc6 matched the Service's address and port.
 func serviceRules(flows []denied.Flow, evaluate func(trace.Packet) trace.Result) []string {
 	byRule := map[string]string{}
 	for i := range flows {

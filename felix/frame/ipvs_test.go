@@ -26,7 +26,7 @@ func TestIPVSCostsNothingElsewhere(t *testing.T) {
 // TestIPVSClasses checks more senders than there are classes, with a mask of five bits. Each sender meets its own policy.
 // It meets another sender's only after the classes have run out.
 func TestIPVSClasses(t *testing.T) {
-	const senders, ownClasses = 8, maxClasses - firstOwnClass
+	const senders = ownClasses + 2
 	few, err := policy.NewMarks(0x1f00)
 	if err != nil {
 		t.Fatal(err)
@@ -41,6 +41,13 @@ func TestIPVSClasses(t *testing.T) {
 		pods = append(pods, ep)
 		hosts = append(hosts, host(link, func(e *policy.Endpoint) { e.ForwardIngress = path(0, []string{link}) }))
 		decides[pod], decides[link] = policy.Allow, policy.Allow
+	}
+	var conflicts []string
+	for _, pair := range IPVSConflicts(slices.Concat(pods, hosts)) {
+		conflicts = append(conflicts, pair[0].Interface+" "+pair[1].Interface)
+	}
+	if want := []string{"cali0 cali6", "cali1 cali7", "eth0 eth6", "eth1 eth7"}; !slices.Equal(conflicts, want) {
+		t.Errorf("conflicts %q, want %q", conflicts, want)
 	}
 	n := newNode(t, f, slices.Concat(pods, hosts), decides)
 	for _, c := range f.IPVSWorkloads(pods) {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 // The output hook has no input interface, so the mark of a deferred packet has a class that identifies the sender. Most
@@ -23,6 +24,7 @@ const (
 	classDefault  = 0 // a workload that its address identifies, or an interface without a host endpoint of its own
 	classAllowed  = 1 // the sender has no policies to apply
 	firstOwnClass = 2
+	ownClasses    = maxClasses - firstOwnClass
 )
 
 // classes holds the rules of each class of one kind of sender.
@@ -39,7 +41,7 @@ func (f *Frame) newClasses(kind Kind) *classes {
 
 // next returns the class for one more individual sender.
 func (c *classes) next() int {
-	class := firstOwnClass + c.own%(maxClasses-firstOwnClass)
+	class := firstOwnClass + c.own%ownClasses
 	c.own++
 	if class == len(c.rules) {
 		c.rules = append(c.rules, nil)
@@ -86,6 +88,39 @@ func hasGrants(ep *policy.Endpoint) bool {
 	return slices.ContainsFunc(ep.Sources, func(p netip.Prefix) bool {
 		return !p.IsSingleIP() || !slices.Contains(ep.Addresses, p.Addr())
 	})
+}
+
+func decidesForwardIngress(ep *policy.Endpoint) bool {
+	return len(ep.ForwardIngress.Tiers) > 0 || ep.ForwardIngress.Default == policy.Deny
+}
+
+// IPVSConflicts returns the pairs of endpoints whose policies also apply to each other's connections to Services, because
+// they share a class. endpoints must be sorted by interface.
+func IPVSConflicts(endpoints []policy.Endpoint) (out [][2]*policy.Endpoint) {
+	var workloads, hosts []*policy.Endpoint
+	for i := range endpoints {
+		switch ep := &endpoints[i]; {
+		case ep.ID.Kind == model.EndpointWorkload && HasEgressPolicies(ep) && hasGrants(ep):
+			workloads = append(workloads, ep)
+		case ep.ID.Kind == model.EndpointHost && ep.Interface != "*" && decidesForwardIngress(ep):
+			hosts = append(hosts, ep)
+		}
+	}
+	collect := func(senders []*policy.Endpoint, conflict func(a, b *policy.Endpoint) bool) {
+		for i, a := range senders {
+			for k := i + ownClasses; k < len(senders); k += ownClasses {
+				if conflict(a, senders[k]) {
+					out = append(out, [2]*policy.Endpoint{a, senders[k]})
+				}
+			}
+		}
+	}
+	collect(workloads, func(a, b *policy.Endpoint) bool {
+		overlaps := func(p netip.Prefix) bool { return slices.ContainsFunc(b.Sources, p.Overlaps) }
+		return !a.Egress.Equal(&b.Egress) && slices.ContainsFunc(a.Sources, overlaps)
+	})
+	collect(hosts, func(a, b *policy.Endpoint) bool { return !a.ForwardIngress.Equal(&b.ForwardIngress) })
+	return out
 }
 
 // IPVSWorkloads returns the chains that mark the deferred packets of workloads, and apply their egress policies in the
@@ -136,7 +171,7 @@ func (f *Frame) ipvsHosts(hosts []policy.Endpoint, has Features) []Chain {
 		switch {
 		case !has.Forward || ep.Interface == "*":
 			continue
-		case len(ep.ForwardIngress.Tiers) > 0 || ep.ForwardIngress.Default == policy.Deny:
+		case decidesForwardIngress(ep):
 			class = c.next()
 			c.rules[class] = append(c.rules[class], Rule{Clear: f.verdict(), Do: Jump, To: Name{Kind: HostForwardIn, Interface: ep.Interface}})
 		}

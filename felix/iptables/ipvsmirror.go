@@ -26,7 +26,7 @@ func IPVSGuard(m policy.Marks) []owned.Object {
 	marks := frame.IPVSMarksOf(m)
 	return []owned.Object{owned.Chain("input", "filter hook input priority 101",
 		fmt.Sprintf("meta mark and %#x == 0 accept", marks.Deferred),
-		"fib saddr type local accept",
+		`iifname "lo" accept`, // a program's own mark stays on loopback
 		// Only the first packet of a connection passes the nat table. Its entry is confirmed if that packet was allowed.
 		fmt.Sprintf("ct status confirmed meta mark set meta mark and %#x accept", ^marks.All),
 		fmt.Sprintf("meta mark and %#x == 0 counter drop", marks.FromHost),
