@@ -59,6 +59,9 @@ func Run(c Config) int {
 		if e.CNIVersion == "" {
 			e.CNIVersion = cf.CNIVersion
 		}
+		if command == "DEL" {
+			rewordDELError(e)
+		}
 		if out, err = json.Marshal(e); err != nil {
 			fmt.Fprintln(c.Stderr, err)
 		}
