@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
@@ -13,9 +14,8 @@ import (
 )
 
 const (
-	// handshakeTimeout and maxHandshakes limit the connections of one source address that are not authenticated yet.
-	// Agents may share an address behind NAT.
-	handshakeTimeout, maxHandshakes = 10 * time.Second, 256
+	// handshakeTimeout limits how long a connection stays open without authentication.
+	handshakeTimeout = 10 * time.Second
 	// maxLag is the age of an unsent batch at which its connection is closed. It bounds the memory of the Log.
 	maxLag = time.Minute
 	// acceptRetry is the wait after a failed accept, such as for lack of descriptors.
@@ -28,8 +28,7 @@ type Server struct {
 	Key  ed25519.PrivateKey // required
 	Log  *slog.Logger       // required
 
-	mu         sync.Mutex
-	handshakes map[string]int // by source address
+	handshakes handshakes
 }
 
 // Agents returns the number of connections that receive pods.
@@ -65,6 +64,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, secret []byte) error
 			err := s.handshake(ctx, conn)
 			if err == nil {
 				err = s.send(ctx, conn)
+			} else if ctx.Err() == nil && !errors.Is(err, io.EOF) { // a TCP health check ends with EOF
+				s.handshakes.logFailure(s.Log, tcp.RemoteAddr(), err)
 			}
 			s.Log.Debug("connection closed", "peer", tcp.RemoteAddr(), "error", err)
 		})
@@ -72,26 +73,14 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, secret []byte) error
 }
 
 func (s *Server) handshake(ctx context.Context, conn *tls.Conn) error {
-	source, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	defer s.countHandshake(source, -1)
-	if s.countHandshake(source, 1) > maxHandshakes {
-		return errors.New("too many unfinished handshakes from this address")
+	end, err := s.handshakes.begin(conn.NetConn())
+	if err != nil {
+		return err
 	}
+	defer end()
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	return conn.HandshakeContext(ctx)
-}
-
-func (s *Server) countHandshake(source string, delta int) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.handshakes == nil {
-		s.handshakes = map[string]int{}
-	}
-	if s.handshakes[source] += delta; s.handshakes[source] == 0 {
-		delete(s.handshakes, source)
-	}
-	return s.handshakes[source]
 }
 
 // send writes all pods and then their changes. A replica that is not current sends only its state to a new connection.

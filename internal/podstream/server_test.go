@@ -116,7 +116,10 @@ func TestStuckClients(t *testing.T) {
 				r.Fatalf("%v with %d pods", f, pods)
 			}
 		}
-		if _, err := io.ReadAll(silent); err != nil || r.Agents() != 1 || r.countHandshake("", 0) != 0 {
+		r.handshakes.mu.Lock()
+		unfinished := r.handshakes.pending.Len() + len(r.handshakes.bySource)
+		r.handshakes.mu.Unlock()
+		if _, err := io.ReadAll(silent); err != nil || r.Agents() != 1 || unfinished != 0 {
 			r.Errorf("%d connections remain (%v)", r.Agents(), err)
 		}
 	})
