@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -388,21 +387,11 @@ func (h *host) felixReady(ctx context.Context, c takeover.Calico, v view) error 
 }
 
 func probeFelix(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	if strings.HasPrefix(address, ":") {
-		address = "localhost" + address
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/readiness", nil)
-	if err != nil {
-		return err
-	}
-	res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req) // without a proxy
+	code, _, err := getFelixHealth(ctx, address, "/readiness")
 	if err != nil {
 		return fmt.Errorf("Felix does not respond on %s yet", address)
 	}
-	defer res.Body.Close()
-	if res.StatusCode >= http.StatusMultipleChoices {
+	if code >= http.StatusMultipleChoices {
 		return errors.New("Felix is not ready yet")
 	}
 	return nil

@@ -61,6 +61,7 @@ type machine struct {
 	timing  timing
 	wake    <-chan struct{} // receives when the view changes
 	status  *atomic.Pointer[takeover.NodeStatus]
+	isFelix func(ctx context.Context, healthAddress string) bool
 
 	r record
 	v view

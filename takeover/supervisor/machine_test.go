@@ -40,7 +40,8 @@ type world struct {
 	felix, bird, peerDown, agentBroken        bool
 	diverted, journal, debts, routes, retired bool
 	ourRules, felixRules                      bool
-	agents                                    int // running
+	otherListener                             bool // on Felix's health port
+	agents                                    int  // running
 	lastAgent                                 record
 
 	release  time.Duration
@@ -75,7 +76,7 @@ func (w *world) start() {
 			if r == nil {
 				r = &record{Step: standby}
 			}
-			m := &machine{log: slog.New(slog.DiscardHandler), dir: w.dir, node: w, cluster: w, r: *r, status: new(atomic.Pointer[takeover.NodeStatus])}
+			m := &machine{log: slog.New(slog.DiscardHandler), dir: w.dir, node: w, cluster: w, isFelix: w.isFelix, r: *r, status: new(atomic.Pointer[takeover.NodeStatus])}
 			m.status.Store(&takeover.NodeStatus{})
 			m.timing = timing{busy: time.Millisecond, steady: time.Millisecond, quiet: time.Millisecond, blindQuiet: 5 * time.Millisecond, finishDelay: func() time.Duration { return 0 }}
 			process, crash := context.WithCancel(ctx)
@@ -139,7 +140,13 @@ func (w *world) claim(_ context.Context, s takeover.NodeStatus) error {
 func (w *world) listening(takeover.Calico) (felix, bgp bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.felix, w.bird, nil
+	return w.felix || w.otherListener, w.bird, nil
+}
+
+func (w *world) isFelix(context.Context, string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.felix
 }
 
 func (w *world) audit(context.Context, record, view) auditResult {
@@ -421,7 +428,8 @@ func TestAffinityRemoved(t *testing.T) {
 // TestChangesThatAreIgnored changes something, and restarts the process twice to let it react.
 func TestChangesThatAreIgnored(t *testing.T) {
 	for name, change := range map[string]func(*world){
-		"another program on Felix's port": func(w *world) { w.felix = true },
+		"another program on Felix's port": func(w *world) { w.otherListener = true },
+		"the same in an outage":           func(w *world) { w.otherListener, w.away = true, true },
 		"ConfigMap deleted":               func(w *world) { w.stage = "" },
 		"revert while finishing":          func(w *world) { w.stage, w.label = takeover.Finishing, takeover.Revert },
 	} {
@@ -434,7 +442,7 @@ func TestChangesThatAreIgnored(t *testing.T) {
 				change(w)
 				w.crashAt = func(step) bool { crashes++; return crashes <= 2 }
 			})
-			w.until("two restarts", func() bool { return crashes > 2 })
+			w.until("two restarts", func() bool { return crashes > 2 || slices.Contains(w.finished, stopAgent) })
 			w.set(func() { w.require(taken, !slices.Contains(w.finished, stopAgent), "the node was reverted") })
 		})
 	}
@@ -451,6 +459,17 @@ func TestRevertIsAbandoned(t *testing.T) {
 		return w.reported.Phase == takeover.Taken && len(w.reported.Problems) == 1 && w.agents == 1 && slices.Contains(w.finished, restoreCNI)
 	})
 	w.set(func() { w.label = takeover.Take })
+	w.await(takeover.Taken, true)
+}
+
+// Another program on Felix's port must not leave a node without both calico-node and the agent.
+func TestRetakeBesideOtherListener(t *testing.T) {
+	w := newWorld(t)
+	w.start()
+	w.take()
+	w.set(func() { w.label = takeover.Revert })
+	w.await(takeover.Released, false)
+	w.set(func() { w.label, w.otherListener = takeover.Take, true })
 	w.await(takeover.Taken, true)
 }
 

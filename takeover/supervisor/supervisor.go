@@ -83,7 +83,7 @@ func Run(ctx context.Context, cfg Config) error {
 	current := new(atomic.Pointer[takeover.NodeStatus])
 	current.Store(&takeover.NodeStatus{Phase: steps[r.Step].phase})
 	h := newHost(cfg, own, func() takeover.NodeStatus { return *current.Load() })
-	m := &machine{log: cfg.Log, dir: cfg.StateDir, node: h, cluster: cluster, wake: cluster.changed, status: current, r: *r, timing: timing{
+	m := &machine{log: cfg.Log, dir: cfg.StateDir, node: h, cluster: cluster, wake: cluster.changed, status: current, isFelix: isFelix, r: *r, timing: timing{
 		busy: 100 * time.Millisecond, steady: 500 * time.Millisecond, firstView: 2 * time.Second,
 		quiet: 500 * time.Millisecond, blindQuiet: 10 * time.Second, confirm: 2 * time.Second, release: time.Minute,
 		// Each agent that restarts lists all objects.

@@ -102,7 +102,7 @@ func (m *machine) redirectReleased(ctx context.Context, request takeover.Request
 	}
 	felix, _, err := m.node.listening(m.r.State.Calico)
 	switch {
-	case m.r.Changed && (felix || err != nil):
+	case m.r.Changed && (err != nil || felix && m.isFelix(ctx, m.r.State.Calico.HealthAddress)):
 		// New pods pass both packet filters only after the revert is complete.
 	case request == takeover.Take && (!m.r.Changed || !m.v.calicoPod(m.r.State.Calico).active()):
 		return waitForCalico
@@ -131,7 +131,7 @@ func (m *machine) refresh(ctx context.Context) (view, error) {
 }
 
 // calicoReturned reports whether calico-node runs on a node that is taken. Felix and the agent would delete each
-// other's routes and rules. Another program may use Felix's port, so the API server must confirm it if it is reachable.
+// other's routes and rules. Another program may use Felix's port, so the listener must respond as Felix does.
 func (m *machine) calicoReturned(ctx context.Context) bool {
 	calico := m.r.State.Calico
 	felix, _, _ := m.node.listening(calico) // the pod decides after an error
@@ -140,7 +140,9 @@ func (m *machine) calicoReturned(ctx context.Context) bool {
 	}
 	v, err := m.refresh(ctx)
 	pod := v.calicoPod(calico)
-	returned := felix && (err != nil || pod != nil) || err == nil && pod.active() && pod.Running
+	podRuns := err == nil && pod.active() && pod.Running
+	podMayExist := err != nil || pod != nil
+	returned := podRuns || felix && podMayExist && m.isFelix(ctx, calico.HealthAddress)
 	if returned {
 		m.log.Warn("calico-node runs on this node; returning the node to it")
 	}
@@ -152,6 +154,9 @@ func (m *machine) calicoReturned(ctx context.Context) bool {
 func (m *machine) calicoEnded(ctx context.Context) error {
 	calico := m.r.State.Calico
 	felix, bgp, err := m.node.listening(calico)
+	// Before the first change of the host any listener counts, because it can be a Felix that hangs.
+	otherListener := felix && m.r.Changed && !m.isFelix(ctx, calico.HealthAddress)
+	felix = felix && !otherListener
 	if err != nil || felix || bgp {
 		m.freeSince = time.Time{}
 		// This keeps the list of pods current, in case the API server fails before they are adopted.
@@ -184,7 +189,7 @@ func (m *machine) calicoEnded(ctx context.Context) error {
 			quiet = m.timing.blindQuiet
 		}
 	}
-	if !hasPorts(calico) {
+	if !hasPorts(calico) || otherListener {
 		quiet = m.timing.blindQuiet
 	}
 	if m.freeSince.IsZero() {

@@ -187,7 +187,8 @@ func (n *node) startCalico(pods ...string) {
 	var err error
 	n.felix, err = net.Listen("tcp", calico.HealthAddress)
 	n.must(err)
-	go func(l net.Listener) { _ = http.Serve(l, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) }(n.felix)
+	health := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "FelixStartup") })
+	go func(l net.Listener) { _ = http.Serve(l, health) }(n.felix)
 }
 
 // evictCalico labels the node and deletes calico-node's pod. Felix goes on.
