@@ -80,6 +80,10 @@ func describeNotification(r child.Notification, p *bgp.Peer, now time.Time) stri
 	if r.Text != "" {
 		text += fmt.Sprintf(", %q", r.Text) // quoted, because the peer can supply the text (RFC 9003)
 	}
+	// A router accepts one session from an address, and closes the other connection as a collision.
+	if isCollision(r) && !r.Sent {
+		text += "; if this repeats, check whether another BGP daemon on this host, such as BIRD, FRR or MetalLB, has a session with the peer"
+	}
 	if r.Code != packet.BGP_ERROR_OPEN_MESSAGE_ERROR {
 		return text
 	}

@@ -30,6 +30,8 @@ func TestDownReason(t *testing.T) {
 		{child.Notification{At: now, Sent: true, Text: "low TTL"}, now, "", "connection rejected: low TTL", 3},
 		{child.Notification{At: now, Code: 2, Subcode: 2}, now, "", "received NOTIFICATION: OPEN Message Error, Bad Peer AS (2/2); check that the peer expects AS 64512 for this node", 0},
 		{child.Notification{At: now, Code: 6, Subcode: 2, Text: "a\x1b"}, now, "", `received NOTIFICATION: Cease, Administrative Shutdown (6/2), "a\x1b"`, 3},
+		{child.Notification{At: now, Code: 6, Subcode: 7}, now, "", "received NOTIFICATION: Cease, Connection Collision Resolution (6/7); if this repeats, check whether another BGP daemon on this host, such as BIRD, FRR or MetalLB, has a session with the peer", 3},
+		{child.Notification{At: now, Sent: true, Code: 6, Subcode: 7}, now, "", "sent NOTIFICATION: Cease, Connection Collision Resolution (6/7)", 0},
 		{child.Notification{At: now, Code: 2, Subcode: 5}, now, "", "received NOTIFICATION: OPEN Message Error (2/5)", 0},
 		{child.Notification{At: now, Code: 99, Subcode: 1}, now, "", "received NOTIFICATION: unknown error (99/1)", 0},
 		{child.Notification{At: long, Code: 2, Subcode: 7}, now, "", "received NOTIFICATION 60 min ago: OPEN Message Error, Unsupported Capability (2/7)", 3},
