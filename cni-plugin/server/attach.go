@@ -14,6 +14,7 @@ import (
 	current "github.com/containernetworking/cni/pkg/types/100"
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
+	"github.com/causeway-net/causeway/cni-plugin/wire"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/podns"
 )
@@ -96,7 +97,7 @@ func (s *Server) addressRequest(ctx context.Context, r *request) (model.AddressR
 	if s.Workload != nil && r.args.pod != "" {
 		var err error
 		if of, err = s.Workload(ctx, r.args.namespace, r.args.pod, r.args.uid); err != nil {
-			return model.AddressRequest{}, nil, fmt.Errorf("looking up pod %s: %w", r.pod(), err)
+			return model.AddressRequest{}, nil, &wire.Error{Code: wire.CodeTryAgain, Msg: "looking up pod " + r.pod(), Details: err.Error()}
 		}
 	}
 	ask, mac, err := r.conf.request(r.args, of)

@@ -383,7 +383,7 @@ spec:
       resourceRules:
         - {verbs: [list, watch], apiGroups: ["*"], resources: ["*"], clusterScope: true, namespaces: ["*"]}
 ---
-# A CNI ADD can wait for a list of blocks, so such lists bypass that queue.
+# A CNI ADD can wait for a list of blocks or for its pod, so such lists bypass that queue.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -398,6 +398,7 @@ spec:
           serviceAccount: {name: causeway-agent, namespace: kube-system}
       resourceRules:
         - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
+        - {verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]} # the watches list all namespaces at once
 ---
 # API priority and fairness. By default the agents share one queue with the controller, and in kube-system one priority
 # level with kube-controller-manager and the scheduler. After a restart of the API server all agents list at once, so

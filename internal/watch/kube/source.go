@@ -47,6 +47,8 @@ type Config struct {
 	Publish func(*model.Snapshot)
 	// PodWait bounds how long Workload waits for a pod to arrive; default 2 s.
 	PodWait time.Duration
+	// PodsFile is where the metadata of this node's pods is saved for the next agent. It must not survive a reboot. Optional.
+	PodsFile string
 	// Policy, if not nil, is called with each change of what concerns policy, one after the
 	// other, from a goroutine of Run. Without it nothing of the kind is watched.
 	Policy func(*watch.PolicyUpdate)
@@ -185,6 +187,9 @@ func (s *Source) Run(ctx context.Context) error {
 		running.Go(func() { f.run(ctx) })
 	}
 	running.Go(func() { s.nodes.run(ctx) })
+	if s.cfg.PodsFile != "" {
+		running.Go(func() { s.savePods(ctx) })
+	}
 	if s.policy != nil {
 		for _, f := range s.policy.static {
 			running.Go(func() { f.run(ctx) })

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -14,18 +13,35 @@ import (
 // Workload is the metadata of a pod and its namespace.
 type Workload = model.PodMetadata
 
-// Workload returns what is known of a pod. uid is what the runtime calls it; empty means
-// any. A pod of the same name with another UID is another pod, as when a StatefulSet
-// replaces one.
+// Workload returns the metadata of a pod of this node. uid is the runtime's K8S_POD_UID; empty means any. A pod of the
+// same name with another UID is another pod, as when a StatefulSet replaces one.
 //
-// It waits until the pod and its namespace have arrived, for PodWait at most, and then asks
-// the API server once. While the watch of pods or of namespaces does not stand nobody can
-// tell: what is known is returned, and what is not, at once as not Known. The error is that
-// of ctx, or of a server that answered and refused.
+// The sources are, in this order: the watches, a direct request, and the pods that an earlier agent has saved. If none
+// has the pod, the result is an error, because the annotations of the pod and its namespace restrict its addresses.
 func (s *Source) Workload(ctx context.Context, namespace, name, uid string) (Workload, error) {
 	s.urge()
-	timeout := time.NewTimer(s.cfg.PodWait)
-	defer timeout.Stop()
+	if w := s.awaitWorkload(ctx, namespace, name, uid); w.Known {
+		return w, nil
+	}
+	w, err := s.ask(ctx, namespace, name, uid)
+	switch {
+	case ctx.Err() != nil:
+		return Workload{}, ctx.Err()
+	case w.Known:
+		return w, nil
+	case err == nil:
+		return Workload{}, fmt.Errorf("the API server has no pod %s/%s with this UID on node %s; a static pod needs its mirror pod", namespace, name, s.cfg.Node)
+	}
+	if saved := s.savedWorkload(namespace, name, uid); saved.Known {
+		return saved, nil
+	}
+	return Workload{}, fmt.Errorf("the annotations that select the addresses of pod %s/%s are unknown until the API server responds: %w", namespace, name, err)
+}
+
+// awaitWorkload waits up to PodWait for the watches to deliver a pod and its namespace. It does not wait for a failing watch.
+func (s *Source) awaitWorkload(ctx context.Context, namespace, name, uid string) Workload {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.PodWait)
+	defer cancel()
 	for {
 		s.mu.Lock()
 		w := s.lookup(namespace, name, uid)
@@ -33,17 +49,18 @@ func (s *Source) Workload(ctx context.Context, namespace, name, uid string) (Wor
 		arrived := s.arrived
 		s.mu.Unlock()
 		if w.Known || away {
-			return w, nil
+			return w
 		}
 		select {
 		case <-arrived:
-		case <-timeout.C:
-			return s.ask(ctx, namespace, name, uid)
 		case <-ctx.Done():
-			return Workload{}, ctx.Err()
+			return Workload{}
 		}
 	}
 }
+
+// namespacesLag reports whether a pod can be newer than the watched state of its namespace. The caller holds s.mu.
+func (s *Source) namespacesLag() bool { return s.nsFeed.gap.open && !s.podFeed.gap.open }
 
 // wakeWaiting lets Workload look again; the mutex is held.
 func (s *Source) wakeWaiting() {
@@ -54,7 +71,7 @@ func (s *Source) wakeWaiting() {
 func (s *Source) lookup(ns, name, uid string) Workload {
 	p, ok := s.pods.rows[rowKey(ns, name)]
 	n, known := s.namespaces.rows[ns]
-	if !ok || !known || !p.is(uid) {
+	if !ok || !known || !p.is(uid) || s.namespacesLag() {
 		return Workload{}
 	}
 	return workload(p, n)
@@ -68,45 +85,44 @@ func workload(p pod, n namespace) Workload {
 }
 
 // ask reads the pod and its namespace from the API server, by lists narrowed to their
-// names: an agent needs no right but list and watch.
+// names: an agent needs no right but list and watch. The result is not Known if either does not exist.
 func (s *Source) ask(ctx context.Context, ns, name, uid string) (Workload, error) {
-	caller := ctx
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.PodWait)
 	defer cancel()
-	core := s.cfg.Clients.Core.CoreV1()
-	failed := func(what string, err error) (Workload, error) {
-		if caller.Err() != nil {
-			return Workload{}, caller.Err()
-		}
-		if !refused(err) {
-			s.log.Warn("cannot get the pod from the API server", "pod", ns+"/"+name, "error", err)
-			return Workload{}, nil
-		}
-		return Workload{}, fmt.Errorf("pod %s/%s: cannot get %s from the API server: %w", ns, name, what, err)
-	}
 	opts := metav1.ListOptions{}
 	ownPods(s.cfg.Node)(&opts)
 	opts.FieldSelector += ",metadata.name=" + name
-	pods, err := core.Pods(ns).List(ctx, opts)
-	if err != nil {
-		return failed("it", err)
+	// The FlowSchema causeway-agent-attach recognises this request by its namespace.
+	pods, err := s.cfg.Clients.Core.CoreV1().Pods(ns).List(ctx, opts)
+	if err != nil || len(pods.Items) != 1 {
+		return Workload{}, err
 	}
-	var found pod
-	if len(pods.Items) == 1 {
-		found, _ = readPod(pod{}, &pods.Items[0])
-	}
-	if len(pods.Items) != 1 || !found.is(uid) {
+	found, _ := readPod(pod{}, &pods.Items[0])
+	if !found.is(uid) {
 		return Workload{}, nil
 	}
-	opts = metav1.ListOptions{}
-	byField("metadata.name", ns)(&opts)
-	namespaces, err := core.Namespaces().List(ctx, opts)
-	if err != nil {
-		return failed("its namespace", err)
+	n, exists, err := s.currentNamespace(ctx, ns)
+	if !exists {
+		return Workload{}, err
 	}
-	if len(namespaces.Items) != 1 {
-		return Workload{}, nil
-	}
-	n, _ := readNamespace(namespace{}, &namespaces.Items[0])
 	return workload(found, n), nil
+}
+
+// currentNamespace prefers an uninterrupted watch, because a list of namespaces waits in the queue of the relists.
+func (s *Source) currentNamespace(ctx context.Context, name string) (n namespace, exists bool, err error) {
+	s.mu.Lock()
+	n, exists = s.namespaces.rows[name]
+	interrupted := s.nsFeed.gap.open
+	s.mu.Unlock()
+	if exists && !interrupted {
+		return n, true, nil
+	}
+	opts := metav1.ListOptions{}
+	byField("metadata.name", name)(&opts)
+	list, err := s.cfg.Clients.Core.CoreV1().Namespaces().List(ctx, opts)
+	if err != nil || len(list.Items) != 1 {
+		return namespace{}, false, err
+	}
+	n, _ = readNamespace(namespace{}, &list.Items[0])
+	return n, true, nil
 }

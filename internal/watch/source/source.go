@@ -114,7 +114,7 @@ func New(cfg Config) (*Source, error) {
 	watches := kube.Config{
 		Clients: cfg.Clients, Node: cfg.Node, SecretNamespace: cfg.SecretNamespace, Log: cfg.Log, Interface: cfg.PodInterface,
 		Publish: snapshots.Publish, Policy: policies.Publish, Service: s.publishService, ServicesRead: s.servicesInSync, AnnounceKey: s.publishKey,
-		LocalPodsChanged: s.localPodsChanged, Egress: egress.Publish, EgressBefore: egressBefore,
+		LocalPodsChanged: s.localPodsChanged, Egress: egress.Publish, EgressBefore: egressBefore, PodsFile: cfg.RunDir.Path("pods.json"),
 	}
 	if cfg.CalicoNodes {
 		watches.AnnotatedPod = func(node string, p announce.Pod) { s.to.AnnotatedPod(node, p) }
@@ -169,6 +169,7 @@ func (s *Source) HasPods() bool { return s.kube != nil }
 
 // Pod returns the metadata of a pod of this node, and may wait for the pod to appear. When it returns, the subscriber
 // has received the pod's labels, so that the CNI ADD that follows can apply the pod's policy and egress address.
+// With the Kubernetes datastore an unknown pod is an error.
 func (s *Source) Pod(ctx context.Context, namespace, name, uid string) (model.PodMetadata, error) {
 	if s.kube == nil {
 		return model.PodMetadata{}, nil

@@ -169,9 +169,7 @@ func TestAgents(t *testing.T) {
 		_, err := known.cni("del")
 		c.must(err)
 		known.add().reaches(p2.addr)
-		// Nothing passes by a pod of which nobody knows what it may (I2).
-		unknown := n1.nameless("unknown").add()
-		unknown.reachesNot(p2.addr)
+		unknown := n1.nameless("unknown").addFails()
 		for _, probe := range []string{"/livez", "/readyz"} {
 			if code, body := n1.probe(probe); code != 200 {
 				t.Errorf("%s without API server: %d %s", probe, code, body)
@@ -184,7 +182,7 @@ func TestAgents(t *testing.T) {
 			return ""
 		})
 		// An agent that starts now works from what the one before knew: its peers hear of it
-		// before they forget it, and new pods get addresses of the stash.
+		// before they forget it, and known pods get addresses of the stash.
 		n1.stop(unix.SIGKILL)
 		n1.start()
 		c.eventually("it is alive and ready, and its session is back", func() string {
@@ -199,9 +197,11 @@ func TestAgents(t *testing.T) {
 			}
 			return ""
 		})
-		late := n1.nameless("late").add()
-		late.reachesNot(p2.addr)
+		late := n1.nameless("late").addFails()
 		known.reaches(p2.addr)
+		_, err = known.cni("del")
+		c.must(err)
+		known.add().reaches(p2.addr)
 		c.must(server.StartAPI())
 		c.eventually("the status says that it is back", func() string {
 			if st, err := n1.status(); err != nil || st.Source.Error != "" || !st.Ready || len(st.Peers) != 1 || st.Peers[0].State != "Established" {
@@ -216,7 +216,7 @@ func TestAgents(t *testing.T) {
 		// Their objects arrive; a runtime that gave no UID means the pod of that name.
 		for _, p := range []*pod{unknown, late} {
 			n1.podObject(p.name, nil)
-			p.reaches(p2.addr)
+			p.add().reaches(p2.addr)
 		}
 		for _, p := range []*pod{known, unknown, late} {
 			_, err := p.cni("del")

@@ -377,6 +377,15 @@ func (p *pod) add() *pod {
 	return p
 }
 
+// addFails expects that the pod gets no address, because its annotations are unknown.
+func (p *pod) addFails() *pod {
+	p.on.t.Helper()
+	if out, err := p.cni("add"); err == nil || !strings.Contains(err.Error(), "looking up pod") {
+		p.on.t.Errorf("ADD of the unknown pod %s: %s, %v", p.name, out, err)
+	}
+	return p
+}
+
 // reaches waits until the pod's pings to an address are answered.
 func (p *pod) reaches(addr string) {
 	p.on.t.Helper()
@@ -386,14 +395,6 @@ func (p *pod) reaches(addr string) {
 		}
 		return ""
 	})
-}
-
-// reachesNot asks for long enough that what has an address, a link and a route would be reached.
-func (p *pod) reachesNot(addr string) {
-	p.on.t.Helper()
-	if out, err := exec.Command("ip", "netns", "exec", p.ns, "ping", "-n", "-c5", "-i0.1", "-W1", addr).CombinedOutput(); err == nil {
-		p.on.t.Errorf("pod %s reaches %s: %s", p.name, addr, out)
-	}
 }
 
 // stream pings ten times a second until the returned function is called, which fails the test
@@ -422,7 +423,7 @@ func (n *node) keepAdding(names ...string) (stop func()) {
 	enough := make(chan struct{})
 	var lanes sync.WaitGroup
 	for _, name := range names {
-		p := n.sandbox(name)
+		p := n.newPod(name, nil)
 		lanes.Go(func() {
 			for count := 0; ; count++ {
 				select {

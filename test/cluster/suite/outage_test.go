@@ -17,8 +17,8 @@ import (
 const away = 2 * time.Minute
 
 // TestAPIServerAway stops the API server for two minutes. Flows live. On every node a pod that
-// was known before is restarted: it gets an address and works. A pod that nobody knows, added
-// by CNI directly, gets one, too; TestPolicyAPIServerAway sees that nothing passes by it. When the server is back everything is accounted for.
+// was known before is restarted: it gets an address and works. An unknown pod, added
+// by CNI directly, gets none. When the server is back everything is accounted for.
 func TestAPIServerAway(t *testing.T) {
 	ns := namespace(t)
 	web := daemonSet(t, ns, "web")
@@ -51,11 +51,8 @@ func TestAPIServerAway(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	start := time.Now()
-	if err := ghost.add(ctx); err != nil {
-		t.Errorf("ADD of a pod that nobody knows: %v", err)
-	} else {
-		t.Logf("%s has %v after %s", ghost, ghost.addrs, time.Since(start).Round(time.Millisecond))
+	if err := ghost.add(ctx); err == nil || !strings.Contains(err.Error(), "looking up pod") {
+		t.Errorf("ADD of an unknown pod: %v, with the addresses %v", err, ghost.addrs)
 	}
 	for _, v := range victims {
 		var ep model.Endpoint

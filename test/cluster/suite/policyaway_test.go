@@ -7,12 +7,10 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/test/lab/traffic"
-	"github.com/causeway-net/causeway/test/topology/policy/probe"
 )
 
 // TestPolicyAPIServerAway stops the API server. What it said last goes on to hold: for running
-// pods, for an agent that starts meanwhile, and for a pod that is restarted. A pod that nobody was
-// ever told of has nothing pass, in neither direction.
+// pods, for an agent that starts meanwhile, and for a pod that is restarted.
 func TestPolicyAPIServerAway(t *testing.T) {
 	ns := namespace(t)
 	all := daemonSet(t, ns, "web")
@@ -28,7 +26,6 @@ spec: {podSelector: {}, ingress: [{from: [{podSelector: {matchLabels: {role: fri
 	out, in := web.knockOf(t, stranger), web.knockOf(t, friend)
 	out.kept(t, changeWithin, time.Now())
 	in.let(t, changeWithin, time.Now())
-	ghost := sandboxOf(t, n, ns, "ghost") // its object never comes
 
 	ctx := t.Context()
 	if err := c.StopAPIServer(ctx); err != nil {
@@ -90,22 +87,6 @@ spec: {podSelector: {}, ingress: [{from: [{podSelector: {matchLabels: {role: fri
 		}
 	}
 
-	// Of the ghost nothing is known.
-	tap, err := probe.OpenTap(ghost)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(tap.Close)
-	start := time.Now()
-	if err := ghost.add(ctx); err != nil {
-		t.Fatalf("ADD of a pod that nobody knows: %v", err)
-	}
-	t.Logf("%s has %v after %s", ghost, ghost.addrs, time.Since(start).Round(time.Millisecond))
-	friendly := doorOf(t, friend).knock(t, ghost, ghost.addrs...)
-	toGhost := (&door{web.Pod, tap}).knockAt(t, friend, ghost.addrs, friend.Addrs...)
-	friendly.none(t)
-	toGhost.none(t)
-
 	if err := c.StartAPIServer(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -122,12 +103,7 @@ spec: {podSelector: {}, ingress: [{from: [{podSelector: {matchLabels: {role: fri
 			return err
 		})
 	}
-	friendly.none(t)
-	toGhost.none(t)
 	kubectl(t, "-n", ns, "delete", "networkpolicy", "web")
 	out.let(t, 30*time.Second, time.Now())
-	if err := ghost.remove(ctx); err != nil {
-		t.Error(err)
-	}
 	balanced(t, 2*time.Minute)
 }

@@ -23,7 +23,7 @@ spec: {nodeName: n1, containers: [{name: c, image: i}]}
 func podObject(name, namespace string) string { return fmt.Sprintf(podYAML, name, namespace) }
 
 // TestOutage stops the API server: nothing is removed, pods that are known stay known, and
-// unknown ones are told at once. When it is back so is everything else.
+// unknown ones fail at once. When it is back so is everything else.
 func TestOutage(t *testing.T) {
 	installed(t)
 	apply(t, nodeObject("n1", "10.0.0.1")+poolObject("p", "10.244.0.0/16")+blockYAML(0, 0, "n1", "")+podObject("known", "default"))
@@ -45,7 +45,7 @@ func TestOutage(t *testing.T) {
 	if w, err := r.Workload(ctx, "default", "known", ""); err != nil || !w.Known || w.Annotations["cni.projectcalico.org/ipv4pools"] != `["p"]` {
 		t.Errorf("known: %+v %v", w, err)
 	}
-	if w, err := r.Workload(ctx, "default", "unknown", ""); err != nil || w.Known {
+	if w, err := r.Workload(ctx, "default", "unknown", ""); err == nil || w.Known {
 		t.Errorf("unknown: %+v %v", w, err)
 	}
 	fresh := start(t, server.Config)
@@ -108,7 +108,7 @@ func TestWorkload(t *testing.T) {
 
 	// One that does not exist is waited for, then asked for.
 	begin := time.Now()
-	if w, err := r.Workload(t.Context(), "team", "none", ""); err != nil || w.Known || time.Since(begin) < 500*time.Millisecond {
+	if w, err := r.Workload(t.Context(), "team", "none", ""); err == nil || w.Known || time.Since(begin) < 500*time.Millisecond {
 		t.Errorf("a pod that is not there: %+v %v after %v", w, err, time.Since(begin))
 	}
 	// One that arrives is returned when it does.
@@ -127,7 +127,7 @@ func TestWorkload(t *testing.T) {
 		t.Errorf("%+v", w)
 	}
 	// Another UID is another pod.
-	if other, err := r.Workload(t.Context(), "team", "late", "another"); err != nil || other.Known {
+	if other, err := r.Workload(t.Context(), "team", "late", "another"); err == nil || other.Known {
 		t.Errorf("a pod replaced: %+v %v", other, err)
 	}
 	if same, err := late.Workload(t.Context(), "team", "late", w.UID); err != nil || !same.Known {
@@ -140,7 +140,7 @@ func TestWorkload(t *testing.T) {
 	}
 	// One of another node is none of ours.
 	apply(t, "apiVersion: v1\nkind: Pod\nmetadata: {name: foreign, namespace: team}\nspec: {nodeName: n2, containers: [{name: c, image: i}]}")
-	if f, err := r.Workload(t.Context(), "team", "foreign", ""); err != nil || f.Known {
+	if f, err := r.Workload(t.Context(), "team", "foreign", ""); err == nil || f.Known {
 		t.Errorf("a pod of another node: %+v %v", f, err)
 	}
 	// Nothing runs yet: the server is asked.

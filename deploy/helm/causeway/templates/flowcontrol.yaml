@@ -32,7 +32,7 @@ spec:
       resourceRules:
         - {verbs: [list, watch], apiGroups: ["*"], resources: ["*"], clusterScope: true, namespaces: ["*"]}
 ---
-# A CNI ADD can wait for a list of blocks, so such lists bypass that queue.
+# A CNI ADD can wait for a list of blocks or for its pod, so such lists bypass that queue.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -47,4 +47,5 @@ spec:
           serviceAccount: {name: causeway-agent, namespace: {{ .Release.Namespace }}}
       resourceRules:
         - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
+        - {verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]} # the watches list all namespaces at once
 {{- end }}
