@@ -3008,7 +3008,7 @@ spec:
                     - type: integer
                     - type: string
                   description: BPFPSNATPorts is the port range used to resolve source port collisions.
-                  pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                  pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                   x-kubernetes-int-or-string: true
                 bpfPolicyDebugEnabled:
                   description: BPFPolicyDebugEnabled keeps the policies' instructions readable.
@@ -3414,7 +3414,7 @@ spec:
                       - type: integer
                       - type: string
                     description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                    pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                    pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                     x-kubernetes-int-or-string: true
                   maxItems: 7
                   type: array
@@ -3493,7 +3493,7 @@ spec:
                     - type: integer
                     - type: string
                   description: NATPortRange is the range of ports for natOutgoing.
-                  pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                  pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                   x-kubernetes-int-or-string: true
                 netlinkTimeout:
                   description: NetlinkTimeout is how long a netlink request may take.
@@ -3849,14 +3849,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -3864,9 +3864,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -3874,14 +3875,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -3890,17 +3892,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -3916,11 +3919,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -3930,11 +3931,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -3994,7 +3991,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -4013,15 +4010,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -4041,14 +4042,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -4056,9 +4057,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -4066,14 +4068,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -4082,17 +4085,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -4108,11 +4112,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -4122,11 +4124,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -4134,9 +4132,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -4148,14 +4148,15 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 ingress:
@@ -4192,14 +4193,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -4207,9 +4208,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -4217,14 +4219,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -4233,17 +4236,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -4259,11 +4263,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -4273,11 +4275,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -4337,7 +4335,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -4356,15 +4354,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -4384,14 +4386,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -4399,9 +4401,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -4409,14 +4412,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -4425,17 +4429,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -4451,11 +4456,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -4465,11 +4468,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -4477,9 +4476,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -4491,19 +4492,19 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 namespaceSelector:
                   description: NamespaceSelector selects the namespaces of the pods that the policy applies to.
-                  maxLength: 1024
                   type: string
                 order:
                   description: Order within the tier, lowest first. A policy without an order comes last. Ties are broken by name.
@@ -4522,11 +4523,9 @@ spec:
                   type: boolean
                 selector:
                   description: Selector selects the endpoints that the policy applies to; default all.
-                  maxLength: 1024
                   type: string
                 serviceAccountSelector:
                   description: ServiceAccountSelector selects pods by the labels of their service accounts.
-                  maxLength: 1024
                   type: string
                 tier:
                   default: default
@@ -4543,7 +4542,6 @@ spec:
                       - Egress
                     type: string
                   maxItems: 2
-                  minItems: 1
                   type: array
                   x-kubernetes-list-type: set
               type: object
@@ -4561,7 +4559,7 @@ spec:
                 - message: 'egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
+                  rule: '!has(self.namespaceSelector) || !self.namespaceSelector.matches(''global[(][[:blank:]]*[)]'')'
                 - message: 'egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack'
                   rule: '!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
@@ -4571,9 +4569,9 @@ spec:
                 - message: 'egress: http is set; it is allowed only in ingress rules'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.http))'
                 - message: selector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.selector) || !self.selector.contains(''global('')'
+                  rule: '!has(self.selector) || !self.selector.contains(''global()'')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global()'')'
                 - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
                   rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
@@ -4650,12 +4648,9 @@ spec:
                 nets:
                   description: Nets are networks and single addresses.
                   items:
-                    maxLength: 49
                     type: string
-                    x-kubernetes-validations:
-                      - message: must be a network such as 192.0.2.0/24, or an address
-                        rule: isCIDR(self) || isIP(self)
-                  maxItems: 100000
+                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}]
+                    pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                   type: array
                   x-kubernetes-list-type: set
               type: object
@@ -4725,12 +4720,9 @@ spec:
                 expectedIPs:
                   description: ExpectedIPs are the addresses of the interface.
                   items:
-                    maxLength: 45
                     type: string
-                    x-kubernetes-validations:
-                      - message: must be an address, such as 192.0.2.1
-                        rule: isIP(self)
-                  maxItems: 10000
+                    anyOf: [{format: ipv4}, {format: ipv6}]
+                    pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                   type: array
                   x-kubernetes-list-type: set
                 interfaceName:
@@ -4757,7 +4749,7 @@ spec:
                           - type: integer
                           - type: string
                         description: Protocol is TCP, UDP or SCTP, or its number.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
                     required:
                       - name
@@ -5881,14 +5873,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -5896,9 +5888,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -5906,14 +5899,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -5922,17 +5916,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -5948,11 +5943,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -5962,11 +5955,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -6026,7 +6015,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -6045,15 +6034,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -6073,14 +6066,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -6088,9 +6081,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -6098,14 +6092,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -6114,17 +6109,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -6140,11 +6136,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -6154,11 +6148,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -6166,9 +6156,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -6180,14 +6172,15 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 ingress:
@@ -6224,14 +6217,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -6239,9 +6232,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -6249,14 +6243,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -6265,17 +6260,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -6291,11 +6287,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -6305,11 +6299,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -6369,7 +6359,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -6388,15 +6378,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -6416,14 +6410,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -6431,9 +6425,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -6441,14 +6436,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -6457,17 +6453,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -6483,11 +6480,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -6497,11 +6492,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -6509,9 +6500,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -6523,14 +6516,15 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 order:
@@ -6547,11 +6541,9 @@ spec:
                   x-kubernetes-list-type: set
                 selector:
                   description: Selector selects the endpoints that the policy applies to; default all.
-                  maxLength: 1024
                   type: string
                 serviceAccountSelector:
                   description: ServiceAccountSelector selects pods by the labels of their service accounts.
-                  maxLength: 1024
                   type: string
                 tier:
                   default: default
@@ -6568,7 +6560,6 @@ spec:
                       - Egress
                     type: string
                   maxItems: 2
-                  minItems: 1
                   type: array
                   x-kubernetes-list-type: set
               type: object
@@ -6580,9 +6571,9 @@ spec:
                 - message: 'egress: http is set; it is allowed only in ingress rules'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.http))'
                 - message: selector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.selector) || !self.selector.contains(''global('')'
+                  rule: '!has(self.selector) || !self.selector.contains(''global()'')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global()'')'
                 - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
                   rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
@@ -6657,12 +6648,9 @@ spec:
                 nets:
                   description: Nets are networks and single addresses.
                   items:
-                    maxLength: 49
                     type: string
-                    x-kubernetes-validations:
-                      - message: must be a network such as 192.0.2.0/24, or an address
-                        rule: isCIDR(self) || isIP(self)
-                  maxItems: 100000
+                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}]
+                    pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                   type: array
                   x-kubernetes-list-type: set
               type: object
@@ -6778,14 +6766,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -6793,9 +6781,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -6803,14 +6792,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -6819,17 +6809,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -6845,11 +6836,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -6859,11 +6848,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -6923,7 +6908,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -6942,15 +6927,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -6970,14 +6959,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -6985,9 +6974,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -6995,14 +6985,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -7011,17 +7002,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -7037,11 +7029,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -7051,11 +7041,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -7063,9 +7049,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -7077,14 +7065,15 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 ingress:
@@ -7121,14 +7110,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -7136,9 +7125,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -7146,14 +7136,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -7162,17 +7153,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -7188,11 +7180,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -7202,11 +7192,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -7266,7 +7252,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -7285,15 +7271,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -7313,14 +7303,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -7328,9 +7318,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -7338,14 +7329,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -7354,17 +7346,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -7380,11 +7373,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -7394,11 +7385,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -7406,9 +7393,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -7420,19 +7409,19 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 namespaceSelector:
                   description: NamespaceSelector selects the namespaces of the pods that the policy applies to.
-                  maxLength: 1024
                   type: string
                 order:
                   description: Order within the tier, lowest first. A policy without an order comes last. Ties are broken by name.
@@ -7451,11 +7440,9 @@ spec:
                   type: boolean
                 selector:
                   description: Selector selects the endpoints that the policy applies to; default all.
-                  maxLength: 1024
                   type: string
                 serviceAccountSelector:
                   description: ServiceAccountSelector selects pods by the labels of their service accounts.
-                  maxLength: 1024
                   type: string
                 stagedAction:
                   default: Set
@@ -7481,13 +7468,12 @@ spec:
                       - Egress
                     type: string
                   maxItems: 2
-                  minItems: 1
                   type: array
                   x-kubernetes-list-type: set
               type: object
               x-kubernetes-validations:
                 - message: stagedAction is Delete; no other field except tier can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) || has(self.egress) || has(self.selector) || has(self.types) || has(self.serviceAccountSelector) || has(self.performanceHints) || has(self.namespaceSelector) || has(self.doNotTrack) || has(self.preDNAT) || has(self.applyOnForward))'
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)'
                 - message: doNotTrack and preDNAT are both true; one of them must be false
                   rule: '!(has(self.doNotTrack) && self.doNotTrack && has(self.preDNAT) && self.preDNAT)'
                 - message: applyOnForward must be true with doNotTrack or preDNAT
@@ -7501,7 +7487,7 @@ spec:
                 - message: 'egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
+                  rule: '!has(self.namespaceSelector) || !self.namespaceSelector.matches(''global[(][[:blank:]]*[)]'')'
                 - message: 'egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack'
                   rule: '!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
@@ -7511,9 +7497,9 @@ spec:
                 - message: 'egress: http is set; it is allowed only in ingress rules'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.http))'
                 - message: selector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.selector) || !self.selector.contains(''global('')'
+                  rule: '!has(self.selector) || !self.selector.contains(''global()'')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global()'')'
                 - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
                   rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
@@ -8002,7 +7988,6 @@ spec:
                       This type is beta-level in 1.8
                     type: string
                   maxItems: 2
-                  minItems: 1
                   type: array
                   x-kubernetes-list-type: set
                 stagedAction:
@@ -8017,7 +8002,7 @@ spec:
               type: object
               x-kubernetes-validations:
                 - message: stagedAction is Delete; no other field can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.ingress) || has(self.egress) || has(self.policyTypes) || has(self.podSelector) && (has(self.podSelector.matchLabels) || has(self.podSelector.matchExpressions)))'
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.policyTypes) && size(self.policyTypes) > 0 || has(self.podSelector) && (has(self.podSelector.matchLabels) && size(self.podSelector.matchLabels) > 0 || has(self.podSelector.matchExpressions) && size(self.podSelector.matchExpressions) > 0))'
           type: object
       served: true
       storage: true
@@ -8121,14 +8106,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -8136,9 +8121,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -8146,14 +8132,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -8162,17 +8149,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -8188,11 +8176,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -8202,11 +8188,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -8266,7 +8248,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -8285,15 +8267,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -8313,14 +8299,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -8328,9 +8314,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -8338,14 +8325,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -8354,17 +8342,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -8380,11 +8369,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -8394,11 +8381,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -8406,9 +8389,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -8420,14 +8405,15 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 ingress:
@@ -8464,14 +8450,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -8479,9 +8465,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -8489,14 +8476,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -8505,17 +8493,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -8531,11 +8520,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -8545,11 +8532,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -8609,7 +8592,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -8628,15 +8611,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -8656,14 +8643,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -8671,9 +8658,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -8681,14 +8669,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -8697,17 +8686,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -8723,11 +8713,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -8737,11 +8725,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -8749,9 +8733,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -8763,14 +8749,15 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 order:
@@ -8787,11 +8774,9 @@ spec:
                   x-kubernetes-list-type: set
                 selector:
                   description: Selector selects the endpoints that the policy applies to; default all.
-                  maxLength: 1024
                   type: string
                 serviceAccountSelector:
                   description: ServiceAccountSelector selects pods by the labels of their service accounts.
-                  maxLength: 1024
                   type: string
                 stagedAction:
                   default: Set
@@ -8817,13 +8802,12 @@ spec:
                       - Egress
                     type: string
                   maxItems: 2
-                  minItems: 1
                   type: array
                   x-kubernetes-list-type: set
               type: object
               x-kubernetes-validations:
                 - message: stagedAction is Delete; no other field except tier can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) || has(self.egress) || has(self.selector) || has(self.types) || has(self.serviceAccountSelector) || has(self.performanceHints))'
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0)'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.source) || !has(r.source.services))'
                 - message: 'ingress: destination.services is set; an ingress rule can name services in its source only'
@@ -8831,9 +8815,9 @@ spec:
                 - message: 'egress: http is set; it is allowed only in ingress rules'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.http))'
                 - message: selector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.selector) || !self.selector.contains(''global('')'
+                  rule: '!has(self.selector) || !self.selector.contains(''global()'')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global()'')'
                 - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
                   rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object
@@ -8986,9 +8970,9 @@ spec:
             - message: spec.order of the tier default must be 1000000
               rule: self.metadata.name != 'default' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000000.0
             - message: spec.order of the tier for admin policies must be 1000
-              rule: '!(self.metadata.name in [''adminnetworkpolicy'', ''kube-admin'']) || has(self.spec) && has(self.spec.order) && self.spec.order == 1000.0'
+              rule: self.metadata.name != 'kube-admin' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000.0
             - message: spec.order of the tier for baseline policies must be 10000000
-              rule: '!(self.metadata.name in [''baselineadminnetworkpolicy'', ''kube-baseline'']) || has(self.spec) && has(self.spec.order) && self.spec.order == 10000000.0'
+              rule: self.metadata.name != 'kube-baseline' || has(self.spec) && has(self.spec.order) && self.spec.order == 10000000.0
       served: true
       storage: true
       subresources:

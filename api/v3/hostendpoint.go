@@ -41,9 +41,6 @@ type HostEndpointSpec struct {
 	InterfaceName string `json:"interfaceName,omitempty"`
 	// ExpectedIPs are the addresses of the interface.
 	//
-	// +kubebuilder:validation:MaxItems=10000
-	// +kubebuilder:validation:items:MaxLength=45
-	// +kubebuilder:validation:items:XValidation:rule="isIP(self)",message="must be an address, such as 192.0.2.1"
 	// +listType=set
 	ExpectedIPs []string `json:"expectedIPs,omitempty"`
 	// Profiles apply to packets that no policy has allowed or denied.

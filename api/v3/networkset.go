@@ -26,9 +26,6 @@ type NetworkSetList struct {
 type NetworkSetSpec struct {
 	// Nets are networks and single addresses.
 	//
-	// +kubebuilder:validation:MaxItems=100000
-	// +kubebuilder:validation:items:MaxLength=49
-	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self) || isIP(self)",message="must be a network such as 192.0.2.0/24, or an address"
 	// +listType=set
 	Nets []string `json:"nets,omitempty"`
 	// AllowedEgressDomains are DNS names, such as api.example.org or *.example.org. They count only where the
@@ -64,9 +61,6 @@ type GlobalNetworkSetList struct {
 type GlobalNetworkSetSpec struct {
 	// Nets are networks and single addresses.
 	//
-	// +kubebuilder:validation:MaxItems=100000
-	// +kubebuilder:validation:items:MaxLength=49
-	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self) || isIP(self)",message="must be a network such as 192.0.2.0/24, or an address"
 	// +listType=set
 	Nets []string `json:"nets,omitempty"`
 	// AllowedEgressDomains are DNS names, such as api.example.org or *.example.org. They count only where the

@@ -9,8 +9,8 @@ import (
 // +kubebuilder:validation:XValidation:rule="!has(self.egress) || self.egress.all(r, !has(r.source) || !has(r.source.services))",message="egress: source.services is set; an egress rule can name services in its destination only"
 // +kubebuilder:validation:XValidation:rule="!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.services))",message="ingress: destination.services is set; an ingress rule can name services in its source only"
 // +kubebuilder:validation:XValidation:rule="!has(self.egress) || self.egress.all(r, !has(r.http))",message="egress: http is set; it is allowed only in ingress rules"
-// +kubebuilder:validation:XValidation:rule="!has(self.selector) || !self.selector.contains('global(')",message="selector contains global(), which is allowed only in a rule's namespaceSelector"
-// +kubebuilder:validation:XValidation:rule="!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains('global(')",message="serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.selector) || !self.selector.contains('global()')",message="selector contains global(), which is allowed only in a rule's namespaceSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains('global()')",message="serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector"
 // +kubebuilder:validation:XValidation:rule="!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))",message="ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule"
 type PolicyFields struct {
 	// Tier that the policy belongs to.
@@ -21,27 +21,22 @@ type PolicyFields struct {
 	Order *float64 `json:"order,omitempty"`
 	// Ingress rules, evaluated in order. If no policy of the tier allows, denies or passes a packet, the tier's default
 	// action applies.
-	// +kubebuilder:validation:MaxItems=1024
+	// +kubebuilder:validation:MaxItems=20000
 	// +listType=atomic
 	Ingress []Rule `json:"ingress,omitempty"`
 	// Egress rules, evaluated in order. If no policy of the tier allows, denies or passes a packet, the tier's default
 	// action applies.
-	// +kubebuilder:validation:MaxItems=1024
+	// +kubebuilder:validation:MaxItems=20000
 	// +listType=atomic
 	Egress []Rule `json:"egress,omitempty"`
 	// Selector selects the endpoints that the policy applies to; default all.
-	//
-	// +kubebuilder:validation:MaxLength=1024
 	Selector string `json:"selector,omitempty"`
 	// Types are the directions that the policy applies to. The default is the directions that have rules, or Ingress if
 	// there are no rules.
-	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=2
 	// +listType=set
 	Types []PolicyType `json:"types,omitempty"`
 	// ServiceAccountSelector selects pods by the labels of their service accounts.
-	//
-	// +kubebuilder:validation:MaxLength=1024
 	ServiceAccountSelector string `json:"serviceAccountSelector,omitempty"`
 	// PerformanceHints change how the policy is programmed, but not its effect.
 	// +listType=set
@@ -110,7 +105,7 @@ type GlobalNetworkPolicyList struct {
 // +kubebuilder:validation:XValidation:rule="!(has(self.preDNAT) && self.preDNAT) || !has(self.types) || !('Egress' in self.types)",message="types contains Egress, but a preDNAT policy applies only to ingress"
 // +kubebuilder:validation:XValidation:rule="!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.__namespace__) && size(r.source.services.__namespace__) > 0)",message="ingress: source.services.namespace is missing; a policy without a namespace must name that of the Service"
 // +kubebuilder:validation:XValidation:rule="!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)",message="egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service"
-// +kubebuilder:validation:XValidation:rule="!has(self.namespaceSelector) || !self.namespaceSelector.contains('global(')",message="namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.namespaceSelector) || !self.namespaceSelector.matches('global[(][[:blank:]]*[)]')",message="namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector"
 // +kubebuilder:validation:XValidation:rule="!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))",message="egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack"
 type GlobalNetworkPolicySpec struct {
 	PolicyFields `json:",inline"`
@@ -121,8 +116,6 @@ type GlobalNetworkPolicySpec struct {
 	// ApplyOnForward also applies the policy to packets that a host endpoint forwards.
 	ApplyOnForward bool `json:"applyOnForward,omitempty"`
 	// NamespaceSelector selects the namespaces of the pods that the policy applies to.
-	//
-	// +kubebuilder:validation:MaxLength=1024
 	NamespaceSelector string `json:"namespaceSelector,omitempty"`
 }
 
@@ -164,7 +157,7 @@ type StagedNetworkPolicyList struct {
 
 // StagedNetworkPolicySpec is the desired state of a StagedNetworkPolicy.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.order) || has(self.ingress) || has(self.egress) || has(self.selector) || has(self.types) || has(self.serviceAccountSelector) || has(self.performanceHints))",message="stagedAction is Delete; no other field except tier can be set"
+// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0)",message="stagedAction is Delete; no other field except tier can be set"
 type StagedNetworkPolicySpec struct {
 	// StagedAction is the previewed change to the policy of this name.
 	//
@@ -199,7 +192,7 @@ type StagedGlobalNetworkPolicyList struct {
 
 // StagedGlobalNetworkPolicySpec is the desired state of a StagedGlobalNetworkPolicy.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.order) || has(self.ingress) || has(self.egress) || has(self.selector) || has(self.types) || has(self.serviceAccountSelector) || has(self.performanceHints) || has(self.namespaceSelector) || has(self.doNotTrack) || has(self.preDNAT) || has(self.applyOnForward))",message="stagedAction is Delete; no other field except tier can be set"
+// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)",message="stagedAction is Delete; no other field except tier can be set"
 type StagedGlobalNetworkPolicySpec struct {
 	// StagedAction is the previewed change to the policy of this name.
 	//
@@ -231,7 +224,7 @@ type StagedKubernetesNetworkPolicyList struct {
 }
 
 // StagedKubernetesNetworkPolicySpec has the fields of a networking.k8s.io/v1 NetworkPolicy.
-// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.ingress) || has(self.egress) || has(self.policyTypes) || has(self.podSelector) && (has(self.podSelector.matchLabels) || has(self.podSelector.matchExpressions)))",message="stagedAction is Delete; no other field can be set"
+// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.policyTypes) && size(self.policyTypes) > 0 || has(self.podSelector) && (has(self.podSelector.matchLabels) && size(self.podSelector.matchLabels) > 0 || has(self.podSelector.matchExpressions) && size(self.podSelector.matchExpressions) > 0))",message="stagedAction is Delete; no other field can be set"
 type StagedKubernetesNetworkPolicySpec struct {
 	// StagedAction is the previewed change to the policy of this name.
 	//
@@ -249,7 +242,6 @@ type StagedKubernetesNetworkPolicySpec struct {
 	Egress []networkingv1.NetworkPolicyEgressRule `json:"egress,omitempty"`
 	// PolicyTypes are the directions that the policy applies to.
 	//
-	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=2
 	// +listType=set
 	PolicyTypes []networkingv1.PolicyType `json:"policyTypes,omitempty"`

@@ -37,7 +37,7 @@ const PerfHintAssumeNeededOnEveryNode PolicyPerformanceHint = "AssumeNeededOnEve
 //
 // +kubebuilder:validation:XIntOrString
 // +kubebuilder:validation:Type=""
-// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$`
+// +kubebuilder:validation:Pattern=`^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$`
 type Port struct {
 	intstr.IntOrString `json:",inline"`
 }
@@ -46,21 +46,22 @@ type Port struct {
 //
 // +kubebuilder:validation:XIntOrString
 // +kubebuilder:validation:Type=""
-// +kubebuilder:validation:Pattern=`^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$`
+// +kubebuilder:validation:Pattern=`^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$`
 type Protocol struct {
 	intstr.IntOrString `json:",inline"`
 }
 
 // Rule applies an action to the packets that meet all of its conditions.
-// +kubebuilder:validation:XValidation:rule="!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in ['ICMP', 'icmp', 'ICMPv6', 'icmpv6', 'ICMPV6']) && !(self.protocol in [1, 58])",message="ports and notPorts need a protocol that has ports: TCP, UDP or SCTP"
-// +kubebuilder:validation:XValidation:rule="!has(self.icmp) || has(self.protocol) && !(self.protocol in ['TCP', 'tcp', 'UDP', 'udp', 'SCTP', 'sctp', 'UDPLite', 'udplite', 'UDPLITE']) && !(self.protocol in [6, 17, 132, 136])",message="icmp needs protocol ICMP or ICMPv6"
+// +kubebuilder:validation:XValidation:rule="!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in [\"\", 'ICMP', 'icmp', 'ICMPv6', 'icmpv6', 'ICMPV6'])",message="ports and notPorts need a protocol that has ports: TCP, UDP or SCTP"
+// +kubebuilder:validation:XValidation:rule="!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in [\"\", 'TCP', 'tcp', 'UDP', 'udp', 'SCTP', 'sctp', 'UDPLite', 'udplite', 'UDPLITE']))",message="icmp needs protocol ICMP or ICMPv6"
+// +kubebuilder:validation:XValidation:rule="!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in [\"\", 'TCP', 'tcp', 'UDP', 'udp', 'SCTP', 'sctp', 'UDPLite', 'udplite', 'UDPLITE']))",message="notICMP needs protocol ICMP or ICMPv6"
 // +kubebuilder:validation:XValidation:rule="!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in ['ICMP', 'icmp'] || has(self.notProtocol) && self.notProtocol in ['ICMP', 'icmp'])",message="ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6"
 // +kubebuilder:validation:XValidation:rule="!has(self.ipVersion) || self.ipVersion == 6 || !(has(self.protocol) && self.protocol in ['ICMPv6', 'icmpv6', 'ICMPV6'] || has(self.notProtocol) && self.notProtocol in ['ICMPv6', 'icmpv6', 'ICMPV6'])",message="ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4"
 // +kubebuilder:validation:XValidation:rule="!has(self.http) || !has(self.protocol) || self.protocol in ['TCP', 'tcp']",message="http needs protocol TCP"
 // +kubebuilder:validation:XValidation:rule="!has(self.http) || self.action == 'Allow'",message="http is allowed only in rules with action Allow"
 // +kubebuilder:validation:XValidation:rule="!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)",message="destination.services has the ports of the service; remove destination.ports and destination.notPorts"
-// +kubebuilder:validation:XValidation:rule="((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains(':')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains(':'))",message="nets and notNets must be of one family; write a rule for IPv4 and one for IPv6"
-// +kubebuilder:validation:XValidation:rule="!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains(':') == (self.ipVersion == 6))",message="nets and notNets must match ipVersion"
+// +kubebuilder:validation:XValidation:rule="!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains(':') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains(':') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains(':') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains(':')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains(':') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains(':') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains(':') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains(':') && isCIDR(self.destination.notNets[0])))",message="nets and notNets must be of one family; write a rule for IPv4 and one for IPv6"
+// +kubebuilder:validation:XValidation:rule="!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains(':') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains(':') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains(':') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains(':')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains(':') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains(':') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains(':') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains(':') && isCIDR(self.destination.notNets[0])))",message="nets and notNets must match ipVersion"
 // +kubebuilder:validation:XValidation:rule="!has(self.source) || !has(self.source.domains)",message="source.domains is set; DNS names are allowed only in the destination of an egress rule"
 // +kubebuilder:validation:XValidation:rule="!has(self.destination) || !has(self.destination.domains) || self.action == 'Allow'",message="destination.domains needs another action; use Allow, and deny other traffic in a later rule"
 type Rule struct {
@@ -69,13 +70,13 @@ type Rule struct {
 	//
 	// +kubebuilder:validation:Enum=4;6
 	IPVersion *int `json:"ipVersion,omitempty"`
-	// Protocol of the packet.
+	// Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
 	Protocol *Protocol `json:"protocol,omitempty"`
 	// NotProtocol is a protocol that the packet must not have.
 	NotProtocol *Protocol `json:"notProtocol,omitempty"`
 	// ICMP matches type and code; needs protocol ICMP or ICMPv6.
 	ICMP *ICMPFields `json:"icmp,omitempty"`
-	// NotICMP is a type and code that the packet must not have.
+	// NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
 	NotICMP *ICMPFields `json:"notICMP,omitempty"`
 	// Source matches the source of the packet.
 	Source EntityRule `json:"source,omitempty"`
@@ -102,37 +103,28 @@ type ICMPFields struct {
 // EntityRule matches the source or the destination of a packet. All conditions that are set must match.
 // +kubebuilder:validation:XValidation:rule="!has(self.services) || !(has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.nets) && size(self.nets) > 0 || has(self.notNets) && size(self.notNets) > 0)",message="services cannot be combined with selector, notSelector, namespaceSelector, serviceAccounts, nets or notNets; remove one of them"
 // +kubebuilder:validation:XValidation:rule="!has(self.services) || has(self.services.name) && size(self.services.name) > 0",message="services.name is missing; must be the name of a Service"
-// +kubebuilder:validation:XValidation:rule="!has(self.selector) || !self.selector.contains('global(')",message="selector contains global(), which is allowed only in namespaceSelector"
-// +kubebuilder:validation:XValidation:rule="!has(self.nets) || self.nets.all(n, isCIDR(n))",message="nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32"
-// +kubebuilder:validation:XValidation:rule="!has(self.notNets) || self.notNets.all(n, isCIDR(n))",message="notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32"
+// +kubebuilder:validation:XValidation:rule="!has(self.selector) || self.selector != 'global()'",message="selector contains global(), which is allowed only in namespaceSelector"
 // +kubebuilder:validation:XValidation:rule="!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))",message="domains cannot be combined with nets, selectors, service accounts or services; use a separate rule"
 type EntityRule struct {
 	// Nets are networks; the address must be in one of them.
 	//
-	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=49
 	// +listType=set
 	Nets []string `json:"nets,omitempty"`
 	// NotNets are networks that the address must not be in.
 	//
-	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=49
-	// +listType=set
+	// +listType=atomic
 	NotNets []string `json:"notNets,omitempty"`
 	// Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
 	// unless NamespaceSelector is set.
-	// +kubebuilder:validation:MaxLength=1024
 	Selector string `json:"selector,omitempty"`
 	// NotSelector selects endpoints that do not match.
-	//
-	// +kubebuilder:validation:MaxLength=1024
 	NotSelector string `json:"notSelector,omitempty"`
 	// NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-	// +kubebuilder:validation:MaxLength=1024
 	NamespaceSelector string `json:"namespaceSelector,omitempty"`
 	// Ports; the packet must have one of them.
 	//
-	// +kubebuilder:validation:MaxItems=50
 	// +listType=atomic
 	Ports []Port `json:"ports,omitempty"`
 	// NotPorts are ports that the packet must not have.
@@ -158,11 +150,8 @@ type EntityRule struct {
 
 // ServiceMatch names a Service.
 type ServiceMatch struct {
-	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name,omitempty"`
 	// Namespace of the Service; default that of the policy.
-	//
-	// +kubebuilder:validation:MaxLength=253
 	Namespace string `json:"namespace,omitempty"`
 }
 

@@ -289,7 +289,7 @@ spec:
                     - type: integer
                     - type: string
                   description: BPFPSNATPorts is the port range used to resolve source port collisions.
-                  pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                  pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                   x-kubernetes-int-or-string: true
                 bpfPolicyDebugEnabled:
                   description: BPFPolicyDebugEnabled keeps the policies' instructions readable.
@@ -695,7 +695,7 @@ spec:
                       - type: integer
                       - type: string
                     description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                    pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                    pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                     x-kubernetes-int-or-string: true
                   maxItems: 7
                   type: array
@@ -774,7 +774,7 @@ spec:
                     - type: integer
                     - type: string
                   description: NATPortRange is the range of ports for natOutgoing.
-                  pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                  pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                   x-kubernetes-int-or-string: true
                 netlinkTimeout:
                   description: NetlinkTimeout is how long a netlink request may take.

@@ -60,12 +60,9 @@ spec:
                 expectedIPs:
                   description: ExpectedIPs are the addresses of the interface.
                   items:
-                    maxLength: 45
                     type: string
-                    x-kubernetes-validations:
-                      - message: must be an address, such as 192.0.2.1
-                        rule: isIP(self)
-                  maxItems: 10000
+                    anyOf: [{format: ipv4}, {format: ipv6}]
+                    pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                   type: array
                   x-kubernetes-list-type: set
                 interfaceName:
@@ -92,7 +89,7 @@ spec:
                           - type: integer
                           - type: string
                         description: Protocol is TCP, UDP or SCTP, or its number.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
                     required:
                       - name

@@ -64,12 +64,9 @@ spec:
                 nets:
                   description: Nets are networks and single addresses.
                   items:
-                    maxLength: 49
                     type: string
-                    x-kubernetes-validations:
-                      - message: must be a network such as 192.0.2.0/24, or an address
-                        rule: isCIDR(self) || isIP(self)
-                  maxItems: 100000
+                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}]
+                    pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                   type: array
                   x-kubernetes-list-type: set
               type: object

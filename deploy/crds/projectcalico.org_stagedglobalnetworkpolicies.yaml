@@ -107,14 +107,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -122,9 +122,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -132,14 +133,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -148,17 +150,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -174,11 +177,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -188,11 +189,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -252,7 +249,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -271,15 +268,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -299,14 +300,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -314,9 +315,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -324,14 +326,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -340,17 +343,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -366,11 +370,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -380,11 +382,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -392,9 +390,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -406,14 +406,15 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 ingress:
@@ -450,14 +451,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -465,9 +466,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -475,14 +477,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -491,17 +494,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -517,11 +521,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -531,11 +533,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                       http:
@@ -595,7 +593,7 @@ spec:
                             type: object
                         type: object
                       notICMP:
-                        description: NotICMP is a type and code that the packet must not have.
+                        description: NotICMP is a type and code that the packet must not have; needs protocol ICMP or ICMPv6.
                         properties:
                           code:
                             maximum: 255
@@ -614,15 +612,19 @@ spec:
                           - type: integer
                           - type: string
                         description: NotProtocol is a protocol that the packet must not have.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       protocol:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Protocol of the packet.
-                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|[0-9]{1,3})?$
+                        description: Protocol of the packet. Port numbers need a protocol that has ports. Named ports need none.
+                        pattern: ^((?i)(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)|0*[0-9]{1,3})?$
                         x-kubernetes-int-or-string: true
+                        minimum: 1
+                        maximum: 255
                       source:
                         description: Source matches the source of the packet.
                         properties:
@@ -642,14 +644,14 @@ spec:
                                 rule: size(self) > 0
                           namespaceSelector:
                             description: NamespaceSelector selects the namespaces of the endpoints. "global()" selects endpoints without a namespace.
-                            maxLength: 1024
                             type: string
                           nets:
                             description: Nets are networks; the address must be in one of them.
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
                             x-kubernetes-list-type: set
                           notNets:
@@ -657,9 +659,10 @@ spec:
                             items:
                               maxLength: 49
                               type: string
-                            maxItems: 256
+                              format: cidr
+                              pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                             type: array
-                            x-kubernetes-list-type: set
+                            x-kubernetes-list-type: atomic
                           notPorts:
                             description: NotPorts are ports that the packet must not have.
                             items:
@@ -667,14 +670,15 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
+                              minimum: 0
+                              maximum: 65535
                             maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
                             description: NotSelector selects endpoints that do not match.
-                            maxLength: 1024
                             type: string
                           ports:
                             description: Ports; the packet must have one of them.
@@ -683,17 +687,18 @@ spec:
                                 - type: integer
                                 - type: string
                               description: Port is a number, a range "80:90", or the name of a port of the endpoint.
-                              pattern: ^([0-9]{1,5}(:[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
+                              pattern: ^(0*[0-9]{1,5}(:0*[0-9]{1,5})?|[a-zA-Z0-9_.-]{1,128})$
                               x-kubernetes-int-or-string: true
-                            maxItems: 50
+                              minimum: 0
+                              maximum: 65535
                             type: array
                             x-kubernetes-list-type: atomic
                           selector:
                             description: |-
                               Selector selects endpoints and network sets by label. In a NetworkPolicy it is limited to the policy's namespace,
                               unless NamespaceSelector is set.
-                            maxLength: 1024
                             type: string
+                            not: {pattern: 'global\(\)'}
                           serviceAccounts:
                             description: ServiceAccounts matches pods by their service account.
                             properties:
@@ -709,11 +714,9 @@ spec:
                             description: Services is a Service whose endpoints match.
                             properties:
                               name:
-                                maxLength: 253
                                 type: string
                               namespace:
                                 description: Namespace of the Service; default that of the policy.
-                                maxLength: 253
                                 type: string
                             type: object
                         type: object
@@ -723,11 +726,7 @@ spec:
                           - message: services.name is missing; must be the name of a Service
                             rule: '!has(self.services) || has(self.services.name) && size(self.services.name) > 0'
                           - message: selector contains global(), which is allowed only in namespaceSelector
-                            rule: '!has(self.selector) || !self.selector.contains(''global('')'
-                          - message: nets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.nets) || self.nets.all(n, isCIDR(n))'
-                          - message: notNets must be networks, such as 192.0.2.0/24 or 2001:db8::/32
-                            rule: '!has(self.notNets) || self.notNets.all(n, isCIDR(n))'
+                            rule: '!has(self.selector) || self.selector != ''global()'''
                           - message: domains cannot be combined with nets, selectors, service accounts or services; use a separate rule
                             rule: '!has(self.domains) || !(has(self.nets) && size(self.nets) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.notSelector) && size(self.notSelector) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.serviceAccounts) || has(self.services))'
                     required:
@@ -735,9 +734,11 @@ spec:
                     type: object
                     x-kubernetes-validations:
                       - message: 'ports and notPorts need a protocol that has ports: TCP, UDP or SCTP'
-                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || has(self.protocol) && !(self.protocol in [''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6'']) && !(self.protocol in [1, 58])'
+                        rule: '!(has(self.source) && (has(self.source.ports) && size(self.source.ports) > 0 || has(self.source.notPorts) && size(self.source.notPorts) > 0) || has(self.destination) && (has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)) || !has(self.protocol) || self.protocol in [6, 17, 132, 136] || type(self.protocol) == string && !(self.protocol in ["", ''ICMP'', ''icmp'', ''ICMPv6'', ''icmpv6'', ''ICMPV6''])'
                       - message: icmp needs protocol ICMP or ICMPv6
-                        rule: '!has(self.icmp) || has(self.protocol) && !(self.protocol in [''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']) && !(self.protocol in [6, 17, 132, 136])'
+                        rule: '!has(self.icmp) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
+                      - message: notICMP needs protocol ICMP or ICMPv6
+                        rule: '!has(self.notICMP) || !has(self.notICMP.type) || has(self.protocol) && (self.protocol in [1, 58] || type(self.protocol) == string && !(self.protocol in ["", ''TCP'', ''tcp'', ''UDP'', ''udp'', ''SCTP'', ''sctp'', ''UDPLite'', ''udplite'', ''UDPLITE'']))'
                       - message: ipVersion must be 4 with protocol ICMP; use ICMPv6 for IPv6
                         rule: '!has(self.ipVersion) || self.ipVersion == 4 || !(has(self.protocol) && self.protocol in [''ICMP'', ''icmp''] || has(self.notProtocol) && self.notProtocol in [''ICMP'', ''icmp''])'
                       - message: ipVersion must be 6 with protocol ICMPv6; use ICMP for IPv4
@@ -749,19 +750,19 @@ spec:
                       - message: destination.services has the ports of the service; remove destination.ports and destination.notPorts
                         rule: '!has(self.destination) || !has(self.destination.services) || !(has(self.destination.ports) && size(self.destination.ports) > 0 || has(self.destination.notPorts) && size(self.destination.notPorts) > 0)'
                       - message: nets and notNets must be of one family; write a rule for IPv4 and one for IPv6
-                        rule: '((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'')) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, !n.contains('':''))'
+                        rule: '!((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) && (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: nets and notNets must match ipVersion
-                        rule: '!has(self.ipVersion) || ((has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 ? [self.source.nets[0]] : []) + (has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 ? [self.source.notNets[0]] : []) + (has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 ? [self.destination.nets[0]] : []) + (has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 ? [self.destination.notNets[0]] : [])).all(n, n.contains('':'') == (self.ipVersion == 6))'
+                        rule: '!has(self.ipVersion) || !(self.ipVersion == 6 ? (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && !self.source.nets[0].contains('':'') || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && !self.source.notNets[0].contains('':'') || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && !self.destination.nets[0].contains('':'') || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && !self.destination.notNets[0].contains('':'')) : (has(self.source) && has(self.source.nets) && size(self.source.nets) > 0 && self.source.nets[0].contains('':'') && isCIDR(self.source.nets[0]) || has(self.source) && has(self.source.notNets) && size(self.source.notNets) > 0 && self.source.notNets[0].contains('':'') && isCIDR(self.source.notNets[0]) || has(self.destination) && has(self.destination.nets) && size(self.destination.nets) > 0 && self.destination.nets[0].contains('':'') && isCIDR(self.destination.nets[0]) || has(self.destination) && has(self.destination.notNets) && size(self.destination.notNets) > 0 && self.destination.notNets[0].contains('':'') && isCIDR(self.destination.notNets[0])))'
                       - message: source.domains is set; DNS names are allowed only in the destination of an egress rule
                         rule: '!has(self.source) || !has(self.source.domains)'
                       - message: destination.domains needs another action; use Allow, and deny other traffic in a later rule
                         rule: '!has(self.destination) || !has(self.destination.domains) || self.action == ''Allow'''
-                  maxItems: 1024
+                    allOf: [{anyOf: [{required: [protocol]}, {not: {not: {properties: {source: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}, destination: {properties: {ports: {items: {maximum: -1, pattern: '[^0-9:]'}}, notPorts: {items: {maximum: -1, pattern: '[^0-9:]'}}}}}}}}]}, {anyOf: [{properties: {source: {properties: {ports: {maxItems: 256}}}}}, {properties: {destination: {properties: {ports: {maxItems: 256}}}}}]}]
+                  maxItems: 20000
                   type: array
                   x-kubernetes-list-type: atomic
                 namespaceSelector:
                   description: NamespaceSelector selects the namespaces of the pods that the policy applies to.
-                  maxLength: 1024
                   type: string
                 order:
                   description: Order within the tier, lowest first. A policy without an order comes last. Ties are broken by name.
@@ -780,11 +781,9 @@ spec:
                   type: boolean
                 selector:
                   description: Selector selects the endpoints that the policy applies to; default all.
-                  maxLength: 1024
                   type: string
                 serviceAccountSelector:
                   description: ServiceAccountSelector selects pods by the labels of their service accounts.
-                  maxLength: 1024
                   type: string
                 stagedAction:
                   default: Set
@@ -810,13 +809,12 @@ spec:
                       - Egress
                     type: string
                   maxItems: 2
-                  minItems: 1
                   type: array
                   x-kubernetes-list-type: set
               type: object
               x-kubernetes-validations:
                 - message: stagedAction is Delete; no other field except tier can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) || has(self.egress) || has(self.selector) || has(self.types) || has(self.serviceAccountSelector) || has(self.performanceHints) || has(self.namespaceSelector) || has(self.doNotTrack) || has(self.preDNAT) || has(self.applyOnForward))'
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)'
                 - message: doNotTrack and preDNAT are both true; one of them must be false
                   rule: '!(has(self.doNotTrack) && self.doNotTrack && has(self.preDNAT) && self.preDNAT)'
                 - message: applyOnForward must be true with doNotTrack or preDNAT
@@ -830,7 +828,7 @@ spec:
                 - message: 'egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global('')'
+                  rule: '!has(self.namespaceSelector) || !self.namespaceSelector.matches(''global[(][[:blank:]]*[)]'')'
                 - message: 'egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack'
                   rule: '!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
@@ -840,9 +838,9 @@ spec:
                 - message: 'egress: http is set; it is allowed only in ingress rules'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.http))'
                 - message: selector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.selector) || !self.selector.contains(''global('')'
+                  rule: '!has(self.selector) || !self.selector.contains(''global()'')'
                 - message: serviceAccountSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global('')'
+                  rule: '!has(self.serviceAccountSelector) || !self.serviceAccountSelector.contains(''global()'')'
                 - message: 'ingress: destination.domains is set; DNS names are allowed only in the destination of an egress rule'
                   rule: '!has(self.ingress) || self.ingress.all(r, !has(r.destination) || !has(r.destination.domains))'
           type: object

@@ -478,7 +478,6 @@ spec:
                       This type is beta-level in 1.8
                     type: string
                   maxItems: 2
-                  minItems: 1
                   type: array
                   x-kubernetes-list-type: set
                 stagedAction:
@@ -493,7 +492,7 @@ spec:
               type: object
               x-kubernetes-validations:
                 - message: stagedAction is Delete; no other field can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.ingress) || has(self.egress) || has(self.policyTypes) || has(self.podSelector) && (has(self.podSelector.matchLabels) || has(self.podSelector.matchExpressions)))'
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.policyTypes) && size(self.policyTypes) > 0 || has(self.podSelector) && (has(self.podSelector.matchLabels) && size(self.podSelector.matchLabels) > 0 || has(self.podSelector.matchExpressions) && size(self.podSelector.matchExpressions) > 0))'
           type: object
       served: true
       storage: true

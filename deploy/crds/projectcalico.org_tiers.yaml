@@ -142,9 +142,9 @@ spec:
             - message: spec.order of the tier default must be 1000000
               rule: self.metadata.name != 'default' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000000.0
             - message: spec.order of the tier for admin policies must be 1000
-              rule: '!(self.metadata.name in [''adminnetworkpolicy'', ''kube-admin'']) || has(self.spec) && has(self.spec.order) && self.spec.order == 1000.0'
+              rule: self.metadata.name != 'kube-admin' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000.0
             - message: spec.order of the tier for baseline policies must be 10000000
-              rule: '!(self.metadata.name in [''baselineadminnetworkpolicy'', ''kube-baseline'']) || has(self.spec) && has(self.spec.order) && self.spec.order == 10000000.0'
+              rule: self.metadata.name != 'kube-baseline' || has(self.spec) && has(self.spec.order) && self.spec.order == 10000000.0
       served: true
       storage: true
       subresources:

@@ -1,6 +1,6 @@
 // Package crdschema checks an object against the OpenAPI schema of its CRD, as the API server does: sizes,
-// ranges, patterns, enums, required fields and unique list items. It does not check types, unknown fields
-// or the CRDs' CEL rules.
+// ranges, patterns, enums, required fields and unique list items. It does not check types, formats, unknown
+// fields or the CRDs' CEL rules.
 package crdschema
 
 import (
@@ -26,6 +26,8 @@ type schema struct {
 	AdditionalProperties *schema            `json:"additionalProperties"`
 	Items                *schema            `json:"items"`
 	AllOf                []*schema          `json:"allOf"`
+	AnyOf                []*schema          `json:"anyOf"`
+	Not                  *schema            `json:"not"`
 	Required             []string           `json:"required"`
 	Default              any                `json:"default"`
 	Enum                 []any              `json:"enum"`
@@ -78,8 +80,12 @@ var schemas = sync.OnceValue(func() map[string]*schema {
 // Validate returns a problem, without Object and Source, for each limit that object exceeds. kind is one of
 // projectcalico.org/v3; other kinds have no limits. Numbers in object are of type json.Number.
 func Validate(kind string, object map[string]any) []model.Problem {
+	return problemsOf("", object, schemas()[kind])
+}
+
+func problemsOf(path string, value any, s *schema) []model.Problem {
 	var v validator
-	v.value("", object, schemas()[kind])
+	v.value(path, value, s)
 	return v.problems
 }
 
@@ -95,6 +101,10 @@ func (v *validator) value(path string, value any, s *schema) {
 	}
 	for _, part := range s.AllOf {
 		v.value(path, value, part)
+	}
+	v.anyOf(path, value, s.AnyOf)
+	if s.Not != nil && len(problemsOf(path, value, s.Not)) == 0 {
+		v.fail(path, "is %s; the CRD forbids this value", asJSON(value))
 	}
 	if len(s.Enum) > 0 && !slices.ContainsFunc(s.Enum, func(e any) bool { return fmt.Sprint(e) == fmt.Sprint(value) }) {
 		v.fail(path, "is %s; the CRD allows only %s", asJSON(value), strings.Trim(asJSON(s.Enum), "[]"))
@@ -120,6 +130,14 @@ func (v *validator) value(path string, value any, s *schema) {
 	}
 }
 
+// anyOf reports the problems of the first alternative, unless value satisfies one of the alternatives.
+func (v *validator) anyOf(path string, value any, alternatives []*schema) {
+	satisfied := func(s *schema) bool { return len(problemsOf(path, value, s)) == 0 }
+	if len(alternatives) > 0 && !slices.ContainsFunc(alternatives, satisfied) {
+		v.value(path, value, alternatives[0])
+	}
+}
+
 func (v *validator) size(path string, n int, unit string, minimum, maximum *int) {
 	switch {
 	case minimum != nil && n < *minimum:
@@ -131,7 +149,8 @@ func (v *validator) size(path string, n int, unit string, minimum, maximum *int)
 
 func (v *validator) object(path string, object map[string]any, s *schema) {
 	for _, name := range s.Required {
-		if object[name] == nil && s.Properties[name].Default == nil {
+		field := s.Properties[name] // nil in an alternative of anyOf
+		if object[name] == nil && (field == nil || field.Default == nil) {
 			v.fail(path+"."+name, "is missing; the CRD requires it")
 		}
 	}

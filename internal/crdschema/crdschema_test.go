@@ -15,13 +15,17 @@ import (
 
 func TestValidate(t *testing.T) {
 	ports := func(n int) string {
-		return "{ingress: [{action: Allow, destination: {ports: [" + strings.Repeat("80,", n) + "]}}]}"
+		end := "{ports: [" + strings.Repeat("80,", n) + "]}"
+		return "{ingress: [{action: Allow, protocol: TCP, source: " + end + ", destination: " + end + "}]}"
 	}
 	for _, tc := range []struct{ kind, spec, want string }{
-		{"GlobalNetworkPolicy", ports(50), ""},
-		{"GlobalNetworkPolicy", ports(51), ".spec.ingress[0].destination.ports: has 51 items; the CRD allows at most 50"},
-		{"NetworkPolicy", "{selector: " + strings.Repeat("é", 1024) + "}", ""},
-		{"NetworkPolicy", "{selector: " + strings.Repeat("a", 1025) + "}", ".spec.selector: has 1025 characters; the CRD allows at most 1024"},
+		{"GlobalNetworkPolicy", ports(256), ""},
+		{"GlobalNetworkPolicy", ports(257), ".spec.ingress[0].source.ports: has 257 items; the CRD allows at most 256"},
+		{"HostEndpoint", "{node: " + strings.Repeat("é", 253) + "}", ""},
+		{"HostEndpoint", "{node: " + strings.Repeat("a", 254) + "}", ".spec.node: has 254 characters; the CRD allows at most 253"},
+		{"NetworkPolicy", "{ingress: [{action: Allow, source: {ports: [web]}}]}", ""},
+		{"NetworkPolicy", "{ingress: [{action: Allow, source: {ports: [web, 80]}}]}", ".spec.ingress[0].protocol: is missing"},
+		{"NetworkPolicy", "{ingress: [{action: Allow, source: {selector: '!global()'}}]}", `.source.selector: is "!global()"; the CRD forbids this value`},
 		{"NetworkPolicy", "{ingress: [{}]}", ".spec.ingress[0].action: is missing"},
 		{"NetworkPolicy", "{ingress: [{action: Allow, source: {ports: [a b]}}]}", `.spec.ingress[0].source.ports[0]: is "a b"; the CRD requires the pattern`},
 		{"NetworkPolicy", "{ingress: [{action: Allow, ipVersion: 4}], egress: null}", ""},
@@ -48,7 +52,7 @@ func TestValidate(t *testing.T) {
 // TestKeywords fails if a CRD uses a keyword that Validate neither checks nor skips on purpose.
 func TestKeywords(t *testing.T) {
 	known := map[string]bool{
-		"description": true, "type": true, "format": true, "nullable": true, "anyOf": true,
+		"description": true, "type": true, "format": true, "nullable": true,
 		"x-kubernetes-int-or-string": true, "x-kubernetes-map-type": true, "x-kubernetes-validations": true,
 		"x-kubernetes-preserve-unknown-fields": true,
 	}

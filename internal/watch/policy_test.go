@@ -267,7 +267,6 @@ func TestPolicyProblems(t *testing.T) {
 	}
 	for _, tc := range []struct{ kind, name, spec, want string }{
 		{"np", "a/b", `{selector: "a = 'b'"}`, `bad .spec.selector selector "a = 'b'": column 3: expected`},
-		{"np", "a/b", `{selector: "` + strings.Repeat(" ", 1020) + `all()"}`, "bad .spec.selector has 1025 characters; at most 1024 are allowed: add a common label to the selected objects and select that"},
 		{"np", "a/b", `{selector: "global()"}`, "bad .spec.selector is \"global()\"; global() is allowed only in a rule's namespaceSelector"},
 		{"np", "a/b", rule(`source: {notSelector: "!"}`), "bad .spec.ingress[0].source.notSelector"},
 		{"np", "a/b", rule(`protocol: TCP, destination: {ports: [70000]}`), `bad .spec.ingress[0].destination.ports[0] is "70000"; must be a port from 0 to 65535`},

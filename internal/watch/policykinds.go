@@ -3,7 +3,6 @@ package watch
 import (
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -99,8 +98,7 @@ func (c *checker) staged(action v3.StagedAction, p model.Policy) any {
 
 // tiersFixed are the orders of the tiers that are always there.
 var tiersFixed = map[string]float64{
-	model.TierAdmin: 1000, "adminnetworkpolicy": 1000, model.TierDefault: 1000000,
-	model.TierBaseline: 10000000, "baselineadminnetworkpolicy": 10000000,
+	model.TierAdmin: 1000, model.TierDefault: 1000000, model.TierBaseline: 10000000,
 }
 
 func (c *checker) tier(t *v3.Tier) model.Tier {
@@ -125,29 +123,46 @@ func (c *checker) tier(t *v3.Tier) model.Tier {
 	return out
 }
 
-// maxSelector is the limit of the CRDs, in characters, which holds for a folder, too.
-const maxSelector = 1024
-
 // text checks a selector, and returns it as it is written.
 func (c *checker) text(field, s string) string {
-	c.labelSelector(field, s, maxSelector)
+	c.labelSelector(field, s)
 	return s
 }
 
-// noGlobal is text of a selector in which global() means nothing, of at most so many characters; 0: of any length.
-func (c *checker) noGlobal(field, s string, most int) string {
-	if sel := c.labelSelector(field, s, most); sel != nil && sel.NamesGlobal() {
-		c.bad(field, "is %q; global() is allowed only in a rule's namespaceSelector", s)
+const (
+	globalMisplaced = "is %q; global() is allowed only in a rule's namespaceSelector"
+	globalIsAll     = "is %q; global() has the effect of all() in this field: write all(), or move it to a rule's namespaceSelector"
+)
+
+// noGlobal is text for a selector in which Calico rejects "global()". Calico accepts "global( )", with a blank.
+func (c *checker) noGlobal(field, s string) string {
+	switch {
+	case !c.namesGlobal(field, s):
+	case strings.Contains(s, "global()"):
+		c.bad(field, globalMisplaced, s)
+	default:
+		c.ignored(field, globalIsAll, s)
 	}
 	return s
+}
+
+// subjectNamespaces is text for the namespaceSelector of a policy. It rejects every spelling of global(), which
+// would select all endpoints in Calico and no pod here.
+func (c *checker) subjectNamespaces(field, s string) string {
+	if c.namesGlobal(field, s) {
+		c.bad(field, globalMisplaced, s)
+	}
+	return s
+}
+
+// namesGlobal checks a selector, and reports whether it is valid and calls global().
+func (c *checker) namesGlobal(field, s string) bool {
+	sel := c.labelSelector(field, s)
+	return sel != nil && sel.NamesGlobal()
 }
 
 // labelSelector parses a selector; nil: it is not valid.
-func (c *checker) labelSelector(field, s string, most int) *selector.Selector {
-	if n := utf8.RuneCountInString(s); most > 0 && n > most {
-		c.bad(field, "has %d characters; at most %d are allowed: add a common label to the selected objects and select that", n, most)
-		return nil
-	}
+func (c *checker) labelSelector(field, s string) *selector.Selector {
 	sel, err := c.parse(s)
 	if err != nil {
 		c.bad(field, "%v", err)
@@ -163,9 +178,9 @@ func (c *checker) calicoPolicy(id model.PolicyID, s *v3.GlobalNetworkPolicySpec)
 	out := model.Policy{
 		ID: id, Tier: s.Tier, Order: model.OrderOf(s.Order),
 		Subject: model.Subject{
-			Selector:               c.noGlobal(".spec.selector", s.Selector, maxSelector),
-			NamespaceSelector:      c.noGlobal(".spec.namespaceSelector", s.NamespaceSelector, maxSelector),
-			ServiceAccountSelector: c.noGlobal(".spec.serviceAccountSelector", s.ServiceAccountSelector, maxSelector),
+			Selector:               c.noGlobal(".spec.selector", s.Selector),
+			NamespaceSelector:      c.subjectNamespaces(".spec.namespaceSelector", s.NamespaceSelector),
+			ServiceAccountSelector: c.noGlobal(".spec.serviceAccountSelector", s.ServiceAccountSelector),
 		},
 		Untracked: s.DoNotTrack, PreDNAT: s.PreDNAT, ApplyOnForward: s.ApplyOnForward,
 	}

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"regexp"
 	"strconv"
@@ -14,16 +15,9 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// maxRules is how many rules a policy may have in one direction, as the CRDs have it.
-const maxRules = 1024
-
 func at(field string, i int) string { return fmt.Sprintf("%s[%d]", field, i) }
 
 func (c *checker) rules(id model.PolicyID, field string, in []v3.Rule, ingress bool) []model.Rule {
-	if len(in) > maxRules {
-		c.bad(field, "has %d rules; at most %d are allowed", len(in), maxRules)
-		return nil
-	}
 	var out []model.Rule
 	for i := range in {
 		out = append(out, c.rule(id, at(field, i), &in[i], ingress))
@@ -92,11 +86,11 @@ func (c *checker) rule(id model.PolicyID, field string, r *v3.Rule, ingress bool
 			c.bad(field+".ipVersion", "is %d; must be 4 or 6", out.IPVersion)
 		}
 	}
-	for _, p := range []uint8{out.Protocol, out.NotProtocol} {
-		switch {
-		case p == model.ProtocolICMP && out.IPVersion == 6:
+	for _, p := range []*v3.Protocol{r.Protocol, r.NotProtocol} {
+		switch implied := impliedIPVersion(p); {
+		case implied == 4 && out.IPVersion == 6:
 			c.bad(field+".ipVersion", "is 6 with protocol ICMP; use ICMPv6 for IPv6")
-		case p == model.ProtocolICMPv6 && out.IPVersion == 4:
+		case implied == 6 && out.IPVersion == 4:
 			c.bad(field+".ipVersion", "is 4 with protocol ICMPv6; use ICMP for IPv4")
 		}
 	}
@@ -104,7 +98,9 @@ func (c *checker) rule(id model.PolicyID, field string, r *v3.Rule, ingress bool
 		out.IPVersion = impliedIPVersion(r.Protocol)
 	}
 	out.ICMP = c.icmp(field+".icmp", r.ICMP, out.Protocol)
-	out.NotICMP = c.icmp(field+".notICMP", r.NotICMP, out.Protocol)
+	if r.NotICMP != nil && *r.NotICMP != (v3.ICMPFields{}) { // an empty one is no condition, with any protocol
+		out.NotICMP = c.icmp(field+".notICMP", r.NotICMP, out.Protocol)
+	}
 	if r.HTTP != nil {
 		switch {
 		case !ingress:
@@ -151,7 +147,7 @@ func (c *checker) icmp(field string, f *v3.ICMPFields, protocol uint8) *model.IC
 func (c *checker) entity(id model.PolicyID, field string, e *v3.EntityRule, protocol uint8, remote bool) model.EntityRule {
 	out := model.EntityRule{
 		Nets: c.nets(field+".nets", e.Nets), NotNets: c.nets(field+".notNets", e.NotNets),
-		Selector: c.noGlobal(field+".selector", e.Selector, maxSelector), NotSelector: c.text(field+".notSelector", e.NotSelector),
+		Selector: c.noGlobal(field+".selector", e.Selector), NotSelector: c.text(field+".notSelector", e.NotSelector),
 		NamespaceSelector: c.text(field+".namespaceSelector", e.NamespaceSelector),
 		Ports:             c.ports(field+".ports", e.Ports, protocol), NotPorts: c.ports(field+".notPorts", e.NotPorts, protocol),
 	}
@@ -162,7 +158,10 @@ func (c *checker) entity(id model.PolicyID, field string, e *v3.EntityRule, prot
 				c.ignored(at(field+".serviceAccounts.names", i), "is %q, which is not a valid service account name; write the name alone, without the namespace", name)
 			}
 		}
-		out.ServiceAccountSelector = c.noGlobal(field+".serviceAccounts.selector", a.Selector, 0) // the CRDs do not limit it
+		out.ServiceAccountSelector = a.Selector
+		if field := field + ".serviceAccounts.selector"; c.namesGlobal(field, a.Selector) {
+			c.ignored(field, globalIsAll, a.Selector)
+		}
 	}
 	s := e.Services
 	if s == nil {
@@ -200,18 +199,23 @@ func (c *checker) nets(field string, in []string) []netip.Prefix {
 	return out
 }
 
+// network reads a network or an address. As in Calico, the prefix length may have leading zeros, and an IPv4-mapped
+// network (RFC 4291, section 2.5.5.2) is the IPv4 network.
 func (c *checker) network(field, s string) (netip.Prefix, bool) {
-	p, err := netip.ParsePrefix(s)
-	if err != nil {
-		if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" && !a.Is4In6() {
-			return netip.PrefixFrom(a, a.BitLen()), true
-		}
+	if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" {
+		a = a.Unmap()
+		return netip.PrefixFrom(a, a.BitLen()), true
 	}
-	if err != nil || p.Addr().Is4In6() {
+	_, masked, err := net.ParseCIDR(s)
+	if err != nil {
 		c.bad(field, "is %q; must be a network such as 192.0.2.0/24 or 2001:db8::/32", s)
 		return netip.Prefix{}, false
 	}
-	return p.Masked(), true
+	a, _ := netip.AddrFromSlice(masked.IP) // it has 4 or 16 bytes
+	a = a.Unmap()
+	ones, bits := masked.Mask.Size()
+	hostBits := bits - ones
+	return netip.PrefixFrom(a, a.BitLen()-hostBits), true
 }
 
 var portName = regexp.MustCompile(`^[a-zA-Z0-9_.-]{1,128}$`)

@@ -85,6 +85,9 @@ func finish(path string) error {
 		}
 		set(items, "nullable", "true")
 	}
+	if err := addConstraints(root); err != nil {
+		return err
+	}
 	if err := addColumns(root); err != nil {
 		return err
 	}

@@ -128,8 +128,8 @@ func TestAmbiguousNumbers(t *testing.T) {
 }
 
 func TestCRDLimits(t *testing.T) {
-	r, problems := checkText(t, calicoObject("GlobalNetworkPolicy", "a", "{ingress: [{action: Allow, protocol: TCP, destination: {ports: ["+strings.Repeat("80, ", 51)+"]}}]}"))
-	if len(r.Accepted) != 0 || !strings.Contains(problems, "x.yaml document 1: GlobalNetworkPolicy a: .spec.ingress[0].destination.ports: has 51 items; the CRD allows at most 50") {
+	r, problems := checkText(t, calicoObject("GlobalNetworkPolicy", "a", "{ingress: [{action: Allow, http: {methods: ["+strings.Repeat("GET, ", 21)+"]}}]}"))
+	if len(r.Accepted) != 0 || !strings.Contains(problems, "x.yaml document 1: GlobalNetworkPolicy a: .spec.ingress[0].http.methods: has 21 items; the CRD allows at most 20") {
 		t.Errorf("%d objects, %s", len(r.Accepted), problems)
 	}
 }
