@@ -96,6 +96,11 @@ func (d dialect) rule(out []Rule, r *policy.Rule, comment string) []Rule {
 	if r.NotProtocol != 0 && r.NotProtocol == r.Protocol || r.Dst.Domains != nil {
 		return out // matches nothing
 	}
+	short := *r
+	if !invertNotPorts(&short.Src) || !invertNotPorts(&short.Dst) {
+		return out // matches nothing
+	}
+	r = &short
 	action := d.action(r)
 	for _, src := range portLists(r.Src.Ports) {
 		for _, dst := range portLists(r.Dst.Ports) {
@@ -207,6 +212,41 @@ func (d dialect) icmp(m *policy.ICMPMatch, not bool) []string {
 // maxPorts is how many numbers one multiport match holds; a range takes two (XT_MULTI_PORTS,
 // include/uapi/linux/netfilter/xt_multiport.h).
 const maxPorts = 15
+
+// maxNotPorts is how many excluded ranges one end of a rule may have. All of them are matches of one line, and
+// iptables-restore reads at most 255 arguments on a line (MAX_ARGC, iptables/xshared.h).
+const maxNotPorts = 50
+
+// invertNotPorts replaces a long list of excluded ports by the remaining ports, which can be spread over several
+// rules. It returns false if no port remains. Both lists are sorted and disjoint.
+func invertNotPorts(p *policy.Peer) bool {
+	if len(p.NotPorts) <= maxNotPorts {
+		return true
+	}
+	ports, not := p.Ports, p.NotPorts
+	if len(ports) == 0 {
+		ports = []model.PortRange{{First: 0, Last: 65535}}
+	}
+	var rest []model.PortRange
+	for _, r := range ports {
+		next := int(r.First) // the first port of r that is not yet kept or excluded
+		for len(not) > 0 && not[0].First <= r.Last {
+			if int(not[0].First) > next {
+				rest = append(rest, model.PortRange{First: uint16(next), Last: not[0].First - 1})
+			}
+			next = max(next, int(not[0].Last)+1)
+			if not[0].Last > r.Last {
+				break // it may overlap the next range too
+			}
+			not = not[1:]
+		}
+		if next <= int(r.Last) {
+			rest = append(rest, model.PortRange{First: uint16(next), Last: r.Last})
+		}
+	}
+	p.Ports, p.NotPorts = rest, nil
+	return len(rest) > 0
+}
 
 // portLists cuts ports into lists that a match can hold; no ports are one empty list.
 func portLists(ports []model.PortRange) []string {

@@ -107,6 +107,24 @@ func portMatches(what string, ports []model.PortRange) []string {
 	return list
 }
 
+// maxNotPorts is how many excluded ranges are compared one by one. Each takes two of a rule's 128 expressions
+// (NFT_RULE_MAXEXPRS, net/netfilter/nf_tables_api.c). More are a set.
+const maxNotPorts = 16
+
+// notPortMatches returns matches that all hold if the port is in none of the ranges.
+func notPortMatches(what string, ports []model.PortRange) []string {
+	if len(ports) > maxNotPorts {
+		return portMatches(what+" !=", ports)
+	}
+	var out []string
+	for _, p := range ports {
+		// Always a range: nft 1.0.6 makes one comparison of "sport != 80 dport != 81", which is false only
+		// for packets that have both ports.
+		out = append(out, fmt.Sprintf("%s != %d-%d", what, p.First, p.Last))
+	}
+	return out
+}
+
 func (d dialect) action(r *policy.Rule) string {
 	switch r.Action {
 	case policy.Allow:
@@ -178,11 +196,7 @@ func (d dialect) match(r *policy.Rule, f policy.Family) (text string, ok bool) {
 		}
 		ask("", e.peer.In, false)
 		ask("!= ", e.peer.NotIn, false)
-		for _, p := range e.peer.NotPorts {
-			// Always a range: nft 1.0.6 makes one comparison of "sport != 80 dport != 81", which is false only
-			// for packets that have both ports.
-			m = append(m, fmt.Sprintf("%s != %d-%d", e.port, p.First, p.Last))
-		}
+		m = append(m, notPortMatches(e.port, e.peer.NotPorts)...)
 		ask("", e.peer.InPort, true)
 		ask("!= ", e.peer.NotInPort, true)
 	}

@@ -73,14 +73,13 @@ func without(nets, not []netip.Prefix) []netip.Prefix {
 	return joined(out)
 }
 
-// cut appends the parts of p that are outside not.
+// cut appends the parts of p that are outside not, which is sorted and disjoint.
 func cut(to []netip.Prefix, p netip.Prefix, not []netip.Prefix) []netip.Prefix {
-	for _, n := range not {
-		if n.Bits() <= p.Bits() && n.Contains(p.Addr()) {
-			return to
-		}
+	i, equal := slices.BinarySearchFunc(not, p, comparePrefixes)
+	if equal || i > 0 && not[i-1].Contains(p.Addr()) {
+		return to
 	}
-	if !slices.ContainsFunc(not, func(n netip.Prefix) bool { return p.Contains(n.Addr()) }) {
+	if i == len(not) || !p.Contains(not[i].Addr()) {
 		return append(to, p)
 	}
 	low, high := halves(p)

@@ -36,6 +36,7 @@ func Scenarios(t *testing.T, start Start) {
 		{"Counters", counted},
 		{"Denied", deniedFlows},
 		{"ManyPolicies", manyPolicies},
+		{"LargePolicies", largePolicies},
 		{"UnderTraffic", underTraffic},
 	} {
 		t.Run(s.name, func(t *testing.T) { s.run(t, NewNode(t), start) })
