@@ -126,15 +126,28 @@ func (e *Engine) attach(ep *endpoint, m *model.PolicyEndpoint, key groupKey) {
 		ep.ifaces = ifaces
 		ep.here = &item{endpoint: ep}
 		for _, iface := range ifaces {
-			of := e.byInterface[iface]
-			i, _ := slices.BinarySearchFunc(of, ep, func(a, b *endpoint) int { return a.id.Compare(b.id) })
-			e.byInterface[iface] = slices.Insert(of, i, ep)
+			e.byInterface[iface] = append(e.byInterface[iface], ep)
 		}
+	}
+	for _, iface := range ifaces {
+		slices.SortFunc(e.byInterface[iface], compareClaims)
 	}
 	e.markDirty(ep)
 	if !m.Unknown {
 		e.subjects.put(ep.here, key)
 	}
+}
+
+// compareClaims orders the endpoints of one interface. An attached pod precedes an expected one, because a user can
+// compute a pod name that has another pod's interface name.
+func compareClaims(a, b *endpoint) int {
+	switch {
+	case a.expected() == b.expected():
+		return a.id.Compare(b.id)
+	case a.expected():
+		return 1
+	}
+	return -1
 }
 
 func (e *Engine) detach(ep *endpoint) {

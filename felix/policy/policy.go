@@ -55,7 +55,7 @@ type Engine struct {
 
 	withProfiles map[model.PolicyEndpointID]model.PolicyEndpoint // host endpoints whose profiles can change
 
-	byInterface map[string][]*endpoint // local ones, by ID; the first has the interface
+	byInterface map[string][]*endpoint // local ones, by compareClaims; the first has the interface
 	shown       map[string]*Endpoint   // by interface, as the backend has it
 	sets        map[definition]*set
 	seen        [2]bool // an address of the family was ever seen: before, selectors match none

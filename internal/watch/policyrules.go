@@ -183,6 +183,8 @@ func (c *checker) entity(id model.PolicyID, field string, e *v3.EntityRule, prot
 		c.bad(field, "cannot be combined with selectors, service accounts or networks; use a separate rule")
 	case len(e.Ports)+len(e.NotPorts) > 0 && strings.HasSuffix(field, ".destination.services"):
 		c.bad(field, "cannot be combined with ports, because the Service's own ports are matched")
+	default:
+		c.checkServiceReference(field, &out)
 	}
 	return out
 }

@@ -157,6 +157,7 @@ func Check(obj metav1.Object, opt Options) *Object {
 			panic(fmt.Sprintf("watch.Check: unexpected type %T", obj))
 		}
 		if p, ok := value.(model.Policy); ok {
+			c.checkKernelRules(&p)
 			p.Parsed, p.SortKey = c.parsed, opt.sortKey(p.ID)
 			value = p
 		}
