@@ -129,7 +129,6 @@ type EntityRule struct {
 	Ports []Port `json:"ports,omitempty"`
 	// NotPorts are ports that the packet must not have.
 	//
-	// +kubebuilder:validation:MaxItems=50
 	// +listType=atomic
 	NotPorts []Port `json:"notPorts,omitempty"`
 	// ServiceAccounts matches pods by their service account.

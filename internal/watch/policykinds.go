@@ -146,15 +146,6 @@ func (c *checker) noGlobal(field, s string) string {
 	return s
 }
 
-// subjectNamespaces is text for the namespaceSelector of a policy. It rejects every spelling of global(), which
-// would select all endpoints in Calico and no pod here.
-func (c *checker) subjectNamespaces(field, s string) string {
-	if c.namesGlobal(field, s) {
-		c.bad(field, globalMisplaced, s)
-	}
-	return s
-}
-
 // namesGlobal checks a selector, and reports whether it is valid and calls global().
 func (c *checker) namesGlobal(field, s string) bool {
 	sel := c.labelSelector(field, s)
@@ -179,7 +170,7 @@ func (c *checker) calicoPolicy(id model.PolicyID, s *v3.GlobalNetworkPolicySpec)
 		ID: id, Tier: s.Tier, Order: model.OrderOf(s.Order),
 		Subject: model.Subject{
 			Selector:               c.noGlobal(".spec.selector", s.Selector),
-			NamespaceSelector:      c.subjectNamespaces(".spec.namespaceSelector", s.NamespaceSelector),
+			NamespaceSelector:      c.noGlobal(".spec.namespaceSelector", s.NamespaceSelector),
 			ServiceAccountSelector: c.noGlobal(".spec.serviceAccountSelector", s.ServiceAccountSelector),
 		},
 		Untracked: s.DoNotTrack, PreDNAT: s.PreDNAT, ApplyOnForward: s.ApplyOnForward,

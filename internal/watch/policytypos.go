@@ -54,8 +54,8 @@ func (c *checker) checkUnspecifiedAddress(field, s string) {
 
 // checkContradictions warns if the conditions of a rule exclude each other.
 func (c *checker) checkContradictions(field string, r *model.Rule) {
-	v4 := r.IPVersion != 6 && r.Protocol != model.ProtocolICMPv6
-	v6 := r.IPVersion != 4 && r.Protocol != model.ProtocolICMP
+	v4 := r.IPVersion != 6
+	v6 := r.IPVersion != 4
 	for _, end := range []struct {
 		name string
 		of   *model.EntityRule
