@@ -15,16 +15,19 @@ const MaxCommunityBytes = 2400
 // The sizes of a community (RFC 1997) and of a large community (RFC 8092).
 const communityBytes, largeCommunityBytes = 4, 12
 
-func (a Advert) oversized() bool {
+func (a Advert) oversized() bool { return communitiesSize(a.Communities) > MaxCommunityBytes }
+
+// communitiesSize returns the bytes that the communities take in an UPDATE.
+func communitiesSize(communities []string) int {
 	size := 0
-	for _, c := range a.Communities {
+	for _, c := range communities {
 		if strings.Count(c, ":") == 1 {
 			size += communityBytes
 		} else {
 			size += largeCommunityBytes
 		}
 	}
-	return size > MaxCommunityBytes
+	return size
 }
 
 // WithoutOversized returns the adverts whose communities are within MaxCommunityBytes, and a warning that names the others.

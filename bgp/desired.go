@@ -72,6 +72,7 @@ func Desired(in Input) (*Speaker, []model.Problem) {
 	b.resources()
 	b.reverse()
 	b.mesh()
+	b.reverseByAddress()
 	b.dropAmbiguousPeers()
 	for _, p := range b.sessions {
 		s.Peers = append(s.Peers, p)
@@ -85,7 +86,10 @@ func Desired(in Input) (*Speaker, []model.Problem) {
 	s.Subnets = b.subnets()
 	s.Direct = b.direct()
 	s.Exchange = b.exchange()
+	s.PrefixCommunities = b.prefixCommunities()
+	b.checkUnexportedServices()
 	b.filter(s)
+	b.markBorrowed(s)
 	b.checkEgress(s)
 	return s, b.problems
 }
@@ -486,7 +490,7 @@ func WithServices(snap *model.Snapshot, adverts, services []Advert) []Advert {
 		}
 		out, adverts = append(out, adverts[:i]...), adverts[i:]
 		if len(adverts) == 0 || adverts[0].Prefix != s.Prefix {
-			out = append(out, b.described(s))
+			out = append(out, b.markUnexported(b.described(s)))
 		}
 	}
 	return append(out, adverts...)

@@ -11,7 +11,11 @@ func (b *builder) exchange() *Exchange {
 	e := &Exchange{}
 	for _, p := range b.Snapshot.Pools {
 		e.Inside = append(e.Inside, p.CIDR)
+		if p.DisableBGPExport {
+			e.Unexported = append(e.Unexported, p.CIDR)
+		}
 	}
+	slices.SortFunc(e.Unexported, ComparePrefix)
 	e.Inside = slices.Concat(e.Inside, b.Known, b.Snapshot.BGP.PassOn)
 	slices.SortFunc(e.Inside, ComparePrefix)
 	e.Inside = slices.Compact(e.Inside)

@@ -90,7 +90,7 @@ func matches(rule *model.FilterRule, p *Peer, r Route) bool {
 	}
 	return matchesPrefix(rule, r.Prefix) &&
 		(!rule.Remote || r.Origin != Own) &&
-		(rule.Interface == "" || r.Link != "" && MatchLink(rule.Interface, r.Link)) &&
+		(rule.Interface == "" || MatchLink(rule.Interface, r.Link)) &&
 		(rule.PeerType == "" || rule.PeerType == session) &&
 		(rule.Community == "" || slices.Contains(r.Communities, rule.Community)) &&
 		len(rule.ASPath) <= len(r.ASPath) && slices.Equal(rule.ASPath, r.ASPath[:len(rule.ASPath)]) &&

@@ -54,6 +54,8 @@ type Speaker struct {
 	Near []netip.Addr
 	// Exchange says which routes nodes tell each other beside their own; nil: all.
 	Exchange *Exchange
+	// PrefixCommunities are added to re-advertised routes that no BGPFilter has accepted. Adverts have them already.
+	PrefixCommunities []model.PrefixCommunities
 	// Direct says which nodes tell an external peer of this node their routes themselves, so that this node does not
 	// pass them on to it. By Peer, which is unique.
 	Direct []Direct
@@ -88,11 +90,13 @@ type Link struct {
 // nodes (Toward) does, too, so that a node without a session with a router of its own reaches
 // the others; but only by way of one of Routers, so that a host which got itself a session as a
 // node cannot attract it. Other routes that eBGP peers tell stay with the node that has the
-// session. All are sorted.
+// session. Peers that are not nodes receive learned routes only within Inside. All are sorted.
 type Exchange struct {
 	Inside  []netip.Prefix
 	Toward  []Range
 	Routers []netip.Addr // those that BGPPeers name
+	// Unexported are the pools with disableBGPExport. Learned routes inside them are accepted, but not re-advertised.
+	Unexported []netip.Prefix
 }
 
 // Range is all prefixes within Prefix that are no longer than Max.

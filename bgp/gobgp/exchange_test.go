@@ -19,17 +19,17 @@ func exchange(router netip.Addr, inside ...string) *bgp.Exchange {
 	return e
 }
 
-// TestExchange checks which routes of an eBGP peer the node re-advertises to iBGP peers: routes inside the pools and
+// TestExchange checks which routes of an eBGP peer the node re-advertises to another node: routes inside the pools and
 // routes to nodes. It also changes the pools.
 func TestExchange(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	tor, reflector := l.router(65001), l.router(ownASN)
+	tor, reflector := l.router(65001), l.router(ownASN, func(p *bgp.Peer) { p.Node = "reflector" })
 	const pod, plain, rack, all = "10.244.7.0/26", "203.0.113.0/24", "198.51.100.0/24", "0.0.0.0/0"
 	l.want.Exchange = exchange(tor.addr, "10.244.0.0/16", "fd00::/48")
 	l.start()
 	tor.bird([]string{pod, plain, rack, all}, "")
-	reflector.bird([]string{"192.0.2.0/24"}, "")
+	reflector.bird([]string{"10.244.8.0/26"}, "")
 	l.up(tor, reflector)
 	l.eventually("the node has all routes", func() bool { return l.routes.len() == 5 })
 	l.eventually("pool and node routes are re-advertised", func() bool { return reflector.has(pod) && reflector.has(rack) && reflector.has(all) })

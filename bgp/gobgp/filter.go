@@ -212,6 +212,9 @@ func (w *policyBuilder) rule(x filterGroup, name string, v6 bool, r model.Filter
 	if r.PeerType != "" && (r.PeerType == model.FilterEBGP) != x.external {
 		return
 	}
+	if bgp.MatchLink(r.Interface, "") { // as in Calico, "*" also matches a route without an interface
+		r.Interface = ""
+	}
 	c := &api.Conditions{NeighborSet: matchAny(peers)}
 	if !w.prefix(c, v6, r) || !w.path(c, x, r.ASPath) {
 		return
@@ -335,7 +338,7 @@ func (w *policyBuilder) sourceCases(x filterGroup, v6 bool, r model.FilterRule) 
 	if v6 {
 		normal = w.speaker.Priority6
 	}
-	if w.export && !r.Remote && r.Interface == "" && r.Priority == normal {
+	if w.export && !r.Remote && (r.Priority == 0 || r.Priority == normal) { // the caller matches the interface by its tag
 		out = append(out, sourceCase{route: api.Conditions_ROUTE_TYPE_LOCAL})
 	}
 	for _, external := range []bool{true, false} {
@@ -467,7 +470,7 @@ func (f filterConfig) addFilters(sets []*api.DefinedSet, policy *api.Policy) ([]
 	}
 	if !export { // remove tags that a peer has set, so that it cannot bypass the filters
 		w.addStatement("peers-tags", &api.Conditions{LargeCommunitySet: matchAny(w.large(largeTags))}, &api.Actions{LargeCommunity: remove(largeTags)})
-		w.addStatement("peers-tags", &api.Conditions{CommunitySet: matchAny(w.community(tagDecided, tagPartial, shared))}, &api.Actions{Community: remove(tagDecided, tagPartial, shared)})
+		w.addStatement("peers-tags", &api.Conditions{CommunitySet: matchAny(w.community(tagDecided, tagPartial, shared, nodesOnly))}, &api.Actions{Community: remove(tagDecided, tagPartial, shared, nodesOnly)})
 	}
 	accepts := false
 	for _, x := range f.sessions {
@@ -485,7 +488,7 @@ func (f filterConfig) addFilters(sets []*api.DefinedSet, policy *api.Policy) ([]
 	for _, s := range policy.Statements {
 		switch {
 		case !accepts:
-		case s.Actions.GetRouteAction() == api.RouteAction_REJECT && overridable(s.Name):
+		case s.Actions.GetRouteAction() == api.RouteAction_REJECT && overridable(s.Name), strings.HasSuffix(s.Name, prefixCommunitiesSuffix):
 			s.Conditions = proto.CloneOf(s.Conditions)
 			w.undecided(s.Conditions)
 		case s.Actions.GetRouteAction() == api.RouteAction_ACCEPT: // this statement ends the evaluation, so remove the tags before it
@@ -504,7 +507,9 @@ func (f filterConfig) addFilters(sets []*api.DefinedSet, policy *api.Policy) ([]
 // no-transit statements, and for those that limit the routes exchanged with other nodes and accepted from pods. The
 // other statements enforce the protocol, or keep traffic away from a node that cannot serve it.
 func overridable(statement string) bool {
-	return strings.HasSuffix(statement, "-no-transit") || strings.HasSuffix(statement, "-kept") || strings.HasSuffix(statement, "-nodes") || strings.HasSuffix(statement, "-pods")
+	return slices.ContainsFunc([]string{"-no-transit", "-kept", "-unexported", "-nodes", "-pods"}, func(suffix string) bool {
+		return strings.HasSuffix(statement, suffix)
+	})
 }
 
 // GoBGP shows one of these next hops for routes from a link-local peer.

@@ -190,7 +190,7 @@ func (w *generator) expected(s *bgp.Speaker, from, to *bgp.Peer, r wireRoute) (w
 	v := s.Decide(to, true, in)
 	w.decided = v
 	inside := slices.ContainsFunc(s.Exchange.Inside, func(p netip.Prefix) bool { return p.Bits() <= r.prefix.Bits() && p.Contains(r.prefix.Addr()) })
-	if !v.Accept || v.Filter == "" && in.Origin == bgp.External && (!to.IBGP() || !inside) {
+	if !v.Accept || v.Filter == "" && (in.Origin == bgp.External && !to.IBGP() || in.Origin != bgp.Own && !inside) {
 		return wireRoute{}, false
 	}
 	prefer(v, true)

@@ -81,6 +81,9 @@ func linkTagsOf(s *bgp.Speaker, peerLinks map[string][]string) (out []*linkTag) 
 // matchingTags returns the tag communities that match an export rule's interface. If a tag covers several links, a
 // Reject rule must match one of them and an Accept rule all of them.
 func matchingTags(tags []*linkTag, r model.FilterRule) (out []string) {
+	if bgp.MatchLink(r.Interface, bgp.PodLink) {
+		out = append(out, bgp.PodLinkMark)
+	}
 	for _, t := range tags {
 		n := 0
 		for _, link := range t.links {

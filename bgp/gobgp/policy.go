@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -20,13 +21,13 @@ import (
 
 // The export policy: what the node owns goes to every peer; what an eBGP peer told
 // goes to internal peers only, so that a server is no transit; what a client told does not go to
-// other route reflectors of the cluster; the rest is as BGP has it. Peers
+// other route reflectors of the cluster; learned routes need a mark (scope.go). Peers
 // are told apart by neighbor sets. The set of internal peers is the one that allows: a peer that
 // someone adds by hand gets no transit.
 //
 // The import policy: this node's own addresses are learned from nobody. From other nodes comes
-// only what bgp.Exchange lets through. What it lets through of an eBGP peer's routes is marked
-// (shared), and only that is passed on, unless a filter says so; but no route to the address of
+// only what bgp.Exchange lets through. What it lets through of any peer's routes is marked
+// (shared, nodesOnly), and only that is passed on, unless a filter says so; but no route to the address of
 // another node on the same subnet, since others there would send to the peer what is for the node.
 // The mark stands on the path, and not only in the export policy, since GoBGP withdraws what was
 // passed on before when the path changes, and not when the policy does.
@@ -49,7 +50,9 @@ type classes struct {
 	// next hops.
 	limited        bool
 	inside, toward []span
+	unexported     []span
 	routers        []string
+	communities    []model.PrefixCommunities // for re-advertised routes
 	readvertise    readvertiseConfig
 	shutdown       bool // what is announced is marked (shutdown.go)
 	filters        filterConfig
@@ -66,11 +69,12 @@ func (c classes) equal(o classes) bool {
 	return slices.Equal(c.internal, o.internal) && slices.Equal(c.cluster, o.cluster) && slices.Equal(c.self, o.self) && slices.Equal(c.keep, o.keep) &&
 		slices.Equal(c.own, o.own) && slices.Equal(c.near, o.near) && slices.Equal(c.nodes, o.nodes) && slices.Equal(c.pods, o.pods) && c.limited == o.limited &&
 		slices.Equal(c.inside, o.inside) && slices.Equal(c.toward, o.toward) && slices.Equal(c.routers, o.routers) && c.readvertise.equal(o.readvertise) &&
+		slices.Equal(c.unexported, o.unexported) && reflect.DeepEqual(c.communities, o.communities) &&
 		c.shutdown == o.shutdown && slices.Equal(c.addPath, o.addPath) && slices.Equal(c.localPrefs, o.localPrefs) && c.filters.equal(o.filters)
 }
 
 func classify(s *bgp.Speaker) classes {
-	c := classes{shutdown: s.GracefulShutdown, filters: filters(s), localPrefs: localPrefsOf(s.Adverts)}
+	c := classes{shutdown: s.GracefulShutdown, filters: filters(s), localPrefs: localPrefsOf(s.Adverts), communities: s.PrefixCommunities}
 	for _, p := range s.Peers {
 		h := host(p.Addr)
 		if p.IBGP() && !sharedWithExternal(s, p.Addr) {
@@ -108,6 +112,9 @@ func classify(s *bgp.Speaker) classes {
 	for _, p := range s.Exchange.Inside {
 		c.inside = append(c.inside, span{p.String(), p.Addr().BitLen()})
 	}
+	for _, p := range s.Exchange.Unexported {
+		c.unexported = append(c.unexported, span{p.String(), p.Addr().BitLen()})
+	}
 	for _, r := range s.Exchange.Toward {
 		c.toward = append(c.toward, span{r.Prefix.String(), r.Max})
 	}
@@ -140,10 +147,6 @@ const policyPrefix = "causeway-"
 
 // nobody stands in every neighbor set: an empty one matches everybody.
 const nobody = "0.0.0.0/32"
-
-// shared is the community, assigned to nobody, that marks what internal peers are told of the routes
-// of eBGP peers.
-const shared = "65535:7178"
 
 func exportName(generation int) string { return fmt.Sprintf("%sexport-%d", policyPrefix, generation) }
 func importName(generation int) string { return fmt.Sprintf("%simport-%d", policyPrefix, generation) }
@@ -180,8 +183,6 @@ func importPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 	fromNodes := &api.Conditions{NeighborSet: &api.MatchSet{Type: api.MatchSet_ANY, Name: nodes}}
 	external := &api.Conditions{RouteType: api.Conditions_ROUTE_TYPE_EXTERNAL}
 	accept, reject := &api.Actions{RouteAction: api.RouteAction_ACCEPT}, &api.Actions{RouteAction: api.RouteAction_REJECT}
-	share := &api.Actions{Community: &api.CommunityAction{Type: api.CommunityAction_ADD, Communities: []string{shared}}}
-	keep := &api.Actions{Community: &api.CommunityAction{Type: api.CommunityAction_REMOVE, Communities: []string{shared}}}
 
 	// Of others, that is: the node may announce them itself.
 	within("own", hosts(c.own), external, reject)
@@ -193,13 +194,16 @@ func importPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 	}
 	leaving, lower := shutdownImportStatement(name)
 	sets, policy.Statements = append(sets, leaving), append(policy.Statements, lower)
-	if c.limited {
-		within("inside", c.inside, external, share)
-		within("toward", c.toward, external, share)
-	} else {
-		state(name+"-share", external, share)
+	for _, from := range learnedTypes {
+		learned := &api.Conditions{RouteType: from}
+		if !c.limited {
+			state(name+"-share-"+from.String(), learned, addCommunities(shared))
+		}
+		within("inside", c.inside, learned, addCommunities(shared))
+		within("toward", c.toward, learned, addCommunities(nodesOnly))
+		within("unexported", c.unexported, learned, addCommunities(bgp.UnexportedMark))
 	}
-	within("near", hosts(c.near), external, keep)
+	within("near", hosts(c.near), external, removeCommunities(shared, nodesOnly))
 	markSets, marking := c.readvertise.importStatements(name, nodes)
 	sets, policy.Statements = append(sets, markSets...), append(policy.Statements, marking...)
 	if !c.limited {
@@ -224,7 +228,7 @@ func hosts(list []string) []span {
 
 func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *api.Policy) {
 	name := exportName(generation)
-	sets = append(sets, &api.DefinedSet{DefinedType: api.DefinedType_COMMUNITY, Name: name + "-shared", List: []string{shared}})
+	sets = append(sets, &api.DefinedSet{DefinedType: api.DefinedType_COMMUNITY, Name: name + "-shared", List: []string{shared, nodesOnly}})
 	setOf := func(kind api.DefinedType, what string, list []string) string {
 		n := name + "-" + what
 		sets = append(sets, &api.DefinedSet{DefinedType: kind, Name: n, List: list})
@@ -243,10 +247,6 @@ func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 				RouteType:   api.Conditions_ROUTE_TYPE_EXTERNAL,
 			},
 			Actions: &api.Actions{RouteAction: api.RouteAction_REJECT},
-		}, {
-			Name:       name + "-kept",
-			Conditions: &api.Conditions{CommunitySet: match(api.MatchSet_INVERT, name+"-shared"), RouteType: api.Conditions_ROUTE_TYPE_EXTERNAL},
-			Actions:    &api.Actions{RouteAction: api.RouteAction_REJECT},
 		}, {
 			// GoBGP v3 reflects to a peer that is no client without ORIGINATOR_ID and
 			// CLUSTER_LIST, so that the other reflector would not know to drop it.
@@ -273,7 +273,7 @@ func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 		}, {
 			Name:       name + "-shared",
 			Conditions: &api.Conditions{CommunitySet: match(api.MatchSet_ANY, name+"-shared")},
-			Actions:    &api.Actions{Community: &api.CommunityAction{Type: api.CommunityAction_REMOVE, Communities: []string{shared}}},
+			Actions:    removeCommunities(shared, nodesOnly),
 		}, {
 			Name:       name + "-link-tags",
 			Conditions: &api.Conditions{LargeCommunitySet: matchAny(setOf(api.DefinedType_LARGE_COMMUNITY, "link-tags", []string{"^" + linkTagPrefix}))},
@@ -281,8 +281,11 @@ func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 		},
 	}}
 	// After what must not leave, and before what the peer's next hop mode says.
-	const refusals = 3
-	policy.Statements = slices.Insert(policy.Statements, refusals, c.readvertise.exportStatements(name, set("nodes", c.nodes), setOf)...)
+	const refusals = 2
+	nodes := set("nodes", c.nodes)
+	policy.Statements = slices.Insert(policy.Statements, refusals, slices.Concat(scopeStatements(name, nodes, setOf), c.readvertise.exportStatements(name, nodes, setOf))...)
+	communitySets, communities := prefixCommunityStatements(name, c.communities)
+	sets, policy.Statements = append(sets, communitySets...), append(policy.Statements, communities...)
 	if c.shutdown { // first: what follows may accept
 		policy.Statements = append([]*api.Statement{shutdownExportStatement(name)}, policy.Statements...)
 	}
@@ -482,7 +485,7 @@ func (l *life) resend(ctx context.Context, old, now classes) error {
 		in := func(c classes) [3]bool {
 			return [3]bool{slices.Contains(c.self, h), slices.Contains(c.keep, h), c.readvertise.onSubnet(h)}
 		}
-		if in(old) != in(now) || old.shutdown != now.shutdown {
+		if in(old) != in(now) || old.shutdown != now.shutdown || !reflect.DeepEqual(old.communities, now.communities) {
 			errs = append(errs, l.softReset(ctx, a, api.ResetPeerRequest_OUT))
 		}
 	}
@@ -497,7 +500,7 @@ func (l *life) reconsider(ctx context.Context, old, now classes) error {
 		return nil
 	}
 	again := map[netip.Addr]struct{}{}
-	all := !slices.Equal(old.own, now.own) || !slices.Equal(old.inside, now.inside)
+	all := !slices.Equal(old.own, now.own) || !slices.Equal(old.inside, now.inside) || !slices.Equal(old.unexported, now.unexported)
 	nodes := !slices.Equal(old.toward, now.toward) || !slices.Equal(old.routers, now.routers) || !sameLists(old.readvertise.direct, now.readvertise.direct) || len(old.readvertise.external) == 0 != (len(now.readvertise.external) == 0)
 	nodes = nodes || !sameLists(old.readvertise.subnets, now.readvertise.subnets)
 	moved := symmetricDifference(old.nodes, now.nodes)
@@ -512,7 +515,7 @@ func (l *life) reconsider(ctx context.Context, old, now classes) error {
 			return err
 		}
 		for _, a := range told {
-			if p, ok := l.peers[a]; ok && !p.IBGP() {
+			if _, ok := l.peers[a]; ok {
 				again[a] = struct{}{}
 			}
 		}

@@ -32,7 +32,7 @@ func (l *life) peersWithChangedFilters(old, now filterConfig, export bool) (out 
 // failures of single peers, such as one that was deleted outside the agent. Unlike err, it does not prevent the new
 // policy from being applied.
 func (l *life) softResetOut(ctx context.Context, old, now classes, export *api.Policy) (peerErr, err error) {
-	peers := append(l.peersWithChangedFilters(old.filters, now.filters, true), l.nextHopReplaced(old, now)...)
+	peers := slices.Concat(l.peersWithChangedFilters(old.filters, now.filters, true), l.nextHopReplaced(old, now), l.changedRole(old, now))
 	if len(peers) == 0 {
 		return nil, nil
 	}

@@ -389,7 +389,7 @@ type BGPPeer struct {
 	// MaxPrefixes is how many routes of a family the peer may tell (an annotation); 0: the default,
 	// less: any number.
 	MaxPrefixes int `json:"MaxPrefixes"`
-	// ReversePeering makes the selected nodes peer back, when PeerSelector is set.
+	// ReversePeering makes the nodes that PeerSelector selects, or the node that has PeerIP, peer back.
 	ReversePeering bool      `json:"ReversePeering"`
 	Detection      Detection `json:"Detection"`
 }

@@ -256,7 +256,7 @@ func (c *checker) prefixCommunities(s *v3.BGPConfigurationSpec) []model.PrefixCo
 			} else if err := checkCommunity(s); err != nil {
 				c.bad(fmt.Sprintf("%s.communities[%d]", field, j), "%v", err)
 			}
-			p.Communities = append(p.Communities, s)
+			p.Communities = append(p.Communities, withoutLeadingZeros(s))
 		}
 		slices.Sort(p.Communities)
 		p.Communities = slices.Compact(p.Communities)

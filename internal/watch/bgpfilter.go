@@ -141,9 +141,14 @@ func (c *checker) community(field string, v v3.BGPCommunityValue) string {
 		c.bad(field, "%v", err)
 		return ""
 	}
-	parts := strings.Split(string(v), ":")
+	return withoutLeadingZeros(string(v))
+}
+
+// withoutLeadingZeros returns a valid community in the form that GoBGP's policies compare with.
+func withoutLeadingZeros(community string) string {
+	parts := strings.Split(community, ":")
 	for i, p := range parts {
-		n, _ := strconv.ParseUint(p, 10, 32) // checked above
+		n, _ := strconv.ParseUint(p, 10, 32)
 		parts[i] = strconv.FormatUint(n, 10)
 	}
 	return strings.Join(parts, ":")
