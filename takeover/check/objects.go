@@ -174,6 +174,7 @@ func (c *checker) checkObjects() *model.Snapshot {
 	for _, p := range snapshot.Problems {
 		c.addProblem(p)
 	}
+	c.checkRoutes(snapshot)
 	return snapshot
 }
 

@@ -29,9 +29,9 @@ var differences = []difference{
 	},
 	{
 		name:     "cluster-ranges",
-		causeway: "advertises an eBGP peer's routes to iBGP peers only if they are in a pool or a Service range, or cover a node's address",
+		causeway: "re-advertises routes to routers only if they are in a pool or a Service range, unless a BGPFilter accepts them",
 		router:   "advertises all of them",
-		config:   map[string]string{"bird": "if from_ebgp() && !in_cluster() then reject;"},
+		config:   map[string]string{"bird": "if source = RTS_BGP && !in_cluster() then reject;"},
 	},
 	{
 		name:     "ecmp",

@@ -1,0 +1,1 @@
+# The test replaces this file with the objects of a set.
