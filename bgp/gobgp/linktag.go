@@ -111,7 +111,8 @@ func linkPolicy(generation int, tags []*linkTag) ([]*api.DefinedSet, *api.Policy
 		external = append(external, t.external...)
 	}
 	if len(tags) > 0 {
-		w.addStatement("received", &api.Conditions{LargeCommunitySet: matchAny(w.large("^" + linkTagPrefix))}, removeLinkTags())
+		// A neighbor condition never matches an own route, which must keep bgp.PodLinkMark.
+		w.addStatement("received", &api.Conditions{NeighborSet: matchNone(peers(nil)), LargeCommunitySet: matchAny(w.large("^" + linkTagPrefix))}, removeLinkTags())
 	}
 	for _, t := range tags {
 		if len(t.nets) > 0 {
