@@ -107,3 +107,11 @@ func (c Calico) AtLeast(minor int) bool {
 
 // CopyManager is the field manager with which `takeover finish` writes its copies of Calico's objects.
 const CopyManager = "causeway-takeover"
+
+const (
+	// CopyRecordAnnotation links an object of projectcalico.org/v3 to its original in crd.projectcalico.org/v1.
+	CopyRecordAnnotation = "causeway-net.github.io/calico-v1-record"
+	// CopyBackupAnnotation marks such a copy in the backup of `uninstall`. Applying the backup then restores a copy, and
+	// does not count as a file of projectcalico.org/v3.
+	CopyBackupAnnotation = "causeway-net.github.io/calico-v1-backup"
+)

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/causeway-net/causeway/api/egress"
+	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // stateResources are written by Causeway. Applying old copies would overwrite the allocations of a new installation.
@@ -35,7 +36,7 @@ func (p *Plan) backup(context.Context) error {
 			case c.resource.Group == ownGroup.Group || slices.Contains(stateResources, c.resource.Resource):
 				state = append(state, o.Object)
 			default:
-				config = append(config, applicable(&o))
+				config = append(config, applicable(withBackupMark(&o)))
 			}
 		}
 	}
@@ -84,6 +85,19 @@ func applicable(o *unstructured.Unstructured) map[string]any {
 		unstructured.RemoveNestedField(out, "metadata", field)
 	}
 	return out
+}
+
+// withBackupMark marks a copy of an object of crd.projectcalico.org/v1, so that it is still deleted with its original
+// after a restore.
+func withBackupMark(o *unstructured.Unstructured) *unstructured.Unstructured {
+	annotations := o.GetAnnotations()
+	if annotations[takeover.CopyRecordAnnotation] == "" {
+		return o
+	}
+	annotations[takeover.CopyBackupAnnotation] = "true"
+	o = o.DeepCopy()
+	o.SetAnnotations(annotations)
+	return o
 }
 
 // withFixedAddresses returns an applicable EgressGateway that requests its present addresses, because firewalls outside
