@@ -60,6 +60,8 @@ rules:
     resources: [tier.globalnetworkpolicies, tier.networkpolicies, tier.stagedglobalnetworkpolicies, tier.stagednetworkpolicies]
     verbs: [create, update, delete]
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [get, create]}
+  # Helm's client-side apply moves an object to projectcalico.org/v3 without writing it. Only the release's Secret shows that.
+  - {apiGroups: [""], resources: [secrets], verbs: [get, list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -189,16 +191,69 @@ spec:
       expression: variables.marks[?'causeway-net.github.io/calico-v1-fields'].orValue('').split(',')
     - name: labels
       expression: variables.marks[?'causeway-net.github.io/calico-v1-labels'].orValue('').split(',')
+    - name: metadata
+      expression: |-
+        dyn(request.operation == 'DELETE' ? oldObject : object).metadata
+    - name: applied
+      expression: |-
+        variables.metadata.?annotations[?'kubectl.kubernetes.io/last-applied-configuration'].hasValue()
+        || variables.metadata.?managedFields.orValue([]).exists(m, m.operation == 'Apply')
+    # A file of projectcalico.org/v3 may define the object, and its tool must be able to delete it.
+    - name: shared
+      expression: |-
+        variables.applied || 'meta.helm.sh/release-name' in variables.marks
+        || variables.marks[?'causeway-net.github.io/calico-v1-record'].orValue('').contains('"shared":true')
   validations:
-    - expression: request.operation != 'DELETE' || has(oldObject.metadata.namespace) && has(namespaceObject.metadata.deletionTimestamp)
+    - expression: |-
+        request.operation != 'DELETE' || variables.shared
+        || has(oldObject.metadata.namespace) && has(namespaceObject.metadata.deletionTimestamp)
       messageExpression: "'Causeway copies this object from ' + variables.original + '; delete that original'"
     - expression: |-
         request.operation != 'UPDATE'
         || variables.fields.all(f, f == '*' ? object.?spec == oldObject.?spec : dyn(object).?spec[?f] == dyn(oldObject).?spec[?f])
-        && variables.labels.all(k, object.metadata.?labels[?k] == oldObject.metadata.?labels[?k])
+        && (variables.applied || !object.metadata.?annotations[?'causeway-net.github.io/calico-v1'].hasValue()
+          || variables.labels.all(k, object.metadata.?labels[?k] == oldObject.metadata.?labels[?k]))
       messageExpression: |-
         'Causeway copies this object from ' + variables.original
         + '; change that original. To move it to projectcalico.org/v3, apply it there unchanged, and then delete the original'
+---
+# Warns about the deletions that causeway-calico-v1-copies permits.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-calico-v1-recreated
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [projectcalico.org]
+        apiVersions: ["*"]
+        operations: [DELETE]
+        resources:
+          - bgpconfigurations
+          - bgpfilters
+          - bgppeers
+          - felixconfigurations
+          - globalnetworkpolicies
+          - globalnetworksets
+          - hostendpoints
+          - ipamconfigurations
+          - ippools
+          - ipreservations
+          - kubecontrollersconfigurations
+          - networkpolicies
+          - networksets
+          - stagedglobalnetworkpolicies
+          - stagedkubernetesnetworkpolicies
+          - stagednetworkpolicies
+          - tiers
+  matchConditions:
+    - name: not-the-copier
+      expression: request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller-v1'
+  validations:
+    - expression: "!oldObject.metadata.?annotations[?'causeway-net.github.io/calico-v1'].hasValue()"
+      message: this object is a copy; it exists again for as long as its original in crd.projectcalico.org/v1 does
 ---
 # A new original replaces the object of that name in projectcalico.org/v3, so the right to create does not suffice.
 apiVersion: admissionregistration.k8s.io/v1
@@ -497,6 +552,13 @@ spec:
       messageExpression: |-
         'User "' + request.userInfo.username + '" cannot take ' + request.resource.resource + '.projectcalico.org out of tier "' + variables.oldTier
         + '": this requires get on that Tier, and ' + variables.verb + ' on ' + variables.kind + ' for the name ' + variables.oldTier + '.*'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-calico-v1-recreated
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+spec: {policyName: causeway-calico-v1-recreated, validationActions: [Warn]}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -2,6 +2,9 @@
 // a copy in projectcalico.org/v3. The agents read only the copies, which package copier writes.
 //
 // The original wins. It defines the whole spec of its copy, or for pools and configurations the fields that it sets.
+//
+// A copy is deleted with its original, unless a file of projectcalico.org/v3 defines it too. If the stored records do not
+// decide that, the copy stays and is reported. WithoutOriginal implements this rule.
 package calicov1
 
 import (
@@ -14,19 +17,23 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 )
 
 // Name is that of the copier's Deployment, ServiceAccount and Lease.
 const Name = "causeway-controller-v1"
 
-// The annotations of a copy. The admission policy causeway-calico-v1-copies reads the first three.
+// The annotations of a copy. Admission guards an object that has the first.
 const (
 	originalAnnotation = "causeway-net.github.io/calico-v1"        // [NAMESPACE/]NAME of the original
 	fieldsAnnotation   = "causeway-net.github.io/calico-v1-fields" // the copied fields of the spec; "*" for all
 	labelsAnnotation   = "causeway-net.github.io/calico-v1-labels" // the copied labels
-	recordAnnotation   = "causeway-net.github.io/calico-v1-record"
+	recordAnnotation   = takeover.CopyRecordAnnotation
 )
+
+// marks are all annotations that only a copy has.
+var marks = []string{originalAnnotation, fieldsAnnotation, labelsAnnotation, recordAnnotation, takeover.CopyBackupAnnotation}
 
 // Kinds are the kinds that are copied. The other kinds hold Calico's own state.
 var Kinds = slices.DeleteFunc(slices.Clone(convert.Kinds), func(k convert.Kind) bool {
@@ -68,6 +75,20 @@ type Record struct {
 	Annotations []string `json:"annotations,omitempty"` // the copied ones
 	// Overridden has the original's values that calico-node's environment overrode. They have no effect until they change.
 	Overridden map[string]any `json:"overridden,omitempty"`
+
+	// Release ef5fdc6 wrote none of the following fields.
+
+	// Self is the copy's UID. A restored copy has another one. It is empty until the copy's second write.
+	Self types.UID `json:"self,omitempty"`
+	// Shared is set if the object is older than its original, or if a file or another Helm release was applied to it.
+	// Admission reads it.
+	Shared bool `json:"shared,omitempty"`
+	// Release is the copy's Helm release, once its Secrets were found. Missing Secrets then prove an uninstall.
+	Release string `json:"release,omitempty"`
+	// Metadata is a digest of the original's labels and annotations.
+	Metadata string `json:"metadata,omitempty"`
+	// Doubt is the reason for which the copy has stayed without its original.
+	Doubt string `json:"doubt,omitempty"`
 }
 
 // RecordOf returns the record of an object of projectcalico.org/v3. Its Name is empty if o is nil or no copy.
@@ -79,7 +100,11 @@ func RecordOf(o *unstructured.Unstructured) Record {
 	return r
 }
 
-// IsMarked reports whether admission treats o as a copy. o may be nil.
+// IsMarked reports whether o has an annotation of a copy. o may be nil.
 func IsMarked(o *unstructured.Unstructured) bool {
-	return o != nil && o.GetAnnotations()[originalAnnotation] != ""
+	if o == nil {
+		return false
+	}
+	annotations := o.GetAnnotations()
+	return slices.ContainsFunc(marks, func(key string) bool { return annotations[key] != "" })
 }

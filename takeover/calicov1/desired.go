@@ -2,6 +2,7 @@ package calicov1
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,22 +17,19 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 )
 
 const (
-	helmRelease = "meta.helm.sh/release-name"
-	argoCompare = "argocd.argoproj.io/compare-options"
-	argoSync    = "argocd.argoproj.io/sync-options"
-	argoKeep    = "Prune=false,Delete=false"
+	argoCompare  = "argocd.argoproj.io/compare-options"
+	argoSync     = "argocd.argoproj.io/sync-options"
+	argoTracking = "argocd.argoproj.io/tracking-id"
+	// fluxLabel is not copied. Flux applies a file only if that changes the object, and the copy must record the apply.
+	fluxLabel = "kustomize.toolkit.fluxcd.io/namespace"
 )
 
-// toolAnnotations mark an object as a deployment tool's own, so they are not copied.
-var toolAnnotations = []string{corev1.LastAppliedConfigAnnotation, helmRelease, "meta.helm.sh/release-namespace", "argocd.argoproj.io/tracking-id"}
-
-// specDefaults are the values that the API server adds to the spec of a policy or a Tier.
-var specDefaults = map[string]any{"tier": v3.DefaultTier, "stagedAction": "Set", "defaultAction": "Deny"}
+// specDefaults are values that the API server adds to a spec.
+var specDefaults = map[string]any{"tier": v3.DefaultTier, "stagedAction": "Set", "defaultAction": "Deny", "assignmentMode": "Automatic"}
 
 // ErrOtherTier is returned for a new original that would replace a policy of another tier. Its writer may lack the rights for that.
 var ErrOtherTier = errors.New("projectcalico.org/v3 has a policy of this name in another tier")
@@ -57,15 +55,27 @@ func toV3(original *unstructured.Unstructured) (*unstructured.Unstructured, erro
 		return nil, fmt.Errorf("the annotation projectcalico.org/metadata has the name %q, which is another policy's; remove the annotation", o.GetName())
 	}
 	o.SetCreationTimestamp(metav1.Time{})
+	o.SetLabels(replace(o.GetLabels(), []string{fluxLabel}))
+	o.SetAnnotations(copiedAnnotations(o))
 	if specOf(o)["disabled"] == false {
 		delete(specOf(o), "disabled") // `causewayctl uninstall` must be able to disable a pool
 	}
 	return o, nil
 }
 
-// Desired returns the copy of an original. have is the present object of projectcalico.org/v3, or nil. crd is the UID of
-// the original's CRD. The arguments are not modified.
-func Desired(original, have *unstructured.Unstructured, crd types.UID) (*unstructured.Unstructured, error) {
+// copiedAnnotations returns the annotations that a copy gets from o. They include Helm's, which name the release.
+func copiedAnnotations(o *unstructured.Unstructured) map[string]string {
+	copied := replace(o.GetAnnotations(), append([]string{corev1.LastAppliedConfigAnnotation, argoTracking}, marks...))
+	if labels := o.GetLabels(); labels["app.kubernetes.io/instance"]+labels["argocd.argoproj.io/instance"] != "" {
+		// Argo CD can track its objects by these labels, and would prune the copy.
+		return replace(copied, nil, map[string]string{argoCompare: "IgnoreExtraneous", argoSync: "Prune=false,Delete=false"})
+	}
+	return copied
+}
+
+// Desired returns the copy of an original. have is the present object of projectcalico.org/v3, or nil. crd and release are
+// the values for Record.CRD and Record.Release. The arguments are not modified.
+func Desired(original, have *unstructured.Unstructured, crd types.UID, release string) (*unstructured.Unstructured, error) {
 	from, err := toV3(original)
 	if err != nil {
 		return nil, err
@@ -74,115 +84,97 @@ func Desired(original, have *unstructured.Unstructured, crd types.UID) (*unstruc
 		return nil, fmt.Errorf("%s: Causeway has no such field; remove it", strings.Join(unknown, ", "))
 	}
 	last := RecordOf(have)
+	existed := have != nil && last.Name == ""
 	switch {
 	case have == nil:
 		have = from.DeepCopy()
-		dropToolAnnotations(have)
-	case have.GetDeletionTimestamp() != nil:
-		return nil, fmt.Errorf("its copy is being deleted, and waits for the finalizers %v; use another name", have.GetFinalizers())
 	case last.UID != original.GetUID() && tierOf(have) != tierOf(from):
 		return nil, fmt.Errorf(".spec.tier: %w (%s); rename or delete one of the two", ErrOtherTier, tierOf(have))
 	case from.GetKind() != v3.KindIPPool || !rangeOf(from).cidr.IsValid(): // a mistyped pool must not delete the copy
+	case have.GetDeletionTimestamp() != nil:
+		return nil, fmt.Errorf("its copy is being deleted, and waits for the finalizers %v; use another name", have.GetFinalizers())
 	case last.Name != "" && last.UID != original.GetUID() && rangeOf(have) != rangeOf(from):
 		return nil, ErrOtherRange
 	case rangeOf(have).cidr == rangeOf(from).cidr:
 		specOf(from)["cidr"] = specOf(have)["cidr"] // the CRD also refuses another spelling
 	}
 	maps.DeleteFunc(last.Overridden, func(field string, value any) bool { return !Equal(value, specOf(from)[field]) })
-	out := have.DeepCopy()
-	setMetadata(out, from, Record{Name: original.GetName(), UID: original.GetUID(), CRD: crd, Overridden: last.Overridden})
 
-	spec := specOf(out)
+	out := have.DeepCopy()
+	dropBackup(out)
+	file, applied := appliedFile(out)
+	setSpec(out, from, last.Overridden)
+	// A file can change labels while it moves, such as a chart's version. They stay until the original's change.
+	sameMetadata := last.Metadata == metadataDigest(from)
+	adopted := sameMetadata && ReleaseOf(have).String() != ReleaseOf(from).String() // by another Helm release
+	if !file.hasSpec() || !sameMetadata {
+		setMetadata(out, from)
+	}
+	if file.differs(have, out) && !isBuiltin(out) {
+		dropApplied(out)
+	}
+	setMarks(out, from, Record{
+		Name: original.GetName(), UID: original.GetUID(), CRD: crd, Overridden: last.Overridden,
+		Shared: last.Shared || existed || applied || adopted, Release: release,
+	})
+	disown(out)
+	return out, nil
+}
+
+// Revives reports whether an original defines the range of a pool that is being deleted.
+func Revives(original, have *unstructured.Unstructured) bool {
+	return have != nil && have.GetKind() == v3.KindIPPool && have.GetDeletionTimestamp() != nil && rangeOf(original) == rangeOf(have)
+}
+
+// setSpec replaces the fields that o has from its original.
+func setSpec(o, from *unstructured.Unstructured, overridden map[string]any) {
+	spec := specOf(o)
 	maps.DeleteFunc(spec, func(field string, value any) bool {
-		if mergesFields(out.GetKind()) {
-			// A pool's blockSize is immutable.
-			return field != "blockSize" && slices.Contains(listed(have, fieldsAnnotation), field)
+		if mergesFields(o.GetKind()) {
+			return field != "blockSize" && isCopied(o, field) // a pool's blockSize is immutable
 		}
 		return !Equal(value, specDefaults[field])
 	})
 	for field, value := range specOf(from) {
-		if last.Overridden[field] == nil {
+		if overridden[field] == nil {
 			spec[field] = value
 		}
 	}
-	out.Object["spec"] = spec
-	if !mergesFields(out.GetKind()) && !Equal(spec, specOf(have)) {
-		dropClaims(out)
-	}
-	return out, nil
+	o.Object["spec"] = spec
 }
 
-// setMetadata replaces the labels and annotations that o has from its original, and stores the record.
-func setMetadata(o, from *unstructured.Unstructured, r Record) {
-	dropToolAnnotations(from)
-	dropRecord(from)
-	copied := from.GetAnnotations()
-	if labels := from.GetLabels(); labels["app.kubernetes.io/instance"]+labels["argocd.argoproj.io/instance"] != "" {
-		// Argo CD can track its objects by these labels, and would prune the copy.
-		copied = replace(copied, nil, map[string]string{argoCompare: "IgnoreExtraneous", argoSync: argoKeep})
-	}
+// isCopied reports whether a field of the spec is from the original.
+func isCopied(o *unstructured.Unstructured, field string) bool {
+	return !mergesFields(o.GetKind()) || slices.Contains(listed(o, fieldsAnnotation), field)
+}
+
+// setMetadata replaces the labels and annotations that o has from its original.
+func setMetadata(o, from *unstructured.Unstructured) {
 	o.SetLabels(replace(o.GetLabels(), listed(o, labelsAnnotation), from.GetLabels()))
+	o.SetAnnotations(replace(o.GetAnnotations(), RecordOf(o).Annotations, from.GetAnnotations()))
+}
+
+func metadataDigest(o *unstructured.Unstructured) string {
+	sum := sha256.Sum256([]byte(encode([]any{o.GetLabels(), o.GetAnnotations()})))
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+// setMarks completes the record, and stores it.
+func setMarks(o, from *unstructured.Unstructured, r Record) {
 	fields := []string{"*"}
 	if mergesFields(o.GetKind()) {
 		fields = slices.DeleteFunc(slices.Sorted(maps.Keys(specOf(from))), func(f string) bool { return r.Overridden[f] != nil })
 	}
-	r.Copy, r.Annotations = Key(o), slices.Sorted(maps.Keys(copied))
-	o.SetAnnotations(replace(o.GetAnnotations(), RecordOf(o).Annotations, copied, map[string]string{
+	r.Copy = Key(o)
+	r.Self = o.GetUID()
+	r.Annotations = slices.Sorted(maps.Keys(from.GetAnnotations()))
+	r.Metadata = metadataDigest(from)
+	o.SetAnnotations(replace(o.GetAnnotations(), nil, map[string]string{
 		originalAnnotation: strings.TrimPrefix(o.GetNamespace()+"/"+r.Name, "/"),
 		fieldsAnnotation:   strings.Join(fields, ","),
 		labelsAnnotation:   strings.Join(slices.Sorted(maps.Keys(from.GetLabels())), ","),
 		recordAnnotation:   encode(r),
 	}))
-}
-
-// Outlives reports whether a copy stays after the deletion of its original. The built-in tiers and the configurations
-// "default" stay: uninstalling Calico's chart must not switch off encryption. A copy also stays if a file of
-// projectcalico.org/v3 was applied to it, so that a repository can change an apiVersion without a gap.
-func Outlives(o *unstructured.Unstructured) bool {
-	annotations := o.GetAnnotations()
-	return isBuiltin(o) || slices.ContainsFunc(toolAnnotations, func(a string) bool { return annotations[a] != "" }) || isApplied(o)
-}
-
-// isApplied reports whether a server-side apply has written the spec.
-func isApplied(o *unstructured.Unstructured) bool {
-	return slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
-		return f.Operation == metav1.ManagedFieldsOperationApply && ownsSpec(f)
-	})
-}
-
-// dropClaims removes the marks by which Outlives recognises a file of projectcalico.org/v3, whose spec was replaced.
-func dropClaims(o *unstructured.Unstructured) {
-	dropToolAnnotations(o)
-	fields := o.GetManagedFields()
-	for i := range fields {
-		if ownsSpec(fields[i]) {
-			fields[i].Operation = metav1.ManagedFieldsOperationUpdate
-		}
-	}
-	o.SetManagedFields(fields)
-}
-
-// Released returns a copy as an ordinary object of projectcalico.org/v3.
-func Released(o *unstructured.Unstructured) *unstructured.Unstructured {
-	o = o.DeepCopy()
-	if o.GetAnnotations()[argoSync] == argoKeep && Outlives(o) && !isBuiltin(o) { // Argo CD now has a file for it
-		o.SetAnnotations(replace(o.GetAnnotations(), []string{argoSync, argoCompare}))
-	}
-	if isApplied(o) { // that file must be able to change and remove the copied fields
-		o.SetManagedFields(slices.DeleteFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
-			return f.Manager == Name || f.Manager == takeover.CopyManager
-		}))
-	}
-	dropRecord(o)
-	return o
-}
-
-func dropRecord(o *unstructured.Unstructured) {
-	o.SetAnnotations(replace(o.GetAnnotations(), []string{originalAnnotation, fieldsAnnotation, labelsAnnotation, recordAnnotation}))
-}
-
-func dropToolAnnotations(o *unstructured.Unstructured) {
-	o.SetAnnotations(replace(o.GetAnnotations(), toolAnnotations))
 }
 
 // replace returns m without the keys in remove and with the entries of add. An empty result is nil.

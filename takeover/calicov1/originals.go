@@ -99,8 +99,13 @@ func (s *Stored) link(ctx context.Context, k convert.Kind, original *unstructure
 		r.Overridden = maps.Clone(specOf(from))
 		maps.DeleteFunc(r.Overridden, func(field string, value any) bool { return Equal(value, specOf(effective)[field]) })
 	}
-	dropToolAnnotations(o)
-	setMetadata(o, from, r)
+	// Calico had one object for both groups, so the original may have replaced the values of an applied file.
+	_, r.Shared = appliedFile(o)
+	dropApplied(o)
+	o.SetLabels(replace(o.GetLabels(), []string{fluxLabel}))
+	o.SetAnnotations(replace(o.GetAnnotations(), []string{argoTracking}))
+	setMetadata(o, from)
+	setMarks(o, from, r)
 	if len(original.GetOwnerReferences()) > 0 {
 		o.SetOwnerReferences(nil) // the garbage collector deletes the original
 	}

@@ -95,3 +95,6 @@ takeover:
 # controller's logLevel, nodeSelector, tolerations and resources. It starts when takeover.enabled is false.
 calicoV1:
   enabled: false
+  # Lets the copier read all Secrets, to find Helm's releases. Otherwise each copy of a release's object stays after the
+  # deletion of its original, and is reported.
+  readHelmReleases: true

@@ -70,8 +70,8 @@ func (c *copier) run(ctx context.Context) error {
 	tasks := []task.Task{c.objects, c.group}
 	for _, names := range calicov1.Kinds {
 		k := &kind{Kind: names}
-		k.originals = c.informer(convert.Stored.WithResource(k.CalicoResource), func() { c.group.Add(k.CalicoKind) })
-		k.copies = c.informer(v3.SchemeGroupVersion.WithResource(k.Resource), func() {})
+		k.originals = c.informer(convert.Stored.WithResource(k.CalicoResource), controller.DropManagedFields, func() { c.group.Add(k.CalicoKind) })
+		k.copies = c.informer(v3.SchemeGroupVersion.WithResource(k.Resource), nil, func() {}) // managedFields record the applied files
 		c.kinds[k.CalicoKind] = k
 		if err := c.subscribe(k); err != nil {
 			return err
@@ -102,7 +102,7 @@ func (c *copier) awaitTakeover(ctx context.Context) {
 }
 
 // informer returns an informer that reports its failures. missing is called when the resource is not served.
-func (c *copier) informer(resource schema.GroupVersionResource, missing func()) cache.SharedIndexInformer {
+func (c *copier) informer(resource schema.GroupVersionResource, transform cache.TransformFunc, missing func()) cache.SharedIndexInformer {
 	api := c.client.Dynamic.Resource(resource)
 	report := func(err error) {
 		if apierrors.IsNotFound(err) {
@@ -114,7 +114,7 @@ func (c *copier) informer(resource schema.GroupVersionResource, missing func()) 
 		c.status.fail(resource.String(), err)
 	}
 	report(errors.New("the watch has not started yet"))
-	return controller.NewInformer(&unstructured.Unstructured{}, controller.DropManagedFields, kubeapi.NewListWatch(
+	return controller.NewInformer(&unstructured.Unstructured{}, transform, kubeapi.NewListWatch(
 		func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 			list, err := api.List(ctx, o)
 			report(err)

@@ -21,10 +21,14 @@ import (
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/takeover/calicov1"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
+
+// poolFinalizer is the controller's. It keeps a deleted pool while that has blocks.
+const poolFinalizer = "projectcalico.org/ippool-finalizer"
 
 // pair reconciles one object of projectcalico.org/v3 with its original.
 type pair struct {
@@ -59,7 +63,7 @@ func (p pair) sync(ctx context.Context) (problems []model.Problem, err error) {
 		if name = cmp.Or(name, o.GetName()); name != o.GetName() {
 			rival = o.GetName()
 			problems = append(problems, p.problem(rival, "", fmt.Sprintf("it and %s are both named %s in projectcalico.org/v3; rename or delete one of the two", name, p.id.Name)))
-		} else if want, err := calicov1.Desired(o, have, record.CRD); err == nil {
+		} else if want, err := calicov1.Desired(o, have, record.CRD, calicov1.ReleaseOf(o).String()); err == nil {
 			current = have != nil && calicov1.Equal(want.Object, have.Object)
 			for _, field := range convert.Unknown(o) {
 				problems = append(problems, p.problem(name, field, "Causeway has no such field; remove it"))
@@ -70,10 +74,29 @@ func (p pair) sync(ctx context.Context) (problems []model.Problem, err error) {
 		return problems, nil
 	}
 	name = cmp.Or(name, p.id.Name)
-	if err = p.write(ctx, name, rival); err == nil || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+	err = p.write(ctx, name, rival)
+	var doubt calicov1.Doubt
+	switch {
+	case err == nil || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return problems, nil
+	case errors.As(err, &doubt): // each remedy causes an event, so there is no retry
+		return append(problems, p.doubtProblem(doubt)), nil
 	}
 	return append(problems, p.problem(name, "", err.Error())), err
+}
+
+// doubtProblem returns the problem of a copy that has stayed without its original.
+func (p pair) doubtProblem(doubt calicov1.Doubt) model.Problem {
+	object := p.kind.Resource + "." + v3.SchemeGroupVersion.Group + " " + p.id.Name
+	if p.id.Namespace != "" {
+		object += " -n " + p.id.Namespace
+	}
+	return model.Problem{
+		Object: model.Object{Kind: p.kind.Kind.Kind, Namespace: p.id.Namespace, Name: p.id.Name},
+		Source: v3.SchemeGroupVersion.String(),
+		Message: fmt.Sprintf("its original in %s is gone, but this copy stays in force, because %s; apply its file, or run `kubectl delete %s`, or keep it with `kubectl annotate %[3]s %s-`",
+			convert.Stored, doubt, object, takeover.CopyRecordAnnotation),
+	}
 }
 
 // problem returns a problem of an original. With a field, the rest of the original is applied.
@@ -123,6 +146,11 @@ func (p pair) write(ctx context.Context, name, rival string) error {
 	if original == nil {
 		return p.remove(ctx, have, crd)
 	}
+	if calicov1.Revives(original, have) {
+		if have, err = p.finishDeletion(ctx, have); err != nil {
+			return err
+		}
+	}
 	err = p.store(ctx, original, have, crd)
 	if record.Name != "" && record.UID != original.GetUID() && errors.Is(err, calicov1.ErrOtherTier) || errors.Is(err, calicov1.ErrOtherRange) {
 		return p.remove(ctx, have, crd) // the original was deleted, and a new one has its name
@@ -130,11 +158,26 @@ func (p pair) write(ctx context.Context, name, rival string) error {
 	return err
 }
 
+// finishDeletion removes the controller's finalizer from a pool, because a deletion cannot be undone. The new copy takes
+// over the blocks. It returns the pool if other finalizers keep it.
+func (p pair) finishDeletion(ctx context.Context, pool *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	if !slices.Equal(pool.GetFinalizers(), []string{poolFinalizer}) {
+		return pool, nil
+	}
+	pool.SetFinalizers(nil)
+	_, err := p.copies.Update(ctx, pool, metav1.UpdateOptions{FieldManager: calicov1.Name})
+	return nil, admin.IgnoreNotFound(err)
+}
+
 func (p pair) store(ctx context.Context, original, have *unstructured.Unstructured, crd types.UID) error {
 	if err := p.checkTier(ctx, original, have); err != nil {
 		return err
 	}
-	want, err := calicov1.Desired(original, have, crd)
+	release, err := p.foundRelease(ctx, original, have)
+	if err != nil {
+		return err
+	}
+	want, err := calicov1.Desired(original, have, crd, release)
 	switch {
 	case err != nil:
 		return err
@@ -144,8 +187,11 @@ func (p pair) store(ctx context.Context, original, have *unstructured.Unstructur
 		want, err = p.copies.Create(ctx, want, metav1.CreateOptions{FieldManager: calicov1.Name, FieldValidation: metav1.FieldValidationStrict})
 	default:
 		want, err = p.copies.Update(ctx, want, metav1.UpdateOptions{FieldManager: calicov1.Name, FieldValidation: metav1.FieldValidationStrict})
+		if apierrors.IsNotFound(err) {
+			return nil // the deletion's event queues the copy again
+		}
 	}
-	if err == nil && (have == nil || have.GetResourceVersion() != want.GetResourceVersion()) {
+	if err == nil && (have == nil || have.GetGeneration() != want.GetGeneration()) {
 		p.log.Info("object copied", "kind", want.GetKind(), "name", p.id.String())
 	}
 	return err
@@ -160,21 +206,33 @@ func (p pair) removeRenamed(ctx context.Context, have, original *unstructured.Un
 	return p.remove(ctx, have, crd)
 }
 
-// remove deletes or releases a copy that has no original.
-func (p pair) remove(ctx context.Context, have *unstructured.Unstructured, crd types.UID) (err error) {
-	switch record := calicov1.RecordOf(have); {
-	case record.Name == "" && !calicov1.IsMarked(have):
-	case crd == "" || crd != record.CRD || calicov1.Outlives(have) || have.GetDeletionTimestamp() != nil:
-		if _, err = p.copies.Update(ctx, calicov1.Released(have), metav1.UpdateOptions{FieldManager: calicov1.Name}); err == nil {
-			p.log.Info("original is gone; its copy is now an ordinary object", "kind", have.GetKind(), "name", p.id.String())
-		}
-	default:
+// remove applies calicov1.WithoutOriginal. It returns a calicov1.Doubt for a copy that must be reported.
+func (p pair) remove(ctx context.Context, have *unstructured.Unstructured, crd types.UID) error {
+	if !calicov1.IsMarked(have) {
+		return nil
+	}
+	release, err := p.readRelease(ctx, have)
+	if err != nil {
+		return err
+	}
+	want, doubt := calicov1.WithoutOriginal(have, crd, release)
+	if want == nil {
 		err = p.copies.Delete(ctx, p.id.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: new(have.GetResourceVersion())}})
 		if err == nil {
 			p.log.Info("copy deleted", "kind", have.GetKind(), "name", p.id.String())
 		}
+		return admin.IgnoreNotFound(err)
 	}
-	return admin.IgnoreNotFound(err)
+	if !calicov1.Equal(want.Object, have.Object) {
+		if _, err := p.copies.Update(ctx, want, metav1.UpdateOptions{FieldManager: calicov1.Name}); err != nil {
+			return admin.IgnoreNotFound(err)
+		}
+		p.log.Info("original is gone; its copy stays", "kind", have.GetKind(), "name", p.id.String(), "doubt", string(doubt))
+	}
+	if doubt != "" {
+		return doubt
+	}
+	return nil
 }
 
 // crdUID returns the UID of the originals' CRD, or "" if that is deleted or being deleted.

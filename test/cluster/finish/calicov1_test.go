@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/takeover/calicov1"
 	"github.com/causeway-net/causeway/takeover/calicov1/copier"
@@ -122,9 +123,8 @@ func (c *cluster) checkOriginals() {
 	c.refused(c.policy(stored, "typo", "ingress: [{action: Deny, protocol: TCP, destination: {ports: [80-90]}}]"), "80:90")
 
 	t.Log("The original wins, under its stored name.")
-	must(t, c.policy(own, "web", "order: 1, selector: has(a)"))
 	must(t, c.policy(stored, "default.web", "order: 2"))
-	c.awaitField(policies, "web", "selector", "")
+	c.awaitField(policies, "web", "order", "2")
 	c.refused(c.policy(own, "web", "order: 3"), "globalnetworkpolicies.crd.projectcalico.org default.web; change")
 	c.refused(c.remove(own.WithResource(policies), "web"), "delete that original")
 	must(t, c.policy(stored, "web", "order: 4"))
@@ -185,7 +185,11 @@ func (c *cluster) checkStoppedCopier() {
 	wait.Until(t, "the CRD is deleted", func() bool { return c.get(calicov1.CRDs, crd).GetName() == "" })
 	defer c.startCopier()()
 	c.awaitField(policies, "security.by-name", "tier", "")
-	c.awaitReleased("ippools", "from-file")
+	c.awaitProblems("the original's CRD was deleted", "the original's CRD was deleted", "the original's CRD was deleted")
+	for _, name := range []string{"from-file", "four", "six"} {
+		must(t, c.patch(own.WithResource("ippools"), name, fmt.Sprintf(`{"metadata":{"annotations":{%q:null}}}`, takeover.CopyRecordAnnotation)))
+		c.awaitReleased("ippools", name)
+	}
 	c.awaitProblems()
 }
 

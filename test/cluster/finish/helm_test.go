@@ -46,8 +46,7 @@ func (c *cluster) checkHelm() {
 	must(t, c.helm("upgrade", "policies", c.chart(stored, 2)))
 	c.awaitField(policies, name, "order", "2")
 	uid := c.get(own.WithResource(policies), name).GetUID()
-	c.refused(c.helm("upgrade", "policies", c.chart(own, 2)), "cannot be imported")
-	must(t, c.helm("upgrade", "--take-ownership", "policies", c.chart(own, 2)))
+	must(t, c.helm("upgrade", "policies", c.chart(own, 2)))
 	c.awaitReleased(policies, name)
 	if c.get(own.WithResource(policies), name).GetUID() != uid {
 		t.Error("the policy was deleted while it moved to projectcalico.org/v3")
