@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
+	"sync"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -51,13 +51,20 @@ func (s *Server) add(ctx context.Context, r *request) (_ []byte, err error) {
 	if len(ep.Addresses) == 0 {
 		return nil, errors.New("assigning an address: got none")
 	}
-	if existed && before.HostInterface != "" && before.HostInterface != r.hostName() {
+	unlock, err := s.linkNames.LockContext(ctx, r.hostName())
+	if err != nil {
+		return nil, fmt.Errorf("waiting for another ADD with the link name %s to finish: %w", r.hostName(), err)
+	}
+	unlock = sync.OnceFunc(unlock)
+	defer unlock()
+	hostName := s.chooseHostName(r, before)
+	if existed && before.HostInterface != "" && before.HostInterface != hostName {
 		// The same container under another pod name: its link has the old name.
 		if err := s.wirer.Remove(before.HostInterface, r.owner()); err != nil {
 			return nil, err
 		}
 	}
-	spec := veth.Spec{HostName: r.hostName(), PodName: r.IfName, NetNS: r.ns, Owner: r.owner(), Addresses: ep.Addresses, MTU: r.conf.MTU, MAC: mac}
+	spec := veth.Spec{HostName: hostName, PodName: r.IfName, NetNS: r.ns, Owner: r.owner(), Addresses: ep.Addresses, MTU: r.conf.MTU, MAC: mac}
 	spec.Queues, spec.Forwarding = r.conf.NumQueues, r.conf.forwarding(s.AllowIPForwarding)
 	if spec.MTU == 0 {
 		spec.MTU = s.MTU()
@@ -78,6 +85,7 @@ func (s *Server) add(ctx context.Context, r *request) (_ []byte, err error) {
 	if err := s.IPAM.Wired(ctx, ep); err != nil {
 		return nil, fmt.Errorf("recording the endpoint: %w", err)
 	}
+	unlock()
 	u.attached = true
 	if err := s.Dataplane.Attach(ctx, ep); err != nil {
 		return nil, fmt.Errorf("route and rules of the pod: %w", err)
@@ -188,15 +196,11 @@ func fromIPNet(n net.IPNet) netip.Prefix {
 // nobody else may have it (I1).
 func (s *Server) del(ctx context.Context, r *request) error {
 	ep, known := s.IPAM.Endpoint(r.key)
-	names := []string{r.hostName()}
-	if known && ep.HostInterface != "" && !slices.Contains(names, ep.HostInterface) {
-		names = append(names, ep.HostInterface)
-	}
 	owner := r.owner()
 	if known && ep.Network != "" {
 		owner.Network = ep.Network // the configuration may have been renamed since
 	}
-	for _, name := range names {
+	for _, name := range s.hostNamesToRemove(r, ep) {
 		if err := s.wirer.Remove(name, owner); err != nil {
 			return err
 		}

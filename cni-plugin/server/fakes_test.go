@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -97,6 +98,12 @@ func (f *fakeIPAM) Assign(ctx context.Context, req model.AddressRequest) (model.
 	ep := model.Endpoint{Key: req.Key, Network: req.Network, Namespace: req.Namespace, Pod: req.Pod, PodUID: req.PodUID, Addresses: list}
 	f.eps[req.Key] = ep
 	return ep, nil
+}
+
+func (f *fakeIPAM) Endpoints() []model.Endpoint {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Values(f.eps))
 }
 
 func (f *fakeIPAM) Wired(ctx context.Context, ep model.Endpoint) error {

@@ -35,6 +35,8 @@ type IPAM interface {
 	Retain(ctx context.Context, network string, keep []model.AttachmentKey) ([]model.Endpoint, error)
 	// Endpoint returns the record of an attachment.
 	Endpoint(key model.AttachmentKey) (model.Endpoint, bool)
+	// Endpoints returns the records of all attachments.
+	Endpoints() []model.Endpoint
 }
 
 // Dataplane keeps the host's routes to pods and their rules. Its methods return when the
@@ -102,6 +104,7 @@ type Server struct {
 	wirer      *veth.Wirer
 	slots      chan struct{} // a place for each request being worked on
 	containers keylock.Locks // one request at a time for each container
+	linkNames  keylock.Locks // one ADD at a time chooses and records each link name
 	gc         sync.RWMutex  // held for reading by all but GC
 	everReady  atomic.Bool   // Ready was nil once since the start
 	ignored    keyWarnings
