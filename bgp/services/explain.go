@@ -23,7 +23,7 @@ const markedForDeletion = "kube-proxy reports that the node is marked for deleti
 func (a *Announcer) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	st := Status{Routes: len(a.adverts), Warnings: a.conflicts()}
+	st := Status{Routes: len(a.adverts), Warnings: append(a.conflicts(), a.guests()...)}
 	if a.ranges.Empty() || a.excluded || len(a.restored) > 0 || a.snap.Revision == 0 {
 		return st
 	}
@@ -138,6 +138,10 @@ func sortRoutes(routes []model.ServiceRoute) {
 
 // withSharers adjusts a decision of s for the other Services that share the address. mu is held.
 func (a *Announcer) withSharers(s *service, d Decision, node string) Decision {
+	if owner := a.overruledBy(s, d.Addr); owner != nil {
+		d.Announced, d.ByRange, d.Why = false, false, fmt.Sprintf(ownedElsewhere, owner.ID)
+		return d
+	}
 	if other := a.blockedBy(d.Addr, node); other != nil {
 		if d.Announced {
 			d.Announced, d.Why = false, fmt.Sprintf("%s shares the address with traffic policy Local, and has no ready endpoint on the node", other.ID)
@@ -147,7 +151,7 @@ func (a *Announcer) withSharers(s *service, d Decision, node string) Decision {
 	if d.Announced {
 		return d
 	}
-	for _, other := range a.users[d.Addr] {
+	for _, other := range a.sharers(d.Addr) {
 		for _, x := range Decide(&a.ranges, &other.Service, node) {
 			if x.Addr != d.Addr || !x.Announced {
 				continue
@@ -195,7 +199,7 @@ func (a *Announcer) withProxy(d Decision) Decision {
 		d.Why = a.proxy.problem(family(d.Addr))
 	case serves == servesLocal && !d.Local:
 		d.Why = markedForDeletion
-	case d.Announced && slices.ContainsFunc(a.users[d.Addr], func(s *service) bool { return s.waitsFor(d.Addr) }):
+	case d.Announced && slices.ContainsFunc(a.sharers(d.Addr), func(s *service) bool { return s.waitsFor(d.Addr) }):
 		d.Why = "the service proxy does not report local endpoints on healthCheckNodePort yet"
 	default:
 		return d // the change is not applied yet

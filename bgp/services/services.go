@@ -265,14 +265,16 @@ func (a *Announcer) advert(p netip.Prefix, advertised bool) (out bgp.Advert, wan
 		return out, false
 	}
 	var attributes model.RouteAttributes
-	for _, s := range a.users[addr] {
+	for _, s := range a.sharers(addr) {
 		// Only a new route waits for the proxy. Withdrawing an advertised one would break existing connections.
 		if !advertised && s.waitsFor(addr) {
 			return out, false
 		}
 		for _, d := range s.decisions {
 			if d.Addr == addr && d.Announced {
-				attributes = attributes.Merge(s.RouteAttributes)
+				if a.ownerAbove(s, addr) == nil {
+					attributes = attributes.Merge(s.RouteAttributes)
+				}
 				out.LocalOnly = out.LocalOnly || d.Local
 				wanted = wanted || d.Local || on == servesAll
 			}

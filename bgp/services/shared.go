@@ -17,7 +17,7 @@ import (
 // localServices returns the Services of addr that have traffic policy Local and a ready endpoint on a node that may
 // advertise. mu is held.
 func (a *Announcer) localServices(addr netip.Addr) (out []*service) {
-	for _, s := range a.users[addr] {
+	for _, s := range a.sharers(addr) {
 		local := slices.ContainsFunc(s.decisions, func(d Decision) bool { return d.Addr == addr && d.Local && d.Range.IsValid() })
 		if local && slices.ContainsFunc(s.Ready[family(addr)], a.mayAdvertise) {
 			out = append(out, s)
