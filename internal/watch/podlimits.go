@@ -3,6 +3,7 @@ package watch
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -64,7 +65,7 @@ func readLimits(annotations map[string]string) (out model.Limits, bad badAnnotat
 			continue
 		}
 		text := annotations[annotation]
-		q, err := resource.ParseQuantity(text)
+		q, err := parseQuantity(text)
 		if err != nil {
 			report(name, `is %q; must be a number, such as "100" or "10M"; it is ignored`, text)
 			continue
@@ -78,6 +79,20 @@ func readLimits(annotations map[string]string) (out model.Limits, bad badAnnotat
 	completeLimit(&out.Ingress, func(name, format string, args ...any) { report("ingress"+name, format, args...) })
 	completeLimit(&out.Egress, func(name, format string, args ...any) { report("egress"+name, format, args...) })
 	return out, bad
+}
+
+// maxQuantity is the maximum length of a number, in bytes.
+const maxQuantity = 64
+
+var longExponent = regexp.MustCompile(`[eE][-+]?0*[1-9][0-9]{2}`)
+
+// parseQuantity is resource.ParseQuantity with a bounded cost. That function computes 10^n for any exponent n, which
+// takes hours for "1e-2000000000".
+func parseQuantity(text string) (resource.Quantity, error) {
+	if len(text) > maxQuantity || longExponent.MatchString(text) {
+		return resource.Quantity{}, resource.ErrNumeric
+	}
+	return resource.ParseQuantity(text)
 }
 
 // completeLimit clears and reports each setting that depends on a missing one, and fills in default burst sizes.
