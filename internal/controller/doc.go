@@ -17,6 +17,7 @@
 //	in kube-system (Role):
 //	  core                 configmaps kubeadm-config, kube-proxy   get
 //	in the cluster (ClusterRole):
+//	  core                 namespaces                         get
 //	  core                 nodes                              get, list, watch, patch
 //	  core                 pods                               list, watch
 //	  core                 services                           list, watch

@@ -181,7 +181,17 @@ func (a *assigner) reconcile(ctx context.Context, name string) (time.Duration, e
 func (a *assigner) assign(ctx context.Context, svc *corev1.Service, v *view, mine []holding) (time.Duration, error) {
 	p := decide(svc, v, addrs(mine))
 	var again time.Duration
+	var excluded []string // why the namespace has no pool of a family
 	for _, w := range p.wants {
+		w, why := a.forNamespace(ctx, w, svc.Namespace)
+		if why != nil {
+			again = namespaceRetry
+			if !errors.Is(why, errNotSelected) || !optional(svc) {
+				p.problems = append(p.problems, why.Error())
+			}
+			excluded = append(excluded, why.Error())
+			continue
+		}
 		c, why := choose(w, v, a.blockCache.all(), a.now())
 		if why != nil {
 			p.problems = append(p.problems, why.Error())
@@ -200,6 +210,9 @@ func (a *assigner) assign(ctx context.Context, svc *corev1.Service, v *view, min
 			return 0, err
 		}
 		p.keep = append(p.keep, c.addr)
+	}
+	if len(p.keep) == 0 && len(p.problems) == 0 {
+		p.problems = excluded
 	}
 	if len(p.keep) == 0 && len(p.problems) == 0 {
 		p.problems = append(p.problems, fmt.Sprintf("no IPPool with allowedUses [LoadBalancer] can assign addresses of the families %v", svc.Spec.IPFamilies))

@@ -127,6 +127,8 @@ type missingAddr struct {
 	addr   netip.Addr
 	prefer netip.Addr // an address that is already in the Service's status
 	pools  []*model.Pool
+	// automatic is set if the Service names neither an address nor pools.
+	automatic bool
 }
 
 // plan lists the changes to a Service's addresses. Addresses in drop are freed after they were removed from the
@@ -230,6 +232,7 @@ func (n *missingAddr) choose(f corev1.IPFamily, v *view, names []string) error {
 		return family(q.CIDR.Addr()) == f && q.Allows(model.UseLoadBalancer) && v.allocatable(q)
 	}
 	if len(names) == 0 {
+		n.automatic = true
 		for i := range v.pools {
 			if q := &v.pools[i]; of(q) && !q.Manual {
 				n.pools = append(n.pools, q)

@@ -80,6 +80,7 @@ metadata:
   name: causeway-controller
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 rules:
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]} # the namespaceSelector of LoadBalancer pools
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # patch: the autodetection methods
   - {apiGroups: [""], resources: [pods], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services], verbs: [list, watch]}

@@ -1,0 +1,58 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// namespaceRetry is the interval at which a Service without a pool for its namespace is checked again. The controller
+// does not watch Namespaces.
+const namespaceRetry = 30 * time.Second
+
+// errNotSelected is returned when no pool selects a Service's namespace.
+var errNotSelected = errors.New("no IPPool selects the namespace")
+
+func restricted(p *model.Pool) bool {
+	return p.NamespaceSelector != nil && p.NamespaceSelector.String() != "all()"
+}
+
+// forNamespace returns w without the pools whose namespaceSelector excludes the namespace. As in Calico, the selector does
+// not apply to a Service that names pools or addresses. The Namespace is read only if a pool has a selector.
+func (a *assigner) forNamespace(ctx context.Context, w missingAddr, namespace string) (missingAddr, error) {
+	if !w.automatic || !slices.ContainsFunc(w.pools, restricted) {
+		return w, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
+	defer cancel()
+	object, err := a.core.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{})
+	if err != nil {
+		return w, fmt.Errorf("cannot read Namespace %s for the namespaceSelector of an IPPool: %w", namespace, err)
+	}
+	var excluded []string
+	all := w.pools
+	w.pools = nil
+	for _, p := range all {
+		if restricted(p) && !p.NamespaceSelector.Matches(object.Labels) {
+			excluded = append(excluded, fmt.Sprintf("%s has .spec.namespaceSelector %q", p.Name, p.NamespaceSelector))
+			continue
+		}
+		w.pools = append(w.pools, p)
+	}
+	if !w.allows(w.prefer, true) {
+		w.prefer = netip.Addr{}
+	}
+	if len(w.pools) == 0 {
+		return w, fmt.Errorf("%w %s for %s addresses: %s; label the namespace, or add a pool", errNotSelected, namespace, w.family, strings.Join(excluded, ", "))
+	}
+	return w, nil
+}

@@ -1,0 +1,67 @@
+package controller
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+)
+
+// namespaceServer serves the Namespace "ns" with the label team. It refuses all requests if team is empty.
+func namespaceServer(t *testing.T, team string) kubernetes.Interface {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if team == "" || r.URL.Path != "/api/v1/namespaces/ns" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "ns", "labels": {"team": %q}}}`, team)
+	}))
+	t.Cleanup(server.Close)
+	return kubernetes.NewForConfigOrDie(&rest.Config{Host: server.URL})
+}
+
+func TestPoolsOfANamespace(t *testing.T) {
+	reserved, open := lbPool("a-reserved", "192.0.2.0/26", 26), lbPool("open", "192.0.2.64/26", 26)
+	reserved.Spec.NamespaceSelector = "team == 'shop'"
+	restored := testService("4")
+	restored.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.9"}}
+	both := []*v3.IPPool{reserved, open}
+	for name, c := range map[string]struct {
+		team  string // the label of the Namespace; empty: it cannot be read
+		svc   *corev1.Service
+		pools []*v3.IPPool
+		want  string // the address, or a part of the error
+	}{
+		"selected":                 {"shop", testService("4"), both, "192.0.2.0"},
+		"not selected":             {"guest", testService("4"), both, "192.0.2.64"},
+		"address in the status":    {"guest", restored, both, "192.0.2.64"},
+		"selected, status":         {"shop", restored, both, "192.0.2.9"},
+		"no other pool":            {"guest", testService("4"), both[:1], "a-reserved has .spec.namespaceSelector"},
+		"unreadable":               {"", testService("4"), both, "cannot read Namespace ns"},
+		"no selector, not read":    {"", testService("4"), both[1:], "192.0.2.64"},
+		"a named pool overrides":   {"guest", testService("4", `ipv4pools=["a-reserved"]`), both, "192.0.2.0"},
+		"a named address does too": {"guest", specified("4", "192.0.2.9"), both, "192.0.2.9"},
+	} {
+		a := &assigner{core: namespaceServer(t, c.team)}
+		v := newView(c.pools, nil, nil)
+		var got choice
+		w, err := a.forNamespace(t.Context(), decide(c.svc, v, nil).wants[0], "ns")
+		if err == nil {
+			got, err = choose(w, v, nil, time.Now())
+		}
+		want, _ := netip.ParseAddr(c.want)
+		if got.addr != want || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %s and %v, want %s", name, got.addr, err, c.want)
+		}
+	}
+}
