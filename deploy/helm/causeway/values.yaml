@@ -77,10 +77,12 @@ controller:
 
 # ValidatingAdmissionPolicies. nodeBinding (keep it enabled) restricts each agent to its own node,
 # the controller to the objects that it manages, and users to the tiers that RBAC grants them. warnings makes
-# `kubectl apply` print a warning for fields that Causeway ignores.
+# `kubectl apply` print a warning for fields that Causeway ignores. tenants refuses the inputs with which one namespace
+# can affect another (SECURITY.md).
 policies:
   nodeBinding: true
   warnings: true
+  tenants: false
 
 # A FlowSchema and a priority level for the agents' lists and watches (docs/scale.md).
 flowControl:

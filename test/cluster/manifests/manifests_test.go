@@ -409,6 +409,19 @@ func TestChart(t *testing.T) {
 	if fmt.Sprint(secrets) != "[causeway-announce a b]" {
 		t.Errorf("agents may read the Secrets %v", secrets)
 	}
+	if strings.Contains(string(out), "causeway-tenant-") {
+		t.Error("the rules for tenants are installed by default")
+	}
+	out, err = template(t, "--set", "policies.tenants=true")
+	must(t, err)
+	rules, err := os.ReadFile("../../../deploy/policies/optional/tenants.yaml")
+	must(t, err)
+	rendered := objects(t, out)
+	for key, want := range objects(t, rules) {
+		if fmt.Sprint(rendered[key]) != fmt.Sprint(want) {
+			t.Errorf("with policies.tenants the chart lacks or changes %s", key)
+		}
+	}
 	out, err = template(t, "--namespace", "net", "--set", "agent.bgpSecrets=null,policies.nodeBinding=false,policies.warnings=false")
 	must(t, err)
 	if strings.Contains(string(out), "ValidatingAdmissionPolicy") {

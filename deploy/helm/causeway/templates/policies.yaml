@@ -18,3 +18,7 @@
 {{ $content | toString }}
 {{- end }}
 {{- end }}
+{{- if .Values.policies.tenants }}
+---
+{{ .Files.Get "files/policies/optional/tenants.yaml" | required "this copy of the chart lacks files/policies/optional/tenants.yaml: copy the whole directory again" }}
+{{- end }}
