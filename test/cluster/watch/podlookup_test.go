@@ -3,6 +3,7 @@ package watch_test
 import (
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -36,10 +37,13 @@ func annotateNamespace(t *testing.T, name, pools string) {
 	apply(t, "apiVersion: v1\nkind: Namespace\nmetadata: {name: "+name+", annotations: {"+poolsAnnotation+": '"+pools+"'}}")
 }
 
+func hasPod(pods []model.LocalPod, name string) bool {
+	return slices.ContainsFunc(pods, func(p model.LocalPod) bool { return p.Name == name })
+}
+
 func shortPodWait(c *kube.Config) { c.PodWait = 200 * time.Millisecond }
 
 func TestPodLookupWithoutResponse(t *testing.T) {
-	installed(t)
 	apply(t, podObject("web", "default"))
 	r := start(t, withQueue(server.Config, func(path string) bool { return strings.HasSuffix(path, "/pods") }), shortPodWait)
 	if w, err := r.Workload(t.Context(), "default", "web", ""); err == nil {
@@ -49,7 +53,6 @@ func TestPodLookupWithoutResponse(t *testing.T) {
 
 // The direct request must not need the cluster-wide lists, which the API server queues.
 func TestPodLookupBesideQueuedRelist(t *testing.T) {
-	installed(t)
 	apply(t, podObject("web", "default"))
 	var namespacesRead atomic.Bool
 	r := start(t, withQueue(server.Config, func(path string) bool {
@@ -66,7 +69,6 @@ func TestPodLookupBesideQueuedRelist(t *testing.T) {
 
 // After an outage the watch of the pods can return before that of the namespaces.
 func TestPodLookupWithOutdatedNamespace(t *testing.T) {
-	installed(t)
 	annotateNamespace(t, "moved", `["old"]`)
 	apply(t, podObject("first", "moved"))
 	p := newProxy(t)
@@ -74,15 +76,15 @@ func TestPodLookupWithOutdatedNamespace(t *testing.T) {
 	r := start(t, withQueue(p.cfg, func(path string) bool { return queued.Load() && path == "/api/v1/namespaces" }), shortPodWait)
 	eventually(t, "the watches", func() bool {
 		w, _ := r.watching("namespaces")
-		return !w.Synced.IsZero() && len(r.LocalPods()) == 1
+		return !w.Synced.IsZero() && hasPod(r.LocalPods(), "first")
 	}, r.logged)
 	p.setCut(true)
-	eventually(t, "the outage", func() bool { w, _ := r.watching("namespaces"); return w.Failing != "" }, r.logged)
+	eventually(t, "the outage", func() bool { return !r.Status().Answering }, r.logged)
 	queued.Store(true)
 	annotateNamespace(t, "moved", `["new"]`)
 	apply(t, podObject("second", "moved"))
 	p.setCut(false)
-	eventually(t, "the second pod", func() bool { return len(r.LocalPods()) == 2 }, r.logged)
+	eventually(t, "the second pod", func() bool { return hasPod(r.LocalPods(), "second") }, r.logged)
 	if w, err := r.Workload(t.Context(), "moved", "second", ""); err == nil {
 		t.Errorf("the ADD continues with the namespace's annotations %v", w.NamespaceAnnotations)
 	}
@@ -94,12 +96,14 @@ func TestPodLookupWithOutdatedNamespace(t *testing.T) {
 }
 
 func TestPodLookupAfterRestartInOutage(t *testing.T) {
-	installed(t)
 	annotateNamespace(t, "saved", `["q"]`)
 	apply(t, podObject("web", "saved"))
 	p, dir := newProxy(t), t.TempDir()
 	a := startEgress(t, p.cfg, dir)
-	eventually(t, "the watches", func() bool { return a.Err() == nil && len(a.LocalPods()) == 1 }, a.state)
+	eventually(t, "the saved pod", func() bool {
+		saved, _ := os.ReadFile(dir + "/pods.json")
+		return strings.Contains(string(saved), "saved/web")
+	}, a.state)
 	before, err := a.Pod(t.Context(), "saved", "web", "")
 	if err != nil {
 		t.Fatal(err)
