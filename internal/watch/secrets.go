@@ -42,6 +42,8 @@ func (p *bgpPeer) concerns(n *model.Node) bool {
 		return true
 	case p.PeerSelector != nil && p.ReversePeering && p.PeerSelector.Matches(n.Labels):
 		return true
+	case p.ReversePeering && p.PeerIP.IsValid() && n.Address(p.PeerIP.Is6()) == p.PeerIP:
+		return true
 	}
 	return p.AppliesTo(n)
 }

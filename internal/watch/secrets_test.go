@@ -79,6 +79,17 @@ func TestSecretsNeeded(t *testing.T) {
 	}
 }
 
+// TestSecretOfReverseSession checks that a node reads the password of another node's BGPPeer that has its address.
+func TestSecretOfReverseSession(t *testing.T) {
+	self := Sourced{Object: Check(node("n1", annotate("IPv4Address", "192.0.2.7/24")), opt)}
+	for address, want := range map[string]int{"192.0.2.7": 1, "192.0.2.8": 0} {
+		peer := guardedPeer("back", func(s *v3.BGPPeerSpec) { s.Node, s.PeerIP = "n2", address })
+		if names, _ := SecretsNeeded([]Sourced{self, {Object: Check(peer, opt)}}, opt); len(names) != want {
+			t.Errorf("peerIP %s: needed %v", address, names)
+		}
+	}
+}
+
 func TestNamespaceSelector(t *testing.T) {
 	p := pool("a", "10.244.0.0/16", func(s *v3.IPPoolSpec) { s.NamespaceSelector = `team == "a"` })
 	for known, want := range map[bool]int{false: 1, true: 0} {
