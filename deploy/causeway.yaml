@@ -3879,7 +3879,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -4072,7 +4071,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -4223,7 +4221,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -4416,7 +4413,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -5903,7 +5899,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -6096,7 +6091,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -6247,7 +6241,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -6440,7 +6433,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -6796,7 +6788,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -6989,7 +6980,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -7140,7 +7130,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -7333,7 +7322,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -8136,7 +8124,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -8329,7 +8316,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -8480,7 +8466,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -8673,7 +8658,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -8898,7 +8882,7 @@ spec:
                     - Deny
                   type: string
                 order:
-                  description: Order of the tier, lowest first; a tier without one comes last.
+                  description: Order of the tier, lowest first. The default is 1000000, as for the tier default. Ties are broken by name.
                   type: number
               type: object
             status:
@@ -10301,8 +10285,6 @@ spec:
       message: spec.iptablesFilterDenyAction is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.iptablesMangleAllowAction) && size(object.spec.iptablesMangleAllowAction) > 0)'
       message: spec.iptablesMangleAllowAction is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.disableConntrackInvalidCheck) && object.spec.disableConntrackInvalidCheck)'
-      message: spec.disableConntrackInvalidCheck is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.kubeNodePortRanges) && size(object.spec.kubeNodePortRanges) > 0)'
       message: spec.kubeNodePortRanges is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.ipsetsRefreshInterval))'

@@ -135,7 +135,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -328,7 +327,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -479,7 +477,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -672,7 +669,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:

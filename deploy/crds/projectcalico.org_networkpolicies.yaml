@@ -125,7 +125,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -318,7 +317,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -469,7 +467,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -662,7 +659,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:

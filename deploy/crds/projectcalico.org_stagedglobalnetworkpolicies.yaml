@@ -137,7 +137,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -330,7 +329,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -481,7 +479,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -674,7 +671,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:

@@ -128,7 +128,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -321,7 +320,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -472,7 +470,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:
@@ -665,7 +662,6 @@ spec:
                               x-kubernetes-int-or-string: true
                               minimum: 0
                               maximum: 65535
-                            maxItems: 50
                             type: array
                             x-kubernetes-list-type: atomic
                           notSelector:

@@ -70,7 +70,7 @@ spec:
                     - Deny
                   type: string
                 order:
-                  description: Order of the tier, lowest first; a tier without one comes last.
+                  description: Order of the tier, lowest first. The default is 1000000, as for the tier default. Ties are broken by name.
                   type: number
               type: object
             status:

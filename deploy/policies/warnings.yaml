@@ -189,8 +189,6 @@ spec:
       message: spec.iptablesFilterDenyAction is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.iptablesMangleAllowAction) && size(object.spec.iptablesMangleAllowAction) > 0)'
       message: spec.iptablesMangleAllowAction is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.disableConntrackInvalidCheck) && object.spec.disableConntrackInvalidCheck)'
-      message: spec.disableConntrackInvalidCheck is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.kubeNodePortRanges) && size(object.spec.kubeNodePortRanges) > 0)'
       message: spec.kubeNodePortRanges is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.ipsetsRefreshInterval))'
