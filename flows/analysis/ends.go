@@ -76,8 +76,8 @@ func selectorText(c *Cluster, versions []*inputs) string {
 func (e *evaluator) findSubjects(records []flows.Record, selectors string) {
 	byID, used := map[flows.ID]*subject{}, map[string]bool{}
 	unused := func(key, _ string) bool {
-		if _, ok := used[key]; !ok { // a pod's label with one of these prefixes overrides an inherited one
-			used[key] = strings.Contains(selectors, key) || strings.HasPrefix(key, "pcns.") || strings.HasPrefix(key, "pcsa.")
+		if _, ok := used[key]; !ok {
+			used[key] = strings.Contains(selectors, key)
 		}
 		return !used[key]
 	}
