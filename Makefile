@@ -18,6 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
+.PHONY: test-verdicts test-calico test-ipvs
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -119,6 +120,25 @@ test-flows: deps build plugins kubernetes-api
 ## test-dns: prove policy by DNS name with 10,000 first packets, expiry, limits, restarts and faults
 test-dns: deps build plugins kubernetes-api
 	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/dnspolicy -run '^TestLong' -skip Kernel $(ARGS)
+
+## test-verdicts: send the packets of all recorded policy sets through both backends, and compare with Calico's verdicts
+test-verdicts: deps
+	$(GO) test -count=1 -vet=off -timeout 20m -v ./test/calicodiff/policies -run Backends -kernel-sets 0 $(ARGS)
+
+## test-calico: compare new random policies and routes with the Calico in CAUSEWAY_CALICO_PREBUILT (test/calicodiff)
+test-calico:
+	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "test-calico: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/calicodiff/routes/README.md)" >&2; exit 1; }
+	@$(MAKE) --no-print-directory deps build plugins kubernetes-api
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/policies/live -sets 50
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/routes -run Record -record 24 -seed $$RANDOM -results $(CURDIR)/$(BIN)/calico-routes.json.gz
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/routes -run Routes -results $(CURDIR)/$(BIN)/calico-routes.json.gz
+
+## test-ipvs: test policy behind kube-proxy's IPVS mode in a VM (test/cluster/README.md)
+test-ipvs: deps build kubernetes-nodes
+	@deploy/scripts/deps $(VM_PACKAGES)
+	$(GO) build -o $(BIN)/ ./test/vm/cmd/vm
+	$(BIN)/vm -- true # downloads the kernel, because the test has no network
+	$(GO) test -count=1 -vet=off -timeout 60m -v ./test/cluster/ipvs $(ARGS)
 
 ## test-egress: prove egress addresses with 1,000 new pods, and failures under TCP connections; ARGS='-run Kubernetes -pods 100' for a part
 test-egress: deps build kubernetes-api
