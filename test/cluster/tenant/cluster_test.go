@@ -101,6 +101,7 @@ func up(t *testing.T) *cluster {
 		n.Spec.Env["CAUSEWAY_SERVICE_PROXY_HEALTH"] = "none"
 		must(t, n.Start(t.Context()))
 	}
+	clear(f.Node("n3").Spec.Env) // the controller refuses an agent's settings
 	controller, err := kube.Controller(t.Context(), f.Node("n3"), "n1")
 	must(t, err)
 	must(t, controller.Start(t.Context()))
@@ -137,7 +138,7 @@ func (c *cluster) run(t *testing.T, node int, namespace, name, metadata string) 
 // start does kubelet's work for a Pod.
 func start(t *testing.T, n *lab.Node, o *unstructured.Unstructured) (*lab.Pod, error) {
 	// The lab names files after the pod, and a Pod's name can be too long for that.
-	p, err := n.NewSandbox(t.Context(), fmt.Sprintf("%.20s", o.GetName()), lab.PodOptions{Namespace: o.GetNamespace(), UID: string(o.GetUID())})
+	p, err := n.NewSandbox(t.Context(), fmt.Sprintf("%.15s", o.GetName()), lab.PodOptions{Namespace: o.GetNamespace(), UID: string(o.GetUID())})
 	must(t, err)
 	p.Args = append(p.Args, [2]string{"K8S_POD_NAME", o.GetName()})
 	if err := p.Attach(scenario.Context(t, time.Minute)); err != nil {
