@@ -4645,7 +4645,7 @@ spec:
                   description: Nets are networks and single addresses.
                   items:
                     type: string
-                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}]
+                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}, {maxLength: 0}]
                     pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                   type: array
                   x-kubernetes-list-type: set
@@ -6641,7 +6641,7 @@ spec:
                   description: Nets are networks and single addresses.
                   items:
                     type: string
-                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}]
+                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}, {maxLength: 0}]
                     pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                   type: array
                   x-kubernetes-list-type: set
@@ -7440,6 +7440,7 @@ spec:
                     - Delete
                     - Learn
                     - Ignore
+                    - ""
                   type: string
                 tier:
                   default: default
@@ -7460,8 +7461,8 @@ spec:
                   x-kubernetes-list-type: set
               type: object
               x-kubernetes-validations:
-                - message: stagedAction is Delete; no other field except tier can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)'
+                - message: stagedAction is Delete; no other field except tier and types can be set
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)'
                 - message: doNotTrack and preDNAT are both true; one of them must be false
                   rule: '!(has(self.doNotTrack) && self.doNotTrack && has(self.preDNAT) && self.preDNAT)'
                 - message: applyOnForward must be true with doNotTrack or preDNAT
@@ -7986,6 +7987,7 @@ spec:
                     - Delete
                     - Learn
                     - Ignore
+                    - ""
                   type: string
               type: object
               x-kubernetes-validations:
@@ -8770,6 +8772,7 @@ spec:
                     - Delete
                     - Learn
                     - Ignore
+                    - ""
                   type: string
                 tier:
                   default: default
@@ -8790,8 +8793,8 @@ spec:
                   x-kubernetes-list-type: set
               type: object
               x-kubernetes-validations:
-                - message: stagedAction is Delete; no other field except tier can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0)'
+                - message: stagedAction is Delete; no other field except tier and types can be set
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0)'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.source) || !has(r.source.services))'
                 - message: 'ingress: destination.services is set; an ingress rule can name services in its source only'

@@ -120,7 +120,7 @@ type GlobalNetworkPolicySpec struct {
 }
 
 // StagedAction is the change that a staged policy previews.
-// +kubebuilder:validation:Enum=Set;Delete;Learn;Ignore
+// +kubebuilder:validation:Enum=Set;Delete;Learn;Ignore;""
 type StagedAction string
 
 // The values of a staged policy's .spec.stagedAction.
@@ -157,7 +157,7 @@ type StagedNetworkPolicyList struct {
 
 // StagedNetworkPolicySpec is the desired state of a StagedNetworkPolicy.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0)",message="stagedAction is Delete; no other field except tier can be set"
+// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0)",message="stagedAction is Delete; no other field except tier and types can be set"
 type StagedNetworkPolicySpec struct {
 	// StagedAction is the previewed change to the policy of this name.
 	//
@@ -192,7 +192,7 @@ type StagedGlobalNetworkPolicyList struct {
 
 // StagedGlobalNetworkPolicySpec is the desired state of a StagedGlobalNetworkPolicy.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)",message="stagedAction is Delete; no other field except tier can be set"
+// +kubebuilder:validation:XValidation:rule="!has(self.stagedAction) || self.stagedAction != 'Delete' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)",message="stagedAction is Delete; no other field except tier and types can be set"
 type StagedGlobalNetworkPolicySpec struct {
 	// StagedAction is the previewed change to the policy of this name.
 	//

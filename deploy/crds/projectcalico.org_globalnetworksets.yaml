@@ -67,7 +67,7 @@ spec:
                   description: Nets are networks and single addresses.
                   items:
                     type: string
-                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}]
+                    anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}, {maxLength: 0}]
                     pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'
                   type: array
                   x-kubernetes-list-type: set

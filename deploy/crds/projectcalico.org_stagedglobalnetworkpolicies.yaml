@@ -789,6 +789,7 @@ spec:
                     - Delete
                     - Learn
                     - Ignore
+                    - ""
                   type: string
                 tier:
                   default: default
@@ -809,8 +810,8 @@ spec:
                   x-kubernetes-list-type: set
               type: object
               x-kubernetes-validations:
-                - message: stagedAction is Delete; no other field except tier can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)'
+                - message: stagedAction is Delete; no other field except tier and types can be set
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0 || has(self.namespaceSelector) && size(self.namespaceSelector) > 0 || has(self.doNotTrack) && self.doNotTrack || has(self.preDNAT) && self.preDNAT || has(self.applyOnForward) && self.applyOnForward)'
                 - message: doNotTrack and preDNAT are both true; one of them must be false
                   rule: '!(has(self.doNotTrack) && self.doNotTrack && has(self.preDNAT) && self.preDNAT)'
                 - message: applyOnForward must be true with doNotTrack or preDNAT

@@ -488,6 +488,7 @@ spec:
                     - Delete
                     - Learn
                     - Ignore
+                    - ""
                   type: string
               type: object
               x-kubernetes-validations:

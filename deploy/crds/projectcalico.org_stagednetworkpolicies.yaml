@@ -774,6 +774,7 @@ spec:
                     - Delete
                     - Learn
                     - Ignore
+                    - ""
                   type: string
                 tier:
                   default: default
@@ -794,8 +795,8 @@ spec:
                   x-kubernetes-list-type: set
               type: object
               x-kubernetes-validations:
-                - message: stagedAction is Delete; no other field except tier can be set
-                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.types) && size(self.types) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0)'
+                - message: stagedAction is Delete; no other field except tier and types can be set
+                  rule: '!has(self.stagedAction) || self.stagedAction != ''Delete'' || !(has(self.order) || has(self.ingress) && size(self.ingress) > 0 || has(self.egress) && size(self.egress) > 0 || has(self.selector) && size(self.selector) > 0 || has(self.serviceAccountSelector) && size(self.serviceAccountSelector) > 0 || has(self.performanceHints) && size(self.performanceHints) > 0)'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.source) || !has(r.source.services))'
                 - message: 'ingress: destination.services is set; an ingress rule can name services in its source only'

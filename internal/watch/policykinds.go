@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -61,13 +62,13 @@ func (c *checker) policyKind(obj metav1.Object) (value any, ok bool) {
 	case *v3.NetworkSet:
 		c.o.Key.Kind = v3.KindNetworkSet
 		return model.NetworkSet{
-			ID: model.NetworkSetID{Namespace: x.Namespace, Name: x.Name}, Labels: x.Labels, Nets: c.nets(".spec.nets", x.Spec.Nets),
+			ID: model.NetworkSetID{Namespace: x.Namespace, Name: x.Name}, Labels: x.Labels, Nets: c.setNets(x.Spec.Nets),
 			Domains: c.domains(".spec.allowedEgressDomains", x.Spec.AllowedEgressDomains, maxSetDomains),
 		}, true
 	case *v3.GlobalNetworkSet:
 		c.o.Key.Kind = v3.KindGlobalNetworkSet
 		return model.NetworkSet{
-			ID: model.NetworkSetID{Name: x.Name}, Labels: x.Labels, Nets: c.nets(".spec.nets", x.Spec.Nets),
+			ID: model.NetworkSetID{Name: x.Name}, Labels: x.Labels, Nets: c.setNets(x.Spec.Nets),
 			Domains: c.domains(".spec.allowedEgressDomains", x.Spec.AllowedEgressDomains, maxSetDomains),
 		}, true
 	case *v3.HostEndpoint:
@@ -78,6 +79,23 @@ func (c *checker) policyKind(obj metav1.Object) (value any, ok bool) {
 		return c.kubeControllersConfiguration(x), true
 	}
 	return nil, false
+}
+
+// setNets reads the networks of a network set. Calico accepts an empty item there.
+func (c *checker) setNets(in []string) []netip.Prefix {
+	var out []netip.Prefix
+	for i, s := range in {
+		field := at(".spec.nets", i)
+		if s == "" {
+			c.ignored(field, "is empty and matches nothing; write a network or remove the item")
+			continue
+		}
+		c.checkUnspecifiedAddress(field, s)
+		if p, ok := c.network(field, s); ok {
+			out = append(out, p)
+		}
+	}
+	return out
 }
 
 // staged looks at a staged policy's action: only Set stands for a policy whose packets can

@@ -37,6 +37,7 @@ func TestRuleProtocol(t *testing.T) {
 // TestNetworkSpellings checks the meaning of the unusual spellings that Calico accepts.
 func TestNetworkSpellings(t *testing.T) {
 	for text, want := range map[string]string{
+		"":                    "[]",
 		"10.0.0.1/008":        "[10.0.0.0/8]",
 		"::ffff:10.0.0.1":     "[10.0.0.1/32]",
 		"::ffff:10.0.0.1/104": "[10.0.0.0/8]",
@@ -45,8 +46,8 @@ func TestNetworkSpellings(t *testing.T) {
 		"::10.0.0.1":          "[::a00:1/128]",
 	} {
 		o := Check(policyObject(t, "gns", "s", "{nets: ['"+text+"']}"), policyOptions)
-		set, _ := o.value.(model.NetworkSet)
-		if have := fmt.Sprint(set.Nets); have != want {
+		set, valid := o.value.(model.NetworkSet)
+		if have := fmt.Sprint(set.Nets); have != want || !valid {
 			t.Errorf("%s: have %s, want %s; problems %v", text, have, want, o.Problems)
 		}
 	}

@@ -14,9 +14,10 @@ const (
 	// The formats cidr and ipv4 accept leading zeros in an address, which the agent and Calico reject.
 	noLeadingZeros = `pattern: '^([0-9a-fA-F]{0,4}:)*([0-9a-fA-F]{0,4}|((0|[1-9][0-9]*)\.){3}(0|[1-9][0-9]*))(/[0-9]+)?$'`
 
+	// Calico accepts an empty item in a network set.
 	network          = "format: cidr\n" + noLeadingZeros
 	address          = "anyOf: [{format: ipv4}, {format: ipv6}]\n" + noLeadingZeros
-	networkOrAddress = "anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}]\n" + noLeadingZeros
+	networkOrAddress = "anyOf: [{format: cidr}, {format: ipv4}, {format: ipv6}, {maxLength: 0}]\n" + noLeadingZeros
 
 	portNumber     = "{minimum: 0, maximum: 65535}"
 	protocolNumber = "{minimum: 1, maximum: 255}"

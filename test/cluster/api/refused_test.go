@@ -39,7 +39,7 @@ var refusals = []struct{ was, manifest, words string }{
 	{pool("fixed", "cidr: 10.0.0.0/16"), pool("fixed", "cidr: 10.1.0.0/16"), "cidr cannot be changed"},
 	{pool("fixed", "cidr: 10.0.0.0/16"), pool("fixed", "cidr: 10.0.0.0/16, blockSize: 27"), "blockSize cannot be changed"},
 
-	{"", object("IPReservation", "bad", "spec: {reservedCIDRs: [10.0.0.0/33]}"), "spec.nets[0] in body must be of type cidr"},
+	{"", object("IPReservation", "bad", "spec: {reservedCIDRs: [10.0.0.0/33]}"), "must be a network such as 192.0.2.0/24"},
 	{"", object("IPReservation", "bad", "spec: {reservedCIDRs: [10.0.0.1/30]}"), "without bits outside its mask"},
 	{"", object("IPAMConfiguration", "other", "spec: {}"), "metadata.name of the IPAMConfiguration must be default"},
 	{"", object("IPAMConfiguration", "default", "spec: {ipCooldownSeconds: 1201}"), "less than or equal to 1200"},
