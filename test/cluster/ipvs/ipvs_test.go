@@ -17,6 +17,8 @@ import (
 func TestIPTablesMode(t *testing.T) {
 	n := startNode(newBed(t), "iptables")
 	n.checkPolicies("Disabled")
+	n.switchToNFTables()
+	n.checkPolicies("Enabled")
 }
 
 // TestIPVSMode starts kube-proxy after the agent, and checks both backends. It then changes kube-proxy's mode.
@@ -31,8 +33,7 @@ func TestIPVSMode(t *testing.T) {
 	n.checkUnusedPorts()
 	n.checkSourceRanges()
 
-	n.configure("Enabled", "Accept")
-	n.restartAgent("nftables")
+	n.switchToNFTables()
 	n.awaitRuleset("the guard of iptables is removed", "causeway-ipvs", false)
 	n.checkPolicies("Enabled")
 	n.checkUnusedPorts()
@@ -47,7 +48,7 @@ func TestIPVSMode(t *testing.T) {
 func startNode(b *bed, proxyMode string) *node {
 	n := newNode(b)
 	n.configure("Disabled", "Accept")
-	n.restartAgent("iptables")
+	n.restartAgent()
 	n.populate()
 	n.restartProxy(proxyMode)
 	n.expect("no policy", n.app, n.probes("local", "local-admin", "remote", "self", "host", "host-admin", "outside"))
@@ -55,6 +56,15 @@ func startNode(b *bed, proxyMode string) *node {
 		n.awaitRuleset("the agent has followed kube-proxy", "cali-ipvs-defer", true)
 	}
 	return n
+}
+
+// switchToNFTables restarts the agent after it has seen the setting. A slow start uses the saved snapshot.
+func (n *node) switchToNFTables() {
+	n.configure("Enabled", "Accept")
+	wait.Until(n.T, "the agent has seen the setting", func() bool { return strings.Contains(n.ctl("status"), "nftablesMode changed") })
+	n.restartAgent()
+	n.awaitRuleset("the agent uses nftables", "chain workload-egress", true)
+	n.awaitRuleset("the policy in iptables is removed", "cali-wl-egress", false)
 }
 
 func (n *node) awaitRuleset(what, text string, present bool) {

@@ -94,17 +94,14 @@ func (n *node) configure(nftablesMode, toHost string) {
   spec: {nftablesMode: %s, defaultEndpointToHostAction: %s, flowLogsLocalReporter: Enabled, flowLogsFlushInterval: 1s}}`, nftablesMode, toHost)
 }
 
-// restartAgent starts the agent, and waits until it uses a packet filter.
-func (n *node) restartAgent(filter string) {
+// restartAgent starts the agent, and waits until the node can have pods.
+func (n *node) restartAgent() {
 	n.stopAgent()
 	n.stopAgent = n.start(n.ns, n.bin+"/causeway", "agent", "--node-name", n.name, "--datastore", "kubernetes", "--kubeconfig", n.kubeconfig,
 		"--run-dir", n.dir+"/run", "--state-dir", n.dir+"/state", "--cni-conf-dir", n.dir+"/net.d")
-	wait.Eventually(n.T, func() string {
-		status := n.ctl("status")
-		if _, err := os.Stat(n.dir + "/run/cni.ready"); err != nil || !strings.Contains(status, filter) {
-			return fmt.Sprintf("the agent is not ready with %s: %v\n%s", filter, err, status)
-		}
-		return ""
+	wait.Succeeds(n.T, func() error {
+		_, err := os.Stat(n.dir + "/run/cni.ready")
+		return err
 	})
 }
 
