@@ -1012,13 +1012,13 @@ spec:
                   type: string
                 nodeMeshMaxRestartTime:
                   description: |-
-                    NodeMeshMaxRestartTime is the graceful restart time of the node mesh: whole seconds, 1
-                    to 4095.
+                    NodeMeshMaxRestartTime is the graceful restart time of the node mesh, from 1s to 4095s.
+                    It is rounded to seconds.
                   maxLength: 32
                   type: string
                   x-kubernetes-validations:
-                    - message: must be whole seconds from 1s to 4095s
-                      rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]
+                    - message: must be from 1s to 4095s
+                      rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s')
                 nodeMeshPassword:
                   description: NodeMeshPassword is the TCP MD5 password of the node mesh.
                   properties:
@@ -1992,29 +1992,29 @@ spec:
                   description: KeepOriginalNextHop advertises routes with their next hop unchanged.
                   type: boolean
                 keepaliveTime:
-                  description: 'KeepaliveTime between two KEEPALIVE messages (RFC 4271): whole seconds, 1 to 21845.'
+                  description: KeepaliveTime between two KEEPALIVE messages (RFC 4271), from 1s to 21845s. It is rounded to seconds.
                   maxLength: 32
                   type: string
                   x-kubernetes-validations:
-                    - message: must be whole seconds from 1s to 21845s
-                      rule: duration(self) >= duration('1s') && duration(self) <= duration('21845s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]
+                    - message: must be from 1s to 21845s
+                      rule: duration(self) >= duration('1s') && duration(self) <= duration('21845s')
                 localASNumber:
-                  description: LocalASNumber to use in this session; default the node's.
+                  description: LocalASNumber to use in this session; unset or 0 means the node's.
                   format: int64
                   maximum: 4294967295
-                  minimum: 1
+                  minimum: 0
                   type: integer
                 localWorkloadSelector:
                   description: LocalWorkloadSelector selects local workloads to peer with.
                   maxLength: 1024
                   type: string
                 maxRestartTime:
-                  description: 'MaxRestartTime is the graceful restart time (RFC 4724): whole seconds, 1 to 4095.'
+                  description: MaxRestartTime is the graceful restart time (RFC 4724), from 1s to 4095s. It is rounded to seconds.
                   maxLength: 32
                   type: string
                   x-kubernetes-validations:
-                    - message: must be whole seconds from 1s to 4095s
-                      rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]
+                    - message: must be from 1s to 4095s
+                      rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s')
                 nextHopMode:
                   description: NextHopMode specifies which next hop is sent; excludes KeepOriginalNextHop.
                   enum:
@@ -2103,9 +2103,9 @@ spec:
                     - None
                   type: string
                 ttlSecurity:
-                  description: TTLSecurity is the number of hops to the peer (RFC 5082).
-                  maximum: 254
-                  minimum: 1
+                  description: TTLSecurity is the number of hops to the peer (RFC 5082); 0 means off.
+                  maximum: 255
+                  minimum: 0
                   type: integer
               type: object
               x-kubernetes-validations:
@@ -5237,13 +5237,13 @@ spec:
                 - message: cidr has bits set outside its mask
                   rule: '!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()]'
                 - message: cidr overlaps a link-local, loopback or multicast range, whose addresses no pod can use
-                  rule: '!isCIDR(self.cidr) || !([''169.254.0.0/16'', ''fe80::/10'', ''127.0.0.0/8'', ''::1/128'', ''224.0.0.0/4'', ''ff00::/8''].exists(c, cidr(c).containsIP(cidr(self.cidr).ip()) || cidr(self.cidr).containsIP(cidr(c).ip())))'
+                  rule: '!isCIDR(self.cidr) || !([''169.254.0.0/16'', ''fe80::/10'', ''127.0.0.0/8'', ''::1/128'', ''224.0.0.0/4'', ''ff00::/8''].filter(c, !(has(self.disabled) && self.disabled && c in [''224.0.0.0/4'', ''ff00::/8''])).exists(c, cidr(c).containsIP(cidr(self.cidr).ip()) || cidr(self.cidr).containsIP(cidr(c).ip())))'
                 - message: blockSize of an IPv4 pool must be 20 to 32
                   rule: '!isCIDR(self.cidr) || !(cidr(self.cidr).ip().family() == 4) || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= 20 && (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) <= 32'
                 - message: blockSize of an IPv6 pool must be 116 to 128
                   rule: '!isCIDR(self.cidr) || cidr(self.cidr).ip().family() == 4 || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= 116 && (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) <= 128'
                 - message: cidr is smaller than one block; blockSize (default 26 for IPv4, 122 for IPv6) must be at least the length of cidr
-                  rule: '!isCIDR(self.cidr) || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= cidr(self.cidr).prefixLength()'
+                  rule: '!isCIDR(self.cidr) || has(self.disabled) && self.disabled || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= cidr(self.cidr).prefixLength()'
                 - message: ipipMode and vxlanMode are both set; one of them must be Never
                   rule: '!(has(self.ipipMode) && self.ipipMode != ''Never'') || !(has(self.vxlanMode) && self.vxlanMode != ''Never'')'
                 - message: 'ipipMode must be Never for an IPv6 pool: IPIP carries IPv4 only'
@@ -8955,7 +8955,7 @@ spec:
             - message: metadata.name of a tier must be up to 63 lower case letters, digits and '-', without dots
               rule: self.metadata.name.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')
             - message: spec.order of the tier default must be 1000000
-              rule: self.metadata.name != 'default' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000000.0
+              rule: self.metadata.name != 'default' || !has(self.spec) || !has(self.spec.order) || self.spec.order == 1000000.0
             - message: spec.order of the tier for admin policies must be 1000
               rule: self.metadata.name != 'kube-admin' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000.0
             - message: spec.order of the tier for baseline policies must be 10000000

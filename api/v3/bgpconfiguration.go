@@ -121,12 +121,12 @@ type BGPConfigurationSpec struct {
 	ListenPort *int `json:"listenPort,omitempty"`
 	// NodeMeshPassword is the TCP MD5 password of the node mesh.
 	NodeMeshPassword *BGPPassword `json:"nodeMeshPassword,omitempty"`
-	// NodeMeshMaxRestartTime is the graceful restart time of the node mesh: whole seconds, 1
-	// to 4095.
+	// NodeMeshMaxRestartTime is the graceful restart time of the node mesh, from 1s to 4095s.
+	// It is rounded to seconds.
 	//
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('4095s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]",message="must be whole seconds from 1s to 4095s"
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('4095s')",message="must be from 1s to 4095s"
 	NodeMeshMaxRestartTime *metav1.Duration `json:"nodeMeshMaxRestartTime,omitempty"`
 	// BindMode NodeIP makes BGP listen only on the node's addresses.
 	BindMode *BindMode `json:"bindMode,omitempty"`

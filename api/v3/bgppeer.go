@@ -102,10 +102,10 @@ type BGPPeerSpec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	ASNumber uint32 `json:"asNumber,omitempty"`
-	// LocalASNumber to use in this session; default the node's.
+	// LocalASNumber to use in this session; unset or 0 means the node's.
 	//
 	// +kubebuilder:validation:Format=int64
-	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
 	LocalASNumber *uint32 `json:"localASNumber,omitempty"`
 	// PeerSelector selects the nodes to peer with.
@@ -120,26 +120,26 @@ type BGPPeerSpec struct {
 	Password *BGPPassword `json:"password,omitempty"`
 	// SourceAddress selects the local address of the session; default UseNodeIP.
 	SourceAddress SourceAddress `json:"sourceAddress,omitempty"`
-	// MaxRestartTime is the graceful restart time (RFC 4724): whole seconds, 1 to 4095.
+	// MaxRestartTime is the graceful restart time (RFC 4724), from 1s to 4095s. It is rounded to seconds.
 	//
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('4095s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]",message="must be whole seconds from 1s to 4095s"
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('4095s')",message="must be from 1s to 4095s"
 	MaxRestartTime *metav1.Duration `json:"maxRestartTime,omitempty"`
-	// KeepaliveTime between two KEEPALIVE messages (RFC 4271): whole seconds, 1 to 21845.
+	// KeepaliveTime between two KEEPALIVE messages (RFC 4271), from 1s to 21845s. It is rounded to seconds.
 	//
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('21845s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]",message="must be whole seconds from 1s to 21845s"
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('21845s')",message="must be from 1s to 21845s"
 	KeepaliveTime *metav1.Duration `json:"keepaliveTime,omitempty"`
 	// NumAllowedLocalASNumbers is how many times the local AS number may occur in the AS path of an accepted route.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=255
 	NumAllowedLocalASNumbers *int32 `json:"numAllowedLocalASNumbers,omitempty"`
-	// TTLSecurity is the number of hops to the peer (RFC 5082).
+	// TTLSecurity is the number of hops to the peer (RFC 5082); 0 means off.
 	//
-	// +kubebuilder:validation:Minimum=1
-	// +kubebuilder:validation:Maximum=254
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=255
 	TTLSecurity *int `json:"ttlSecurity,omitempty"`
 	// ReachableBy is the gateway to the peer.
 	//

@@ -38,7 +38,7 @@ var deliberate = []struct {
 	{re(`NetworkPolicy .*\.(p|notP)rotocol$`), "pattern minimum maximum", "refuses what is no protocol"},
 	{re(`NetworkPolicy .spec.(in|e)gress\[\]$`), "allOf", "port numbers need a protocol, and only one end may have many"},
 	{re(`NetworkPolicy .*\.(source|destination)\.selector$`), "not", "refuses global(), as Calico's validator does"},
-	{re(`NetworkPolicy .*(gress|\.nets|\.notNets|\.ports)$`), "maxItems", "Calico 3.32 has no limit"},
+	{re(`NetworkPolicy .*(gress|\.nets|\.notNets|\.ports|\.notPorts)$`), "maxItems", "Calico 3.32 has no limit"},
 	{re(`NetworkPolicy .*([sS]elector|\.services\.name(space)?)$`), "maxLength", "Calico 3.32 has no limit"},
 	{re(`NetworkPolicy .*\.notNets$`), "x-kubernetes-list-type", "Calico 3.32 accepts duplicates"},
 	{re(`NetworkPolicy .spec.stagedAction$`), "enum", "Calico drops an empty value before it stores the object"},

@@ -11,7 +11,7 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +kubebuilder:printcolumn:name="DefaultAction",type=string,JSONPath=`.spec.defaultAction`
 // +kubebuilder:printcolumn:name="Status",type=string,JSONPath=`.status.conditions[?(@.type=='Ready')].reason`
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')",message="metadata.name of a tier must be up to 63 lower case letters, digits and '-', without dots"
-// +kubebuilder:validation:XValidation:rule="self.metadata.name != 'default' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000000.0",message="spec.order of the tier default must be 1000000"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name != 'default' || !has(self.spec) || !has(self.spec.order) || self.spec.order == 1000000.0",message="spec.order of the tier default must be 1000000"
 // +kubebuilder:validation:XValidation:rule="self.metadata.name != 'kube-admin' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000.0",message="spec.order of the tier for admin policies must be 1000"
 // +kubebuilder:validation:XValidation:rule="self.metadata.name != 'kube-baseline' || has(self.spec) && has(self.spec.order) && self.spec.order == 10000000.0",message="spec.order of the tier for baseline policies must be 10000000"
 type Tier struct {

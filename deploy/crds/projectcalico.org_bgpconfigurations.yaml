@@ -132,13 +132,13 @@ spec:
                   type: string
                 nodeMeshMaxRestartTime:
                   description: |-
-                    NodeMeshMaxRestartTime is the graceful restart time of the node mesh: whole seconds, 1
-                    to 4095.
+                    NodeMeshMaxRestartTime is the graceful restart time of the node mesh, from 1s to 4095s.
+                    It is rounded to seconds.
                   maxLength: 32
                   type: string
                   x-kubernetes-validations:
-                    - message: must be whole seconds from 1s to 4095s
-                      rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]
+                    - message: must be from 1s to 4095s
+                      rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s')
                 nodeMeshPassword:
                   description: NodeMeshPassword is the TCP MD5 password of the node mesh.
                   properties:

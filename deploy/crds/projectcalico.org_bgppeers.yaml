@@ -101,29 +101,29 @@ spec:
                   description: KeepOriginalNextHop advertises routes with their next hop unchanged.
                   type: boolean
                 keepaliveTime:
-                  description: 'KeepaliveTime between two KEEPALIVE messages (RFC 4271): whole seconds, 1 to 21845.'
+                  description: KeepaliveTime between two KEEPALIVE messages (RFC 4271), from 1s to 21845s. It is rounded to seconds.
                   maxLength: 32
                   type: string
                   x-kubernetes-validations:
-                    - message: must be whole seconds from 1s to 21845s
-                      rule: duration(self) >= duration('1s') && duration(self) <= duration('21845s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]
+                    - message: must be from 1s to 21845s
+                      rule: duration(self) >= duration('1s') && duration(self) <= duration('21845s')
                 localASNumber:
-                  description: LocalASNumber to use in this session; default the node's.
+                  description: LocalASNumber to use in this session; unset or 0 means the node's.
                   format: int64
                   maximum: 4294967295
-                  minimum: 1
+                  minimum: 0
                   type: integer
                 localWorkloadSelector:
                   description: LocalWorkloadSelector selects local workloads to peer with.
                   maxLength: 1024
                   type: string
                 maxRestartTime:
-                  description: 'MaxRestartTime is the graceful restart time (RFC 4724): whole seconds, 1 to 4095.'
+                  description: MaxRestartTime is the graceful restart time (RFC 4724), from 1s to 4095s. It is rounded to seconds.
                   maxLength: 32
                   type: string
                   x-kubernetes-validations:
-                    - message: must be whole seconds from 1s to 4095s
-                      rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s') && duration(self).getMilliseconds() in [0, duration(self).getSeconds() * 1000]
+                    - message: must be from 1s to 4095s
+                      rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s')
                 nextHopMode:
                   description: NextHopMode specifies which next hop is sent; excludes KeepOriginalNextHop.
                   enum:
@@ -212,9 +212,9 @@ spec:
                     - None
                   type: string
                 ttlSecurity:
-                  description: TTLSecurity is the number of hops to the peer (RFC 5082).
-                  maximum: 254
-                  minimum: 1
+                  description: TTLSecurity is the number of hops to the peer (RFC 5082); 0 means off.
+                  maximum: 255
+                  minimum: 0
                   type: integer
               type: object
               x-kubernetes-validations:

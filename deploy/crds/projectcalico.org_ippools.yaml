@@ -148,13 +148,13 @@ spec:
                 - message: cidr has bits set outside its mask
                   rule: '!isCIDR(self.cidr) || cidr(self.cidr) in [cidr(self.cidr).masked()]'
                 - message: cidr overlaps a link-local, loopback or multicast range, whose addresses no pod can use
-                  rule: '!isCIDR(self.cidr) || !([''169.254.0.0/16'', ''fe80::/10'', ''127.0.0.0/8'', ''::1/128'', ''224.0.0.0/4'', ''ff00::/8''].exists(c, cidr(c).containsIP(cidr(self.cidr).ip()) || cidr(self.cidr).containsIP(cidr(c).ip())))'
+                  rule: '!isCIDR(self.cidr) || !([''169.254.0.0/16'', ''fe80::/10'', ''127.0.0.0/8'', ''::1/128'', ''224.0.0.0/4'', ''ff00::/8''].filter(c, !(has(self.disabled) && self.disabled && c in [''224.0.0.0/4'', ''ff00::/8''])).exists(c, cidr(c).containsIP(cidr(self.cidr).ip()) || cidr(self.cidr).containsIP(cidr(c).ip())))'
                 - message: blockSize of an IPv4 pool must be 20 to 32
                   rule: '!isCIDR(self.cidr) || !(cidr(self.cidr).ip().family() == 4) || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= 20 && (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) <= 32'
                 - message: blockSize of an IPv6 pool must be 116 to 128
                   rule: '!isCIDR(self.cidr) || cidr(self.cidr).ip().family() == 4 || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= 116 && (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) <= 128'
                 - message: cidr is smaller than one block; blockSize (default 26 for IPv4, 122 for IPv6) must be at least the length of cidr
-                  rule: '!isCIDR(self.cidr) || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= cidr(self.cidr).prefixLength()'
+                  rule: '!isCIDR(self.cidr) || has(self.disabled) && self.disabled || (has(self.blockSize) && self.blockSize != 0 ? self.blockSize : cidr(self.cidr).ip().family() == 4 ? 26 : 122) >= cidr(self.cidr).prefixLength()'
                 - message: ipipMode and vxlanMode are both set; one of them must be Never
                   rule: '!(has(self.ipipMode) && self.ipipMode != ''Never'') || !(has(self.vxlanMode) && self.vxlanMode != ''Never'')'
                 - message: 'ipipMode must be Never for an IPv6 pool: IPIP carries IPv4 only'

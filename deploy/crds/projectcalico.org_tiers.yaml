@@ -140,7 +140,7 @@ spec:
             - message: metadata.name of a tier must be up to 63 lower case letters, digits and '-', without dots
               rule: self.metadata.name.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')
             - message: spec.order of the tier default must be 1000000
-              rule: self.metadata.name != 'default' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000000.0
+              rule: self.metadata.name != 'default' || !has(self.spec) || !has(self.spec.order) || self.spec.order == 1000000.0
             - message: spec.order of the tier for admin policies must be 1000
               rule: self.metadata.name != 'kube-admin' || has(self.spec) && has(self.spec.order) && self.spec.order == 1000.0
             - message: spec.order of the tier for baseline policies must be 10000000

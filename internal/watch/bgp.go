@@ -343,11 +343,10 @@ func (c *checker) seconds(field string, d *metav1.Duration, least, most int) tim
 	if d == nil {
 		return 0
 	}
-	s := d.Duration / time.Second
-	if d.Duration%time.Second != 0 || s < time.Duration(least) || s > time.Duration(most) {
-		c.bad(field, `is %q; must be whole seconds from "%ds" to "%ds"`, d.Duration, least, most)
+	if d.Duration < time.Duration(least)*time.Second || d.Duration > time.Duration(most)*time.Second {
+		c.bad(field, `is %q; must be from "%ds" to "%ds"`, d.Duration, least, most)
 	}
-	return d.Duration
+	return d.Round(time.Second) // as in Calico
 }
 
 // bgpPeer is the converted form of a BGPPeer.
@@ -368,14 +367,12 @@ func (c *checker) bgpPeer(p *v3.BGPPeer) bgpPeer {
 	}
 	c.remote(s, &out.BGPPeer)
 	if s.LocalASNumber != nil {
-		if out.LocalASN = *s.LocalASNumber; out.LocalASN == 0 {
-			c.bad(".spec.localASNumber", "is 0; must be 1 to 4294967295, or leave it out")
-		}
+		out.LocalASN = *s.LocalASNumber
 	}
 	out.SourceNodeIP = enum(c, ".spec.sourceAddress", s.SourceAddress, v3.SourceAddressUseNodeIP, v3.SourceAddressNone) != v3.SourceAddressNone
 	if t := s.TTLSecurity; t != nil {
-		if *t < 1 || *t > 254 {
-			c.bad(".spec.ttlSecurity", "is %d; must be the number of hops to the peer, 1 to 254, or leave it out", *t)
+		if *t < 0 || *t > 255 {
+			c.bad(".spec.ttlSecurity", "is %d; must be the number of hops to the peer, 1 to 255, or leave it out", *t)
 		}
 		out.TTLSecurity = uint8(*t)
 	}

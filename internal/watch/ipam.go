@@ -93,7 +93,7 @@ func (c *checker) pool(p *v3.IPPool) model.Pool {
 	out.VXLANMode = model.EncapMode(cmp.Or(vxlan, v3.EncapNever))
 	enum(c, ".spec.assignmentMode", s.AssignmentMode, v3.AssignmentAutomatic, v3.AssignmentManual)
 	if out.CIDR.IsValid() {
-		c.poolRange(&out)
+		c.poolRange(&out, s.Disabled)
 	}
 	if out.IPIPMode != model.EncapNever && out.VXLANMode != model.EncapNever {
 		c.bad(".spec.vxlanMode", "is %s while ipipMode is %s; one of them must be Never", out.VXLANMode, out.IPIPMode)
@@ -119,15 +119,16 @@ func (c *checker) pool(p *v3.IPPool) model.Pool {
 	return out
 }
 
-// poolRange checks what follows from the pool's CIDR and defaults its block size.
-func (c *checker) poolRange(p *model.Pool) {
+// poolRange checks what follows from the pool's CIDR and defaults its block size. A disabled pool may only exempt its
+// range from NAT, so it can be multicast or smaller than a block.
+func (c *checker) poolRange(p *model.Pool, disabled bool) {
 	v4 := p.CIDR.Addr().Is4()
 	family := "IPv6"
 	if v4 {
 		family = "IPv4"
 	}
 	for _, no := range noPools {
-		if no.Overlaps(p.CIDR) {
+		if no.Overlaps(p.CIDR) && (!disabled || !no.Addr().IsMulticast()) {
 			c.bad(".spec.cidr", "is %q, which overlaps %s; pods can use no link-local, loopback or multicast addresses", p.CIDR, no)
 		}
 	}
@@ -138,6 +139,8 @@ func (c *checker) poolRange(p *model.Pool) {
 	switch {
 	case p.BlockSize < least || p.BlockSize > most:
 		c.bad(".spec.blockSize", "is %d; must be %d to %d for an %s pool", p.BlockSize, least, most, family)
+	case p.BlockSize < p.CIDR.Bits() && disabled:
+		p.BlockSize = p.CIDR.Bits()
 	case p.BlockSize < p.CIDR.Bits():
 		c.bad(".spec.blockSize", "is %d, but the pool %s is smaller than one such block; must be %d to %d", p.BlockSize, p.CIDR, max(least, p.CIDR.Bits()), most)
 	}

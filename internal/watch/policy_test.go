@@ -2,7 +2,6 @@ package watch
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -174,6 +173,8 @@ out: Allow proto=6 to nets[10.0.0.0/24] to ports[5978]`},
 			head + " pods[all()] ingress\nin: Allow from ns[all()]\nin: Allow from [all()]"},
 		{"ports by protocol", "k8s", `{podSelector: {}, ingress: [{ports: [{port: 80}, {port: dns, protocol: UDP}, {port: http}, {protocol: SCTP}, {protocol: SCTP, port: 7}]}]}`,
 			head + " pods[all()] ingress\nin: Allow proto=6 to ports[80 http]\nin: Allow proto=17 to ports[dns]\nin: Allow proto=132"},
+		{"leading zeros", "k8s", `{podSelector: {}, ingress: [{from: [{ipBlock: {cidr: 010.0.0.0/8, except: [10.010.0.0/16]}}]}]}`,
+			head + " pods[all()] ingress\nin: Allow from nets[10.0.0.0/8] from notNets[10.10.0.0/16]"},
 		{"bits outside the mask, IPv6", "k8s", `{podSelector: {}, ingress: [{from: [{ipBlock: {cidr: "fd00::1/64", except: ["fd00::/80"]}}]}]}`,
 			head + " pods[all()] ingress\nin: Allow from nets[fd00::/64] from notNets[fd00::/80]"},
 
@@ -358,7 +359,7 @@ func TestTier(t *testing.T) {
 		t.Errorf("%v, want %v", admin, want)
 	}
 	for spec, want := range map[string]model.Tier{
-		`{}`:                              {Name: "a", Order: math.Inf(1), DefaultAction: model.RuleDeny},
+		`{}`:                              {Name: "a", Order: 1000000, DefaultAction: model.RuleDeny},
 		`{order: 7, defaultAction: Pass}`: {Name: "a", Order: 7, DefaultAction: model.RulePass},
 	} {
 		if have := Check(policyObject(t, "tier", "a", spec), policyOptions).value; have != want {

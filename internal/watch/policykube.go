@@ -8,6 +8,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	utilnet "k8s.io/utils/net"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -136,10 +137,14 @@ func (c *checker) kubernetesPeers(field string, in []networkingv1.NetworkPolicyP
 		case p.IPBlock != nil && (p.PodSelector != nil || p.NamespaceSelector != nil):
 			c.bad(field, "has both ipBlock and a selector; use a separate peer for each")
 		case p.IPBlock != nil:
-			if net, ok := c.network(field+".ipBlock.cidr", p.IPBlock.CIDR); ok {
+			if net, ok := c.network(field+".ipBlock.cidr", kubernetesCIDR(p.IPBlock.CIDR)); ok {
 				e.Nets = append(e.Nets, net)
 			}
-			e.NotNets = c.nets(field+".ipBlock.except", p.IPBlock.Except)
+			var except []string
+			for _, cidr := range p.IPBlock.Except {
+				except = append(except, kubernetesCIDR(cidr))
+			}
+			e.NotNets = c.nets(field+".ipBlock.except", except)
 			for i, not := range e.NotNets {
 				if len(e.Nets) == 1 && (e.Nets[0].Bits() >= not.Bits() || !e.Nets[0].Contains(not.Addr())) {
 					c.bad(at(field+".ipBlock.except", i), "is %s; must be a part of %s", not, e.Nets[0])
@@ -220,4 +225,13 @@ func (c *checker) kubernetesPort(field string, p *networkingv1.NetworkPolicyPort
 		}
 	}
 	return out
+}
+
+// kubernetesCIDR reads a network as the API server does, which admits "010.0.0.0/8" for 10.0.0.0/8. Rejecting such a
+// policy would leave its pods open.
+func kubernetesCIDR(cidr string) string {
+	if _, network, err := utilnet.ParseCIDRSloppy(cidr); err == nil {
+		return network.String()
+	}
+	return cidr
 }

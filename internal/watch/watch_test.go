@@ -383,7 +383,7 @@ func TestBGPConfiguration(t *testing.T) {
 		{"service range", []metav1.Object{config("default", func(s spec) { s.ServiceClusterIPs = []v3.ServiceClusterIPBlock{{CIDR: "10.96.0.1/12"}} })}, unknown,
 			[]string{"bad .spec.nodeToNodeMeshEnabled", "bad .spec.serviceClusterIPs[0].cidr"}},
 		{"restart time", []metav1.Object{config("default", func(s spec) { s.NodeMeshMaxRestartTime = &metav1.Duration{Duration: 90 * time.Minute} })}, unknown,
-			[]string{`bad .spec.nodeMeshMaxRestartTime is "1h30m0s"; must be whole seconds from "1s" to "4095s"`, "bad"}},
+			[]string{`bad .spec.nodeMeshMaxRestartTime is "1h30m0s"; must be from "1s" to "4095s"`, "bad"}},
 		{"community name", []metav1.Object{config("node.n1", func(s spec) {
 			s.PrefixAdvertisements = []v3.PrefixAdvertisement{{CIDR: "10.0.0.0/8", Communities: []string{"red"}}}
 		})}, defaults, []string{`bad .spec.prefixAdvertisements[0].communities[0] is "red", a name that .spec.communities does not define`}},
@@ -485,12 +485,11 @@ func TestBGPPeer(t *testing.T) {
 		{"bad port", func(s spec) { base(s); s.PeerIP = "10.0.0.1:0" }, nil, []string{"bad .spec.peerIP"}},
 		{"unspecified", func(s spec) { base(s); s.PeerIP = "0.0.0.0" }, nil, []string{"bad .spec.peerIP"}},
 		{"no zone", func(s spec) { base(s); s.PeerIP = "fe80::1" }, nil, []string{"bad .spec.peerIP"}},
-		{"TTL 0", func(s spec) { base(s); s.TTLSecurity = ptr(0) }, nil, []string{"bad .spec.ttlSecurity is 0; must be the number of hops to the peer, 1 to 254"}},
-		{"TTL 255", func(s spec) { base(s); s.TTLSecurity = ptr(255) }, nil, []string{"bad .spec.ttlSecurity"}},
-		{"keepalive", func(s spec) { base(s); s.KeepaliveTime = &metav1.Duration{Duration: 1500 * time.Millisecond} }, nil, []string{"bad .spec.keepaliveTime"}},
+		{"TTL -1", func(s spec) { base(s); s.TTLSecurity = ptr(-1) }, nil, []string{"bad .spec.ttlSecurity is -1; must be the number of hops to the peer, 1 to 255"}},
+		{"TTL 256", func(s spec) { base(s); s.TTLSecurity = ptr(256) }, nil, []string{"bad .spec.ttlSecurity"}},
+		{"keepalive", func(s spec) { base(s); s.KeepaliveTime = &metav1.Duration{Duration: 500 * time.Millisecond} }, nil, []string{"bad .spec.keepaliveTime"}},
 		{"restart", func(s spec) { base(s); s.MaxRestartTime = &metav1.Duration{} }, nil, []string{"bad .spec.maxRestartTime"}},
 		{"own AS", func(s spec) { base(s); s.NumAllowedLocalASNumbers = ptr(int32(-1)) }, nil, []string{"bad .spec.numAllowedLocalASNumbers"}},
-		{"local ASN", func(s spec) { base(s); s.LocalASNumber = ptr(uint32(0)) }, nil, []string{"bad .spec.localASNumber"}},
 		{"enums", func(s spec) {
 			base(s)
 			s.SourceAddress, s.NextHopMode, s.ReversePeering = "x", ptr(v3.NextHopMode("x")), ptr(v3.ReversePeering("x"))

@@ -8,10 +8,10 @@ var fields = strings.Fields(`
 	mesh reflector excluded pods pods.borrowed pools.disableBGPExport services services.local services.endpointHere
 	config.serviceClusterIPs config.serviceExternalIPs config.serviceLoadBalancerIPs config.serviceLoadBalancerAggregation
 	config.communities config.prefixAdvertisements config.ipv4NormalRoutePriority config.ipv6NormalRoutePriority nodeConfig
-	peers.filters peers.keepOriginalNextHop peers.nextHopMode=Keep peers.numAllowedLocalASNumbers
+	peers.filters peers.keepOriginalNextHop peers.nextHopMode=Keep peers.nextHopMode=Self peers.numAllowedLocalASNumbers
 	peers.localASNumber peers.sameCluster
 	filters.importV4 filters.importV6 filters.exportV4 filters.exportV6
-	filters.matchOperator=In filters.matchOperator=NotIn filters.matchOperator=Equal
+	filters.matchOperator=In filters.matchOperator=NotIn filters.matchOperator=Equal filters.matchOperator=NotEqual
 	filters.min filters.max filters.source filters.interface filters.peerType=eBGP filters.peerType=iBGP filters.communities
 	filters.asPathPrefix filters.priority filters.addCommunity filters.prependASPath filters.setPriority
 	routes.communities routes.path routes.localPref routes.viaToR`)

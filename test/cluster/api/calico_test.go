@@ -30,21 +30,14 @@ type exception struct {
 // invalidKubernetesPolicy applies only if the API server rejects the same spec in a NetworkPolicy.
 var invalidKubernetesPolicy = exception{"a staged policy that Kubernetes rejects", regexp.MustCompile(`^StagedKubernetesNetworkPolicy `)}
 
-// leadingZeros is a network for which Kubernetes only warns. Calico cannot parse it, and omits the condition.
-var leadingZeros = exception{"an ipBlock with leading zeros", regexp.MustCompile(`\.ipBlock\.cidr is "0[0-9a-f]`)}
-
 // stayRejected are the objects that Calico accepts and Causeway rejects. docs/compatibility.md lists them.
 var stayRejected = []exception{
 	{"notICMP without an ICMP protocol", regexp.MustCompile(`\.notICMP is set; the rule's protocol`)},
-	{"global( ) in a policy's namespaceSelector", regexp.MustCompile(` \.spec\.namespaceSelector is .*; global\(\) is allowed only`)},
 	{"more than 1,000 nested parentheses", regexp.MustCompile(`at most 1000 nested parentheses`)},
 	{"more than 20,000 rules", regexp.MustCompile(`gress has \d+ items; the CRD allows at most 20000`)},
 	{"more than 256 ports at both ends", regexp.MustCompile(`\.source\.ports has \d+ items; the CRD allows at most 256`)},
 	{"invalid types with stagedAction Delete", regexp.MustCompile(`^Staged\w+ \.spec\.(types|policyTypes)\[`)},
-	{"the tier default without an order", regexp.MustCompile(`^Tier \.spec\.order is \+Inf; the tier default `)},
-	{"more than 50 notPorts", regexp.MustCompile(`\.notPorts has \d+ items; the CRD allows at most 50`)},
 	{"an invalid failsafe port", regexp.MustCompile(`^FelixConfiguration \.spec\.failsafe\w+\[\d+\]\.(protocol|port|net) is`)},
-	leadingZeros,
 	invalidKubernetesPolicy,
 }
 
@@ -55,7 +48,6 @@ var passAdmission = []exception{
 	{"an unusual spelling of a wrong protocol", regexp.MustCompile(`rotocol is "\d+"; must be|rule's protocol must then be|ipVersion is \d with protocol`)},
 	{"a HostEndpoint's interface or port", regexp.MustCompile(`^HostEndpoint \.spec\.(interfaceName|ports)`)},
 	{"an invalid failsafe port", regexp.MustCompile(`^FelixConfiguration .*failsafe`)},
-	leadingZeros,
 	invalidKubernetesPolicy,
 }
 
