@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	cnpv1alpha2 "sigs.k8s.io/network-policy-api/apis/v1alpha2"
 
@@ -77,7 +78,7 @@ func (f Finding) String() string { return strings.TrimSuffix(f.Object.String()+"
 
 // Differences returns the fields of a cluster's objects that Calico enforces differently.
 func Differences(objects []metav1.Object) []Finding {
-	d := differences{namespacedSets: slices.ContainsFunc(objects, inNamespace)}
+	d := differences{namespacedSets: slices.ContainsFunc(objects, inNamespace), globalSets: slices.ContainsFunc(objects, isGlobalSet)}
 	for _, o := range objects {
 		d.check(o)
 	}
@@ -87,6 +88,7 @@ func Differences(objects []metav1.Object) []Finding {
 type differences struct {
 	findings       []Finding
 	namespacedSets bool // some object is inNamespace
+	globalSets     bool // some object isGlobalSet
 }
 
 func (d *differences) add(kind Difference, object model.Object, field string) {
@@ -104,6 +106,26 @@ func inNamespace(o metav1.Object) bool {
 		return hasReservedLabel(o) || slices.ContainsFunc(o.Spec.Profiles, namespaceProfile)
 	}
 	return false
+}
+
+// isGlobalSet reports whether an object has addresses that selectors match, and no namespace.
+func isGlobalSet(o metav1.Object) bool {
+	switch o.(type) {
+	case *v3.GlobalNetworkSet, *v3.HostEndpoint:
+		return true
+	}
+	return false
+}
+
+// matchesSets reports whether the peer `namespaces` can match more than pods in Calico. A selector that has only
+// negations also matches the objects without a namespace.
+func (d *differences) matchesSets(namespaces *metav1.LabelSelector) bool {
+	if namespaces == nil {
+		return false
+	}
+	s, err := metav1.LabelSelectorAsSelector(namespaces)
+	onlyNegations := err == nil && !s.Empty() && s.Matches(labels.Set{})
+	return d.namespacedSets || d.globalSets && onlyNegations
 }
 
 func (d *differences) check(o metav1.Object) {
@@ -151,7 +173,7 @@ func (d *differences) checkClusterPolicy(p *cnpv1alpha2.ClusterNetworkPolicy) {
 	key := keyOf(string(model.PolicyCluster), p)
 	for i, r := range p.Spec.Ingress {
 		for j, peer := range r.From {
-			if peer.Namespaces != nil && d.namespacedSets {
+			if d.matchesSets(peer.Namespaces) {
 				d.add(NamespacesPeer, key, fmt.Sprintf(".spec.ingress[%d].from[%d]", i, j))
 			}
 		}
@@ -159,7 +181,7 @@ func (d *differences) checkClusterPolicy(p *cnpv1alpha2.ClusterNetworkPolicy) {
 	for i, r := range p.Spec.Egress {
 		for j, peer := range r.To {
 			field := fmt.Sprintf(".spec.egress[%d].to[%d]", i, j)
-			if peer.Namespaces != nil && d.namespacedSets {
+			if d.matchesSets(peer.Namespaces) {
 				d.add(NamespacesPeer, key, field)
 			}
 			if peer.Nodes != nil {
