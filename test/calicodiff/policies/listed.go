@@ -53,7 +53,7 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 	}
 	switch f.Difference {
 	case meaning.Loopback:
-		return p.loopback() && !m.Calico
+		return p.loopback() // a preDNAT policy of "*" can also allow a packet that the policies of lo deny
 	case meaning.LinkMessages:
 		exempt := linkMessage(p) || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784
 		forwarded := p.In != "" && p.Out != "" // the exemption also skips a preDNAT policy that would allow the packet

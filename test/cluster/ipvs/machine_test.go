@@ -55,6 +55,9 @@ func newBed(t *testing.T) *bed {
 		b.connect()
 		return b
 	}
+	if _, err := os.Stat(filepath.Join(apiserver.Bin(), "kube-proxy")); err != nil {
+		t.Fatalf("%v; run `make kubernetes-nodes`", err)
+	}
 	server, err := apiserver.Start(t.TempDir(), "--bind-address=0.0.0.0")
 	b.must(err)
 	t.Cleanup(server.Stop)
