@@ -55,6 +55,9 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 	case meaning.Loopback:
 		return p.loopback() // a preDNAT policy of "*" can also allow a packet that the policies of lo deny
 	case meaning.LinkMessages:
+		if p.follows() { // the first packet has skipped the doNotTrack policies, so its connection is tracked
+			p = c.probes[p.cause]
+		}
 		exempt := linkMessage(p) || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784
 		forwarded := p.In != "" && p.Out != "" // the exemption also skips a preDNAT policy that would allow the packet
 		return exempt && (!m.Calico || forwarded)
