@@ -55,10 +55,8 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 	case meaning.Loopback:
 		return p.loopback() // a preDNAT policy of "*" can also allow a packet that the policies of lo deny
 	case meaning.LinkMessages:
-		if p.follows() { // the first packet has skipped the doNotTrack policies, so its connection is tracked
-			p = c.probes[p.cause]
-		}
-		exempt := linkMessage(p) || p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784
+		// If the first packet skips the doNotTrack policies, its connection is tracked, and the reply passes.
+		exempt := linkMessage(p) || isBFD(p) || p.follows() && isBFD(c.probes[p.cause])
 		forwarded := p.In != "" && p.Out != "" // the exemption also skips a preDNAT policy that would allow the packet
 		return exempt && (!m.Calico || forwarded)
 	case meaning.InvalidAtPods:
@@ -76,6 +74,8 @@ func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
 	}
 	return f.Difference == meaning.ThirdList || f.Difference == meaning.NumericPortProtocol
 }
+
+func isBFD(p Probe) bool { return p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784 }
 
 // linkMessage reports whether the probe is one of the messages in RFC 4890, section 4.4.1, or of their IPv4 counterparts.
 func linkMessage(p Probe) bool {
