@@ -14,7 +14,7 @@ import (
 )
 
 // ipvsLink holds the addresses of Services in kube-proxy's IPVS mode. kube-proxy creates it before the first virtual
-// service, and deletes it when it starts in another mode.
+// service, and deletes it when it starts in nftables mode. In iptables mode the link stays until a reboot.
 const ipvsLink = "kube-ipvs0"
 
 // ipvsBackend is a backend that can apply policy to the backends of IPVS.

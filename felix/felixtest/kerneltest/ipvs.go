@@ -179,8 +179,8 @@ func (s *ipvsNode) setEndpointToHost(action model.EndpointToHostAction) {
 	s.Flush()
 }
 
-func tcpAndUDP(action model.RuleAction, ports ...int) []model.Rule {
-	return []model.Rule{Port(action, model.ProtocolTCP, ports...), Port(action, model.ProtocolUDP, ports...)}
+func allowTCPAndUDP(ports ...int) []model.Rule {
+	return []model.Rule{Port(model.RuleAllow, model.ProtocolTCP, ports...), Port(model.RuleAllow, model.ProtocolUDP, ports...)}
 }
 
 // egress checks the policies of pods. pod0 may reach port 80, pod1 all but the pods, and pod2 everything. pod3 is unknown.
@@ -191,8 +191,8 @@ func (s *ipvsNode) egress() {
 	except6.Destination.NotNets = []netip.Prefix{netip.MustParsePrefix("fd00::/64")}
 	except.Destination.Nets, except6.Destination.Nets = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")}, []netip.Prefix{netip.MustParsePrefix("::/0")}
 	Must(s, s.Engine.SetEndpoint(Pod(0, "app=a")), s.Engine.SetEndpoint(Pod(1, "app=b")), s.Engine.SetEndpoint(Pod(2, "app=c")),
-		s.Engine.SetPolicy(Global("web", "app == 'a'", policy.Egress, tcpAndUDP(model.RuleAllow, 80)...)),
-		s.Engine.SetPolicy(Global("in", "app == 'a'", policy.Ingress, tcpAndUDP(model.RuleAllow, 80)...)),
+		s.Engine.SetPolicy(Global("web", "app == 'a'", policy.Egress, allowTCPAndUDP(80)...)),
+		s.Engine.SetPolicy(Global("in", "app == 'a'", policy.Ingress, allowTCPAndUDP(80)...)),
 		s.Engine.SetPolicy(Global("except", "app == 'b'", policy.Egress, except, except6)))
 	s.start(s.begin)
 	s.Backend.InSync()
@@ -257,11 +257,11 @@ func (s *ipvsNode) hostEndpoints() {
 		ep.Labels["link"] = strings.Replace(name, "*", "any", 1)
 		Must(s, s.Engine.SetEndpoint(ep))
 	}
-	Must(s, s.Engine.SetPolicy(Global("local", "has(host)", policy.Ingress, tcpAndUDP(model.RuleAllow, 81, 30082)...)))
+	Must(s, s.Engine.SetPolicy(Global("local", "has(host)", policy.Ingress, allowTCPAndUDP(81, 30082)...)))
 	s.Flush()
 	s.check("host endpoints", senders...)
 	forward := func(name, selector string, d policy.Direction, port int) {
-		p := Global(name, selector, d, tcpAndUDP(model.RuleAllow, port)...)
+		p := Global(name, selector, d, allowTCPAndUDP(port)...)
 		p.ApplyOnForward = true
 		Must(s, s.Engine.SetPolicy(p))
 	}
@@ -277,7 +277,7 @@ func (s *ipvsNode) hostEndpoints() {
 	s.Flush()
 	s.check("forward egress of all interfaces", senders...)
 
-	pre := Global("pre", "has(host)", policy.Ingress, tcpAndUDP(model.RuleAllow, 1, 2, 4, 5, 6, 80, 30080)...)
+	pre := Global("pre", "has(host)", policy.Ingress, allowTCPAndUDP(1, 2, 4, 5, 6, 80, 30080)...)
 	pre.PreDNAT, pre.ApplyOnForward = true, true
 	Must(s, s.Engine.SetPolicy(pre))
 	s.Flush()

@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/packetfilter"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/serviceguard"
 	"github.com/causeway-net/causeway/felix/wireguard"
@@ -70,6 +71,7 @@ var features = map[owned.Table]feature{
 	owned.WireGuard[0]: {buildWireGuard, ""},
 	owned.WireGuard[1]: {buildWireGuard, ""},
 	owned.IPIPSource:   {buildEncapGuard, "nodes { 198.51.100.0/24 }"},
+	owned.IPVS:         {buildIPVS, ""},
 	owned.Services:     {buildServiceGuard, "ranges6 { fd96::/112 }"},
 }
 
@@ -179,6 +181,26 @@ func buildServiceGuard(_ *testing.T) task.Task {
 	g := serviceguard.New(discard, noResync)
 	g.Set([]netip.Prefix{prefix("10.96.0.0/16"), prefix("fd96::/112")}, false)
 	return g
+}
+
+// noEnforcer leaves a packet filter without policy.
+type noEnforcer struct{}
+
+func (noEnforcer) Use(enforce.Backend, func(context.Context) error) {}
+func (noEnforcer) SetEncapsulation(_, _ model.EncapGuard)           {}
+func (noEnforcer) Reconsider()                                      {}
+
+// buildIPVS returns the task of the iptables backend that follows kube-proxy's IPVS mode.
+func buildIPVS(t *testing.T) task.Task {
+	sandbox.Run(t, "ip", "link", "add", "kube-ipvs0", "type", "bridge")
+	t.Cleanup(func() { sandbox.Run(t, "ip", "link", "delete", "kube-ipvs0") })
+	marks, err := policy.NewMarks(policy.DefaultMarkMask)
+	must(t, err)
+	f, err := packetfilter.New(packetfilter.Config{Log: discard, Policy: noEnforcer{}, Marks: marks, Resync: noResync})
+	must(t, err)
+	f.Set(&model.Snapshot{Felix: model.Felix{NFTablesDisabled: true}})
+	tasks := f.Tasks()
+	return tasks[slices.IndexFunc(tasks, func(x task.Task) bool { return x.String() == "IPVS" })]
 }
 
 // start runs the feature of a table until the test ends, and waits for the table's element.

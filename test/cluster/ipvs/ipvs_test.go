@@ -41,6 +41,8 @@ func TestIPVSMode(t *testing.T) {
 
 	n.setEgress(toPods)
 	n.restartProxy("iptables")
+	// In this mode kube-proxy leaves the link and the virtual services. A reboot would remove them.
+	sandbox.In(n.T, n.ns, "sh", "-ec", "ipvsadm --clear; ip link delete kube-ipvs0")
 	n.awaitRuleset("the chains for IPVS are removed", "chain ipvs-", false)
 	n.expect("iptables mode", n.app, n.probes("local", "remote", "self"))
 }
