@@ -105,7 +105,7 @@ type GlobalNetworkPolicyList struct {
 // +kubebuilder:validation:XValidation:rule="!(has(self.preDNAT) && self.preDNAT) || !has(self.types) || !('Egress' in self.types)",message="types contains Egress, but a preDNAT policy applies only to ingress"
 // +kubebuilder:validation:XValidation:rule="!has(self.ingress) || self.ingress.all(r, !has(r.source) || !has(r.source.services) || has(r.source.services.__namespace__) && size(r.source.services.__namespace__) > 0)",message="ingress: source.services.namespace is missing; a policy without a namespace must name that of the Service"
 // +kubebuilder:validation:XValidation:rule="!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)",message="egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service"
-// +kubebuilder:validation:XValidation:rule="!has(self.namespaceSelector) || !self.namespaceSelector.matches('global[(][[:blank:]]*[)]')",message="namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.namespaceSelector) || !self.namespaceSelector.contains('global()')",message="namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector"
 // +kubebuilder:validation:XValidation:rule="!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))",message="egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack"
 type GlobalNetworkPolicySpec struct {
 	PolicyFields `json:",inline"`

@@ -811,7 +811,7 @@ spec:
                 - message: 'egress: destination.services.namespace is missing; a policy without a namespace must name that of the Service'
                   rule: '!has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.services) || has(r.destination.services.__namespace__) && size(r.destination.services.__namespace__) > 0)'
                 - message: namespaceSelector contains global(), which is allowed only in a rule's namespaceSelector
-                  rule: '!has(self.namespaceSelector) || !self.namespaceSelector.matches(''global[(][[:blank:]]*[)]'')'
+                  rule: '!has(self.namespaceSelector) || !self.namespaceSelector.contains(''global()'')'
                 - message: 'egress: destination.domains needs connection tracking; move the rule to a policy without doNotTrack'
                   rule: '!(has(self.doNotTrack) && self.doNotTrack) || !has(self.egress) || self.egress.all(r, !has(r.destination) || !has(r.destination.domains))'
                 - message: 'egress: source.services is set; an egress rule can name services in its destination only'

@@ -51,7 +51,7 @@ func rulesWithout(more ...string) [][]string {
 			ends = append(ends, end+f)
 		}
 	}
-	icmp := []string{".spec.ingress[].icmp", ".spec.egress[].icmp"}
+	icmp := []string{".spec.ingress[].icmp", ".spec.egress[].icmp", ".spec.ingress[].notICMP", ".spec.egress[].notICMP"}
 	http := ".spec.ingress[].http.paths[].exact"
 	return [][]string{
 		slices.Concat(never, services, icmp, []string{http}),
