@@ -411,12 +411,23 @@ func (r *router) birdFilter(routes []string, statements string) {
 
 func (r *router) startBird() {
 	r.l.t.Helper()
-	r.daemon(io.Discard, "bird", "-f", "-c", r.dir+"/bird.conf", "-s", r.dir+"/ctl", "-P", r.dir+"/pid")
+	log := &testLog{}
+	r.l.t.Cleanup(func() {
+		if r.l.t.Failed() {
+			r.l.t.Logf("log of bird in %s:\n%s", r.name, log)
+		}
+	})
+	r.daemon(log, "bird", "-f", "-c", r.dir+"/bird.conf", "-s", r.dir+"/ctl", "-P", r.dir+"/pid")
 	r.l.eventually("bird in "+r.name, func() bool { return exec.Command("birdc", "-s", r.dir+"/ctl", "show", "status").Run() == nil })
 }
 
 // killBird ends BIRD as a crash would.
 func (r *router) killBird() {
+	r.l.t.Helper()
+	r.signalBird(syscall.SIGKILL)
+}
+
+func (r *router) signalBird(s syscall.Signal) {
 	r.l.t.Helper()
 	b, err := os.ReadFile(filepath.Join(r.dir, "pid"))
 	if err != nil {
@@ -424,7 +435,7 @@ func (r *router) killBird() {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(b)))
 	if err == nil {
-		err = syscall.Kill(pid, syscall.SIGKILL)
+		err = syscall.Kill(pid, s)
 	}
 	if err != nil {
 		r.l.t.Fatal(err)
@@ -439,6 +450,7 @@ func (r *router) birdConfig(routes []string, extra string) {
 	}
 	r.write("bird.conf", fmt.Sprintf(`
 router id %[1]s;
+log stderr all;
 protocol device {}
 protocol direct { ipv4; }
 protocol kernel { ipv4 { export where source = RTS_BGP; }; merge paths on; }
@@ -448,6 +460,7 @@ protocol bgp node {
   local %[1]s as %[3]d;
   neighbor %[4]s as %[5]d;
   connect delay time 1; connect retry time 2; error wait time 1, 2;
+  debug { states, events };
   multihop;
   graceful restart on;
   ipv4 { import all; export where source ~ [RTS_STATIC, RTS_BGP]; next hop self; };

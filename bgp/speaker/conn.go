@@ -23,12 +23,14 @@ type filteredConn struct {
 	in       *bufio.Reader
 	buffer   []byte // the sanitized form of the last message
 	unread   []byte
+	confirm  lateConfirm
 	rejected atomic.Pointer[sanitize.Error]
 	closed   atomic.Bool
 }
 
-func newFilteredConn(c net.Conn) *filteredConn {
-	return &filteredConn{Conn: c, in: bufio.NewReaderSize(c, sanitize.MaxLength)}
+// newFilteredConn wraps c. accepted is true if the peer opened the connection.
+func newFilteredConn(c net.Conn, accepted bool) *filteredConn {
+	return &filteredConn{Conn: c, in: bufio.NewReaderSize(c, sanitize.MaxLength), confirm: lateConfirm{waiting: accepted}}
 }
 
 func (c *filteredConn) Read(p []byte) (int, error) {
@@ -56,6 +58,9 @@ func (c *filteredConn) nextMessage() error {
 		if err != nil {
 			return err
 		}
+		if err := c.confirm.release(c.Conn, msg); err != nil {
+			return err
+		}
 		c.buffer, fault = c.session.Receive(c.buffer[:0], msg)
 		c.unread = c.buffer
 	}
@@ -68,6 +73,9 @@ func (c *filteredConn) nextMessage() error {
 }
 
 func (c *filteredConn) Write(msg []byte) (int, error) {
+	if c.confirm.hold(msg) {
+		return len(msg), nil
+	}
 	out := c.session.Send(msg)
 	if e := c.rejected.Load(); e != nil && msg[sanitize.HeaderLength-1] == bgp.BGP_MSG_NOTIFICATION {
 		out = e.Notification()

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	api "github.com/osrg/gobgp/v3/api"
+	"github.com/osrg/gobgp/v3/pkg/config/oc"
 	"github.com/osrg/gobgp/v3/pkg/log"
 	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
 	"github.com/osrg/gobgp/v3/pkg/server"
@@ -22,7 +23,8 @@ import (
 
 // filter puts bgp/sanitize between GoBGP and the TCP connection of each session. GoBGP still opens and accepts the
 // sockets, so MD5 and TTL security are unchanged. It has no hook for a connection, so the filter sets an unexported field
-// (v3.37.0, pkg/server: BgpServer.neighborMap, peer.fsm, fsm.conn). A missing field panics; no session runs unfiltered.
+// (v3.37.0, pkg/server: BgpServer.neighborMap, peer.fsm, fsm.conn, fsm.gConf). A missing field panics; no session runs
+// unfiltered.
 //
 // The filter is also GoBGP's logger, and passes the lines on.
 type filter struct {
@@ -56,8 +58,11 @@ func (f *filter) Debug(msg string, fields log.Fields) {
 
 func (f *filter) wrap(peer string) *filteredConn {
 	neighbor := unexported(reflect.ValueOf(f.srv), "neighborMap").MapIndex(reflect.ValueOf(peer))
-	field := unexported(unexported(neighbor, "fsm"), "conn")
-	c := newFilteredConn(field.Interface().(net.Conn))
+	fsm := unexported(neighbor, "fsm")
+	field := unexported(fsm, "conn")
+	conn := field.Interface().(net.Conn)
+	listenPort := unexported(fsm, "gConf").Interface().(*oc.Global).Config.Port
+	c := newFilteredConn(conn, conn.LocalAddr().(*net.TCPAddr).Port == int(listenPort))
 	c.session.Report = func(x sanitize.Fault) {
 		fields := log.Fields{"Topic": "Peer", "Key": peer, "Action": string(x.Action), "Reason": x.Reason}
 		if x.Prefix.IsValid() {
