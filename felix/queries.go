@@ -20,6 +20,9 @@ func (d *Dataplane) FlowSources() (*enforce.Enforcer, *denied.Listener) {
 	return d.policy, d.diag.Listener()
 }
 
+// SourceGrants returns the pods that may send from IPv4 addresses that are not routed to them.
+func (d *Dataplane) SourceGrants() enforce.SourceGrants { return d.policy.SourceGrants() }
+
 // RoutePrefixes returns the prefixes of the route table that match a query.
 func (d *Dataplane) RoutePrefixes(q model.RouteQuery) []netip.Prefix { return d.routes.Prefixes(q) }
 

@@ -184,7 +184,7 @@ func (a *agent) ready() status.Check {
 func (a *agent) newCNI() (err error) {
 	cfg := server.Config{
 		Socket: a.run.Path(rundir.CNISocket), Log: a.log, IPAM: a.ipam, Dataplane: a.felix, Ready: a.ready(), MTU: a.felix.PodMTU,
-		Resync: a.o.resync, ProcSys: a.o.procSys, AllowIPForwarding: a.o.podForwarding,
+		Resync: a.o.resync, ProcSys: a.o.procSys, AllowIPForwarding: a.o.podForwarding, SourceGrants: a.felix.SourceGrants(),
 	}
 	if a.data.clients != nil {
 		cfg.IPAM, cfg.Workload = ipam.WithEvents{Allocator: a.ipam, PodEvent: a.node.PodEvent}, a.data.Source.Pod

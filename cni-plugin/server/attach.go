@@ -90,6 +90,9 @@ func (s *Server) add(ctx context.Context, r *request) (_ []byte, err error) {
 	if err := s.Dataplane.Attach(ctx, ep); err != nil {
 		return nil, fmt.Errorf("route and rules of the pod: %w", err)
 	}
+	if err := s.applyGrant(spec); err != nil {
+		return nil, err
+	}
 	out, err := r.conf.print(result(r, ep, link))
 	if err != nil {
 		return nil, err

@@ -62,6 +62,7 @@ func (s *Server) check(ctx context.Context, r *request) error {
 	}
 	found, err := s.wirer.Check(veth.Spec{
 		HostName: ep.HostInterface, PodName: r.IfName, NetNS: r.ns, Owner: r.owner(), Addresses: ep.Addresses, MTU: ep.MTU, MAC: mac,
+		ReversePath: s.reversePath(ep.HostInterface),
 	}, routesOf(prev))
 	if err != nil {
 		return err

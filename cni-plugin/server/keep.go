@@ -60,6 +60,8 @@ func (s *Server) keepLinks(ctx context.Context) {
 			return
 		case <-resync:
 			changed.add(drift.Change{Kind: drift.Lost})
+		case <-s.grantsChanged():
+			changed.add(drift.Change{Kind: drift.Lost})
 		case <-due.C:
 		}
 		if err := w.Enable(!s.ResyncOnly); err != nil {
@@ -93,7 +95,9 @@ func (s *Server) mendLinks(ctx context.Context, names map[string]bool, all bool)
 		if !ok || ep.HostInterface != name || ep.Network != owner.Network {
 			continue
 		}
-		found, err := s.wirer.Mend(veth.Spec{HostName: name, PodName: owner.Key.IfName, Owner: owner, Addresses: ep.Addresses, MTU: ep.MTU})
+		found, err := s.wirer.Mend(veth.Spec{
+			HostName: name, PodName: owner.Key.IfName, Owner: owner, Addresses: ep.Addresses, MTU: ep.MTU, ReversePath: s.reversePath(name),
+		})
 		if err != nil {
 			s.Log.Error("cannot repair a pod's link", "attachment", owner.Key.String(), "link", name, "error", err)
 			continue
@@ -104,7 +108,7 @@ func (s *Server) mendLinks(ctx context.Context, names map[string]bool, all bool)
 				what = append(what, d.String())
 			}
 			// This is no warning, because systemd applies its own rp_filter to each new link.
-			s.Log.Info("a pod's link was changed externally; repaired it", "attachment", owner.Key.String(), "link", name, "changed", strings.Join(what, "; "))
+			s.Log.Info("a pod's link had other settings; repaired it", "attachment", owner.Key.String(), "link", name, "changed", strings.Join(what, "; "))
 		}
 	}
 }

@@ -69,6 +69,8 @@ type Config struct {
 	// without Kubernetes. uid is K8S_POD_UID, which is empty where the runtime does not
 	// tell. Its error fails the ADD.
 	Workload func(ctx context.Context, namespace, pod, uid string) (Workload, error)
+	// SourceGrants is optional.
+	SourceGrants SourceGrants
 	// AllowIPForwarding is the default of the key container_settings.allow_ip_forwarding.
 	AllowIPForwarding bool
 	// ProcSys is the folder of the sysctls; default /proc/sys.

@@ -134,7 +134,7 @@ func (w *Wirer) checkHost(d *differences, host *socket, s *Spec, l netlink.Link)
 	d.want(HostLink, object+" alias", s.Owner, l.Attrs().Alias)
 	checkLink(d, HostLink, object, l, HostMAC)
 	d.want(HostLink, object+" mtu", s.MTU, l.Attrs().MTU)
-	if err := checkSettings(d, host, l, unix.AF_INET, hostIPv4); err != nil {
+	if err := checkSettings(d, host, l, unix.AF_INET, s.hostIPv4()); err != nil {
 		return err
 	}
 	path, want := neighSysctl(s.HostName)

@@ -16,11 +16,32 @@ import (
 
 // What the ends are set to.
 var (
-	hostIPv4 = []setting{{"forwarding", ipv4Forwarding, 1}, {"proxy_arp", ipv4ProxyARP, 1}, {"rp_filter", ipv4RPFilter, 1}}
 	// The host takes no advice from a pod.
 	hostIPv6 = []setting{{"disable_ipv6", ipv6DisableIPv6, 0}, {"accept_ra", ipv6AcceptRA, 0}, {"accept_dad", ipv6AcceptDAD, 0}, {"forwarding", ipv6Forwarding, 1}}
 	podIPv6  = []setting{{"accept_ra", ipv6AcceptRA, 0}, {"accept_dad", ipv6AcceptDAD, 0}}
 )
+
+// ReversePath is the rp_filter of a link.
+type ReversePath uint8
+
+// The values of ReversePath.
+const (
+	StrictReversePath ReversePath = iota
+	NoReversePath
+	KeepReversePath // neither checked nor changed
+)
+
+// hostIPv4 returns the IPv4 settings of the host end.
+func (s *Spec) hostIPv4() []setting {
+	settings := []setting{{"forwarding", ipv4Forwarding, 1}, {"proxy_arp", ipv4ProxyARP, 1}}
+	switch s.ReversePath {
+	case StrictReversePath:
+		return append(settings, setting{"rp_filter", ipv4RPFilter, 1})
+	case NoReversePath:
+		return append(settings, setting{"rp_filter", ipv4RPFilter, 0})
+	}
+	return settings
+}
 
 // neighSysctl is how long the host waits before it answers ARP for others, in 1/100 s:
 // the kernel's default is up to 0.8 s, which a pod that asks would wait.
@@ -42,7 +63,7 @@ func (w *Wirer) setHost(host *socket, s *Spec, l netlink.Link, created bool) err
 	index := l.Attrs().Index
 	// The pod end is still down, so no link-local address is made between the two parts
 	// of this message.
-	if err := host.setLink(index, true, afSpec{ipv4: hostIPv4, quietIPv6: w.knowsIPv6(s)}, attrs...); err != nil {
+	if err := host.setLink(index, true, afSpec{ipv4: s.hostIPv4(), quietIPv6: w.knowsIPv6(s)}, attrs...); err != nil {
 		return fmt.Errorf("setting it up: %w", err)
 	}
 	if err := w.sys.Write(neighSysctl(s.HostName)); err != nil {

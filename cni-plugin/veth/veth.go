@@ -47,15 +47,16 @@ const MaxQueues = 4096
 
 // Spec says what a pod's link should be.
 type Spec struct {
-	HostName   string           // required: the host end's name
-	PodName    string           // required: the pod end's name, CNI_IFNAME
-	NetNS      *os.File         // required: the pod's network namespace
-	Owner      Owner            // required: who the link is for
-	Addresses  []netip.Addr     // required: at most one of each family
-	MTU        int              // required: of both ends, bytes
-	MAC        net.HardwareAddr // of the pod end; nil: the one it has, or a random one
-	Queues     int              // transmit and receive queues of each end of a new link; 0: the kernel's default
-	Forwarding Forwarding       // inside the pod
+	HostName    string           // required: the host end's name
+	PodName     string           // required: the pod end's name, CNI_IFNAME
+	NetNS       *os.File         // required: the pod's network namespace
+	Owner       Owner            // required: who the link is for
+	Addresses   []netip.Addr     // required: at most one of each family
+	MTU         int              // required: of both ends, bytes
+	MAC         net.HardwareAddr // of the pod end; nil: the one it has, or a random one
+	Queues      int              // transmit and receive queues of each end of a new link; 0: the kernel's default
+	Forwarding  Forwarding       // inside the pod
+	ReversePath ReversePath      // of the host end
 }
 
 func (s *Spec) hasIPv6() bool { return slices.ContainsFunc(s.Addresses, netip.Addr.Is6) }

@@ -26,6 +26,7 @@ type pods struct {
 	namespaces map[string]int // number of attached pods per namespace; used only if objects is false
 	// granted holds, by interface, the extra source prefixes that a pod may use because they are routed through it.
 	granted map[string][]netip.Prefix
+	grants  sourceGrants
 	// dscpHosts are this node's host endpoints that have a DSCP.
 	dscpHosts map[model.Object]model.PolicyEndpoint
 	// unidentified is Config.Unidentified.
@@ -50,6 +51,7 @@ func newPods(to watch.PolicySink, objects bool) *pods {
 	return &pods{
 		to: to, objects: objects, byID: map[model.PolicyEndpointID]*localPod{}, attached: map[model.AttachmentKey]model.PolicyEndpointID{},
 		namespaces: map[string]int{}, granted: map[string][]netip.Prefix{}, dscpHosts: map[model.Object]model.PolicyEndpoint{},
+		grants: newSourceGrants(),
 	}
 }
 
@@ -180,6 +182,7 @@ func (p *pods) update(id model.PolicyEndpointID, x *localPod) error {
 	}
 	var errs []error
 	var inEngine []model.PolicyEndpointID
+	p.grants.update(id, x)
 	endpoints := p.endpoints(id, x)
 	if p.observer != nil {
 		p.observer(id, endpoints)

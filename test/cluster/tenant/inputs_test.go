@@ -74,7 +74,7 @@ var inputs = []input{
 	{name: "ipAddrsNoIpam", write: pod(annotation("cni.projectcalico.org/ipAddrsNoIpam", `["`+outsideAddress+`"]`)), addError: "not enabled", rule: "pod-addresses"},
 	{name: "allowedSourcePrefixes", write: pod(annotation("cni.projectcalico.org/allowedSourcePrefixes", `["`+probeAddress+`/32"]`)), problem: "must be Any", rule: "pod-addresses"},
 	{name: "allowedSourcePrefixes with spoofing enabled", write: pod(annotation("cni.projectcalico.org/allowedSourcePrefixes", `["`+probeAddress+`/32"]`)),
-		felix: "workloadSourceSpoofing: Any", rule: "pod-addresses"}, // policy permits the source, but the link has a strict rp_filter
+		felix: "workloadSourceSpoofing: Any", effect: spoofs, rule: "pod-addresses"},
 	{name: "podIPs annotation", write: podOn("n2", "x", annotation("cni.projectcalico.org/podIPs", outsideAddress+"/32"), "", ""), rule: "pod-addresses"},
 	{name: "podIPs annotation written through the status",
 		write: all(podOn("n2", "x", "", "", ""), object("v1", "Pod", "x", annotation("cni.projectcalico.org/podIPs", outsideAddress+"/32"), "status: {}")), rule: "pod-addresses"},

@@ -49,6 +49,9 @@ func TestIsolation(t *testing.T) {
 		}
 	}
 	c.expect(t, "")
+	for i, n := range c.nodes {
+		t.Run("source grant on "+n.Name(), func(t *testing.T) { c.sourceGrant(t, i) })
+	}
 }
 
 func (c *cluster) try(t *testing.T, in input) {
