@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,26 +77,36 @@ var errDiffers = errors.New("the routes differ")
 
 // compare applies a set, and waits until the neighbours have Calico's routes and receive no more UPDATEs.
 func (c *causeway) compare(ctx context.Context, s *set, calico view) (result comparison, err error) {
+	err = c.await(ctx, s, func(got view) error {
+		result = compareViews(s, calico, got)
+		if len(result.unlisted) > 0 {
+			return fmt.Errorf("%w:\n%s", errDiffers, strings.Join(slices.Sorted(maps.Values(result.unlisted)), "\n"))
+		}
+		return nil
+	})
+	return result, err
+}
+
+// await applies a set, and waits until check accepts the neighbours' routes and these receive no more UPDATEs.
+func (c *causeway) await(ctx context.Context, s *set, check func(view) error) error {
 	if c.layout != toJSON(s.layout()) {
 		if err := errors.Join(c.stop(), c.start(ctx, s.layout())); err != nil {
-			return result, err
+			return err
 		}
 	}
 	if err := errors.Join(c.write("objects.yaml", s.objects(causewayAPI)...), c.advertise(s)); err != nil {
-		return result, err
+		return err
 	}
-	compared := -1
-	err = settle(ctx, 12, func() (string, error) {
+	checked := -1
+	var verdict error
+	return settle(ctx, 12, func() (string, error) {
 		got, updates, err := c.read()
-		if updates != compared {
-			result, compared = compareViews(s, calico, got), updates
+		if updates != checked {
+			checked = updates
+			verdict = check(got)
 		}
-		if err == nil && len(result.unlisted) > 0 {
-			err = fmt.Errorf("%w:\n%s", errDiffers, strings.Join(slices.Sorted(maps.Values(result.unlisted)), "\n"))
-		}
-		return fmt.Sprint(updates), err
+		return fmt.Sprint(updates), cmp.Or(err, verdict)
 	})
-	return result, err
 }
 
 // log returns the end of the agent's log.
