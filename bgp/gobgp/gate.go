@@ -133,16 +133,22 @@ func (g *gate) handshake(ctx context.Context, asn uint32, routerID netip.Addr) e
 	if _, err := g.conn.Write(openMessage(asn, otherID(routerID))); err != nil {
 		return err
 	}
-	for _, want := range []byte{msgOpen, msgKeepalive} {
-		typ, _, err := readMessage(g.conn)
-		if err != nil {
-			return err
-		}
-		if typ != want {
-			return fmt.Errorf("received BGP message type %d, want %d", typ, want)
-		}
+	if err := g.expect(msgOpen); err != nil {
+		return err
 	}
-	_, err := g.conn.Write(message(msgKeepalive, nil))
+	// The speaker's KEEPALIVE follows ours (bgp/speaker/confirm.go).
+	if _, err := g.conn.Write(message(msgKeepalive, nil)); err != nil {
+		return err
+	}
+	return g.expect(msgKeepalive)
+}
+
+// expect reads one message, which must have the given type.
+func (g *gate) expect(want byte) error {
+	typ, _, err := readMessage(g.conn)
+	if err == nil && typ != want {
+		return fmt.Errorf("received BGP message type %d, want %d", typ, want)
+	}
 	return err
 }
 

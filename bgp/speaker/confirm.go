@@ -9,11 +9,15 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
 
 	"github.com/causeway-net/causeway/bgp/sanitize"
 )
+
+// confirmTimeout bounds the wait for a peer that sends its KEEPALIVE only after ours, against RFC 4271, section 8.2.2.
+const confirmTimeout = 2 * time.Second
 
 // lateConfirm holds back the first KEEPALIVE on an accepted connection until the peer's KEEPALIVE has arrived. The peer
 // stays in OpenConfirm for that round trip. An abandoned connection reaches it before our OPEN, so it is an ordinary
@@ -21,41 +25,33 @@ import (
 //
 // A dialled connection holds nothing back, so two such speakers do not wait for each other.
 type lateConfirm struct {
+	conn net.Conn
+
 	mu      sync.Mutex
-	waiting bool // the connection was accepted, and the peer has sent no KEEPALIVE
+	waiting bool // the connection was accepted, and release has not been called
 	held    []byte
 }
 
-// hold reports whether it has taken msg, which the caller then must not write. It takes only the first KEEPALIVE. So a
-// peer that waits for ours receives the next one, after the keepalive interval.
-func (l *lateConfirm) hold(msg []byte) bool {
-	if !isKeepalive(msg) {
-		return false
-	}
+// hold reports whether it has taken a KEEPALIVE, which the caller then must not write.
+func (l *lateConfirm) hold(keepalive []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.waiting || l.held != nil {
-		return false
+	if l.waiting && l.held == nil {
+		l.held = slices.Clone(keepalive)
+		time.AfterFunc(confirmTimeout, l.release)
 	}
-	l.held = slices.Clone(msg)
-	return true
+	return l.waiting
 }
 
-// release writes the held KEEPALIVE to conn if received is the peer's first one.
-func (l *lateConfirm) release(conn net.Conn, received []byte) error {
-	if !isKeepalive(received) {
-		return nil
-	}
+// release writes the held KEEPALIVE, if there is one.
+func (l *lateConfirm) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	held := l.held
+	if l.held != nil {
+		_, _ = l.conn.Write(l.held) // GoBGP's next read reports a broken connection
+	}
 	l.held = nil
 	l.waiting = false
-	if held == nil {
-		return nil
-	}
-	_, err := conn.Write(held)
-	return err
 }
 
 func isKeepalive(msg []byte) bool {

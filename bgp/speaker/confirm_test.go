@@ -5,7 +5,10 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/osrg/gobgp/v3/pkg/packet/bgp"
 
@@ -15,15 +18,28 @@ import (
 // scriptedConn returns the peer's messages from in, and records the type of each written message.
 type scriptedConn struct {
 	net.Conn
-	in      bytes.Buffer
+	in bytes.Buffer
+
+	mu      sync.Mutex
 	written []byte
 }
 
 func (c *scriptedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
 
 func (c *scriptedConn) Write(msg []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.written = append(c.written, msg[sanitize.HeaderLength-1])
 	return len(msg), nil
+}
+
+// take returns the types that were written since the last call.
+func (c *scriptedConn) take() []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	written := c.written
+	c.written = nil
+	return written
 }
 
 func TestLateConfirm(t *testing.T) {
@@ -38,7 +54,7 @@ func TestLateConfirm(t *testing.T) {
 		notification: bgp.NewBGPNotificationMessage(bgp.BGP_ERROR_CEASE, 7, nil),
 	}
 	type step struct {
-		send, receive byte
+		send, receive byte   // neither: confirmTimeout passes
 		want          []byte // the messages that this step puts on the wire
 	}
 	opens := []step{{send: open, want: []byte{open}}, {receive: open}}
@@ -59,7 +75,8 @@ func TestLateConfirm(t *testing.T) {
 		}},
 		{"the peer waits too", true, []step{
 			{send: keepalive},
-			{send: keepalive, want: []byte{keepalive}},
+			{want: []byte{keepalive}},
+			{receive: keepalive},
 		}},
 		{"the peer refuses", true, []step{
 			{send: keepalive},
@@ -67,24 +84,35 @@ func TestLateConfirm(t *testing.T) {
 		}},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
+		run := func(t *testing.T) {
 			wire := &scriptedConn{}
 			conn := newFilteredConn(wire, tt.accepted)
 			for i, s := range slices.Concat(opens, tt.steps) {
-				wire.written = nil
-				msg, err := messages[max(s.send, s.receive)].Serialize()
-				must(t, err)
-				if s.send != 0 {
-					_, err = conn.Write(msg)
-				} else {
+				switch {
+				case s.send != 0:
+					_, err := conn.Write(serialize(t, messages[s.send]))
+					must(t, err)
+				case s.receive != 0:
+					msg := serialize(t, messages[s.receive])
 					wire.in.Write(msg)
-					_, err = io.ReadFull(conn, msg)
+					_, err := io.ReadFull(conn, msg)
+					must(t, err)
+				default:
+					time.Sleep(confirmTimeout)
 				}
-				must(t, err)
-				if !slices.Equal(wire.written, s.want) {
-					t.Fatalf("step %d wrote the message types %v, want %v", i, wire.written, s.want)
+				synctest.Wait()
+				if got := wire.take(); !slices.Equal(got, s.want) {
+					t.Fatalf("step %d wrote the message types %v, want %v", i, got, s.want)
 				}
 			}
-		})
+		}
+		t.Run(tt.name, func(t *testing.T) { synctest.Test(t, run) })
 	}
+}
+
+func serialize(t *testing.T, m *bgp.BGPMessage) []byte {
+	t.Helper()
+	msg, err := m.Serialize()
+	must(t, err)
+	return msg
 }

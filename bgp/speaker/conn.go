@@ -30,7 +30,7 @@ type filteredConn struct {
 
 // newFilteredConn wraps c. accepted is true if the peer opened the connection.
 func newFilteredConn(c net.Conn, accepted bool) *filteredConn {
-	return &filteredConn{Conn: c, in: bufio.NewReaderSize(c, sanitize.MaxLength), confirm: lateConfirm{waiting: accepted}}
+	return &filteredConn{Conn: c, in: bufio.NewReaderSize(c, sanitize.MaxLength), confirm: lateConfirm{conn: c, waiting: accepted}}
 }
 
 func (c *filteredConn) Read(p []byte) (int, error) {
@@ -58,8 +58,8 @@ func (c *filteredConn) nextMessage() error {
 		if err != nil {
 			return err
 		}
-		if err := c.confirm.release(c.Conn, msg); err != nil {
-			return err
+		if isKeepalive(msg) {
+			c.confirm.release()
 		}
 		c.buffer, fault = c.session.Receive(c.buffer[:0], msg)
 		c.unread = c.buffer
@@ -73,7 +73,7 @@ func (c *filteredConn) nextMessage() error {
 }
 
 func (c *filteredConn) Write(msg []byte) (int, error) {
-	if c.confirm.hold(msg) {
+	if isKeepalive(msg) && c.confirm.hold(msg) {
 		return len(msg), nil
 	}
 	out := c.session.Send(msg)
