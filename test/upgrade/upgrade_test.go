@@ -17,7 +17,7 @@ import (
 
 const root = "../.."
 
-var releases = []string{"3af8cfb", "0035af7", "d06be91"}
+var releases = []string{"3af8cfb", "0035af7", "d06be91", "ef5fdc6"}
 
 // binVar names the directory with one subdirectory of binaries for each release. It is set for the inner process.
 const binVar = "UPGRADE_TEST_RELEASES"
@@ -71,7 +71,7 @@ func TestUpgradeAndBack(t *testing.T) {
 						LogDir: filepath.Join(os.TempDir(), "causeway-upgrade-logs", release+"-"+datastore+"-"+backend), Out: t.Output(),
 						// Recent kernels refuse this release's nftables rules for sets of prefixes.
 						AnySource: release == "3af8cfb" && backend == "nftables",
-						PodStream: release == "d06be91" && datastore == "kubernetes" && backend == "nftables",
+						PodStream: (release == "d06be91" || release == "ef5fdc6") && datastore == "kubernetes" && backend == "nftables",
 					}
 					if datastore == "kubernetes" {
 						apiPort.Lock()
