@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
@@ -249,17 +250,46 @@ func testHelmMoves(t *testing.T) {
 	}
 }
 
-// testHelmRollback moves a policy back, and tries to undo that. Helm 3's rollback adopts no object.
+// rollbackErrors has the error of each tool whose rollback cannot adopt a copy.
+var rollbackErrors = map[tool]string{helm3: `" found`, helm4: "must be specified for an update"}
+
+// testHelmRollback moves a policy back, and tries to undo that.
 func testHelmRollback(t *testing.T) {
-	r := newRelease(newCluster(t), helm3)
-	must(t, r.upgrade(policy(own, "web", denyAll)))
-	must(t, r.upgrade(policy(stored, "web", denyAll)))
-	uid := r.await(policies, "web", copied).GetUID()
-	if err := r.command("rollback", "app", "1"); err == nil || !strings.Contains(err.Error(), `with the name "web" found`) {
-		t.Errorf("rollback: %v", err)
+	for tool, refusal := range rollbackErrors {
+		t.Run(tool.name, func(t *testing.T) {
+			r := newRelease(newCluster(t), tool)
+			text := func(group schema.GroupVersion) string { return policy(group, "web, labels: {"+chartLabel+"}", denyAll) }
+			must(t, r.upgrade(text(own)))
+			must(t, r.upgrade(text(stored)))
+			uid := r.await(policies, "web", copied).GetUID()
+			if err := r.command("rollback", "app", "1"); err == nil || !strings.Contains(err.Error(), refusal) {
+				t.Errorf("rollback: %v", err)
+			}
+			// The failed revision lacks the original, and defines the copy. An upgrade would change the chart's label in the copy.
+			r.remove(stored, policies, "web")
+			r.await(policies, "web", ordinary)
+			must(t, r.upgrade(text(own)))
+			if r.await(policies, "web", ordinary).GetUID() != uid {
+				t.Error("the policy was deleted while it moved")
+			}
+		})
 	}
-	must(t, r.upgrade(policy(own, "web", denyAll)))
-	r.remove(stored, policies, "web") // Helm compares the upgrade with the failed revision, which lacks the original
+}
+
+// testHelmWithoutCopier upgrades a chart again after a move, which the stopped copier has not completed.
+func testHelmWithoutCopier(t *testing.T) {
+	r := newRelease(newCluster(t), helm3)
+	text := func(group schema.GroupVersion) string { return policy(group, "web, labels: {"+chartLabel+"}", denyAll) }
+	must(t, r.upgrade(text(stored)))
+	uid := r.await(policies, "web", copied).GetUID()
+	r.stop()
+	must(t, r.upgrade(text(own)))
+	if err := r.upgrade(text(own)); err == nil || !strings.Contains(err.Error(), "apply it there unchanged") {
+		t.Errorf("upgrade: %v", err)
+	}
+	r.start()
+	r.await(policies, "web", ordinary)
+	must(t, r.upgrade(text(own)))
 	if r.await(policies, "web", ordinary).GetUID() != uid {
 		t.Error("the policy was deleted while it moved")
 	}

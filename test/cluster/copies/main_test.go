@@ -74,6 +74,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {
 	t.Run("namespace", testNamespace)
 	t.Run("helm moves", testHelmMoves)
 	t.Run("helm rollback", testHelmRollback)
+	t.Run("helm without the copier", testHelmWithoutCopier)
 	t.Run("helm adoption", testHelmAdoption)
 	t.Run("helm storage", testHelmStorage)
 	t.Run("sequences", testSequences)

@@ -236,12 +236,18 @@ func (s *sequence) loseAndRestore() {
 	s.start()
 }
 
-// checkRefusal accepts two errors, which docs/calico-v1.md lists. Both leave the object in place.
+// checkRefusal accepts the errors that docs/calico-v1.md lists. All leave the object in place.
 func (s *sequence) checkRefusal(err error) {
+	guarded := strings.Contains(err.Error(), "apply it there unchanged")
+	metCopy := len(s.copies) > 0 && s.file.group == own
+	rollbackError, clientSideHelm := rollbackErrors[s.tool]
+	rolledBack := strings.HasPrefix(s.steps[len(s.steps)-1], "rollback")
 	switch {
-	case s.changed && strings.Contains(err.Error(), "apply it there unchanged"):
+	case guarded && s.changed:
 		s.counts["refused-change"]++
-	case s.tool == helm3 && len(s.copies) > 0 && s.file.group == own && strings.Contains(err.Error(), `with the name "tested" found`):
+	case guarded && metCopy && clientSideHelm && s.stopCopier == nil:
+		s.counts["refused-without-copier"]++
+	case metCopy && clientSideHelm && strings.Contains(err.Error(), rollbackError) && rolledBack:
 		s.counts["refused-rollback"]++
 	default:
 		s.t.Fatal(err)
