@@ -14,6 +14,9 @@ import (
 // so that they never touch the host's.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "bfd" {
+		if err := forbidNetlink(); err != nil {
+			exit(err)
+		}
 		log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		exit(New(Config{Dir: os.Args[2], Log: log, NoRealtime: true}).RunUntilSignal(context.Background()))
 	}

@@ -112,7 +112,7 @@ func (l *session) set(w control.Wanted) {
 		return
 	}
 	if l.out != nil && (w.Link != l.want.Link || w.Local != l.want.Local) {
-		l.out.conn.Close()
+		l.out.close()
 		l.out = nil
 	}
 	l.want = w
@@ -152,7 +152,7 @@ func (l *session) send(p bfd.Packet) {
 		return
 	}
 	if l.err = l.out.send(p.Append(make([]byte, 0, bfd.Size)), l.current); l.err != nil {
-		l.out.conn.Close() // the interface may have been recreated with a new index
+		l.out.close() // the interface may have been recreated with a new index
 		l.out = nil
 	}
 }
@@ -244,7 +244,7 @@ func (l *session) close() {
 	l.closed = true
 	l.timer.Stop()
 	if l.out != nil {
-		l.out.conn.Close()
+		l.out.close()
 		l.out = nil
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"sync"
@@ -195,78 +194,6 @@ func (a *datagram) parseControlMessages(oob []byte) {
 			a.link = int(binary.NativeEndian.Uint32(data[16:]))
 		}
 	}
-}
-
-// sender is the socket that sends the packets of one session.
-type sender struct {
-	conn *net.UDPConn
-	to   netip.Addr
-	port uint16
-	link int // index of the bound interface; 0 if unbound
-}
-
-// openSender opens the sending socket of a session. It uses the given source port if that is free, and otherwise a
-// random one. A session must keep its source port (RFC 5881, section 4), also across processes.
-func openSender(w control.Wanted, port uint16) (*sender, error) {
-	// The socket is bound to the link, so addresses need no zone. Package net caches the index of a zone's
-	// link for a minute, which breaks the session if the link is created again.
-	out := &sender{to: w.Peer.WithZone("")}
-	if w.Link != "" {
-		i, err := net.InterfaceByName(w.Link)
-		if err != nil {
-			return nil, fmt.Errorf("link %s: %w", w.Link, err)
-		}
-		out.link = i.Index
-	}
-	network, local := "udp4", w.Local.WithZone("")
-	if w.Peer.Is6() {
-		network = "udp6"
-	}
-	if !local.IsValid() {
-		local = netip.IPv4Unspecified()
-		if w.Peer.Is6() {
-			local = netip.IPv6Unspecified()
-		}
-	}
-	cfg := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		return withFD(c, func(fd int) error { return sendOptions(fd, w) })
-	}}
-	for try := range 50 {
-		if port < firstSourcePort || try > 0 {
-			port = uint16(firstSourcePort + rand.IntN(65536-firstSourcePort))
-		}
-		c, err := cfg.ListenPacket(context.Background(), network, netip.AddrPortFrom(local, port).String())
-		if errors.Is(err, unix.EADDRINUSE) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		out.conn, out.port = c.(*net.UDPConn), port
-		return out, nil
-	}
-	return nil, errors.New("no source port from 49152 to 65535 is free")
-}
-
-func sendOptions(fd int, w control.Wanted) error {
-	var err error
-	if w.Peer.Is6() {
-		err = errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, ttl),
-			unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, trafficClass))
-	} else {
-		err = errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TTL, ttl),
-			unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, trafficClass))
-	}
-	if w.Link != "" && err == nil {
-		// A single-hop session must use only its own interface. SO_BINDTODEVICE needs no capability since Linux 5.7.
-		err = unix.BindToDevice(fd, w.Link)
-	}
-	return err
-}
-
-func (o *sender) send(b []byte, at listenPort) error {
-	_, err := o.conn.WriteToUDPAddrPort(b, netip.AddrPortFrom(o.to, uint16(at.port())))
-	return err
 }
 
 // withFD calls f through c.Control and returns the errors of both.

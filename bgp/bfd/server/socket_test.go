@@ -37,18 +37,13 @@ func TestTTL(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			raw, err := out.conn.SyscallConn()
-			if err != nil {
-				t.Fatal(err)
-			}
 			send := func(ttl int, text string) {
 				t.Helper()
-				err := withFD(raw, func(fd int) error {
-					if w.Peer.Is6() {
-						return unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, ttl)
-					}
-					return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TTL, ttl)
-				})
+				level, option := unix.IPPROTO_IP, unix.IP_TTL
+				if w.Peer.Is6() {
+					level, option = unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS
+				}
+				err := unix.SetsockoptInt(out.fd, level, option, ttl)
 				if err == nil {
 					err = out.send([]byte(text), listenPortOf(w))
 				}
@@ -72,7 +67,7 @@ func TestTTL(t *testing.T) {
 					t.Fatalf("%s, multihop %t: %q did not arrive", loopback, multihop, text)
 				}
 			}
-			out.conn.Close()
+			out.close()
 			in.close()
 		}
 	}
