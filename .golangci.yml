@@ -95,31 +95,31 @@ linters:
       - ^felix/trace/(match|trace|trace_test|way)\.go$
       - ^felix/tunnel/(cost_test|device|error_test|ethtool|fake_test|golden_test|keep_test|kernel|neigh|notice)\.go$
       - ^felix/tunnel/(plan|plan_test|scenario_test|status|traffic_test|tunnel|world_test)\.go$
-      - ^internal/announce/(announce|believe_test|datagram|keyring|queue|real_test|senders|socket|status)\.go$
-      - ^internal/blockroutes/(blockroutes|blockroutes_test)\.go$
+      - ^internal/datastore/announce/(announce|believe_test|datagram|keyring|queue|real_test|senders|socket|status)\.go$
+      - ^internal/datastore/blockroutes/(blockroutes|blockroutes_test)\.go$
       - ^internal/controller/(announcekey|block|choice|controller|defaults|defaults_test|departed|departed_test)\.go$
       - ^internal/controller/(doc|examiner|founder|ledger|ledger_test|loadbalancer|metrics|policy|pool|pool_test)\.go$
       - ^internal/controller/(pools|serve|service|service_test|sweeper|term|view|worker)\.go$
       - ^internal/deps/(deps)\.go$
       - ^internal/heap/(heap|heap_test)\.go$
-      - ^internal/kubeapi/(kubeapi)\.go$
+      - ^internal/datastore/kubeapi/(kubeapi)\.go$
       - ^internal/model/(endpoint|felix|model|nat|policy|policy_test|route|tunnel)\.go$
-      - ^internal/node/(address|annotations|clear|condition|events|node|node_test|policy|policy_test)\.go$
+      - ^internal/datastore/node/(address|annotations|clear|condition|events|node|node_test|policy|policy_test)\.go$
       - ^internal/nodeaddr/(choose|follow|nodeaddr|nodeaddr_test)\.go$
       - ^internal/reconcile/(reconcile|reconcile_test)\.go$
       - ^internal/selector/(compose|index|index_test|parse|selector|selector_test)\.go$
       - ^internal/status/(metrics|policy|policy_test|policymetrics|server|status|status_test)\.go$
       - ^internal/task/(task|task_test)\.go$
-      - ^internal/watch/(bgp|build|encap_test|felix|felix_test|felixencap|ipam|node|password_test|policies)\.go$
-      - ^internal/watch/(policies_test|policy_test|policycluster|policyexpected_test|policyform|policyhost)\.go$
-      - ^internal/watch/(policykinds|policykube|policylocal|policypod|policyremote|policyremote_test|policyrules)\.go$
-      - ^internal/watch/(policysink|policysink_test|publish|secrets|secrets_test|terminating_test|watch)\.go$
-      - ^internal/watch/(watch_test)\.go$
-      - ^internal/watch/file/(bench_test|document|document_test|folder|folder_test|policy_test|read|source)\.go$
-      - ^internal/watch/file/(source_test|strict)\.go$
-      - ^internal/watch/kube/(announced_test|announcekey|blocks|blocks_test|feed|feeds|ignored|kube_test|log)\.go$
-      - ^internal/watch/kube/(policy|policy_test|policydynamic|raw|source|status|table|workload)\.go$
-      - ^internal/watch/last/(last|last_test|policy|policy_test)\.go$
+      - ^internal/datastore/watch/(bgp|build|encap_test|felix|felix_test|felixencap|ipam|node|password_test|policies)\.go$
+      - ^internal/datastore/watch/(policies_test|policy_test|policycluster|policyexpected_test|policyform|policyhost)\.go$
+      - ^internal/datastore/watch/(policykinds|policykube|policylocal|policypod|policyremote|policyremote_test|policyrules)\.go$
+      - ^internal/datastore/watch/(policysink|policysink_test|publish|secrets|secrets_test|terminating_test|watch)\.go$
+      - ^internal/datastore/watch/(watch_test)\.go$
+      - ^internal/datastore/watch/file/(bench_test|document|document_test|folder|folder_test|policy_test|read|source)\.go$
+      - ^internal/datastore/watch/file/(source_test|strict)\.go$
+      - ^internal/datastore/watch/kube/(announced_test|announcekey|blocks|blocks_test|feed|feeds|ignored|kube_test|log)\.go$
+      - ^internal/datastore/watch/kube/(policy|policy_test|policydynamic|raw|source|status|table|workload)\.go$
+      - ^internal/datastore/watch/last/(last|last_test|policy|policy_test)\.go$
       - ^ipam/(assign|block|blocks|blocks_test|borrow|box_test|claims|displaced_test|frame|hosts|hosts_test|ipam)\.go$
       - ^ipam/(ipam_test|journal|journal_test|outside|pools|pools_test|private_test|problems|refill|removed_test)\.go$
       - ^ipam/(rest_test|resync|run|stash_test|state|tunnels|tunnels_faults_test|tunnels_test|walk_test|why)\.go$

@@ -14,6 +14,25 @@ import (
 // exemptRelease is the commit whose Go files golangci-lint does not check.
 const exemptRelease = "3af8cfb"
 
+// moved has the folders of exemptRelease that have another path now.
+var moved = map[string]string{
+	"internal/watch":       "internal/datastore/watch",
+	"internal/announce":    "internal/datastore/announce",
+	"internal/kubeapi":     "internal/datastore/kubeapi",
+	"internal/blockroutes": "internal/datastore/blockroutes",
+	"internal/node":        "internal/datastore/node",
+}
+
+// presentPath returns the path that a file of exemptRelease has now.
+func presentPath(file string) string {
+	for before, now := range moved {
+		if rest, found := strings.CutPrefix(file, before+"/"); found {
+			return now + "/" + rest
+		}
+	}
+	return file
+}
+
 // exemption matches the only form of path exclusion that .golangci.yml may have: ^dir/(name|name)\.go$.
 var exemption = regexp.MustCompile(`^\^([\w/-]*)\(((?:[\w|-]|\\\.)+)\)\\\.go\$$`)
 
@@ -46,6 +65,9 @@ func TestLintExemptions(t *testing.T) {
 		t.Skipf("cannot list the files of %s (a shallow clone needs `git fetch --unshallow`): %v: %s", exemptRelease, err, out)
 	}
 	released := slices.DeleteFunc(strings.Fields(string(out)), func(file string) bool { return !strings.HasSuffix(file, ".go") })
+	for i, file := range released {
+		released[i] = presentPath(file)
+	}
 	for _, file := range excluded {
 		if !slices.Contains(released, file) {
 			t.Errorf(".golangci.yml excludes %s, which is not in %s", file, exemptRelease)

@@ -661,7 +661,7 @@ spec:
       subresources:
         status: {}
 ---
-# Not generated. internal/nodeshard has the Go types.
+# Not generated. internal/datastore/nodeshard has the Go types.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -1386,7 +1386,7 @@ spec:
         && object.metadata.?finalizers == oldObject.metadata.?finalizers
         && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
       message: an agent may not change labels, finalizers or owners of its Node
-    # The list is internal/node's: what else an annotation can say (AS number, route reflector) is the operator's.
+    # The list is internal/datastore/node's: what else an annotation can say (AS number, route reflector) is the operator's.
     - expression: |-
         request.operation != 'UPDATE' || variables.changed.all(k, k in [
           'causeway-net.github.io/takeover-status',
@@ -1507,7 +1507,7 @@ spec:
     - name: oldLabels
       expression: "request.operation == 'UPDATE' ? oldObject.metadata.?labels.orValue({}) : {}"
     # What the annotation that other nodes make routes of says: the form, the generation, the
-    # block, its owner and who holds what is lent of it (internal/blockroutes).
+    # block, its owner and who holds what is lent of it (internal/datastore/blockroutes).
     - name: owner
       expression: "variables.affinity.matches('^host:[a-zA-Z0-9._-]+$') ? string(variables.affinity).substring(5) : ''"
     - name: holders
@@ -1870,7 +1870,7 @@ spec:
     - name: oldLabels
       expression: "request.operation == 'UPDATE' ? oldObject.metadata.?labels.orValue({}) : {}"
     # What the annotation that other nodes make routes of says: the form, the generation, the
-    # block, its owner and who holds what is lent of it (internal/blockroutes).
+    # block, its owner and who holds what is lent of it (internal/datastore/blockroutes).
     - name: owner
       expression: "variables.affinity.matches('^host:[a-zA-Z0-9._-]+$') ? string(variables.affinity).substring(5) : ''"
     - name: holders

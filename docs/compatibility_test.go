@@ -23,11 +23,11 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/docs/compat"
+	"github.com/causeway-net/causeway/internal/datastore/node/nodestatus"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/node/nodestatus"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/watch"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 const works = compat.Works

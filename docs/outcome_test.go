@@ -21,8 +21,8 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
 	"github.com/causeway-net/causeway/ipam"
 	ipamfile "github.com/causeway-net/causeway/ipam/file"
 )

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/task"
-	"github.com/causeway-net/causeway/internal/watch"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

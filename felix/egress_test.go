@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/watch"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -1,7 +1,7 @@
 // Package v3 owns the Go types of Calico's API projectcalico.org/v3: all kinds, with every
 // field of the schema, also those that Causeway does not act on. Its markers make the CRDs in
 // deploy/crds, whose rules refuse what no agent could act on. It holds no logic: defaults and
-// validation of what is read live in internal/watch.
+// validation of what is read live in internal/datastore/watch.
 //
 // +kubebuilder:object:generate=true
 // +groupName=projectcalico.org

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/cni-plugin/install"
-	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/flagenv"
 	"github.com/causeway-net/causeway/internal/heap"
 	"github.com/causeway-net/causeway/internal/nodeaddr"

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/flagenv"
-	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/takeover/calicov1/copier"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/flows/recorder"
-	"github.com/causeway-net/causeway/internal/node"
+	"github.com/causeway-net/causeway/internal/datastore/node"
+	"github.com/causeway-net/causeway/internal/datastore/watch/source"
 	"github.com/causeway-net/causeway/internal/rundir"
-	"github.com/causeway-net/causeway/internal/watch/source"
 	"github.com/causeway-net/causeway/takeover/supervisor"
 )
 

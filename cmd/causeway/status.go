@@ -7,8 +7,8 @@ import (
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/datastore/node/nodestatus"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/node/nodestatus"
 	"github.com/causeway-net/causeway/internal/release"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/status"

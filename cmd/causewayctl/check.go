@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/watch"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 // checked is the JSON output of `causewayctl check`.

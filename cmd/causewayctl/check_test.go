@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
 
 // TestCheckPrint checks that the output of --print is a valid manifest with the objects that were read and the

@@ -1,5 +1,5 @@
 ---
-# Not generated. internal/nodeshard has the Go types.
+# Not generated. internal/datastore/nodeshard has the Go types.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

@@ -46,7 +46,7 @@ spec:
         && object.metadata.?finalizers == oldObject.metadata.?finalizers
         && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
       message: an agent may not change labels, finalizers or owners of its Node
-    # The list is internal/node's: what else an annotation can say (AS number, route reflector) is the operator's.
+    # The list is internal/datastore/node's: what else an annotation can say (AS number, route reflector) is the operator's.
     - expression: |-
         request.operation != 'UPDATE' || variables.changed.all(k, k in [
           'projectcalico.org/IPv4Address', 'projectcalico.org/IPv6Address', 'projectcalico.org/IPv4IPIPTunnelAddr',
@@ -184,7 +184,7 @@ spec:
     - name: oldLabels
       expression: "request.operation == 'UPDATE' ? oldObject.metadata.?labels.orValue({}) : {}"
     # What the annotation that other nodes make routes of says: the form, the generation, the
-    # block, its owner and who holds what is lent of it (internal/blockroutes).
+    # block, its owner and who holds what is lent of it (internal/datastore/blockroutes).
     - name: owner
       expression: "variables.affinity.matches('^host:[a-zA-Z0-9._-]+$') ? string(variables.affinity).substring(5) : ''"
     - name: holders

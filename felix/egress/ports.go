@@ -47,7 +47,7 @@ func newClaims(snap *model.Snapshot, self string) claims {
 	}
 	for i := range snap.Nodes {
 		n := &snap.Nodes[i]
-		claim, _ := ports.Parse(n.EgressPorts) // internal/watch reports an invalid one
+		claim, _ := ports.Parse(n.EgressPorts) // internal/datastore/watch reports an invalid one
 		for _, r := range claim.Confirmed() {
 			add(c.owners, r, n.Name)
 		}

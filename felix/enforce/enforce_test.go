@@ -17,8 +17,8 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

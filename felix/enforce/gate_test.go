@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
 )
 
 func (k *kernel) wasOpen(iface string) bool {

@@ -12,8 +12,8 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // The sources that specify the expected result of each row in entityCases.
@@ -152,7 +152,7 @@ func entityWorld() []Change {
 
 func addresses(a string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(a)} }
 
-// entityPolicy builds a v3 policy from YAML and converts it with internal/watch. The policy is global if namespace is
+// entityPolicy builds a v3 policy from YAML and converts it with internal/datastore/watch. The policy is global if namespace is
 // empty. ok is false if validation rejects it.
 func entityPolicy(t *testing.T, namespace string, egress bool, end string) (p model.Policy, ok bool) {
 	t.Helper()

@@ -20,12 +20,12 @@ import (
 	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/task"
-	"github.com/causeway-net/causeway/internal/watch"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -92,7 +92,7 @@ func (c *compiler) wrong(field, format string, args ...any) {
 	c.problems = append(c.problems, model.Problem{Object: c.id.Object(), Field: field, Message: fmt.Sprintf(format, args...)})
 }
 
-// compile makes the form that rules are made of. The policy was checked by internal/watch, which alone knows what is valid; only
+// compile makes the form that rules are made of. The policy was checked by internal/datastore/watch, which alone knows what is valid; only
 // what cannot be compiled is an error here, an *Invalid.
 func compile(p *model.Policy) (*compiled, error) {
 	c := &compiler{id: p.ID, parsed: p.Parsed, forward: p.ApplyOnForward, untracked: p.Untracked}

@@ -16,7 +16,7 @@ func allow() model.Policy {
 		Ingress: []model.Rule{{Action: model.RuleAllow, Protocol: model.ProtocolTCP, Destination: model.EntityRule{Ports: []model.RulePort{{First: 80, Last: 80}}}}}}
 }
 
-// TestInvalidPolicies: what is valid internal/watch knows. What cannot be compiled all the same is refused.
+// TestInvalidPolicies: what is valid internal/datastore/watch knows. What cannot be compiled all the same is refused.
 func TestInvalidPolicies(t *testing.T) {
 	for want, change := range map[string]func(p *model.Policy, r *model.Rule){
 		`.spec.tier: is nowhere, which does not exist; must be the name of a Tier`:                                                               func(p *model.Policy, r *model.Rule) { p.Tier = "nowhere" },

@@ -91,7 +91,7 @@ func describePeer(id model.PolicyID, r *model.EntityRule) string {
 	return out
 }
 
-// userNotation returns a selector in the notation of its policy's API. internal/watch translates Kubernetes label
+// userNotation returns a selector in the notation of its policy's API. internal/datastore/watch translates Kubernetes label
 // selectors to Calico's syntax, so they are translated back. Calico's selectors are returned unchanged.
 func userNotation(kind model.PolicyKind, text string) string {
 	if !kind.PodsOnly() {

@@ -11,8 +11,8 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/flows/release"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 // Change is a proposed change. Its objects have the keys of release.Normalize. Deletions come first. Staged policies in

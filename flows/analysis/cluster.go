@@ -16,9 +16,9 @@ import (
 
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/release"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 // Cluster has the present inputs of policy. Its JSON is part of the export file.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/release"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 // world is a cluster with records.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/causeway-net/causeway/flows/analysis"
 	"github.com/causeway-net/causeway/flows/release"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 )
 
 // applications become analysis.Cluster.Applications.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/causeway-net/causeway/flows/analysis"
 	"github.com/causeway-net/causeway/flows/release"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 var dryRunAll = []string{metav1.DryRunAll}

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/analysis"
 	"github.com/causeway-net/causeway/flows/query"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 )
 
 // Exit codes. Errors exit with 1, and the Go runtime uses 2.

@@ -11,7 +11,7 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
 
-	"github.com/causeway-net/causeway/internal/watch/file"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 )
 
 // Update is the application of a manifest to an existing object, by the tool that has applied its earlier version.

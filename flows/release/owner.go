@@ -3,7 +3,7 @@ package release
 import (
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/watch/file"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 func object(t *testing.T, text string) (out map[string]any) {

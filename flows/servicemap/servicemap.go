@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/flows/query"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 )
 
 const apiTimeout = 30 * time.Second

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 )
 
 // Informer returns the term's shared informer for a resource, and creates it on the first call. The term runs it,

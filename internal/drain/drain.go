@@ -123,7 +123,7 @@ func (d *Drain) Reasons() ([]Reason, time.Time) {
 // ShouldWithdraw is called when the agent stops. It reports whether peers should drop the node's routes immediately, instead
 // of keeping them for the next agent (graceful restart).
 //
-// It returns true if the host is shutting down, according to the Node (internal/node) or to systemd's job list. It
+// It returns true if the host is shutting down, according to the Node (internal/datastore/node) or to systemd's job list. It
 // also returns true for a drained node, unless the agent is only being replaced: pods may still run there.
 func (d *Drain) ShouldWithdraw() bool {
 	host := hostJobs()

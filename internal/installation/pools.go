@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
 
 const poolsField = networkField + ".ipPools"

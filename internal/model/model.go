@@ -7,7 +7,7 @@
 // makes another value.
 //
 // Types with json tags are stored on disk or sent between processes, and other releases read them. Go names may
-// change, but tags must not. A new field needs a tag, and a line in internal/watch/last/testdata/keys.txt.
+// change, but tags must not. A new field needs a tag, and a line in internal/datastore/watch/last/testdata/keys.txt.
 package model
 
 import (

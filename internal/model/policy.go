@@ -7,7 +7,7 @@ import (
 )
 
 // This file is the vocabulary of policy: one form for every kind of policy that Causeway
-// understands. Selectors are text in Calico's language (package selector). internal/watch
+// understands. Selectors are text in Calico's language (package selector). internal/datastore/watch
 // checks policies, once and for all, and felix/policy compiles them.
 
 // PolicyKind tells the kinds of policy apart.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
-	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )

@@ -20,8 +20,8 @@ import (
 
 	api "github.com/causeway-net/causeway/api/egress"
 	"github.com/causeway-net/causeway/internal/controller"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/egress"
-	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/ipam"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	api "github.com/causeway-net/causeway/api/egress"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/egress"
-	"github.com/causeway-net/causeway/internal/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
 )

@@ -14,11 +14,11 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/controller"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeshard"
 	"github.com/causeway-net/causeway/internal/task"
-	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // egressInputs are the informers that run only while an EgressGateway exists. The shared Node informer has no labels.
@@ -120,7 +120,7 @@ type egressCluster struct {
 	services  []netip.Prefix        // the Service ranges of the BGPConfiguration
 }
 
-// read validates the objects with internal/watch, so that the result agrees with the agents.
+// read validates the objects with internal/datastore/watch, so that the result agrees with the agents.
 func (in *egressInputs) read() *egressCluster {
 	c := &egressCluster{notReady: map[string]bool{}, nodeAddrs: map[netip.Addr]string{}}
 	var input watch.Input

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // view is the validated IPAM configuration: pools, IPAMConfiguration and reservations. It is immutable.
@@ -34,7 +34,7 @@ type poolState struct {
 	active          bool // the pool is valid and takes precedence over any overlapping pool
 }
 
-// newView validates the objects and resolves overlapping pools with internal/watch, so it agrees with the agents.
+// newView validates the objects and resolves overlapping pools with internal/datastore/watch, so it agrees with the agents.
 func newView(pools []*v3.IPPool, config []*v3.IPAMConfiguration, reservations []*v3.IPReservation) *view {
 	v := &view{terminating: map[string]bool{}, poolState: map[string]poolState{}}
 	var in watch.Input

@@ -6,7 +6,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/causeway-net/causeway/internal/blockroutes"
+	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
 	"github.com/causeway-net/causeway/ipam"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/causeway-net/causeway/internal/blockroutes"
+	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
 	"github.com/causeway-net/causeway/ipam"
 )
 

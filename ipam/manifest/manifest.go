@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/blockroutes"
+	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
 	"github.com/causeway-net/causeway/ipam"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/causeway-net/causeway/internal/blockroutes"
+	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 

@@ -36,7 +36,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/announcekey"
 	"github.com/causeway-net/causeway/internal/controller/autodetection"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/internal/task"

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/pager"
 
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 )
 
 // Client reads a cluster. It requests lists in pages, and holds at most three pages.

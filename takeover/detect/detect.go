@@ -17,8 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/installation"
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 )

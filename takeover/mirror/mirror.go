@@ -36,7 +36,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/causeway-net/causeway/internal/controller"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
 

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 )
 
 // fieldManager is that of `kubectl apply --server-side`, so that a later upgrade with a manifest has no conflicts.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
 

@@ -23,8 +23,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
-	"github.com/causeway-net/causeway/internal/kubeapi"
-	agentnode "github.com/causeway-net/causeway/internal/node"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	agentnode "github.com/causeway-net/causeway/internal/datastore/node"
 	"github.com/causeway-net/causeway/internal/takeover"
 )
 

@@ -18,11 +18,11 @@ import (
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/cni-plugin/wire"
 	"github.com/causeway-net/causeway/felix"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/watch/last"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/takeover"
-	"github.com/causeway-net/causeway/internal/watch/last"
 	"github.com/causeway-net/causeway/ipam"
 	ipamkube "github.com/causeway-net/causeway/ipam/kube"
 	"github.com/causeway-net/causeway/takeover/calicoapi"
@@ -40,7 +40,7 @@ const handBackTimeout = 15 * time.Second
 
 // Entries of the run directory.
 const (
-	snapshotFile  = "snapshot.json" // written by internal/watch/source
+	snapshotFile  = "snapshot.json" // written by internal/datastore/watch/source
 	backupDir     = "endpoints"     // ipam.Config.BackupDir of the agent
 	inventoryFile = "takeover-inventory.json"
 )

@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch/source"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/task"
-	"github.com/causeway-net/causeway/internal/watch"
-	"github.com/causeway-net/causeway/internal/watch/source"
 )
 
 // observer takes the dataplane's place while no agent runs. The datastore's source saves each snapshot, from which an

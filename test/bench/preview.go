@@ -19,8 +19,8 @@ import (
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/analysis"
 	"github.com/causeway-net/causeway/flows/policycmd"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 // The synthetic week of the preview. Every workload has a policy, calls five others, DNS and outside addresses, and is

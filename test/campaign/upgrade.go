@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/watch/kube"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 )
 
 // The kinds of the events that replace an agent.

@@ -18,9 +18,9 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/controller"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/reconcile"
-	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // defaultObject is the name of the cluster-wide object of each configuration kind.

@@ -12,7 +12,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/autohep"
-	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
 
 // calicoLabels on a Node holds, as a JSON object, the labels that were set with calicoctl.

@@ -1,4 +1,4 @@
-// Package nodeshards is the controller loop that publishes the Nodes as NodeShard objects (internal/nodeshard).
+// Package nodeshards is the controller loop that publishes the Nodes as NodeShard objects (internal/datastore/nodeshard).
 //
 // Agents depend on the loop only for efficiency. While it does not renew the index they watch the Nodes themselves, so
 // a failure here never makes the controller unready.
@@ -16,8 +16,8 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/controller"
-	"github.com/causeway-net/causeway/internal/kubeapi"
-	"github.com/causeway-net/causeway/internal/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
 	"github.com/causeway-net/causeway/internal/reconcile"
 	"github.com/causeway-net/causeway/internal/task"
 )

@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/causeway-net/causeway/internal/controller"
-	"github.com/causeway-net/causeway/internal/kubeapi"
-	"github.com/causeway-net/causeway/internal/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/causeway-net/causeway/internal/podstream"
+	"github.com/causeway-net/causeway/internal/datastore/podstream"
 )
 
 // listener runs a podstream.Server for one key of the agents.

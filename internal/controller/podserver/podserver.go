@@ -1,4 +1,4 @@
-// Package podserver serves all pods to the agents of a large cluster (internal/podstream).
+// Package podserver serves all pods to the agents of a large cluster (internal/datastore/podstream).
 //
 // It runs on every controller replica, leader or not, so a lost Lease interrupts no stream. Agents depend on it only for
 // efficiency: without a current replica they watch the pods themselves.
@@ -22,11 +22,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/controller"
-	"github.com/causeway-net/causeway/internal/kubeapi"
-	"github.com/causeway-net/causeway/internal/nodeshard"
-	"github.com/causeway-net/causeway/internal/podstream"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/podstream"
 )
 
 const (

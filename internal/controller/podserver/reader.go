@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/causeway-net/causeway/internal/kubeapi"
-	"github.com/causeway-net/causeway/internal/podstream"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/podstream"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
-	"github.com/causeway-net/causeway/internal/kubeapi"
-	"github.com/causeway-net/causeway/internal/nodeshard"
-	"github.com/causeway-net/causeway/internal/podstream"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/podstream"
 )
 
 const (

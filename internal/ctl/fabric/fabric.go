@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // node is the last known state of a node.

@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/watch"
 )
 
 // serveState serves the page from a State that is filled directly, because hundreds of streams are not under test.

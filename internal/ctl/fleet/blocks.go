@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 )
 
 // pageSize is the number of blocks in one list request.

@@ -9,7 +9,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/ctl/pending"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 )
 
 // WhyPending returns why a LoadBalancer Service has no address. It returns nil for any other Service, and for one that

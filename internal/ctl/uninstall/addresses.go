@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 )
 
 // allocations maps each allocated address of the IPAMBlocks to the key of its Service, or to "" if it is not a Service's.

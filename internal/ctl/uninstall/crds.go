@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/retry"
 
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
-	"github.com/causeway-net/causeway/internal/node"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/node"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 

@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 

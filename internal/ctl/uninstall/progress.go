@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
-	"github.com/causeway-net/causeway/internal/node"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/node"
 )
 
 const (

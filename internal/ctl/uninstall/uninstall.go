@@ -13,7 +13,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
 
 // This file converts Felix's environment variables to fields of a FelixConfiguration. The syntax is that of

@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 )
 
 // cluster is the API server and what stands in it: a Node and a block of 64 addresses for

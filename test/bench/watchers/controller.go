@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/causeway-net/causeway/internal/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
 	"github.com/causeway-net/causeway/test/lab/kubelab"
 )
 

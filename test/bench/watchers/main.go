@@ -1,5 +1,5 @@
 // Command watchers measures what the agents of a cluster cost its API server: it runs the
-// watches of 1,000 agents (internal/watch/kube, each with a connection of its own) against a
+// watches of 1,000 agents (internal/datastore/watch/kube, each with a connection of its own) against a
 // real kube-apiserver, and does what happens in a cluster, one thing at a time. It repeats that
 // with 100 agents, and extrapolates from the two sizes.
 //
@@ -23,8 +23,8 @@ import (
 	"golang.org/x/sys/unix"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/kubeapi"
-	"github.com/causeway-net/causeway/internal/watch/kube"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 )
 
 // inside marks the process that runs in the namespace.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/causeway-net/causeway/felix/felixtest"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 // Cluster is a set as Causeway's agent reads it.

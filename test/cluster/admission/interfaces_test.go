@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/causeway-net/causeway/internal/autohep"
-	"github.com/causeway-net/causeway/internal/node"
+	"github.com/causeway-net/causeway/internal/datastore/node"
 )
 
 // TestReportedInterfaces checks that an agent may write its interfaces, and writes them only for templates.

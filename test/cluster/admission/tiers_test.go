@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 )
 
 // grant gives a user the RBAC rules until the test ends, in one namespace or, with "", in the whole cluster.

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
 
 // drains drains n1 first by the Node's annotation and then by kubelet's shutdown condition. n2 is n1's BGP peer.

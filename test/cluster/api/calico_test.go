@@ -14,11 +14,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/dynamic"
 
-	"github.com/causeway-net/causeway/internal/crdschema"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/crdschema"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
-	"github.com/causeway-net/causeway/internal/watch/file"
 )
 
 // exception excuses the objects with a problem that matches "KIND FIELD MESSAGE".

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
 
 // candidate is an object that Calico may or may not accept.

@@ -10,7 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
 )
 
 // key waits for the key that agents share.

@@ -17,7 +17,7 @@ import (
 
 	api "github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/ipam/manifest"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 )

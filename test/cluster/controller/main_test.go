@@ -31,7 +31,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/hostendpoints"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	ipamcontroller "github.com/causeway-net/causeway/ipam/controller"
 	takeovercontroller "github.com/causeway-net/causeway/takeover/controller"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"

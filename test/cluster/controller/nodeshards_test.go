@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/causeway-net/causeway/internal/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
 )
 
 // published waits until an index that was renewed after the call commits that many nodes and shards, and no other

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/ipam"

@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/selector"
 	"github.com/causeway-net/causeway/ipam"

@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/servicemap"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
-	"github.com/causeway-net/causeway/internal/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/sandbox"

@@ -12,9 +12,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/kube"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/blockroutes"
+	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
 	ipamkube "github.com/causeway-net/causeway/ipam/kube"

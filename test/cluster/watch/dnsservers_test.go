@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/kube"
 )
 
 const setWithNames = "{apiVersion: projectcalico.org/v3, kind: GlobalNetworkSet, metadata: {name: names}, spec: {allowedEgressDomains: [example.org]}}"

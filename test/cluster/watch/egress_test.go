@@ -15,12 +15,12 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/api/egress"
-	"github.com/causeway-net/causeway/internal/announce"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch/last"
+	"github.com/causeway-net/causeway/internal/datastore/watch/source"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
-	"github.com/causeway-net/causeway/internal/watch"
-	"github.com/causeway-net/causeway/internal/watch/last"
-	"github.com/causeway-net/causeway/internal/watch/source"
 )
 
 // egressAgent is the source of node n1 with its caches, and a subscriber that describes what it received.

@@ -14,9 +14,9 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/file"
-	"github.com/causeway-net/causeway/internal/watch/kube"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 )
 

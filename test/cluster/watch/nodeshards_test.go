@@ -14,9 +14,9 @@ import (
 
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeshard"
-	"github.com/causeway-net/causeway/internal/watch/kube"
 )
 
 // publishShards runs a controller with only the NodeShard loop, until stop is called or the test ends.

@@ -7,10 +7,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/controller/podserver"
-	"github.com/causeway-net/causeway/internal/nodeshard"
-	"github.com/causeway-net/causeway/internal/watch/kube"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
+	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 )
 
 const webAddress = "10.244.9.1/32"

@@ -18,9 +18,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/announce"
 	"github.com/causeway-net/causeway/internal/controller/podserver"
-	"github.com/causeway-net/causeway/internal/watch/kube"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -19,9 +19,9 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch"
-	"github.com/causeway-net/causeway/internal/watch/kube"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 )
 

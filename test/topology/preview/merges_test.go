@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-net/causeway/flows/analysis"
 	"github.com/causeway-net/causeway/flows/policycmd"
 	"github.com/causeway-net/causeway/flows/release"
-	"github.com/causeway-net/causeway/internal/watch/file"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 )
 
 // merge is an edit whose result depends on the tool, and may differ from the new manifest.

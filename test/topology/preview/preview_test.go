@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/analysis"
 	"github.com/causeway-net/causeway/flows/policycmd"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/watch/file"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
