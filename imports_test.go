@@ -185,15 +185,15 @@ func TestImportRulesBite(t *testing.T) {
 		"felix":                    module + "internal/datastore/watch/kube",
 		"cni-plugin/veth":          "k8s.io/client-go/rest",
 
-		"internal/takeover":      module + "felix",
-		"internal/ctl/uninstall": module + "takeover/rollout",
-		"ipam/controller":        module + "takeover/mirror",
-		"cmd/causewayctl":        module + "takeover/supervisor",
-		"takeover/supervisor":    module + "felix/handover",
-		"takeover/check":         module + "bgp",
-		"takeover/controller":    module + "bgp/bfd/server",
-		"takeover/detect":        module + "test/sandbox",
-		"takeover/removal":       "sigs.k8s.io/knftables",
+		"internal/calico/takeover": module + "felix",
+		"internal/ctl/uninstall":   module + "takeover/rollout",
+		"ipam/controller":          module + "takeover/mirror",
+		"cmd/causewayctl":          module + "takeover/supervisor",
+		"takeover/supervisor":      module + "felix/handover",
+		"takeover/check":           module + "bgp",
+		"takeover/controller":      module + "bgp/bfd/server",
+		"takeover/detect":          module + "test/sandbox",
+		"takeover/removal":         "sigs.k8s.io/knftables",
 	} {
 		if len(violations(pkg, imp)) == 0 {
 			t.Errorf("%s may import %s", pkg, imp)

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/cni-plugin/wire"
-	"github.com/causeway-net/causeway/internal/hostlocal"
+	"github.com/causeway-net/causeway/internal/calico/hostlocal"
 )
 
 // TakeoverFile is the network configuration of a node that was taken over from Calico. It sorts before names that begin

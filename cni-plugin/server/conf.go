@@ -19,7 +19,7 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/cni-plugin/wire"
-	"github.com/causeway-net/causeway/internal/hostlocal"
+	"github.com/causeway-net/causeway/internal/calico/hostlocal"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

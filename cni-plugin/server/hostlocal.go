@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"github.com/causeway-net/causeway/internal/hostlocal"
+	"github.com/causeway-net/causeway/internal/calico/hostlocal"
 )
 
 // parseHostLocal reads the section "ipam" of a Calico that used podCIDRs. The section selects the families, and

@@ -10,8 +10,8 @@ package handover
 import (
 	"log/slog"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // Config describes the node and its cluster. A field is required unless it is marked optional.

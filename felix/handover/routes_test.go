@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 )
 
 // A node that Calico runs drops probes, because its allowed IPs lack the nodes' addresses.

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // Status is the state of one agent at one moment.

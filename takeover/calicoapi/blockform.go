@@ -8,8 +8,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
-	"github.com/causeway-net/causeway/internal/takeover/convert"
 )
 
 // cooldownMinor is the first minor version of Calico 3 whose CRD keeps releasedAt.

@@ -19,7 +19,7 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/takeover/convert"
+	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 )
 
 // maxErrorBody limits how much of an error response is read.

@@ -1,6 +1,6 @@
 package check
 
-import "github.com/causeway-net/causeway/internal/meaning"
+import "github.com/causeway-net/causeway/internal/calico/meaning"
 
 // checkMeaning names the objects that have one of the deliberate differences from Calico. A difference blocks the
 // takeover if another spelling of the object avoids it.

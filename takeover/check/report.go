@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/plural"
-	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 

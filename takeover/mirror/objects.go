@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/takeover"
-	"github.com/causeway-net/causeway/internal/takeover/convert"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 )
 
 // This file has the formats of libcalico-go/lib/backend/k8s/resources.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
-	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // Revert returns the selected nodes to Calico, one at a time. With pull it first pulls Calico's images to each node.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/plural"
-	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // Status is the state of the takeover.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/causeway-net/causeway/cni-plugin/install"
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 )
 
 // Conclude prepares a node for an agent without --takeover. It does nothing on a node that was never part of a takeover.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/rundir"
-	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/ipam"
 	ipamkube "github.com/causeway-net/causeway/ipam/kube"
 )

@@ -23,9 +23,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	agentnode "github.com/causeway-net/causeway/internal/datastore/node"
-	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // Annotations that Calico's CNI plugin writes on a pod.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

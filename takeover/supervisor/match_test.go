@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 func addrs(list ...string) (out []netip.Addr) {

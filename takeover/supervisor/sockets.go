@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 )
 
 // TCP states as /proc/net/tcp prints them (include/net/tcp_states.h).

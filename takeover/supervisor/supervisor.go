@@ -1,5 +1,5 @@
 // Package supervisor moves one node between Calico and Causeway without restarting a pod. It supervises the ordinary
-// agent, which starts as it does after a crash. internal/takeover defines the protocol with causewayctl.
+// agent, which starts as it does after a crash. internal/calico/takeover defines the protocol with causewayctl.
 //
 // The Node's label is the request. The node's step is in a file that is written before the step's work, and each step
 // can be repeated. The agent never runs while Felix does.
@@ -15,10 +15,10 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/internal/task"
 )
 

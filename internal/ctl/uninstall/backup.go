@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/causeway-net/causeway/api/egress"
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 )
 
 // stateResources are written by Causeway. Applying old copies would overwrite the allocations of a new installation.

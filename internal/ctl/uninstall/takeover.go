@@ -7,7 +7,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 )
 
 // refuseTakeover fails during a takeover, because Calico uses the pods, routes and rules that an uninstall removes.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/internal/autohep"
+	"github.com/causeway-net/causeway/internal/calico/autohep"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -23,11 +23,11 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
-	"github.com/causeway-net/causeway/internal/takeover"
-	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/takeover/calicov1"
 )

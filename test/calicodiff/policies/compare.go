@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/internal/meaning"
+	"github.com/causeway-net/causeway/internal/calico/meaning"
 )
 
 // Mismatch is a probe for which Calico and a part of Causeway have different verdicts.

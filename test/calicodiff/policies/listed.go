@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/meaning"
+	"github.com/causeway-net/causeway/internal/calico/meaning"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

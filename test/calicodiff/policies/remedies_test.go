@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/yaml"
 
-	"github.com/causeway-net/causeway/internal/meaning"
+	"github.com/causeway-net/causeway/internal/calico/meaning"
 )
 
 // remedy is one that `causewayctl check` prints for a field whose meaning has changed.

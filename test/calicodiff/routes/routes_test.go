@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/takeover/check"
 	"github.com/causeway-net/causeway/takeover/detect/detecttest"
 	"github.com/causeway-net/causeway/test/lab"

@@ -16,8 +16,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/controller"
-	"github.com/causeway-net/causeway/internal/takeover"
 	"github.com/causeway-net/causeway/ipam"
 	"github.com/causeway-net/causeway/takeover/mirror"
 	"github.com/causeway-net/causeway/test/cluster/calicocrd"

@@ -25,9 +25,9 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/install"
 	"github.com/causeway-net/causeway/cni-plugin/veth"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/takeover"
-	"github.com/causeway-net/causeway/internal/takeover/convert"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/cluster/calicocrd"
 	"github.com/causeway-net/causeway/test/sandbox"

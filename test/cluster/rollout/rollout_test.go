@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/takeover/rollout"
 	"github.com/causeway-net/causeway/test/sandbox"
 )

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

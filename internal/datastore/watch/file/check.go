@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/calico/meaning"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
-	"github.com/causeway-net/causeway/internal/meaning"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

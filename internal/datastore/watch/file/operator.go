@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/causeway-net/causeway/internal/calico/installation"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
-	"github.com/causeway-net/causeway/internal/installation"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/spelling"
 )

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-net/causeway/internal/calico/installation"
 	"github.com/causeway-net/causeway/internal/datastore/crdschema"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
-	"github.com/causeway-net/causeway/internal/installation"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
-	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // defaultName is the name of the cluster-wide FelixConfiguration and BGPConfiguration.

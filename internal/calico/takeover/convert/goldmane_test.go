@@ -3,7 +3,7 @@ package convert
 import (
 	"testing"
 
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 )
 
 // The operator sets these variables if the cluster has a Goldmane object.

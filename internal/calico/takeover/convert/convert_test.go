@@ -10,8 +10,8 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/yaml"
 
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
-	"github.com/causeway-net/causeway/internal/takeover"
 )
 
 // object decodes the fields of a YAML flow mapping.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/internal/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
 )
 
 func TestMTUNote(t *testing.T) {
