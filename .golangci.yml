@@ -105,7 +105,7 @@ linters:
       - ^internal/datastore/kubeapi/(kubeapi)\.go$
       - ^internal/model/(endpoint|felix|model|nat|policy|policy_test|route|tunnel)\.go$
       - ^internal/datastore/node/(address|annotations|clear|condition|events|node|node_test|policy|policy_test)\.go$
-      - ^internal/nodeaddr/(choose|follow|nodeaddr|nodeaddr_test)\.go$
+      - ^internal/kernel/nodeaddr/(choose|follow|nodeaddr|nodeaddr_test)\.go$
       - ^internal/reconcile/(reconcile|reconcile_test)\.go$
       - ^internal/selector/(compose|index|index_test|parse|selector|selector_test)\.go$
       - ^internal/status/(metrics|policy|policy_test|policymetrics|server|status|status_test)\.go$

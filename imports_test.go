@@ -56,7 +56,7 @@ var exact = []rule{
 	{"felix/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
 	{"felix/trace", []string{"*"}, []string{"std", "internal/domain", "internal/model", "felix/policy"}, "pure"},
 	{"internal/datastore/watch/egressresolver", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
-	{"internal/nodeaddr", []string{"*"}, []string{"std"}, "pure"},
+	{"internal/kernel/nodeaddr", []string{"*"}, []string{"std"}, "pure"},
 	{"internal/plural", []string{"*"}, []string{"std"}, "pure"},
 }
 

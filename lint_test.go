@@ -21,6 +21,7 @@ var moved = map[string]string{
 	"internal/kubeapi":     "internal/datastore/kubeapi",
 	"internal/blockroutes": "internal/datastore/blockroutes",
 	"internal/node":        "internal/datastore/node",
+	"internal/nodeaddr":    "internal/kernel/nodeaddr",
 }
 
 // presentPath returns the path that a file of exemptRelease has now.

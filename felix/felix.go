@@ -29,8 +29,8 @@ import (
 	"github.com/causeway-net/causeway/felix/workload/dscp"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/felix/workload/peering"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/task"
 )

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/causeway-net/causeway/felix/link"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 
 // NextAddress is link.NextAddress.

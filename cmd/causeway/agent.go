@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/flagenv"
 	"github.com/causeway-net/causeway/internal/heap"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/rundir"
 	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/ipam"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/cni-plugin/wire"
+	"github.com/causeway-net/causeway/internal/kernel/podns"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/podns"
 )
 
 // add attaches a pod. Each step is durable or visible in the kernel before the next one

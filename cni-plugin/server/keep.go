@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
-	"github.com/causeway-net/causeway/internal/drift"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
 )
 
 // mendDelay batches the notifications of a link, and keeps its check out of the ADD that causes them.

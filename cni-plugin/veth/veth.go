@@ -21,9 +21,9 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/keylock"
-	"github.com/causeway-net/causeway/internal/nlmsg"
-	"github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // What every pod sees as its next hop. HostMAC is the hardware address of every host end,

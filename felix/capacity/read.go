@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // readConntrack returns no table while the module is not loaded.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/sysctl"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 )
 
 const (

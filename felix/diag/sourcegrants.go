@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/causeway-net/causeway/internal/sysctl"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 )
 
 // sourceGrantWarnings reports the pods whose allowedSourcePrefixes have no effect. The kernel uses the higher of a link's

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/drift"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
 )
 
 // hostRetry is the time between attempts to read the host's addresses.

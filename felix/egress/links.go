@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/sysctl"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 )
 
 // links are the links in the kernel.

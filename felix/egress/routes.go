@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	fib "github.com/causeway-net/causeway/felix/route"
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // The attributes of a route's outer header, which the netlink library lacks. Both families have the same numbers

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	fib "github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
 // read returns the routing rules, neighbour entries and routes of the family.

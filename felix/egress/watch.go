@@ -3,7 +3,7 @@ package egress
 import (
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/drift"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

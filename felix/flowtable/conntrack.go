@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/sysctl"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 )
 
 // Conntrack does not see offloaded packets, so its TCP state becomes outdated. The kernel disables window tracking for

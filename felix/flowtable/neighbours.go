@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // Since Linux 6.19 and 6.18.45 (commit b5964aac51e0), an offloaded packet copies the address in its next hop's neighbour

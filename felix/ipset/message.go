@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // The byte layout of include/uapi/linux/netfilter/ipset/ip_set.h: netlink header, struct

@@ -3,7 +3,7 @@ package link
 import (
 	"net/netip"
 
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 
 // NextAddress returns the address that m selects on this host in the place of present. m must not be can-reach.

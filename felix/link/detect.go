@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 )
 
 // The families, as indexes.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/causeway-net/causeway/internal/drift"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
 )
 
 // podLinkPrefix is the name prefix of a pod's host-side veth.

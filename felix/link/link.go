@@ -17,10 +17,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/internal/reconcile"
-	"github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // defaultMTU is Ethernet's, in force until an uplink was seen.

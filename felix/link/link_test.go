@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -3,7 +3,7 @@ package link
 import (
 	"net/netip"
 
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 
 // LinkTo returns the name of the link with the most specific subnet that contains neighbour. It ignores pod links and

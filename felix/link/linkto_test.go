@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 
 func TestLinkTo(t *testing.T) {

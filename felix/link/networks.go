@@ -8,8 +8,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/nlmsg"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 
 // Networks returns the connected subnets of each link, by link name. A link that carries a default route also has

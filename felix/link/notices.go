@@ -9,7 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/felix/route"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 
 // resubscribe is the wait before a subscription that the kernel ended is made anew: it does

@@ -12,9 +12,9 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nlmsg"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 )
 
 // Reserve returns a copy of snap with the connected subnets that overlap a pool, and with reservations that keep pods

@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 )
 
 // seenLink is an interface as the kernel has it.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
-	"github.com/causeway-net/causeway/internal/drift"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nlmsg"
 	"golang.org/x/sys/unix"
 )
 

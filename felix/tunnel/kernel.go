@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	procsys "github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nlmsg"
-	procsys "github.com/causeway-net/causeway/internal/sysctl"
 )
 
 // kernel is the seam: rtnetlink, ethtool and sysctls, or the tests' fake. Its methods are

@@ -10,9 +10,9 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nlmsg"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 )
 
 // eventBuffer is the size in bytes of the notification socket's buffer: some 20,000 entries.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/causeway-net/causeway/internal/sysctl"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 )
 
 func (t *tunnel) writeSysctls(device string) error {

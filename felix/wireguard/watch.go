@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/route"
-	"github.com/causeway-net/causeway/internal/drift"
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // watcher requests a resync when the devices, their routes or the routing rules may have changed (I5). The kernel does

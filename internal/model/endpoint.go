@@ -49,7 +49,7 @@ type Endpoint struct {
 	ContainerMAC   string        `json:"containerMAC,omitempty"`   // of the pod's end
 	MTU            int           `json:"mtu,omitempty"`            // of both ends, bytes
 	NetNSInode     uint64        `json:"netnsInode,omitempty"`     // inode of the pod's network namespace, to recognise it
-	NetNSHandle    string        `json:"netnsHandle,omitempty"`    // of that namespace; see internal/podns
+	NetNSHandle    string        `json:"netnsHandle,omitempty"`    // of that namespace; see internal/kernel/podns
 	SettingsDigest string        `json:"settingsDigest,omitempty"` // of the network configuration it was wired with
 }
 

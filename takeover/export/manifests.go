@@ -17,8 +17,8 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/calico/installation"
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 

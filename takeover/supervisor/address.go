@@ -5,8 +5,8 @@ import (
 	"net/netip"
 
 	"github.com/causeway-net/causeway/felix"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 )
 
 // addressChanges reports the node's addresses that autodetection would replace after the takeover. Among several

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/trace"
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // The messages and attributes of include/uapi/linux/netfilter/nfnetlink_log.h.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/trace"
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // setLookup is a lookup in a named set or verdict map of kube-proxy's nftables table.

@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/kernel/podns"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/podns"
 )
 
 // socket checks that the recipient of a request listens on the port.

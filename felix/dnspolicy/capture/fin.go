@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // The TCP header (RFC 9293, section 3.1).

@@ -3,7 +3,7 @@ package nft
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // AddNewerSet adds a set of IPv4 addresses with the user data that nft 1.1.3 writes.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // Constants of nf_tables.h that package unix lacks.

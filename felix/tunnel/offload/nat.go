@@ -7,7 +7,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // From include/uapi/linux/netfilter/nfnetlink_conntrack.h, nf_conntrack_common.h and net/netfilter/nf_internals.h.

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
-	"github.com/causeway-net/causeway/internal/nlmsg"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 
 // maxLookups limits the route lookups of one decision. In a larger cluster the peers are sampled evenly.

@@ -11,9 +11,9 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/drift"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nlmsg"
 )
 
 // A token bucket filter (tc-tbf(8)) on the host-side veth shapes a pod's ingress traffic. The kernel shapes only on

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
-	"github.com/causeway-net/causeway/internal/drift"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/reconcile"
 )

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 
 // change is one annotation that has to be written.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/causeway-net/causeway/internal/calico/autohep"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/nodeaddr"
 )
 
 // owned are the annotations that a Reporter writes.
