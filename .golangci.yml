@@ -101,15 +101,15 @@ linters:
       - ^internal/controller/(doc|examiner|founder|ledger|ledger_test|loadbalancer|metrics|policy|pool|pool_test)\.go$
       - ^internal/controller/(pools|serve|service|service_test|sweeper|term|view|worker)\.go$
       - ^internal/deps/(deps)\.go$
-      - ^internal/heap/(heap|heap_test)\.go$
+      - ^internal/process/heap/(heap|heap_test)\.go$
       - ^internal/datastore/kubeapi/(kubeapi)\.go$
       - ^internal/model/(endpoint|felix|model|nat|policy|policy_test|route|tunnel)\.go$
       - ^internal/datastore/node/(address|annotations|clear|condition|events|node|node_test|policy|policy_test)\.go$
       - ^internal/kernel/nodeaddr/(choose|follow|nodeaddr|nodeaddr_test)\.go$
-      - ^internal/reconcile/(reconcile|reconcile_test)\.go$
+      - ^internal/process/reconcile/(reconcile|reconcile_test)\.go$
       - ^internal/selector/(compose|index|index_test|parse|selector|selector_test)\.go$
       - ^internal/status/(metrics|policy|policy_test|policymetrics|server|status|status_test)\.go$
-      - ^internal/task/(task|task_test)\.go$
+      - ^internal/process/task/(task|task_test)\.go$
       - ^internal/datastore/watch/(bgp|build|encap_test|felix|felix_test|felixencap|ipam|node|password_test|policies)\.go$
       - ^internal/datastore/watch/(policies_test|policy_test|policycluster|policyexpected_test|policyform|policyhost)\.go$
       - ^internal/datastore/watch/(policykinds|policykube|policylocal|policypod|policyremote|policyremote_test|policyrules)\.go$

@@ -41,7 +41,7 @@ var rules = []rule{
 	{"cni-plugin", []string{"internal/datastore/watch", "internal/datastore/kubeapi"}, nil, "a CNI ADD gets the pod's metadata through one function"},
 	{"cni-plugin/wire", []string{"*"}, []string{"std", "cni-plugin/wire"}, "linked into the plugin"},
 	{"cni-plugin/client", []string{"*"}, []string{"std", "cni-plugin/wire"}, "linked into the plugin"},
-	{"cmd/causeway-cni", []string{"*"}, []string{"std", "cni-plugin/wire", "cni-plugin/client", "internal/release"}, "starts in a millisecond"},
+	{"cmd/causeway-cni", []string{"*"}, []string{"std", "cni-plugin/wire", "cni-plugin/client", "internal/process/release"}, "starts in a millisecond"},
 }
 
 // exact rules hold for one package and not for those below it.

@@ -22,6 +22,9 @@ var moved = map[string]string{
 	"internal/blockroutes": "internal/datastore/blockroutes",
 	"internal/node":        "internal/datastore/node",
 	"internal/nodeaddr":    "internal/kernel/nodeaddr",
+	"internal/task":        "internal/process/task",
+	"internal/reconcile":   "internal/process/reconcile",
+	"internal/heap":        "internal/process/heap",
 }
 
 // presentPath returns the path that a file of exemptRelease has now.

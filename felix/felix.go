@@ -31,8 +31,8 @@ import (
 	"github.com/causeway-net/causeway/felix/workload/peering"
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/rundir"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // Config holds the dataplane's settings and dependencies. A field is required unless it is marked optional.

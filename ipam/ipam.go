@@ -21,8 +21,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/keylock"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/keylock"
 )
 
 // Errors that callers tell apart with errors.Is; they come wrapped with the object.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // An address of a tunnel is one of a pool that wants this tunnel, and there is at most one

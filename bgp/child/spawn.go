@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/confine"
-	"github.com/causeway-net/causeway/internal/heap"
+	"github.com/causeway-net/causeway/internal/process/confine"
+	"github.com/causeway-net/causeway/internal/process/heap"
 )
 
 // Ports are the TCP ports that the speaker may use.

@@ -19,8 +19,8 @@ import (
 	"github.com/causeway-net/causeway/bgp/watchdog"
 	"github.com/causeway-net/causeway/internal/drain"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/rundir"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // FIB is the kernel's route table.

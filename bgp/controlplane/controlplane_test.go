@@ -8,8 +8,8 @@ import (
 
 	"github.com/causeway-net/causeway/internal/drain"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

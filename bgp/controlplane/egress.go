@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // egressFile is the state file with the held egress addresses. The next agent advertises them until its dataplane has

@@ -7,7 +7,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // pastPools records the CIDRs of all pools since the node booted. Pods on other nodes may still run in a deleted pool,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // parts are the plan's inputs and its output. The methods are called with plan.mu held.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 var discard = slog.New(slog.DiscardHandler)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-net/causeway/bgp/gobgp"
 	"github.com/causeway-net/causeway/internal/drain"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/task"
 )
 
 // AddStatus fills the fields of the speaker, peers, advertised prefixes and drain.

@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-net/causeway/bgp/carrier"
 	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // life is one life of the speaker. Two goroutines share it: the one of Run takes the speaker's

@@ -9,7 +9,7 @@ import (
 
 	api "github.com/osrg/gobgp/v3/api"
 
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // This file enforces the max-prefix limit (bgp.Peer.MaxPrefixes). Without it, a ToR that leaks a full Internet table

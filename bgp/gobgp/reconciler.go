@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Instance is one life of the speaker process; *child.Instance is one.

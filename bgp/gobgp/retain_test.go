@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 const keptRoute, staleRoute = "192.0.2.0/24", "198.51.100.0/24"

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // How peers that kill the speaker are treated.

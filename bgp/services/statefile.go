@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/causeway-net/causeway/bgp"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // stateFile saves the advertised routes for the next agent. It is a sequence of JSON lists of bgp.Change, the first of

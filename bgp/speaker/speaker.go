@@ -23,7 +23,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
-	"github.com/causeway-net/causeway/internal/heap"
+	"github.com/causeway-net/causeway/internal/process/heap"
 )
 
 // Options is what the speaker needs to run.

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/bfd"
 	"github.com/causeway-net/causeway/bgp/bfd/control"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Config configures a Watchdog. All fields are required.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp/bfd/realtime"
 	"github.com/causeway-net/causeway/bgp/bfd/server"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 )
 
 var version string // set by the linker

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/causeway-net/causeway/cni-plugin/client"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 )
 
 var version string // set by the linker

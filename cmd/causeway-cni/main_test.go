@@ -16,7 +16,7 @@ func TestDependencies(t *testing.T) {
 		t.Fatal(err)
 	}
 	allowed := map[string]bool{}
-	for _, p := range []string{"cmd/causeway-cni", "cni-plugin/client", "cni-plugin/wire", "internal/release"} {
+	for _, p := range []string{"cmd/causeway-cni", "cni-plugin/client", "cni-plugin/wire", "internal/process/release"} {
 		allowed["github.com/causeway-net/causeway/"+p] = true
 	}
 	for line := range strings.Lines(string(out)) {

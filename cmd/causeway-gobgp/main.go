@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/causeway-net/causeway/internal/gobgpcli"
+	"github.com/causeway-net/causeway/internal/process/gobgpcli"
 )
 
 func main() {

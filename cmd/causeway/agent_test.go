@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/internal/flagenv"
+	"github.com/causeway-net/causeway/internal/process/flagenv"
 )
 
 func TestFolder(t *testing.T) {

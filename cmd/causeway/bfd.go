@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 	"github.com/causeway-net/causeway/bgp/bfd/launch"
 	"github.com/causeway-net/causeway/bgp/child"
-	"github.com/causeway-net/causeway/internal/flagenv"
+	"github.com/causeway-net/causeway/internal/process/flagenv"
 )
 
 // bfdCommand executes causeway-bfd. That process is not a child of the agent, so that BFD sessions survive an agent

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
-	"github.com/causeway-net/causeway/internal/flagenv"
+	"github.com/causeway-net/causeway/internal/process/flagenv"
 	"github.com/causeway-net/causeway/takeover/calicov1/copier"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-net/causeway/flows/recorder"
 	"github.com/causeway-net/causeway/internal/datastore/node"
 	"github.com/causeway-net/causeway/internal/datastore/watch/source"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 	"github.com/causeway-net/causeway/takeover/supervisor"
 )
 

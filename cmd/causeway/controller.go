@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/podserver"
 	"github.com/causeway-net/causeway/internal/controller/policystatus"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
-	"github.com/causeway-net/causeway/internal/flagenv"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/flagenv"
+	"github.com/causeway-net/causeway/internal/process/task"
 	ipamcontroller "github.com/causeway-net/causeway/ipam/controller"
 	takeovercontroller "github.com/causeway-net/causeway/takeover/controller"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/watch/source"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 	"github.com/causeway-net/causeway/ipam"
 	ipamfile "github.com/causeway-net/causeway/ipam/file"
 	ipamkube "github.com/causeway-net/causeway/ipam/kube"

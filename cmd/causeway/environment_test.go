@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/causeway-net/causeway/internal/flagenv"
+	"github.com/causeway-net/causeway/internal/process/flagenv"
 )
 
 // serviceLinks returns the variables that a kubelet injects for a Service (pkg/kubelet/envvars).

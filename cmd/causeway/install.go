@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/cni-plugin/install"
-	"github.com/causeway-net/causeway/internal/flagenv"
+	"github.com/causeway-net/causeway/internal/process/flagenv"
 )
 
 // defaultSource is where the image has the plugins' programs.

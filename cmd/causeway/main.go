@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/loglevel"
-	"github.com/causeway-net/causeway/internal/release"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/loglevel"
+	"github.com/causeway-net/causeway/internal/process/release"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 var version string // set by the linker

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/takeover/supervisor"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/internal/ctl/bundle"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/internal/status"
 )
 

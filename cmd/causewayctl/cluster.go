@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/pending"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/plural"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 )
 
 // cluster runs commands on the agents of a cluster, instead of on the local agent.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/ctl/bundle"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/internal/status"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/probe"
 	"github.com/causeway-net/causeway/internal/plural"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 )
 
 func testCommand(c *cluster) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/egress"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/plural"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/internal/status"
 )
 

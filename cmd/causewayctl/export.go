@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/takeover/export"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-net/causeway/flows/servicemap"
 	"github.com/causeway-net/causeway/internal/ctl/fabric"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 )
 
 func fabricCommand(c *cluster) *cobra.Command {

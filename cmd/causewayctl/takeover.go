@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
-	"github.com/causeway-net/causeway/internal/release"
+	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/takeover/check"
 	"github.com/causeway-net/causeway/takeover/rollout"
 )

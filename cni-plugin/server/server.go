@@ -17,8 +17,8 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/cni-plugin/wire"
-	"github.com/causeway-net/causeway/internal/keylock"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/keylock"
 )
 
 // IPAM keeps the addresses of pods and the record of what was promised to them. All of its

@@ -23,7 +23,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
-	"github.com/causeway-net/causeway/internal/keylock"
+	"github.com/causeway-net/causeway/internal/process/keylock"
 )
 
 // What every pod sees as its next hop. HostMAC is the hardware address of every host end,

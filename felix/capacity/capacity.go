@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // The names of the tables, as in metrics.

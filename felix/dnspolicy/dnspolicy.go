@@ -19,8 +19,8 @@ import (
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // Config holds the settings of a Learner.

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 	"github.com/causeway-net/causeway/felix/dnspolicy/capture"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // passes counts the requests for a pass of a loop, and those that its last pass has handled.

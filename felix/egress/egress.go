@@ -27,8 +27,8 @@ import (
 	"github.com/causeway-net/causeway/internal/egress/ports"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 const defaultResync = 30 * time.Second

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // Backend brings rules into the kernel; felix/iptables.Policy and felix/nftables.Policy are ones.

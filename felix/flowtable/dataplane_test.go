@@ -23,9 +23,9 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/task"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // StateFile is the file in the state directory in which Adopt records the facts that Return needs.

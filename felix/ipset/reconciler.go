@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Reconciler brings our ipsets to the desired state. Its methods may be called from

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Reconciler brings one family's iptables to the desired state. Its methods may be called

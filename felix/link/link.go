@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // defaultMTU is Ethernet's, in force until an uplink was seen.

@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/tunnel"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Routes is the route table as this package uses it; felix/route.Table is one.

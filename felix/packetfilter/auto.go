@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // StateFile is the file in the state directory that keeps the choice of nftablesMode Auto stable.

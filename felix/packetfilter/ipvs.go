@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // ipvsLink holds the addresses of Services in kube-proxy's IPVS mode. kube-proxy creates it before the first virtual

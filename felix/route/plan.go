@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // The errors that Wait and Status report, wrapped with the route.

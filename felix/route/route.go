@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Config of a Table.

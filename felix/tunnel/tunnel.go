@@ -22,7 +22,7 @@ import (
 
 	txoffload "github.com/causeway-net/causeway/felix/tunnel/offload"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Config of Devices.

@@ -25,8 +25,8 @@ import (
 
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // maxResync is the longest interval between two full reads of the kernel.

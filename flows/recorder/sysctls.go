@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // savedSysctls is a file in the run directory with the values from before the recording.

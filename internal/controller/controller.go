@@ -18,7 +18,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // Name is the name of the Lease, the reporting controller of events and the field manager of patches.

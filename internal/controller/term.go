@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/tools/events"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // Loop is one cluster-wide control loop. A Loop that also implements prometheus.Collector is collected on every

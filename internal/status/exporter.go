@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Exporter serves /metrics on the address in the FelixConfiguration. An address that is unavailable is reported and

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // egressInputs are the informers that run only while an EgressGateway exists. The shared Node informer has no labels.

@@ -39,7 +39,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/autodetection"
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/takeover/calicoapi"
 	"github.com/causeway-net/causeway/takeover/mirror"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 	"github.com/causeway-net/causeway/ipam"
 	ipamkube "github.com/causeway-net/causeway/ipam/kube"
 )

@@ -22,7 +22,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/watch/last"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 	"github.com/causeway-net/causeway/ipam"
 	ipamkube "github.com/causeway-net/causeway/ipam/kube"
 	"github.com/causeway-net/causeway/takeover/calicoapi"

@@ -10,9 +10,9 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/datastore/watch/source"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/task"
 )
 
 // observer takes the dataplane's place while no agent runs. The datastore's source saves each snapshot, from which an

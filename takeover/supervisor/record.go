@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // step is a state of the node. Each step can be repeated after a crash. The names are stored, and must not change.

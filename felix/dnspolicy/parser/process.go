@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/confine"
+	"github.com/causeway-net/causeway/internal/process/confine"
 )
 
 // Command is the argument with which Start executes the running binary. The binary must then call Serve.

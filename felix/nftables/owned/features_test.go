@@ -28,7 +28,7 @@ import (
 	"github.com/causeway-net/causeway/felix/workload/dscp"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Desired returns the code points by source address. While known is false, the table stays as it is.

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // Sources tracks the prefixes learned from pods that are BGP peers. Such a pod may send from these prefixes and receive

@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-net/causeway/internal/calico/autohep"
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
-	"github.com/causeway-net/causeway/internal/reconcile"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // loop holds the state that lasts for a term.

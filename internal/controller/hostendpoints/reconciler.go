@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-net/causeway/internal/calico/autohep"
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // byNode is the index of automatic HostEndpoints by .spec.node.

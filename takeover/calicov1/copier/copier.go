@@ -28,7 +28,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
-	"github.com/causeway-net/causeway/internal/task"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/takeover/calicov1"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/watch/last"
 	"github.com/causeway-net/causeway/internal/datastore/watch/source"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // egressAgent is the source of node n1 with its caches, and a subscriber that describes what it received.

@@ -28,7 +28,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/node"
-	"github.com/causeway-net/causeway/internal/reconcile"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 const resource = "caliconodestatuses"

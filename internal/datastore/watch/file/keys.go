@@ -12,7 +12,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // keyFolder holds the public WireGuard keys, in one file for each node. It exists only after a node has published a key.

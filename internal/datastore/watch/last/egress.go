@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // egressLine is one line of egress-clients.json. The first line has all entries, and each further line has one update.

@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
 // EgressConfig stores the configuration of egress addresses while they are enabled. The file survives a reboot, so that

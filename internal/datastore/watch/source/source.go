@@ -20,9 +20,9 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/datastore/watch/last"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/rundir"
+	"github.com/causeway-net/causeway/internal/process/rundir"
+	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/internal/task"
 )
 
 // Config describes a datastore. Either Clients or Dir is required, and so are the other fields.
