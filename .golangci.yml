@@ -107,7 +107,7 @@ linters:
       - ^internal/datastore/node/(address|annotations|clear|condition|events|node|node_test|policy|policy_test)\.go$
       - ^internal/kernel/nodeaddr/(choose|follow|nodeaddr|nodeaddr_test)\.go$
       - ^internal/process/reconcile/(reconcile|reconcile_test)\.go$
-      - ^internal/selector/(compose|index|index_test|parse|selector|selector_test)\.go$
+      - ^internal/match/selector/(compose|index|index_test|parse|selector|selector_test)\.go$
       - ^internal/status/(metrics|policy|policy_test|policymetrics|server|status|status_test)\.go$
       - ^internal/process/task/(task|task_test)\.go$
       - ^internal/datastore/watch/(bgp|build|encap_test|felix|felix_test|felixencap|ipam|node|password_test|policies)\.go$

@@ -21,7 +21,7 @@ type rule struct {
 
 var rules = []rule{
 	{"internal/model", []string{"*"}, []string{"std"}, "the vocabulary depends on nothing"},
-	{"internal/selector", []string{"*"}, []string{"std", "internal/model"}, "pure"},
+	{"internal/match/selector", []string{"*"}, []string{"std", "internal/model"}, "pure"},
 	{"bgp/bfd", []string{"ipam", "felix", "cni-plugin"}, nil, "the top-level components are independent"},
 	{"bgp", []string{"ipam", "felix", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
 	{"ipam", []string{"bgp", "felix", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
@@ -46,16 +46,16 @@ var rules = []rule{
 
 // exact rules hold for one package and not for those below it.
 var exact = []rule{
-	{"bgp", []string{"*"}, []string{"std", "internal/model", "internal/plural", "internal/selector"}, "pure"},
+	{"bgp", []string{"*"}, []string{"std", "internal/model", "internal/plural", "internal/match/selector"}, "pure"},
 	{"bgp/bfd", []string{"*"}, []string{"std"}, "pure"},
 	{"bgp/sanitize", []string{"*"}, []string{"std"}, "pure"},
-	{"felix/dataplane", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
-	{"internal/domain", []string{"*"}, []string{"std"}, "pure"},
-	{"felix/dnspolicy/cache", []string{"*"}, []string{"std", "internal/domain", "internal/model", "felix/policy"}, "pure"},
-	{"felix/policy", []string{"*"}, []string{"std", "internal/domain", "internal/model", "internal/selector"}, "pure"},
+	{"felix/dataplane", []string{"*"}, []string{"std", "internal/model", "internal/match/selector"}, "pure"},
+	{"internal/match/domain", []string{"*"}, []string{"std"}, "pure"},
+	{"felix/dnspolicy/cache", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
+	{"felix/policy", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "internal/match/selector"}, "pure"},
 	{"felix/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
-	{"felix/trace", []string{"*"}, []string{"std", "internal/domain", "internal/model", "felix/policy"}, "pure"},
-	{"internal/datastore/watch/egressresolver", []string{"*"}, []string{"std", "internal/model", "internal/selector"}, "pure"},
+	{"felix/trace", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
+	{"internal/datastore/watch/egressresolver", []string{"*"}, []string{"std", "internal/model", "internal/match/selector"}, "pure"},
 	{"internal/kernel/nodeaddr", []string{"*"}, []string{"std"}, "pure"},
 	{"internal/plural", []string{"*"}, []string{"std"}, "pure"},
 }
@@ -200,7 +200,7 @@ func TestImportRulesBite(t *testing.T) {
 		}
 	}
 	for pkg, imp := range map[string]string{
-		"bgp":               module + "internal/selector",
+		"bgp":               module + "internal/match/selector",
 		"bgp/gobgp":         "github.com/osrg/gobgp/v3/api",
 		"cmd/causeway":      module + "ipam",
 		"cmd/causeway-cni":  module + "cni-plugin/client",

@@ -25,6 +25,7 @@ var moved = map[string]string{
 	"internal/task":        "internal/process/task",
 	"internal/reconcile":   "internal/process/reconcile",
 	"internal/heap":        "internal/process/heap",
+	"internal/selector":    "internal/match/selector",
 }
 
 // presentPath returns the path that a file of exemptRelease has now.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 func TestUncarried(t *testing.T) {

@@ -9968,7 +9968,7 @@ spec:
     - expression: "!(oldObject.metadata.name in ['default', 'kube-admin', 'kube-baseline', 'adminnetworkpolicy', 'baselineadminnetworkpolicy'])"
       messageExpression: "'the tier ' + oldObject.metadata.name + ' is built in and cannot be deleted'"
 ---
-# Rejects the DNS names that internal/domain rejects, and rules whose names the API server has dropped. These checks
+# Rejects the DNS names that internal/match/domain rejects, and rules whose names the API server has dropped. These checks
 # exceed the cost limit of a CRD's rules, and the CRD of ClusterNetworkPolicy is not Causeway's.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

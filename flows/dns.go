@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 const (

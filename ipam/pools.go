@@ -59,7 +59,7 @@ type want struct {
 	unused []error
 }
 
-// pin is what a compiled selector of internal/selector can do beyond model.Selector: tell
+// pin is what a compiled selector of internal/match/selector can do beyond model.Selector: tell
 // the only value of a label that it lets through.
 type pin interface {
 	Pins(label string) (value string, ok bool)

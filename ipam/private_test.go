@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 	"github.com/causeway-net/causeway/ipam"
 )
 

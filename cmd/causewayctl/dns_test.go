@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet/fleettest"
-	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/status"
 )
 

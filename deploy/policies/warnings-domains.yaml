@@ -1,4 +1,4 @@
-# Rejects the DNS names that internal/domain rejects, and rules whose names the API server has dropped. These checks
+# Rejects the DNS names that internal/match/domain rejects, and rules whose names the API server has dropped. These checks
 # exceed the cost limit of a CRD's rules, and the CRD of ClusterNetworkPolicy is not Causeway's.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

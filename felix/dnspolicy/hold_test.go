@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dnspolicy/parser"
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 var podAddr = netip.MustParseAddr("10.0.0.1")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 	"github.com/causeway-net/causeway/felix/dnspolicy/capture"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/status"
 )
 

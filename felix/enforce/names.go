@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // Names learns the addresses of DNS names. felix/dnspolicy implements it.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/trace"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // Invalid is the error of an object that is not in force, with all that is wrong with it.

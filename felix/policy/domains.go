@@ -1,6 +1,6 @@
 package policy
 
-import "github.com/causeway-net/causeway/internal/domain"
+import "github.com/causeway-net/causeway/internal/match/domain"
 
 // moveDomains records that a network set with DNS names begins or ceases to match the set's selector.
 func (s *set) moveDomains(it *item, in bool) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // ExplainPeer describes the peer of a rule, which is its source for ingress and its destination for egress. selects has

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // item is one object in an index.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // packet is what rules can see of one.

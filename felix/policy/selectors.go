@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // This file joins the selectors of a policy or a rule into one selector of an object's own and inherited labels. It

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // source says where a set's members come from.

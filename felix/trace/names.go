@@ -2,7 +2,7 @@ package trace
 
 import (
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // MissingNames returns the DNS names with which a path would allow a packet that it denies. They are those of the rules

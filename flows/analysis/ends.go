@@ -9,7 +9,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/flows"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/flows"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // Only Allow rules have DNS names, so a further name never denies a connection. A connection with unknown names is

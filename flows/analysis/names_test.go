@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/flows"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

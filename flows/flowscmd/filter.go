@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/query"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // filter has the values of the flags. An empty list matches everything.

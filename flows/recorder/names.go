@@ -6,7 +6,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/flows"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // expiryLag covers the time from a name's expiry to its removal from the kernel, and the delay of an event.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/flows"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // TestNames floods ten periods, and merges them as the store does. Two other names first appear after the flood.

@@ -59,7 +59,7 @@ func (p Problem) String() string {
 	return s + ": " + p.Message
 }
 
-// Selector is a compiled Calico selector; internal/selector makes them.
+// Selector is a compiled Calico selector; internal/match/selector makes them.
 type Selector interface {
 	Matches(labels map[string]string) bool
 	String() string

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 

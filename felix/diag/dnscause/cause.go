@@ -6,8 +6,8 @@ import (
 
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
-	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/plural"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/trace"
-	"github.com/causeway-net/causeway/internal/domain"
 	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // A caching resolver keeps each record for its own TTL. When the address of a CNAME's target expires, the resolver

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // entry is one address of one CNAME chain for one client.

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // Record is a change in the stored format. It sets the epoch if it has no Client. Otherwise it adds or removes an entry

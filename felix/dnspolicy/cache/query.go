@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // Clients returns all clients, sorted by interface.

@@ -4,7 +4,7 @@ package parser
 import (
 	"net/netip"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // Packet is a UDP or TCP packet between a client and a trusted server, with the addresses that the client sees.

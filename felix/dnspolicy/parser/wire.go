@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 // Both processes run the same binary, so the encoding has no version. The numbers are sizes in bytes.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
 var threePackets = []Packet{{Query: true}, {}, {}}

@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/selector"
+	"github.com/causeway-net/causeway/internal/match/selector"
 )
 
 // The name suffix, the label and the profile of every automatic HostEndpoint.

@@ -9,8 +9,8 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/watch/egressresolver"
 	"github.com/causeway-net/causeway/internal/egress"
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // The kinds of egress addresses.

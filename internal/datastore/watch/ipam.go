@@ -11,8 +11,8 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // DefaultMaxBlocksPerHost is what maxBlocksPerHost 0 means, as in Calico.

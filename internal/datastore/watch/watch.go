@@ -21,8 +21,8 @@ import (
 
 	egressapi "github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // The kinds of Kubernetes' own API that are understood, beside policies.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/datastore/watch/file"
-	"github.com/causeway-net/causeway/internal/domain"
+	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/sandbox"
 )

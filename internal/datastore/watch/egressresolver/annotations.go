@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/selector"
+	"github.com/causeway-net/causeway/internal/match/selector"
 )
 
 // The annotations of pods and namespaces. The names are Calico Enterprise's.

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // AnnotationClients lists the clients of an EgressGateway in a directory datastore, as CIDRs separated by commas.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 var (

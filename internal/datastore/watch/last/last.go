@@ -19,8 +19,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 )
 
 // gather is how long changes are gathered before the file is written again: what is lost

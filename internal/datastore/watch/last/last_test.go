@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/selector"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
