@@ -46,7 +46,7 @@ var rules = []rule{
 
 // exact rules hold for one package and not for those below it.
 var exact = []rule{
-	{"bgp", []string{"*"}, []string{"std", "internal/model", "internal/plural", "internal/match/selector"}, "pure"},
+	{"bgp", []string{"*"}, []string{"std", "internal/model", "internal/text/plural", "internal/match/selector"}, "pure"},
 	{"bgp/bfd", []string{"*"}, []string{"std"}, "pure"},
 	{"bgp/sanitize", []string{"*"}, []string{"std"}, "pure"},
 	{"felix/dataplane", []string{"*"}, []string{"std", "internal/model", "internal/match/selector"}, "pure"},
@@ -57,7 +57,7 @@ var exact = []rule{
 	{"felix/trace", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
 	{"internal/datastore/watch/egressresolver", []string{"*"}, []string{"std", "internal/model", "internal/match/selector"}, "pure"},
 	{"internal/kernel/nodeaddr", []string{"*"}, []string{"std"}, "pure"},
-	{"internal/plural", []string{"*"}, []string{"std"}, "pure"},
+	{"internal/text/plural", []string{"*"}, []string{"std"}, "pure"},
 }
 
 // soleImporters names, for an outside module, the only packages that may import it.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // MaxCommunityBytes limits the communities of an Advert. GoBGP panics if it exports a route that does not fit a message.

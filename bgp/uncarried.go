@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Uncarried returns a warning for the address families in which the node has or can claim pod blocks, and for which

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Type is the kind of an end.

@@ -18,8 +18,8 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/pending"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/process/release"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // cluster runs commands on the agents of a cluster, instead of on the local agent.

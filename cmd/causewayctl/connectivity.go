@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/connectivity"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/probe"
-	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/process/release"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 func testCommand(c *cluster) *cobra.Command {

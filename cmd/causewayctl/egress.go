@@ -8,9 +8,9 @@ import (
 
 	"github.com/causeway-net/causeway/internal/ctl/egress"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
-	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 func egressCommand(c *cluster) *cobra.Command {

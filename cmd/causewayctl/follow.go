@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 
-	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 func followFlags(c *cobra.Command) {

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // policyCommands are those that show what policy does.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // routesTimeout allows for listing 100,000 routes on a busy node.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 	"github.com/causeway-net/causeway/takeover/check"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Outcome is the effect of a change on the recorded flows.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/flows"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // refusal identifies the rule of a workload that an outside address was omitted from.

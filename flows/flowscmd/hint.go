@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/flows"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // unknownNamespaces returns a hint for each namespace of the filter that no record has.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/flows/query"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/causeway-net/causeway/flows"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // maxGapLines limits the lines for one kind of gap.

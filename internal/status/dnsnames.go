@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/match/domain"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // DNSQuery selects learned names. The zero value selects all.

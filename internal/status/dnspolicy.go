@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/match/domain"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // DNSPolicy is the state of policy by DNS name on one node. The counters start with the agent.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Field defines how one value of a Status is displayed.

@@ -3,7 +3,7 @@ package status
 import (
 	"strings"
 
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // FlowOffload is the flowtable as the kernel has it.

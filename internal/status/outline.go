@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Outline is the summary of one node that `status --follow` and the fabric page display. It has no counters, so it

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // WireGuard is the encryption between nodes as the kernel has it.

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 

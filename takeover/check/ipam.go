@@ -15,7 +15,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 

@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 

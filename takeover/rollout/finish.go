@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 	"github.com/causeway-net/causeway/takeover/check"
 	"github.com/causeway-net/causeway/takeover/detect"
 	"github.com/causeway-net/causeway/takeover/export"

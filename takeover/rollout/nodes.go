@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Status is the state of the takeover.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Take moves the selected nodes to Causeway, one at a time. It stops at the first node that does not become healthy.

@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/match/domain"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 const dnsPort = 53

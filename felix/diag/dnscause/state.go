@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/match/domain"
-	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Learner is the part of dnspolicy.Learner that diagnostics read.

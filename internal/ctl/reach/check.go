@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/plural"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // Finding is one cause for which pods of a node are unreachable.

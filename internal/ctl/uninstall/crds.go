@@ -15,7 +15,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 var crdResource = v1("apiextensions.k8s.io", "customresourcedefinitions")

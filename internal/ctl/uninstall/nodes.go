@@ -12,7 +12,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/datastore/node"
-	"github.com/causeway-net/causeway/internal/plural"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // taintKey keeps new pods off a node during the uninstall. Unlike a cordon, it also stops DaemonSets, and its removal

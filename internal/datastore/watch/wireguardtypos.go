@@ -8,7 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/causeway-net/causeway/internal/spelling"
+	"github.com/causeway-net/causeway/internal/text/spelling"
 )
 
 // An annotation has no schema, so a mistake in AnnotationWireGuardRequired would leave required mode off unnoticed.

@@ -25,7 +25,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/spelling"
+	"github.com/causeway-net/causeway/internal/text/spelling"
 )
 
 const apiV3 = v3.GroupName + "/v3"

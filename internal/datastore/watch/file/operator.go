@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-net/causeway/internal/calico/installation"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/spelling"
+	"github.com/causeway-net/causeway/internal/text/spelling"
 )
 
 func isOperatorAPI(apiVersion string) bool {

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/internal/spelling"
+	"github.com/causeway-net/causeway/internal/text/spelling"
 )
 
 // fieldError says what is wrong with one field and what would be right.
