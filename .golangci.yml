@@ -59,9 +59,9 @@ linters:
       - ^cni-plugin/server/(protocol_test|rig_test|server|server_test|socket|upgrade_test)\.go$
       - ^cni-plugin/veth/(check|ends|mend|mend_test|name|netlink|netns|veth|veth_test)\.go$
       - ^cni-plugin/wire/(ready|wire|wire_test)\.go$
-      - ^docs/(compatibility_test)\.go$
-      - ^docs/compat/(compat|warnings)\.go$
-      - ^docs/genwarnings/(main)\.go$
+      - ^test/docs/(compatibility_test)\.go$
+      - ^tools/compat/(compat|warnings)\.go$
+      - ^tools/genwarnings/(main)\.go$
       - ^felix/(felix|felix_test|orphans|orphans_test)\.go$
       - ^felix/conntrack/(bench_test|conntrack|cutter|cutter_test|expected_test|export_test|judge|judge_test)\.go$
       - ^felix/conntrack/(live_test|message|rig_test|socket|storm_test|table|table_test)\.go$

@@ -3,6 +3,7 @@ package causeway_test
 import (
 	"os"
 	"os/exec"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +17,9 @@ const exemptRelease = "3af8cfb"
 
 // moved has the folders of exemptRelease that have another path now.
 var moved = map[string]string{
+	"docs/compat":          "tools/compat",
+	"docs/genwarnings":     "tools/genwarnings",
+	"docs":                 "test/docs",
 	"internal/watch":       "internal/datastore/watch",
 	"internal/announce":    "internal/datastore/announce",
 	"internal/kubeapi":     "internal/datastore/kubeapi",
@@ -30,9 +34,9 @@ var moved = map[string]string{
 
 // presentPath returns the path that a file of exemptRelease has now.
 func presentPath(file string) string {
-	for before, now := range moved {
-		if rest, found := strings.CutPrefix(file, before+"/"); found {
-			return now + "/" + rest
+	for dir := path.Dir(file); dir != "."; dir = path.Dir(dir) {
+		if now, found := moved[dir]; found {
+			return now + strings.TrimPrefix(file, dir)
 		}
 	}
 	return file

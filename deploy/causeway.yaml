@@ -9334,7 +9334,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
 ---
-# Made by `go generate ./docs/...` from docs/reference/fields.md.
+# Made by `go generate ./tools/...` from docs/reference/fields.md.
 #
 # These policies refuse nothing. An object that sets a field that Causeway ignores is
 # stored, and kubectl prints a warning that names the field.

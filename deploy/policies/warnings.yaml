@@ -1,4 +1,4 @@
-# Made by `go generate ./docs/...` from docs/reference/fields.md.
+# Made by `go generate ./tools/...` from docs/reference/fields.md.
 #
 # These policies refuse nothing. An object that sets a field that Causeway ignores is
 # stored, and kubectl prints a warning that names the field.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/docs/compat"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 // noVerdict matches the working fields that cannot decide a verdict in Calico Open Source.

@@ -11,9 +11,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/docs/compat"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 // agentKinds are the kinds that the agent reads.

@@ -18,9 +18,9 @@ import (
 	"k8s.io/client-go/metadata"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/docs/compat"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/cluster/calico"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 // To record Calico's verdicts again:

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/docs/compat"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 // checkCategory checks that `kubectl get causeway` lists testdata/manifests.yaml with a table for each kind.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/docs/compat"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 // kubectl runs kubectl as the administrator and returns all that it prints.

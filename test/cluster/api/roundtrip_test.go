@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/causeway-net/causeway/docs/compat"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 // without are fields that exclude each other: an object has all fields but those of one of

@@ -59,7 +59,7 @@ type validation struct {
 // of which nothing works bring one warning together.
 func Warnings(tables map[string][]Row) ([]byte, error) {
 	var out bytes.Buffer
-	out.WriteString("# Made by `go generate ./docs/...` from docs/reference/fields.md.\n#\n" +
+	out.WriteString("# Made by `go generate ./tools/...` from docs/reference/fields.md.\n#\n" +
 		"# These policies refuse nothing. An object that sets a field that Causeway ignores is\n" +
 		"# stored, and kubectl prints a warning that names the field.\n")
 	var unused, unenforced, never []string

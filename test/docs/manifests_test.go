@@ -89,7 +89,7 @@ func TestUpgrade(t *testing.T) {
 		kept[o.Kind+"/"+o.Name] = true
 	}
 	install := read("install.md")
-	for _, object := range strings.Fields(read("testdata/objects-3af8cfb.txt")) {
+	for _, object := range strings.Fields(read("../test/docs/testdata/objects-3af8cfb.txt")) {
 		kind, name, _ := strings.Cut(object, "/")
 		if !kept[object] && !(strings.Contains(install, strings.ToLower(kind)) && strings.Contains(install, name)) {
 			t.Errorf("%s stays after an upgrade", object)

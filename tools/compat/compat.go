@@ -1,6 +1,6 @@
 // Package compat owns what docs/reference/fields.md says, as data: one row for each field, read
 // out of the page's tables. The admission policies that warn at `kubectl apply` are made of it,
-// and docs/compatibility_test.go holds it to the code.
+// and test/docs/compatibility_test.go holds it to the code.
 package compat
 
 import (

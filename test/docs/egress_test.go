@@ -8,9 +8,9 @@ import (
 
 	api "github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/docs/compat"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/egress"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 // TestEgressGatewayFields checks that the page lists exactly the fields that are reported as ignored or rejected.

@@ -1,12 +1,12 @@
 // Command genwarnings writes deploy/policies/warnings.yaml out of docs/reference/fields.md.
-// `go generate ./docs/...` runs it.
+// `go generate ./tools/...` runs it.
 package main
 
 import (
 	"fmt"
 	"os"
 
-	"github.com/causeway-net/causeway/docs/compat"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 func main() {
@@ -16,9 +16,9 @@ func main() {
 	}
 }
 
-// run works in docs/compat, where go generate starts it.
+// run works in tools/compat, where go generate starts it.
 func run() error {
-	page, err := os.ReadFile("../reference/fields.md")
+	page, err := os.ReadFile("../../docs/reference/fields.md")
 	if err != nil {
 		return err
 	}

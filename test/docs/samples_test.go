@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/docs/compat"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 // sample sets one field of a kind. Both members are JSON merge patches (RFC 7386). given sets the other fields that

@@ -22,12 +22,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/docs/compat"
 	"github.com/causeway-net/causeway/internal/datastore/node/nodestatus"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/tools/compat"
 )
 
 const works = compat.Works
@@ -233,7 +233,7 @@ func TestWarningsAreUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != string(want) {
-		t.Error("deploy/policies/warnings.yaml does not say what reference/fields.md says: run `go generate ./docs/...`")
+		t.Error("deploy/policies/warnings.yaml does not say what reference/fields.md says: run `go generate ./tools/...`")
 	}
 }
 
