@@ -58,7 +58,7 @@ lint:
 	$(GO) vet ./...
 	GOGC=200 deploy/scripts/golangci-lint run
 
-## bench: run the benchmarks of docs/benchmarks.md; BENCH=short for a quick run, BENCH=vm for IPIP under a stock kernel,
+## bench: run the benchmarks of docs/reference/benchmarks.md; BENCH=short for a quick run, BENCH=vm for IPIP under a stock kernel,
 ## ARGS='--only PART,...' for selected parts
 bench: deps build plugins
 	@[ -n "$(BENCH)" ] || $(MAKE) kubernetes-api
@@ -157,21 +157,21 @@ test-tunnels: deps build kubernetes-api
 	$(BIN)/vm -- true # downloads the kernel, because the test has no network
 	$(GO) test -count=1 -vet=off -timeout 90m -v ./test/cluster/tunnels $(ARGS)
 
-## bench-cluster: measure CNI ADD and API server load on the test cluster, and update docs/benchmarks.md (5 minutes)
+## bench-cluster: measure CNI ADD and API server load on the test cluster, and update docs/reference/benchmarks.md (5 minutes)
 bench-cluster: kubernetes-nodes image plugins
 	$(GO) run ./test/cluster/bench --command 'make bench-cluster'
 
-## bench-calico: compare Causeway with the Calico in CAUSEWAY_CALICO_PREBUILT, and update docs/comparison.md; ARGS=-help for the options
+## bench-calico: compare Causeway with the Calico in CAUSEWAY_CALICO_PREBUILT, and update docs/reference/comparison.md; ARGS=-help for the options
 bench-calico:
 	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "bench-calico: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/cluster/README.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory plugins kubernetes-nodes image
 	$(GO) run ./test/cluster/bench/compare $(ARGS)
 
-## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/benchmarks.md (14 minutes, 22 GB)
+## bench-watchers: measure the API server load from the watches of 100 and 1,000 agents, and update docs/reference/benchmarks.md (14 minutes, 22 GB)
 bench-watchers: build kubernetes-api
-	$(GO) run ./test/bench/watchers --write docs/benchmarks.md $(ARGS)
+	$(GO) run ./test/bench/watchers --write docs/reference/benchmarks.md $(ARGS)
 
-## conformance: run the upstream networking and policy conformance suites, and update docs/conformance.md (an hour);
+## conformance: run the upstream networking and policy conformance suites, and update docs/reference/conformance.md (an hour);
 ## ARGS='-suites netpol -policy iptables -short' for a part, ARGS=-help for more
 conformance: kubernetes-nodes image
 	$(GO) run ./test/cluster/cmd/kubernetes conformance

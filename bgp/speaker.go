@@ -20,7 +20,7 @@ const (
 	DefaultHoldTime    = 90 * time.Second
 	DefaultRestartTime = 120 * time.Second
 	// DefaultMaxPrefixes is ten times what fabrics have, and a fifth of the Internet's table. The
-	// speaker needs some 750 MB for so many (docs/benchmarks.md).
+	// speaker needs some 750 MB for so many (docs/reference/benchmarks.md).
 	DefaultMaxPrefixes = 200_000
 	// DefaultWorkloadPrefixes are those of a pod, which speaks for what runs in it.
 	DefaultWorkloadPrefixes = 1_000

@@ -107,7 +107,7 @@ var rejections = map[parser.Reason]struct {
 	parser.Malformed:   {1, "malformed answers of a trusted server were ignored"},
 	parser.Unsolicited: {100, fmt.Sprintf("answers without a query were ignored; they are forged, or the client sends more than %d packets a second", capture.MaxQueryRate)},
 	parser.MidStream:   {1, "an answer was ignored on a TCP connection whose start the agent has not seen; the connection was closed so that the client reconnects"},
-	parser.OverLimit:   {1, "answers were ignored at a limit of the parser; see docs/dns-policy.md"},
+	parser.OverLimit:   {1, "answers were ignored at a limit of the parser; see docs/reference/dns-policy.md"},
 }
 
 // Warnings returns the faults that need an operator.

@@ -128,7 +128,7 @@ func TestJSON(t *testing.T) {
 
 // TestManual checks that the examples of the manual are real output.
 func TestManual(t *testing.T) {
-	examples := regexp.MustCompile("(?s)\\$ kubectl causeway policy ([^\n]*)\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/policy-preview.md"))), -1)
+	examples := regexp.MustCompile("(?s)\\$ kubectl causeway policy ([^\n]*)\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/reference/policy-preview.md"))), -1)
 	if len(examples) != 3 {
 		t.Fatalf("found %d examples", len(examples))
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // migrate is the remedy for a cluster that can only be moved by restarting its pods.
-const migrate = "Drain one node at a time, as docs/migration.md describes."
+const migrate = "Drain one node at a time, as docs/guides/migration.md describes."
 
 // Run checks the cluster for a Causeway that will be installed into namespace. A request that the user may not make is
 // a blocker. Any other failed request is an error.

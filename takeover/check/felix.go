@@ -10,7 +10,7 @@ import (
 
 const (
 	bpfProblem = "Calico uses its eBPF dataplane, whose programs Causeway cannot remove or replace."
-	bpfRemedy  = "Restore kube-proxy and switch Calico to iptables or nftables, or follow docs/migration.md."
+	bpfRemedy  = "Restore kube-proxy and switch Calico to iptables or nftables, or follow docs/guides/migration.md."
 )
 
 func isNot(harmless ...string) func(string) bool {
@@ -41,11 +41,11 @@ func (c *checker) checkFelix() {
 	}
 	for _, place := range c.felixPlaces("chainInsertMode", isNot("Insert")) {
 		c.differ("The host's iptables rules precede Calico's. On taken nodes their drops still apply, but their accepts exempt no packet from policy.",
-			"Allow such traffic in a policy before you take a node. After the finish, accepts bypass policy again on nodes with iptables (docs/neighbours.md).", place)
+			"Allow such traffic in a policy before you take a node. After the finish, accepts bypass policy again on nodes with iptables (docs/reference/neighbours.md).", place)
 	}
 	for _, place := range c.felixPlaces("flowLogsGoldmaneServer", isNot("none")) {
 		c.differ("Taken nodes record their flows on their own disks, so Goldmane and Whisker show nothing for them.",
-			"Use `kubectl causeway flows` and the service map of `kubectl causeway fabric` instead of Whisker (docs/flows.md).", place)
+			"Use `kubectl causeway flows` and the service map of `kubectl causeway fabric` instead of Whisker (docs/reference/flows.md).", place)
 	}
 	for _, place := range c.felixPlaces("prometheusMetricsEnabled", detect.IsTrue) {
 		c.differ("Taken nodes serve Causeway's metrics instead of Felix's, and none if Felix uses TLS.",
@@ -84,11 +84,11 @@ var felixTopics = []struct {
 		"log health prometheus", "These settings of Felix for logs, health checks and metrics are ignored.",
 		"Use the Helm values agent.logLevel, agent.healthAddress and agent.metricsAddress.",
 	},
-	{"flowLogs", "These settings of Felix's flow logs are ignored.", "docs/flows.md has the settings of flow records."},
+	{"flowLogs", "These settings of Felix's flow logs are ignored.", "docs/reference/flows.md has the settings of flow records."},
 	{"xdp genericXDP", "Causeway does not use XDP.", "None: doNotTrack policies still apply, after the kernel has received the packet."},
 	{
 		"iptablesFilter iptablesMangle nftablesFilter nftablesMangle", "Causeway's actions for allowed and denied packets are fixed.",
-		"If the host's rules must drop packets that policy allows, set nftablesMode to Enabled before the finish (docs/neighbours.md).",
+		"If the host's rules must drop packets that policy allows, set nftablesMode to Enabled before the finish (docs/reference/neighbours.md).",
 	},
 }
 
@@ -106,7 +106,7 @@ func (c *checker) addIgnoredSetting(parameter, place, detail string) {
 			return
 		}
 	}
-	c.differ("Causeway ignores these settings of Felix.", "Make sure that you do not need them; docs/compatibility.md lists all fields.", detail)
+	c.differ("Causeway ignores these settings of Felix.", "Make sure that you do not need them; docs/reference/compatibility.md lists all fields.", detail)
 }
 
 // addNote reports a note of convert.Settings. A note about a variable begins with NAME=VALUE.

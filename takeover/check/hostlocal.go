@@ -22,7 +22,7 @@ import (
 func (c *checker) checkHostLocalConfig(calico []string) bool {
 	if c.cluster.CNI == nil {
 		c.block("Calico uses host-local IPAM, and its network configuration is a file on the nodes, which this check cannot read.",
-			"Pass the configuration to the init container install-cni in CNI_NETWORK_CONFIG, or follow docs/migration.md.", calico...)
+			"Pass the configuration to the init container install-cni in CNI_NETWORK_CONFIG, or follow docs/guides/migration.md.", calico...)
 		return false
 	}
 	ipam := c.cluster.CNI.Calico().IPAM

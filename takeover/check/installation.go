@@ -34,7 +34,7 @@ func (c *checker) checkNetwork() bool {
 	if len(calico) == 0 {
 		if !c.Blocked() {
 			c.block("Calico does not run in this cluster: no DaemonSet has a container named calico-node.",
-				"Check --context. In a cluster without a network, install Causeway as docs/install.md describes.")
+				"Check --context. In a cluster without a network, install Causeway as docs/get-started/install.md describes.")
 		}
 		return false
 	}
@@ -43,7 +43,7 @@ func (c *checker) checkNetwork() bool {
 	}
 	if found := sets[detect.MeshCNI]; len(found) > 0 {
 		c.differ("A service mesh adds its plugin to Calico's network configuration. Taken nodes keep that file and the plugin, but nodes that join later have 10-causeway.conflist.",
-			"If the mesh's settings name Calico's file, clear that setting. See docs/meshes.md.", daemonSets(found)...)
+			"If the mesh's settings name Calico's file, clear that setting. See docs/reference/meshes.md.", daemonSets(found)...)
 	}
 	ipam := ""
 	if c.cluster.CNI != nil {
@@ -57,7 +57,7 @@ func (c *checker) checkNetwork() bool {
 		c.block("This is Canal: flannel routes the pods, and their addresses are in files on the nodes.", migrate, calico...)
 	case c.Datastore == detect.Etcd:
 		c.block("Calico uses the etcd datastore, which Causeway cannot read.",
-			"Move it to Kubernetes with `calicoctl datastore migrate`, or follow docs/migration.md.", calico...)
+			"Move it to Kubernetes with `calicoctl datastore migrate`, or follow docs/guides/migration.md.", calico...)
 	case c.Datastore == detect.NativeCRDs:
 		c.block("Calico does not store its objects in crd.projectcalico.org/v1. Native v3 CRDs cannot be taken over.", migrate, calico...)
 	case env["CALICO_NETWORKING_BACKEND"] != "none" && (ipam == "host-local" || c.Calico.UsesPodCIDR()):
@@ -110,7 +110,7 @@ func (c *checker) checkInstallation(context.Context) error {
 		c.block("Calico's version is neither in the ClusterInformation nor in the tag of its image. Routes and policy order depend on it.",
 			`Set it: kubectl patch clusterinformations.crd.projectcalico.org default --type merge -p '{"spec":{"calicoVersion":"v3.X.Y"}}'`)
 	case !c.Calico.AtLeast(oldestCalico):
-		c.block(fmt.Sprintf("Calico is %s. The takeover needs 3.%d or a later 3.x.", c.Calico.Version, oldestCalico), "Upgrade Calico first, or follow docs/migration.md.")
+		c.block(fmt.Sprintf("Calico is %s. The takeover needs 3.%d or a later 3.x.", c.Calico.Version, oldestCalico), "Upgrade Calico first, or follow docs/guides/migration.md.")
 	case c.Calico.AtLeast(newestCalico + 1):
 		c.differ(fmt.Sprintf("Calico %s is newer than 3.%d, the last version that this release knows.", c.Calico.Version, newestCalico),
 			"Take and revert a node without important pods first.")
@@ -185,7 +185,7 @@ func (c *checker) checkDaemonSet() {
 func (c *checker) checkCNI() {
 	if c.cluster.CNI == nil {
 		c.differ("Calico's network configuration is a file on the nodes, which this check cannot read. Nodes that join later do not get its mtu, pools and additional plugins.",
-			"Compare "+c.Calico.CNI.ConfDir+"/10-calico.conflist on a node with docs/compatibility.md.")
+			"Compare "+c.Calico.CNI.ConfDir+"/10-calico.conflist on a node with docs/reference/compatibility.md.")
 		return
 	}
 	for _, p := range c.cluster.CNI.Plugins {

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// This file names the objects that the differences in docs/bgp.md, "Differences from Calico", apply to.
+// This file names the objects that the differences in docs/reference/bgp-differences.md, "Differences from Calico", apply to.
 // test/calicodiff/routes requires a finding for each difference that it observes.
 
 // checkRoutes reports where BGP peers will receive other routes than from Calico.

@@ -23,7 +23,7 @@ func (c *checker) checkWireGuard(snap *model.Snapshot) {
 	}
 	if c.Calico.UsesPodCIDR() {
 		c.block("WireGuard cannot be taken over with host-local IPAM: Causeway's peers need IPAMBlocks of all nodes.",
-			"If BGP also routes the podCIDRs and clear text is acceptable meanwhile, disable WireGuard until the takeover is finished. Otherwise follow docs/migration.md.")
+			"If BGP also routes the podCIDRs and clear text is acceptable meanwhile, disable WireGuard until the takeover is finished. Otherwise follow docs/guides/migration.md.")
 	}
 	for _, place := range c.felixPlaces("wireguardHostEncryptionEnabled", detect.IsTrue) {
 		c.block("Calico encrypts the traffic between the nodes' own addresses. Taken nodes would send it in clear text.",

@@ -215,7 +215,7 @@ func (h *host) performCommon(ctx context.Context, s step, r record, v view) erro
 	case removeJournal:
 		keptFor, err := h.cni.EndRevert()
 		if len(keptFor) > 0 {
-			h.Log.Warn("a copy of Calico's network configuration stays in use, because only it has the chained plugins; see docs/meshes.md", "file", install.TakeoverFile, "plugins", keptFor)
+			h.Log.Warn("a copy of Calico's network configuration stays in use, because only it has the chained plugins; see docs/reference/meshes.md", "file", install.TakeoverFile, "plugins", keptFor)
 		}
 		return errors.Join(err,
 			h.withLinks(func(w *veth.Wirer) error { _, err := w.UnrouteGateway(); return err }),

@@ -91,9 +91,9 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
-	mode := fs.String("size", "full", "full: all pairs, and docs/benchmarks.md is written; short: a look, in a few minutes")
+	mode := fs.String("size", "full", "full: all pairs, and docs/reference/benchmarks.md is written; short: a look, in a few minutes")
 	jsonPath := fs.String("json", "", "file for the results as JSON; default: "+savedResults+" if the page is written, else standard output")
-	docs := fs.String("docs", "docs/benchmarks.md", "file whose results a full run replaces")
+	docs := fs.String("docs", "docs/reference/benchmarks.md", "file whose results a full run replaces")
 	command := fs.String("command", "", "the command line to show in the results; default: this one")
 	state := fs.String("state", "/var/tmp/cwb", "directory for the labs' state; must be on a disk and have a short path")
 	bin := fs.String("bin", "bin", "directory with causeway and the CNI plugins")

@@ -13,7 +13,7 @@ var short = strings.NewReplacer(
 	" × 20 endpoints", "",
 )
 
-// page returns the results as docs/benchmarks.md shows them. Comparisons are grouped by their other side, and the
+// page returns the results as docs/reference/benchmarks.md shows them. Comparisons are grouped by their other side, and the
 // policy backends share rows.
 func (r *Report) page() string {
 	var used []string // backends that have results

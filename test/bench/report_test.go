@@ -49,10 +49,10 @@ func TestMarkdown(t *testing.T) {
 	}
 }
 
-// TestPageKeepsItsForm writes a report into a copy of docs/benchmarks.md. All text outside the marks must stay, and
+// TestPageKeepsItsForm writes a report into a copy of docs/reference/benchmarks.md. All text outside the marks must stay, and
 // details must not appear.
 func TestPageKeepsItsForm(t *testing.T) {
-	old, err := os.ReadFile("../../docs/benchmarks.md")
+	old, err := os.ReadFile("../../docs/reference/benchmarks.md")
 	if err != nil {
 		t.Fatal(err)
 	}

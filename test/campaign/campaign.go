@@ -1,5 +1,5 @@
 // Package campaign applies random, overlapping faults to a lab of three nodes and two ToRs while probes run, and
-// checks the invariants of docs/architecture.md after each round. README.md describes its use.
+// checks the invariants of docs/internals/architecture.md after each round. README.md describes its use.
 package campaign
 
 import (

@@ -53,7 +53,7 @@ const (
 	repairTime = 2 * time.Second
 	// nodeQuiet and fabricQuiet are the times without a wrong packet after which a node's or the fabric's repair is complete.
 	nodeQuiet, fabricQuiet = time.Second / 2, time.Second
-	// streamSilence is the time after which an agent reports a silent pod stream (docs/scale.md).
+	// streamSilence is the time after which an agent reports a silent pod stream (docs/reference/scale.md).
 	streamSilence = 3 * time.Second
 	// setPollInterval is the interval at which the agent looks for flushed ipsets.
 	setPollInterval = 2 * time.Second
@@ -63,9 +63,9 @@ const (
 	// firstUpdateTime is the time that a speaker has from the start of a session to its first UPDATE.
 	firstUpdateTime = time.Second / 2
 	// deferralTime replaces it if a filter makes the node re-advertise routes. GoBGP then sends nothing until all
-	// peers are back (docs/bgp.md, "When the agent or the speaker restarts").
+	// peers are back (docs/reference/bgp.md, "When the agent or the speaker restarts").
 	deferralTime = 7 * time.Second
-	// parseTime is the time that the agent has to read a DNS answer. It may then hold it for maxHold (docs/dns-policy.md),
+	// parseTime is the time that the agent has to read a DNS answer. It may then hold it for maxHold (docs/reference/dns-policy.md),
 	// after a restart also for a known address.
 	parseTime, maxHold = time.Second / 4, 2 * time.Second
 	// heartbeatTolerance is the stall of an agent in which no answer may pass unread.
@@ -114,12 +114,12 @@ func excuseFor(e event, others []event) (excuse, bool) {
 	case egressRemoved:
 		return excuse{loss: true, scope: egressScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
 	case drain:
-		// The agent of a drained node withdraws its routes when it stops (docs/bgp.md).
+		// The agent of a drained node withdraws its routes when it stops (docs/reference/bgp.md).
 		if slices.ContainsFunc(others, func(o event) bool { return o.host == e.host && o.terminates && o.overlaps(e.begin, e.end) }) {
 			return convergence, true
 		}
-		// A move loses packets to the holders' own addresses (docs/egress.md, "Limits"). The two ToRs pass on a new
-		// preference at different times, so a route lacks one uplink for a moment (docs/operations.md, "Strict rp_filter").
+		// A move loses packets to the holders' own addresses (docs/reference/egress.md, "Limits"). The two ToRs pass on a new
+		// preference at different times, so a route lacks one uplink for a moment (docs/reference/hosts.md, "Strict rp_filter").
 		return excuse{loss: true, scope: choose(e.strict, reversePathScope, holderScope), until: converged, grace: repairTime}, true
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.

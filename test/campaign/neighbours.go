@@ -127,7 +127,7 @@ for family in -4 -6; do
 done`
 
 // addForeignRules starts the VPN. WireGuard's rule must move ahead by itself. The rules of egress addresses do not move
-// (docs/neighbours.md), so each node must report the remedy, which is then applied.
+// (docs/reference/neighbours.md), so each node must report the remedy, which is then applied.
 func addForeignRules(ctx context.Context, b *testbed) error {
 	if err := onAllNodes(startVPN)(ctx, b); err != nil || !b.Egress {
 		return err
@@ -173,7 +173,7 @@ func (h *host) addOwnedTable(ctx context.Context, name, chains string) error {
 	})
 }
 
-// firewall is a stateful firewall that is opened as docs/operations.md and the list of ports in docs/reference.md demand.
+// firewall is a stateful firewall that is opened as docs/reference/hosts.md and the list of ports in docs/reference/ports.md demand.
 const firewall = `chain input {
   type filter hook input priority 10; policy drop
   ct state established,related accept

@@ -31,7 +31,7 @@ var allSurroundings = []surrounding{
 	{name: secondAddress, install: addSecondAddresses, probes: probeSecondAddresses},
 	{name: "stale-node", install: addStaleNode},
 	{name: "firewall", install: addFirewall},
-	// docs/operations.md, "Strict rp_filter": encapsulation needs the loose mode.
+	// docs/reference/hosts.md, "Strict rp_filter": encapsulation needs the loose mode.
 	{name: strictRPFilter, omits: []string{poolMode}, install: onAllNodes("sysctl -w net.ipv4.conf.all.rp_filter=1")},
 	{name: unusualRoutes}, // see fabric/tor2.conf and checkUnusualRoutes
 }

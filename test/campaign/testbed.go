@@ -131,7 +131,7 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	outside := b.Egress || b.PodStream || b.DNS || surrounded
 	values["NamedRanges"] = choose(b.DNS, namedRanges, nil)
 	values["Outside"], values["Summaries"], values["Routes"] = outside, surrounded, choose(surrounded, extraRoutes(), nil)
-	// The nodes have no default route, and a reply from a second address needs a route to the egress address (docs/egress.md).
+	// The nodes have no default route, and a reply from a second address needs a route to the egress address (docs/reference/egress.md).
 	values["EgressSummary"] = b.Egress && b.has(secondAddress)
 	values["Hosts"] = slices.Concat(nodeNumbers, choose(outside, []int{outsideNumber}, nil))
 	for _, t := range templates.Templates() {

@@ -12,7 +12,7 @@ import (
 // either configured into the reference, or left out of the comparison.
 type difference struct {
 	name             string
-	causeway, router string // the cells of the table in docs/bgp.md
+	causeway, router string // the cells of the table in docs/reference/bgp-differences.md
 	// config has the configuration that makes each reference behave like Causeway.
 	config map[string]string
 	// ignore removes the difference from both views.
@@ -119,7 +119,7 @@ func configFor(name, reference string) (string, error) {
 }
 
 func TestDifferencesAreDocumented(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/bgp.md")
+	doc, err := os.ReadFile("../../docs/reference/bgp-differences.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,6 +129,6 @@ func TestDifferencesAreDocumented(t *testing.T) {
 		fmt.Fprintf(&table, "| %s | %s |\n", d.causeway, d.router)
 	}
 	if !strings.Contains(string(doc), table.String()+"\n") {
-		t.Errorf("docs/bgp.md must have this table:\n%s", &table)
+		t.Errorf("docs/reference/bgp-differences.md must have this table:\n%s", &table)
 	}
 }

@@ -97,7 +97,7 @@ func TestUpgradeAndBack(t *testing.T) {
 }
 
 // TestUpgradeWithFeatures has nodes of d06be91 and of this release side by side, with required encryption and with egress
-// addresses. A downgrade ends the connections of egress clients (docs/install.md), so that lab is only upgraded.
+// addresses. A downgrade ends the connections of egress clients (docs/reference/downgrade.md), so that lab is only upgraded.
 func TestUpgradeWithFeatures(t *testing.T) {
 	for name, setup := range map[string]campaign.Setup{"wireguard": {WireGuard: true}, "egress": {Egress: true, NFTables: true}} {
 		t.Run(name, func(t *testing.T) {

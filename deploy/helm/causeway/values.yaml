@@ -56,7 +56,7 @@ controller:
   healthAddress: 127.0.0.1:9098
   metricsAddress: ""
   nodeGrace: "" # delay between the deletion of a Node and the release of its addresses, such as 5m; empty: the controller's default
-  # From minNodes nodes, each replica serves all pods to the agents on this TCP port of its node (docs/scale.md).
+  # From minNodes nodes, each replica serves all pods to the agents on this TCP port of its node (docs/reference/scale.md).
   podStream:
     enabled: true
     port: 5473
@@ -84,7 +84,7 @@ policies:
   warnings: true
   tenants: false
 
-# A FlowSchema and a priority level for the agents' lists and watches (docs/scale.md).
+# A FlowSchema and a priority level for the agents' lists and watches (docs/reference/scale.md).
 flowControl:
   enabled: true
 
@@ -93,7 +93,7 @@ flowControl:
 takeover:
   enabled: false
 
-# Serves crd.projectcalico.org/v1 and copies its objects to projectcalico.org/v3 (docs/calico-v1.md). The pod has the
+# Serves crd.projectcalico.org/v1 and copies its objects to projectcalico.org/v3 (docs/reference/calico-v1.md). The pod has the
 # controller's logLevel, nodeSelector, tolerations and resources. It starts when takeover.enabled is false.
 calicoV1:
   enabled: false

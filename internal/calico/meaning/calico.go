@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// Difference is a deliberate difference from Calico 3.32. docs/compatibility.md has the reasons.
+// Difference is a deliberate difference from Calico 3.32. docs/reference/compatibility.md has the reasons.
 type Difference struct {
 	Problem, Remedy string
 	// Avoidable is set if the remedy gives the object one meaning in both products.

@@ -28,7 +28,7 @@ func TestModel(t *testing.T) {
 
 // TestWriteResults also checks that the manual has the marks.
 func TestWriteResults(t *testing.T) {
-	document, err := os.ReadFile("../../../docs/benchmarks.md")
+	document, err := os.ReadFile("../../../docs/reference/benchmarks.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 // podLinkMessages has no finding, because it affects no object.
 var podLinkMessages = meaning.Difference{Problem: "A pod's MLDv2 reports always reach its node, and its router advertisements never."}
 
-// listed returns the difference of docs/compatibility.md that explains a mismatch. `takeover check` must report it for
+// listed returns the difference of docs/reference/compatibility.md that explains a mismatch. `takeover check` must report it for
 // this set, and it must concern this packet.
 func (c *comparison) listed(m Mismatch) (meaning.Difference, bool) {
 	p := m.Probe

@@ -15,7 +15,7 @@ type difference struct {
 	explain func(e *entry) bool
 }
 
-// differences has the rows of docs/bgp.md, "Differences from Calico".
+// differences has the rows of docs/reference/bgp-differences.md, "Differences from Calico".
 var differences = []difference{
 	{"missing-filter", "names the BGPFilter", func(e *entry) bool {
 		lacks := func(name string) bool {

@@ -15,7 +15,7 @@ const remediesFile = "testdata/remedies.json"
 
 var remediesFlag = flag.Bool("remedies", false, "run Calico, and write "+remediesFile)
 
-// remedy is a cell of the column "to get Calico's routes" in docs/bgp.md. Both fields are the JSON of a set.
+// remedy is a cell of the column "to get Calico's routes" in docs/reference/bgp-differences.md. Both fields are the JSON of a set.
 type remedy struct {
 	difference string
 	set        string // is applied over remedyBase

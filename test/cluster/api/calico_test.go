@@ -30,7 +30,7 @@ type exception struct {
 // invalidKubernetesPolicy applies only if the API server rejects the same spec in a NetworkPolicy.
 var invalidKubernetesPolicy = exception{"a staged policy that Kubernetes rejects", regexp.MustCompile(`^StagedKubernetesNetworkPolicy `)}
 
-// stayRejected are the objects that Calico accepts and Causeway rejects. docs/compatibility.md lists them.
+// stayRejected are the objects that Calico accepts and Causeway rejects. docs/reference/compatibility.md lists them.
 var stayRejected = []exception{
 	{"notICMP without an ICMP protocol", regexp.MustCompile(`\.notICMP is set; the rule's protocol`)},
 	{"more than 1,000 nested parentheses", regexp.MustCompile(`at most 1000 nested parentheses`)},
@@ -205,7 +205,7 @@ func TestCalicoObjects(t *testing.T) {
 	}
 	for _, e := range stayRejected {
 		if counts["stays rejected: "+e.name] == 0 {
-			t.Errorf("no object is rejected for %s; remove the exception, also from docs/compatibility.md", e.name)
+			t.Errorf("no object is rejected for %s; remove the exception, also from docs/reference/compatibility.md", e.name)
 		}
 	}
 }

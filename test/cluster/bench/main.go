@@ -49,8 +49,8 @@ func main() {
 	cluster.Reexec()
 	driver.Reexec()
 	var o options
-	flag.StringVar(&o.size, "size", "full", "full: docs/benchmarks.md is written; short: a look")
-	flag.StringVar(&o.docs, "docs", "docs/benchmarks.md", "`file` whose section a full run replaces")
+	flag.StringVar(&o.size, "size", "full", "full: docs/reference/benchmarks.md is written; short: a look")
+	flag.StringVar(&o.docs, "docs", "docs/reference/benchmarks.md", "`file` whose section a full run replaces")
 	flag.StringVar(&o.command, "command", "", "command line to show in the results; default: this one")
 	flag.StringVar(&o.bin, "bin", "bin", "`directory` with ptp and host-local")
 	flag.StringVar(&o.node, "node", "node1", "where latencies are measured")

@@ -52,7 +52,7 @@ type Report struct {
 	Costs                    []Cost
 }
 
-// Markdown returns the tables of docs/benchmarks.md.
+// Markdown returns the tables of docs/reference/benchmarks.md.
 func (r *Report) Markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "`%s` on commit %s: %s.\n\n", r.Command, r.Commit, r.Machine)

@@ -236,7 +236,7 @@ func (s *sequence) loseAndRestore() {
 	s.start()
 }
 
-// checkRefusal accepts the errors that docs/calico-v1.md lists. All leave the object in place.
+// checkRefusal accepts the errors that docs/reference/calico-v1.md lists. All leave the object in place.
 func (s *sequence) checkRefusal(err error) {
 	guarded := strings.Contains(err.Error(), "apply it there unchanged")
 	metCopy := len(s.copies) > 0 && s.file.group == own

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestMigrationAvoidsTyphasPorts renders the chart with the values of docs/migration.md. Typha uses the host's network,
+// TestMigrationAvoidsTyphasPorts renders the chart with the values of docs/guides/migration.md. Typha uses the host's network,
 // can run on any node, and panics if its port is taken.
 func TestMigrationAvoidsTyphasPorts(t *testing.T) {
-	page, err := os.ReadFile(root + "/docs/migration.md")
+	page, err := os.ReadFile(root + "/docs/guides/migration.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "## From Calico")
 	values := regexp.MustCompile("`--set ([^`]+)`").FindStringSubmatch(section)

@@ -8,7 +8,7 @@ import (
 )
 
 // TestServicesMove sends 1,000 requests per second from beyond the spine to a Service while its pods are replaced, and
-// while one of their nodes is drained and rebooted as in docs/operations.md. Each request must succeed within one
+// while one of their nodes is drained and rebooted as in docs/guides/maintenance.md. Each request must succeed within one
 // second of retries.
 func TestServicesMove(t *testing.T) {
 	ns := namespace(t)

@@ -1,4 +1,4 @@
-// Package migration runs the routing of docs/migration.md: Causeway beside a network with flannel's bridge, routes and
+// Package migration runs the routing of docs/guides/migration.md: Causeway beside a network with flannel's bridge, routes and
 // masquerading rules.
 package migration
 
@@ -50,14 +50,14 @@ ip route replace 10.244.$P.0/24 via 10.244.$P.0 dev flannel.1 onlink
 // documented returns the lines of the page that begin with one of the prefixes.
 func documented(t *testing.T, prefixes ...string) (out string) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/migration.md")
+	page, err := os.ReadFile("../../../docs/guides/migration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, prefix := range prefixes {
 		_, rest, found := strings.Cut(string(page), "    "+prefix)
 		if !found {
-			t.Fatalf("docs/migration.md has no line that begins with %q", prefix)
+			t.Fatalf("docs/guides/migration.md has no line that begins with %q", prefix)
 		}
 		line, _, _ := strings.Cut(rest, "\n")
 		out += prefix + line + "\n"

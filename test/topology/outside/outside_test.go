@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// topology has the host1 of docs/standalone.md and its ToR.
+// topology has the host1 of docs/guides/standalone.md and its ToR.
 const topology = `name: outside
 topology:
   nodes:
@@ -181,16 +181,16 @@ func (h host1) attaches() {
 	h.in("ip", "netns", "del", "web")
 }
 
-// example returns the example manifest of docs/standalone.md.
+// example returns the example manifest of docs/guides/standalone.md.
 func example(t *testing.T, checkout string) string {
 	t.Helper()
-	manual, err := os.ReadFile(filepath.Join(checkout, "docs/standalone.md"))
+	manual, err := os.ReadFile(filepath.Join(checkout, "docs/guides/standalone.md"))
 	must(t, err)
 	_, text, ok := strings.Cut(string(manual), "    # /etc/causeway/manifests/host1.yaml")
 	text, _, more := strings.Cut(text, "\n\n")
 	_, text, _ = strings.Cut(text, "\n")
 	if !ok || !more {
-		t.Fatal("docs/standalone.md has no example any more")
+		t.Fatal("docs/guides/standalone.md has no example any more")
 	}
 	return text
 }
@@ -203,7 +203,7 @@ const byHand = `{
 }
 `
 
-// TestDebianPackage installs the package and applies the example of docs/standalone.md. A container must then reach the
+// TestDebianPackage installs the package and applies the example of docs/guides/standalone.md. A container must then reach the
 // ToR. Existing configuration files must be kept, and a reinstallation after a purge must work.
 func TestDebianPackage(t *testing.T) {
 	h := newHost(t)

@@ -1,4 +1,4 @@
-// Command compare measures Causeway and Calico in turn on the test cluster. docs/comparison.md describes the method.
+// Command compare measures Causeway and Calico in turn on the test cluster. docs/reference/comparison.md describes the method.
 // It needs root, the results of `make kubernetes-nodes image plugins`, and Calico's programs.
 package main
 
@@ -40,7 +40,7 @@ func main() {
 	flag.DurationVar(&o.rest, "rest", time.Minute, "length of the measurement at rest")
 	flag.StringVar(&o.only, "only", "", "measure only these `parts`, and do not write the document: "+strings.Join(partNames(), ","))
 	flag.StringVar(&o.dir, "dir", ".cache/bench-calico", "`directory` for samples.json, and for the logs of a failed round")
-	flag.StringVar(&o.docs, "docs", "docs/comparison.md", "`file` whose table is replaced after each pair; empty for none")
+	flag.StringVar(&o.docs, "docs", "docs/reference/comparison.md", "`file` whose table is replaced after each pair; empty for none")
 	flag.BoolVar(&o.resume, "resume", false, "keep the rounds in samples.json, and run the missing ones")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, unix.SIGTERM)

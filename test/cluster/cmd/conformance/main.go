@@ -1,5 +1,5 @@
 // Command conformance runs upstream's specs against Causeway on a test cluster of its own
-// and records the outcome in docs/conformance.md. It owns the choice of the specs, the
+// and records the outcome in docs/reference/conformance.md. It owns the choice of the specs, the
 // combinations of packet filters that they run against, and the form of the record. It
 // fails when a spec fails.
 package main
@@ -62,7 +62,7 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.focus, "focus", "", "`regexp` of the specs to run instead of all of one suite's; nothing is recorded")
 	f.BoolVar(&o.short, "short", false, "run only a few representative specs of each suite; nothing is recorded")
 	f.IntVar(&o.atOnce, "at-once", 0, "`number` of specs that run at a time; default what suits the suite")
-	f.StringVar(&o.record, "record", "docs/conformance.md", "`file` for the results; results of other suites and combinations are kept")
+	f.StringVar(&o.record, "record", "docs/reference/conformance.md", "`file` for the results; results of other suites and combinations are kept")
 	f.StringVar(&o.name, "cluster", "conformance", "`name` of the cluster to bring up")
 	f.StringVar(&o.logs, "logs", filepath.Join(os.TempDir(), "causeway-conformance-logs"), "`directory` for the specs' output, and for the cluster's logs when they fail")
 	if err := f.Parse(args); err != nil {

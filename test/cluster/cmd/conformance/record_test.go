@@ -47,13 +47,13 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// TestPageIsGenerated checks that the next run keeps everything in docs/conformance.md that it does not measure.
+// TestPageIsGenerated checks that the next run keeps everything in docs/reference/conformance.md that it does not measure.
 func TestPageIsGenerated(t *testing.T) {
-	text, err := os.ReadFile("../../../../docs/conformance.md")
+	text, err := os.ReadFile("../../../../docs/reference/conformance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if again := writeRecord(readRecord(string(text))); again != string(text) {
-		t.Errorf("docs/conformance.md differs from the generator's output:\n%s", again)
+		t.Errorf("docs/reference/conformance.md differs from the generator's output:\n%s", again)
 	}
 }
