@@ -19,7 +19,7 @@ VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
 .PHONY: test-verdicts test-calico test-ipvs
-.PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster bench-cluster bench-calico conformance tier tiers
+.PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
 all: build
@@ -92,6 +92,10 @@ test-smoke: deps build plugins kubernetes-nodes image
 ## test-cluster: run the end-to-end suite on the test cluster
 test-cluster: deps build plugins kubernetes image
 	deploy/scripts/test-cluster suite
+
+## test-manual: run the commands of the tutorial and the guides on the test cluster
+test-manual: deps build plugins kubernetes image
+	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/cluster/manual $(ARGS)
 
 ## tiers: list the long tiers of test/tiers.txt as current or outdated
 tiers:
@@ -171,7 +175,7 @@ bench-calico:
 bench-watchers: build kubernetes-api
 	$(GO) run ./test/bench/watchers --write docs/reference/benchmarks.md $(ARGS)
 
-## conformance: run the upstream networking and policy conformance suites, and update docs/reference/conformance.md (an hour);
+## conformance: run the upstream networking and policy conformance suites, and update docs/reference/conformance.md (75 minutes);
 ## ARGS='-suites netpol -policy iptables -short' for a part, ARGS=-help for more
 conformance: kubernetes-nodes image
 	$(GO) run ./test/cluster/cmd/kubernetes conformance

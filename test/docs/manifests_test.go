@@ -3,7 +3,6 @@ package docs_test
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,17 +11,16 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/datastore/watch/file"
-	"github.com/causeway-net/causeway/internal/model"
 )
 
 // TestManifests checks that the example manifests in the docs are valid and would be applied unchanged.
 func TestManifests(t *testing.T) {
-	pages, err := filepath.Glob("*.md")
+	pages, err := filepath.Glob("*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := 0
-	for _, page := range append(pages, "reference/fields.md") {
+	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -37,15 +35,12 @@ func TestManifests(t *testing.T) {
 				t.Fatal(err)
 			}
 			r, err := file.Check([]string{path}, watch.Options{Policy: true})
-			if page == "tutorial.md" { // it uses Kubernetes, where the controller assigns LoadBalancer addresses
-				r.Problems = slices.DeleteFunc(r.Problems, func(p model.Problem) bool { return p.Ignored && p.Field == ".spec.allowedUses" })
-			}
 			if err != nil || len(r.Problems) > 0 || len(r.Accepted) != strings.Count(block, "apiVersion:") {
 				t.Errorf("%s: %v %v\n%s", page, r.Problems, err, block)
 			}
 		}
 	}
-	if found < 6 {
+	if found < 4 {
 		t.Errorf("only %d manifests were found", found)
 	}
 }
@@ -70,7 +65,7 @@ func manifests(page string) (out []string) {
 	return out
 }
 
-// TestUpgrade checks that each object of release 3af8cfb is still in the manifest, or that install.md covers its
+// TestUpgrade checks that each object of release 3af8cfb is still in the manifest, or that the upgrade guide covers its
 // removal.
 func TestUpgrade(t *testing.T) {
 	read := func(name string) string {
@@ -88,7 +83,7 @@ func TestUpgrade(t *testing.T) {
 		}
 		kept[o.Kind+"/"+o.Name] = true
 	}
-	install := read("install.md")
+	install := read("guides/upgrade.md")
 	for _, object := range strings.Fields(read("../test/docs/testdata/objects-3af8cfb.txt")) {
 		kind, name, _ := strings.Cut(object, "/")
 		if !kept[object] && !(strings.Contains(install, strings.ToLower(kind)) && strings.Contains(install, name)) {

@@ -13,10 +13,10 @@ var (
 	productCode = regexp.MustCompile(`^\.\./((?:bgp|cni-plugin|felix|internal|ipam|takeover)(?:/.*)?)/[^/]*$`)
 )
 
-// TestPackages checks that each directory in reference/packages.md exists, and that the page lists each package of the
+// TestPackages checks that each directory in internals/packages.md exists, and that the page lists each package of the
 // product. Packages of test helpers, whose names end in "test", need no row.
 func TestPackages(t *testing.T) {
-	text, err := os.ReadFile("reference/packages.md")
+	text, err := os.ReadFile("internals/packages.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func TestPackages(t *testing.T) {
 			}
 			listed[name] = true
 			if _, err := os.Stat(path.Join("..", strings.TrimSuffix(name, "/*"))); err != nil {
-				t.Errorf("reference/packages.md has %s, which does not exist", name)
+				t.Errorf("internals/packages.md has %s, which does not exist", name)
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func TestPackages(t *testing.T) {
 		if m == nil || listed[m[1]] || strings.HasSuffix(m[1], "test") || strings.Contains(file, "/testdata/") || strings.HasSuffix(file, "_test.go") {
 			continue
 		}
-		t.Errorf("%s is missing in reference/packages.md", m[1])
+		t.Errorf("%s is missing in internals/packages.md", m[1])
 		listed[m[1]] = true // one error for each package
 	}
 }

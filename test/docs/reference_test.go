@@ -202,7 +202,7 @@ var (
 
 // TestCitedTests checks that architecture.md names a test for each invariant, and that each named test exists.
 func TestCitedTests(t *testing.T) {
-	text, err := os.ReadFile("architecture.md")
+	text, err := os.ReadFile("internals/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}

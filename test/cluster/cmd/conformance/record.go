@@ -29,7 +29,7 @@ type results map[string]map[string]*result
 
 const preface = `# Conformance
 
-` + "`" + `make conformance` + "`" + ` runs the upstream suites on the test cluster and writes this page. It takes an hour.
+` + "`" + `make conformance` + "`" + ` runs the upstream suites on the test cluster and writes this page. It takes 75 minutes.
 ` + "`" + `ARGS='-suites netpol -policy iptables'` + "`" + ` runs and replaces one part. Only an image of an unmodified commit is recorded.
 
 The cluster has four nodes in two racks, dual stack, eBGP to FRR ToRs, and real Kubernetes, containerd and kube-proxy.

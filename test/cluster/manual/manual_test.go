@@ -1,0 +1,100 @@
+// Package manual runs the commands of the manual on the test cluster, in an unpacked archive of a release's manifests.
+package manual
+
+import (
+	"context"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/test/cluster"
+	"github.com/causeway-net/causeway/test/sandbox"
+)
+
+const (
+	root     = "../../.."
+	tutorial = "get-started/tutorial.md"
+)
+
+// pages follow the tutorial in this order. The preview needs the flow records, and GitOps a cluster without Causeway.
+var pages = []string{
+	"guides/services.md", "guides/ip-pools.md", "guides/network-policy.md", "guides/tiers.md", "guides/host-endpoints.md",
+	"guides/dns-policy.md", "troubleshooting/README.md", "troubleshooting/connections.md", "guides/flows.md",
+	"guides/policy-preview.md", "guides/monitoring.md", "guides/egress.md", "guides/backup.md", "guides/upgrade.md",
+	"guides/maintenance.md", "guides/encryption.md", "guides/bgp.md", "guides/uninstall.md", "guides/gitops.md",
+}
+
+func TestMain(m *testing.M) {
+	cluster.Reexec()
+	os.Exit(m.Run())
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readPage(t *testing.T, page string) string {
+	text, err := os.ReadFile(filepath.Join(root, "docs", page))
+	must(t, err)
+	return string(text)
+}
+
+// TestEveryPageRuns checks that TestManual has each page with commands, except those of the reference.
+func TestEveryPageRuns(t *testing.T) {
+	all, err := filepath.Glob(root + "/docs/*/*.md")
+	must(t, err)
+	for _, page := range all {
+		page = strings.TrimPrefix(page, root+"/docs/")
+		listed := page == tutorial || slices.Contains(pages, page)
+		if path.Dir(page) != "reference" && listed != consoleBlock.MatchString(readPage(t, page)) {
+			t.Errorf("%s: a page must have console blocks exactly if TestManual lists it", page)
+		}
+	}
+}
+
+func TestManual(t *testing.T) {
+	s := newSite(t)
+	s.follow(t, tutorial)
+	for _, page := range pages {
+		t.Run(strings.TrimSuffix(path.Base(page), ".md"), func(t *testing.T) {
+			switch page {
+			case "guides/encryption.md":
+				s.provideWireGuard(t)
+			case "guides/gitops.md":
+				s.removeRouterPassword(t)
+			}
+			s.follow(t, page)
+		})
+	}
+}
+
+// follow runs the steps of a page. It repeats a command with output until the output matches, as a reader would.
+func (s *site) follow(t *testing.T, page string) {
+	for _, step := range steps(readPage(t, page)) {
+		if strings.Contains(step.command, "tutorial/shop.yaml") {
+			s.startDNS(t)
+		}
+		deadline := time.Now().Add(sandbox.Timeout(time.Minute))
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		output, err := s.run(ctx, step)
+		for len(step.output) > 0 && !step.matches(output) && time.Now().Before(deadline) {
+			time.Sleep(time.Second)
+			output, err = s.run(ctx, step)
+		}
+		cancel()
+		t.Logf("%s$ %s\n%s", step.machine, step.command, output)
+		switch {
+		case len(step.output) == 0 && err != nil:
+			t.Errorf("%s: %s: %v", page, step.command, err)
+		case len(step.output) > 0 && !step.matches(output):
+			t.Errorf("%s: %s: the page has another output:\n%s", page, step.command, strings.Join(step.output, "\n"))
+		}
+	}
+}
