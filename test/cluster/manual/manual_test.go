@@ -81,7 +81,7 @@ func (s *site) follow(t *testing.T, page string) {
 		if strings.Contains(step.command, "tutorial/shop.yaml") {
 			s.startDNS(t)
 		}
-		deadline := time.Now().Add(sandbox.Timeout(time.Minute))
+		deadline := time.Now().Add(sandbox.Slow(time.Minute))
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		output, err := s.run(ctx, step)
 		for len(step.output) > 0 && !step.matches(output) && time.Now().Before(deadline) {
