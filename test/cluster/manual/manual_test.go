@@ -3,6 +3,9 @@ package manual
 
 import (
 	"context"
+	"errors"
+	"flag"
+	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -19,6 +22,8 @@ const (
 	root     = "../../.."
 	tutorial = "get-started/tutorial.md"
 )
+
+var wait = flag.Duration("wait", time.Minute, "time until a command must have the page's output")
 
 // pages follow the tutorial in this order. The preview needs the flow records, and GitOps a cluster without Causeway.
 var pages = []string{
@@ -75,26 +80,33 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// follow runs the steps of a page. It repeats a command with output until the output matches, as a reader would.
 func (s *site) follow(t *testing.T, page string) {
 	for _, step := range steps(readPage(t, page)) {
 		if strings.Contains(step.command, "tutorial/shop.yaml") {
 			s.startDNS(t)
 		}
-		deadline := time.Now().Add(sandbox.Slow(time.Minute))
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-		output, err := s.run(ctx, step)
-		for len(step.output) > 0 && !step.matches(output) && time.Now().Before(deadline) {
-			time.Sleep(time.Second)
-			output, err = s.run(ctx, step)
-		}
-		cancel()
+		output, err := s.perform(t.Context(), step)
 		t.Logf("%s$ %s\n%s", step.machine, step.command, output)
-		switch {
-		case len(step.output) == 0 && err != nil:
+		if err != nil {
 			t.Errorf("%s: %s: %v", page, step.command, err)
-		case len(step.output) > 0 && !step.matches(output):
-			t.Errorf("%s: %s: the page has another output:\n%s", page, step.command, strings.Join(step.output, "\n"))
 		}
 	}
+}
+
+// perform runs a step. If the page shows its output, it repeats the command until that matches, as a reader would.
+// The exit code of such a command does not count.
+func (s *site) perform(ctx context.Context, st step) (output string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	if len(st.output) == 0 {
+		return s.run(ctx, st)
+	}
+	matched := sandbox.Wait{Timeout: *wait, Interval: time.Second}.Reached(func() bool {
+		output, err = s.run(ctx, st)
+		return st.matches(output)
+	})
+	if !matched {
+		return output, errors.Join(fmt.Errorf("the page has another output:\n%s", strings.Join(st.output, "\n")), err)
+	}
+	return output, nil
 }
