@@ -2,31 +2,10 @@ package iptables
 
 import (
 	"context"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"os"
-	"strings"
-	"syscall"
-)
 
-// nf_tables' messages, include/uapi/linux/netfilter/nf_tables.h and nfnetlink.h.
-const (
-	netlinkNetfilter = 12 // NETLINK_NETFILTER
-	groupNFTables    = 7  // NFNLGRP_NFTABLES
-	subsysNFTables   = 10 // NFNL_SUBSYS_NFTABLES
+	"golang.org/x/sys/unix"
 
-	msgNewTable = 0
-	msgDelTable = 2
-	msgNewChain = 3
-	msgDelChain = 5
-	msgNewRule  = 6
-	msgDelRule  = 8
-	msgNewGen   = 15
-
-	attrTable     = 1 // NFTA_TABLE_NAME, NFTA_CHAIN_TABLE, NFTA_RULE_TABLE
-	attrRuleChain = 2 // NFTA_RULE_CHAIN
-	attrChainName = 3 // NFTA_CHAIN_NAME
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
 
 // Watch listens to the kernel's nf_tables events. The legacy backend has none.
@@ -38,57 +17,24 @@ func (h *Host) Watch(ctx context.Context, ready func(), changed func([]Change)) 
 	if b != NFT {
 		return ErrUnwatchable
 	}
-	var sock *os.File
+	var subscription *nft.Subscription
 	if err := h.in(func() (err error) {
-		sock, err = listen()
+		subscription, err = nft.Subscribe(4 << 20) // a table of thousands of rules causes a notification for each
 		return err
 	}); err != nil {
-		return fmt.Errorf("nf_tables events: %w", err)
+		return err
 	}
-	stop := context.AfterFunc(ctx, func() { sock.Close() })
-	defer stop()
-	defer sock.Close()
 	ready()
-	var (
-		buf   = make([]byte, 64<<10)
-		batch events
-	)
-	for {
-		n, err := sock.Read(buf)
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, syscall.ENOBUFS): // the kernel had to drop some
-			batch = events{}
-			changed([]Change{{}})
-			continue
-		case err != nil:
-			return fmt.Errorf("nf_tables events: %w", err)
-		}
-		msgs, err := syscall.ParseNetlinkMessage(buf[:n])
-		if err != nil {
-			return fmt.Errorf("nf_tables events: %w", err)
-		}
-		for _, m := range msgs {
-			if done := batch.take(h.family, m); len(done) > 0 && !h.child(batch.sender) {
-				changed(done)
-			}
+	var batch events
+	each := func(n nft.Notification) {
+		if done := batch.take(h.family, n); len(done) > 0 && !h.child(batch.sender) {
+			changed(done)
 		}
 	}
-}
-
-func listen() (*os.File, error) {
-	fd, err := syscall.Socket(syscall.AF_NETLINK, syscall.SOCK_RAW|syscall.SOCK_CLOEXEC|syscall.SOCK_NONBLOCK, netlinkNetfilter)
-	if err != nil {
-		return nil, os.NewSyscallError("socket", err)
-	}
-	// A table of thousands of rules is told rule by rule.
-	_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_RCVBUFFORCE, 4<<20)
-	if err := syscall.Bind(fd, &syscall.SockaddrNetlink{Family: syscall.AF_NETLINK, Groups: 1 << (groupNFTables - 1)}); err != nil {
-		syscall.Close(fd)
-		return nil, os.NewSyscallError("bind", err)
-	}
-	return os.NewFile(uintptr(fd), "nf_tables events"), nil
+	return subscription.Run(ctx, each, func() {
+		batch = events{}
+		changed([]Change{{}})
+	})
 }
 
 // events collects the messages of one transaction, which the kernel ends with NEWGEN.
@@ -98,12 +44,8 @@ type events struct {
 }
 
 // take returns what the transaction touched when m ends it.
-func (e *events) take(family Family, m syscall.NetlinkMessage) []Change {
-	if m.Header.Type>>8 != subsysNFTables || len(m.Data) < 4 {
-		return nil
-	}
-	msg := m.Header.Type & 0xff
-	if msg == msgNewGen {
+func (e *events) take(family Family, m nft.Notification) []Change {
+	if m.EndsTransaction() {
 		var out []Change
 		for c := range e.seen {
 			out = append(out, c)
@@ -111,20 +53,20 @@ func (e *events) take(family Family, m syscall.NetlinkMessage) []Change {
 		e.seen = nil
 		return out
 	}
-	nfproto := byte(syscall.AF_INET) // NFPROTO_IPV4 and _IPV6 have the numbers of AF_*
+	nfproto := nft.IP
 	if family == IPv6 {
-		nfproto = syscall.AF_INET6
+		nfproto = nft.IP6
 	}
-	if m.Data[0] != nfproto { // struct nfgenmsg: family, version, resource id
+	if m.Family != nfproto {
 		return nil
 	}
-	c := Change{Table: Table(attribute(m.Data[4:], attrTable))}
-	switch msg {
-	case msgNewTable, msgDelTable:
-	case msgNewChain, msgDelChain:
-		c.Chain = attribute(m.Data[4:], attrChainName)
-	case msgNewRule, msgDelRule:
-		c.Chain = attribute(m.Data[4:], attrRuleChain)
+	c := Change{Table: Table(m.Text(unix.NFTA_TABLE_NAME))} // also NFTA_CHAIN_TABLE and NFTA_RULE_TABLE
+	switch m.Type {
+	case unix.NFT_MSG_NEWTABLE, unix.NFT_MSG_DELTABLE:
+	case unix.NFT_MSG_NEWCHAIN, unix.NFT_MSG_DELCHAIN:
+		c.Chain = m.Text(unix.NFTA_CHAIN_NAME)
+	case unix.NFT_MSG_NEWRULE, unix.NFT_MSG_DELRULE:
+		c.Chain = m.Text(unix.NFTA_RULE_CHAIN)
 	default:
 		return nil
 	}
@@ -132,21 +74,6 @@ func (e *events) take(family Family, m syscall.NetlinkMessage) []Change {
 		e.seen = map[Change]bool{}
 	}
 	e.seen[c] = true
-	e.sender = m.Header.Pid
+	e.sender = m.Port
 	return nil
-}
-
-// attribute returns a string attribute (struct nlattr: length, type, value, padded to 4).
-func attribute(b []byte, kind uint16) string {
-	for len(b) >= 4 {
-		n := int(binary.NativeEndian.Uint16(b))
-		if n < 4 || n > len(b) {
-			return ""
-		}
-		if binary.NativeEndian.Uint16(b[2:])&0x3fff == kind {
-			return strings.TrimRight(string(b[4:n]), "\x00")
-		}
-		b = b[min((n+3)&^3, len(b)):]
-	}
-	return ""
 }

@@ -2,15 +2,10 @@ package nftables
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"sync"
-	"syscall"
 
-	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
@@ -66,55 +61,22 @@ func (h *Host) Count(_ context.Context, chain string, f func(chain, comment stri
 
 // Watch tells of transactions that touch the table.
 func (h *Host) Watch(ctx context.Context, lost func(), changed func(Change)) error {
-	var sock *os.File
+	var subscription *nft.Subscription
 	if err := h.within(func() (err error) {
-		sock, err = listen()
+		subscription, err = nft.Subscribe(16 << 20) // the agent's start causes a notification for each member of a set
 		return err
 	}); err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { sock.Close() })()
-	defer sock.Close()
 	lost()
-	var (
-		buf = make([]byte, 64<<10)
-		tx  transaction
-	)
-	for {
-		n, err := sock.Read(buf)
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, syscall.ENOBUFS): // the kernel had to drop some
-			tx = transaction{}
-			lost()
-			continue
-		case err != nil:
-			return fmt.Errorf("nf_tables events: %w", err)
-		}
-		msgs, err := syscall.ParseNetlinkMessage(buf[:n])
-		if err != nil {
-			return fmt.Errorf("nf_tables events: %w", err)
-		}
-		for _, m := range msgs {
-			if c, done := tx.take(m); done {
-				changed(c)
-			}
+	var tx transaction
+	each := func(n nft.Notification) {
+		if c, done := tx.take(n); done {
+			changed(c)
 		}
 	}
-}
-
-// listen opens a socket that the kernel tells of all changes of tables.
-func listen() (*os.File, error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_NETFILTER)
-	if err != nil {
-		return nil, os.NewSyscallError("socket", err)
-	}
-	// A start of ours is told member by member.
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20)
-	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (unix.NFNLGRP_NFTABLES - 1)}); err != nil {
-		unix.Close(fd)
-		return nil, os.NewSyscallError("bind", err)
-	}
-	return os.NewFile(uintptr(fd), "nf_tables events"), nil
+	return subscription.Run(ctx, each, func() {
+		tx = transaction{}
+		lost()
+	})
 }

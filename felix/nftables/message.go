@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
@@ -145,25 +144,18 @@ type transaction struct {
 }
 
 // take reports whether m ends a transaction that touched our table.
-func (t *transaction) take(m syscall.NetlinkMessage) (Change, bool) {
-	if m.Header.Type>>8 != unix.NFNL_SUBSYS_NFTABLES || len(m.Data) < nft.HeaderLen {
-		return Change{}, false
-	}
-	if m.Header.Type&0xff == unix.NFT_MSG_NEWGEN {
+func (t *transaction) take(m nft.Notification) (Change, bool) {
+	if m.EndsTransaction() {
 		was := *t
 		*t = transaction{}
 		return was.change, was.touched
 	}
-	if nft.Family(m.Data[0]) != nft.INet {
-		return Change{}, false
-	}
-	a := nft.Parse(m.Data[nft.HeaderLen:])
-	if a.Text(unix.NFTA_TABLE_NAME) != TableName { // attribute 1 of every other message
+	if !m.InTable(policyTable) {
 		return Change{}, false
 	}
 	t.touched = true
-	if m.Header.Type&0xff == unix.NFT_MSG_NEWSETELEM && a.Text(unix.NFTA_SET_ELEM_LIST_SET) == numberSet {
-		for _, e := range nft.ParseElements(a) {
+	if m.Type == unix.NFT_MSG_NEWSETELEM && m.Text(unix.NFTA_SET_ELEM_LIST_SET) == numberSet {
+		for _, e := range nft.ParseElements(nft.Parse(m.Attributes)) {
 			if len(e.Key) == 4 {
 				t.change.Numbers = append(t.change.Numbers, binary.NativeEndian.Uint32(e.Key))
 			}

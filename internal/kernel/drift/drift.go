@@ -43,7 +43,7 @@ func (w *Watcher) Start() error {
 	if w.stop != nil {
 		return nil
 	}
-	socket, err := nlmsg.Watch(unix.NETLINK_ROUTE, w.Kinds.groups()...)
+	socket, err := nlmsg.Watch(nlmsg.Config{Protocol: unix.NETLINK_ROUTE, Groups: w.Kinds.groups(), Receive: 1 << 20, Read: 32 << 10})
 	if err != nil {
 		return fmt.Errorf("subscribe to changes of the kernel: %w", err)
 	}
@@ -66,14 +66,13 @@ func (w *Watcher) Start() error {
 	}
 	running.Go(func() { w.repair(ctx, due) })
 	running.Go(func() {
-		each := func(m nlmsg.Message) bool {
+		each := func(m nlmsg.Message) {
 			if c, ok := parse(m); ok {
 				if c.Link == "" && c.index > 0 {
 					c.Link = socket.LinkName(c.index)
 				}
 				offer(c)
 			}
-			return false
 		}
 		if err := socket.Run(ctx, each, func() { offer(Change{Kind: Lost}) }); err != nil {
 			w.Log.Warn("netlink subscription failed; repairs wait for the resync", "error", err)

@@ -10,36 +10,43 @@ import (
 )
 
 // Watcher receives the notifications of multicast groups.
-type Watcher struct{ socket *os.File }
+type Watcher struct {
+	socket *os.File
+	read   []byte
+}
 
-// Watch joins multicast groups of a netlink protocol. Their numbers must not exceed 32.
-func Watch(protocol int, groups ...uint) (*Watcher, error) {
-	s, err := Open(Config{Protocol: protocol, Nonblock: true, Receive: 1 << 20, Groups: groups})
+// Watch joins cfg.Groups, whose numbers must not exceed 32. It ignores cfg.Nonblock.
+func Watch(cfg Config) (*Watcher, error) {
+	cfg.Nonblock = true // so that Close interrupts a read
+	s, err := Open(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &Watcher{os.NewFile(uintptr(s.FD), "netlink")}, nil
+	return &Watcher{os.NewFile(uintptr(s.FD), "netlink"), s.read}, nil
 }
 
-// Run calls changed for each notification that concerns selects, and after notifications were lost. It returns nil when
+// Run calls each for every notification, and lost after an overrun (ENOBUFS) or a truncated datagram. It returns nil when
 // ctx is cancelled, and closes the socket.
-func (w *Watcher) Run(ctx context.Context, concerns func(Message) bool, changed func()) error {
+func (w *Watcher) Run(ctx context.Context, each func(Message), lost func()) error {
 	defer w.socket.Close()
 	defer context.AfterFunc(ctx, func() { w.socket.Close() })()
-	each := func(m Message) error {
-		if concerns(m) {
-			changed()
-		}
+	deliver := func(m Message) error {
+		each(m)
 		return nil
 	}
-	for buf := make([]byte, 32<<10); ; {
-		switch n, err := w.socket.Read(buf); {
+	for {
+		n, err := w.socket.Read(w.read)
+		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, unix.ENOBUFS) || err == nil && messages(buf[:n], each) != nil:
-			changed()
+		case errors.Is(err, unix.ENOBUFS):
+			lost()
 		case err != nil:
 			return fmt.Errorf("read notifications: %w", err)
+		default:
+			if err := messages(w.read[:n], deliver); err != nil {
+				lost()
+			}
 		}
 	}
 }
