@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 )
 
 // This file moves a node's addresses between Calico's IPAM plugin and the journal. Both use the same blocks.
@@ -116,7 +117,7 @@ func RemoveJournal(dir string) error {
 	if err := os.Remove(filepath.Join(dir, journalFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return syncDir(dir)
+	return atomicfile.SyncDir(dir)
 }
 
 // SplitHandle returns the network and the container of a pod's IPAM handle.

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 )
 
 const (
@@ -331,7 +333,7 @@ func (j *journal) replace(frames []byte) error {
 		err = os.Rename(tmp, path)
 	}
 	if err == nil {
-		err = syncDir(j.dir)
+		err = atomicfile.SyncDir(j.dir)
 	}
 	if err != nil {
 		f.Close()
@@ -388,13 +390,4 @@ func (j *journal) close() error {
 		err = errors.Join(j.file.Close(), err)
 	}
 	return err
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }

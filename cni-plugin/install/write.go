@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 )
 
 // writeFile writes a file beside its place, makes it durable and moves it there. The name
@@ -35,30 +37,15 @@ func replaceFile(path string, old, content []byte) error {
 	})
 }
 
-func writeFileIf(path string, content []byte, mode os.FileMode, precondition func() error) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".new-")
+func writeFileIf(path string, content []byte, mode os.FileMode, precondition func() error) error {
+	options := atomicfile.Options{Mode: &mode, Durable: true, TempName: "." + filepath.Base(path) + ".new-", Unique: true}
+	next, err := atomicfile.Prepare(path, atomicfile.Bytes(content), options)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			os.Remove(f.Name())
-		}
-	}()
-	_, err = f.Write(content)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
-	if err != nil {
-		return err
-	}
+	defer next.Discard()
 	if err := precondition(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return next.Commit()
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 )
 
 const (
@@ -74,40 +75,41 @@ func (s *stateFile) load(restore func(cache.Record) error) (failed error) {
 	}
 }
 
-func (s *stateFile) write(path string, flags int, records []cache.Record) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o600)
-	if err != nil {
-		return err
-	}
-	out := bufio.NewWriter(f)
+// writeLines writes a header, unless it is nil, and the records.
+func writeLines(w io.Writer, h *header, records []cache.Record) (err error) {
+	out := bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
-	if flags&os.O_CREATE != 0 {
-		err = lines.Encode(header{stateVersion, s.boot})
+	if h != nil {
+		err = lines.Encode(h)
 	}
 	for i := 0; i < len(records) && err == nil; i++ {
 		err = lines.Encode(&records[i])
 	}
-	return cmp.Or(err, out.Flush(), f.Close())
+	return cmp.Or(err, out.Flush())
 }
 
+// add appends records. It fails if the file is missing, because a new file needs a header.
 func (s *stateFile) add(records []cache.Record) error {
-	if s.records += len(records); len(records) == 0 {
+	if len(records) == 0 {
 		return nil
 	}
-	return s.write(s.path, os.O_APPEND, records)
+	s.records += len(records)
+	f, err := os.OpenFile(s.path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(writeLines(f, nil, records), f.Close())
 }
 
 func (s *stateFile) replace(records []cache.Record) error {
-	s.records, s.absent = len(records), false
-	next := s.path + ".new"
-	err := s.write(next, os.O_CREATE|os.O_TRUNC, records)
-	if err == nil {
-		err = os.Rename(next, s.path)
-	}
+	s.records = len(records)
+	s.absent = false
+	write := func(w io.Writer) error { return writeLines(w, &header{stateVersion, s.boot}, records) }
+	next, err := atomicfile.Prepare(s.path, write, atomicfile.Options{})
 	if err != nil {
-		os.Remove(next)
+		return err
 	}
-	return err
+	return next.Commit()
 }
 
 func (s *stateFile) remove() error {

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 	"github.com/causeway-net/causeway/ipam"
 	"github.com/causeway-net/causeway/ipam/manifest"
 )
@@ -241,13 +242,13 @@ func (s *Store) Create(ctx context.Context, b *ipam.Block) error {
 		if err != nil {
 			return err
 		}
-		defer os.Remove(tmp)
-		if err := os.Link(tmp, s.path(b.CIDR)); errors.Is(err, fs.ErrExist) {
+		defer tmp.Discard()
+		if err := os.Link(tmp.TempPath(), s.path(b.CIDR)); errors.Is(err, fs.ErrExist) {
 			return fmt.Errorf("block %s: %w", b.CIDR, ipam.ErrExists)
 		} else if err != nil {
 			return err
 		}
-		if err := syncDir(s.blocks); err != nil {
+		if err := atomicfile.SyncDir(s.blocks); err != nil {
 			return err
 		}
 		b.Revision = revision(1, data)
@@ -285,11 +286,7 @@ func (s *Store) Update(ctx context.Context, b *ipam.Block) error {
 		if err != nil {
 			return err
 		}
-		if err := os.Rename(tmp, s.path(b.CIDR)); err != nil {
-			os.Remove(tmp)
-			return err
-		}
-		if err := syncDir(s.blocks); err != nil {
+		if err := tmp.Commit(); err != nil {
 			return err
 		}
 		b.Revision = revision(seq+1, data)
@@ -306,7 +303,7 @@ func (s *Store) Delete(ctx context.Context, b *ipam.Block) error {
 		if err := os.Remove(s.path(b.CIDR)); err != nil {
 			return err
 		}
-		return syncDir(s.blocks)
+		return atomicfile.SyncDir(s.blocks)
 	})
 }
 
@@ -416,31 +413,11 @@ func (s *Store) list(ctx context.Context) ([]*ipam.Block, error) {
 }
 
 // writeTemp writes data to a new file beside the block's and makes it durable.
-func (s *Store) writeTemp(cidr netip.Prefix, data []byte) (name string, err error) {
-	name = filepath.Join(s.blocks, tmpPrefix+v3.BlockName(cidr))
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|syscall.O_CLOEXEC, 0o644)
-	if err != nil {
-		return "", err
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Chmod(0o644) // whatever the umask: other nodes read it
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		os.Remove(name)
-		return "", err
-	}
-	return name, nil
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
+func (s *Store) writeTemp(cidr netip.Prefix, data []byte) (*atomicfile.Pending, error) {
+	mode := os.FileMode(0o644) // whatever the umask: other nodes read it
+	return atomicfile.Prepare(s.path(cidr), atomicfile.Bytes(data), atomicfile.Options{
+		Mode:     &mode,
+		Durable:  true,
+		TempName: tmpPrefix + v3.BlockName(cidr),
+	})
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 )
 
 // Create creates a private directory with mode 0700. It changes the mode of an existing directory only if that is
@@ -67,37 +69,13 @@ func Remove(path string) (removed bool, err error) {
 // Save replaces a state file atomically, so that an agent that is killed leaves the old or the new contents. It does
 // not sync, because state files do not survive a reboot. Calls for one path must not overlap.
 func Save(path string, data []byte) error {
-	next := path + ".new"
-	err := os.WriteFile(next, data, 0o600)
-	if err == nil {
-		err = os.Rename(next, path)
-	}
-	if err != nil {
-		os.Remove(next)
-	}
-	return err
+	return atomicfile.Write(path, data, atomicfile.Options{})
 }
 
 // SaveDurable replaces a file atomically, with mode 0600. After it succeeds, the contents survive a power failure. It is
 // for files outside the run directory. Calls for one path must not overlap.
 func SaveDurable(path string, data []byte) error {
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		os.Remove(f.Name())
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path)) // the rename is durable only after the directory is synced
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.Write(path, data, atomicfile.Options{Durable: true})
 }
 
 // SaveList saves a state file with one value per line.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 )
 
 // The last valid version of a policy stays applied when its file is broken or unreadable. Config.LastValidDir makes
@@ -73,9 +74,9 @@ func policyDocuments(f *file) string {
 func saveCopy(path, text string) error {
 	var err error
 	if text != "" {
-		temp := filepath.Join(filepath.Dir(path), ".new")
-		if err = errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(temp, []byte(text), 0o600)); err == nil {
-			err = os.Rename(temp, path)
+		err = os.MkdirAll(filepath.Dir(path), 0o700)
+		if err == nil {
+			err = atomicfile.Write(path, []byte(text), atomicfile.Options{TempName: ".new"})
 		}
 		if err == nil {
 			return nil

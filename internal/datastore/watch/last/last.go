@@ -14,13 +14,13 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 )
 
 // gather is how long changes are gathered before the file is written again: what is lost
@@ -223,16 +223,5 @@ func (k *Keeper) write(snap *model.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	temp, err := os.CreateTemp(filepath.Dir(k.path), ".snapshot-") // mode 0600
-	if err != nil {
-		return err
-	}
-	_, err = temp.Write(data)
-	if err = errors.Join(err, temp.Close()); err == nil {
-		err = os.Rename(temp.Name(), k.path)
-	}
-	if err != nil {
-		os.Remove(temp.Name())
-	}
-	return err
+	return atomicfile.Write(k.path, data, atomicfile.Options{TempName: ".snapshot-", Unique: true})
 }

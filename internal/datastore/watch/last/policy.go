@@ -6,14 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/process/atomicfile"
 )
 
 // Changes of policy are gathered before the file is written again, for twenty times as long as it
@@ -241,27 +242,26 @@ func (k *PolicyKeeper) save() error {
 	if err != nil {
 		return err
 	}
-	temp, err := os.CreateTemp(filepath.Dir(k.path), ".policy-") // mode 0600
+	write := func(file io.Writer) error {
+		w := bufio.NewWriterSize(file, 32<<10)
+		w.Write(append(head, '\n')) // an error stays, and Flush returns it
+		for _, line := range lines {
+			w.Write(line)
+			w.WriteByte('\n')
+		}
+		return w.Flush()
+	}
+	next, err := atomicfile.Prepare(k.path, write, atomicfile.Options{TempName: ".policy-", Unique: true})
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(temp, 32<<10)
-	w.Write(append(head, '\n')) // an error stays, and Flush returns it
-	for _, line := range lines {
-		w.Write(line)
-		w.WriteByte('\n')
-	}
-	err = w.Flush()
-	defer os.Remove(temp.Name())
-	if err := errors.Join(err, temp.Close()); err != nil {
-		return err
-	}
+	defer next.Discard()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.version != version {
 		return nil
 	}
-	if err := os.Rename(temp.Name(), k.path); err != nil {
+	if err := next.Commit(); err != nil {
 		return err
 	}
 	k.saved, k.due = true, false
