@@ -28,7 +28,10 @@ type upcoming struct {
 func (l *Learner) Ready(d *policy.Delta) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.synced || l.stopped || l.health.tableErr != nil || l.upcoming != nil && l.upcoming.released {
+	if !l.canCapture() {
+		return true // a wait would only delay the policy
+	}
+	if l.upcoming != nil && l.upcoming.released {
 		return true
 	}
 	interfaces := l.cache.UpcomingClients(d)
@@ -45,6 +48,11 @@ func (l *Learner) Ready(d *policy.Delta) bool {
 		l.upcoming.pass = l.passes.requested
 	}
 	return false
+}
+
+// canCapture reports whether a pass is expected to add new clients to the table. It is called with mu held.
+func (l *Learner) canCapture() bool {
+	return l.synced && !l.stopped && l.health.tableErr == nil
 }
 
 // awaitCaptures releases each held delta when its clients are captured, until ctx is cancelled.
@@ -72,7 +80,7 @@ func (l *Learner) awaitCapture(parent context.Context) {
 		return
 	}
 	err := l.awaitTable(ctx)
-	if err == nil {
+	if err == nil { // Ready may have raised u.pass meanwhile
 		err = l.passes.ended.Wait(ctx, func() bool { return l.stopped || l.passes.done >= u.pass })
 	}
 	if err != nil && parent.Err() == nil {
@@ -85,7 +93,9 @@ func (l *Learner) awaitCapture(parent context.Context) {
 func (l *Learner) awaitPass(ctx context.Context, interfaces []string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.passes.done == l.passes.requested && !l.servers.Pending || !slices.ContainsFunc(l.watched(), func(c *cache.Client) bool { return slices.Contains(interfaces, c.Interface) }) {
+	tableIsCurrent := l.passes.done == l.passes.requested && !l.servers.Pending
+	awaited := func(c *cache.Client) bool { return slices.Contains(interfaces, c.Interface) }
+	if tableIsCurrent || !slices.ContainsFunc(l.watched(), awaited) {
 		return nil
 	}
 	return l.awaitTable(ctx)

@@ -27,7 +27,8 @@ func (x expander) Apply(d *policy.Delta) {
 	defer l.writing.Unlock()
 	l.mu.Lock()
 	hadHost := l.synced && l.cache.WatchesHost()
-	if l.cache.Update(d) || l.upcoming != nil {
+	changed := l.cache.Update(d)
+	if changed || l.upcoming != nil { // from now on the cache has the upcoming clients
 		l.upcoming = nil
 		l.requestPass()
 	}

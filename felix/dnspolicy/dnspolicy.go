@@ -73,19 +73,29 @@ type Learner struct {
 // New returns a Learner with the addresses of the previous agent. It changes nothing in the kernel.
 func New(cfg Config) *Learner {
 	l := &Learner{
-		allowed: cfg.Allowed, resume: cfg.Resume, starts: make(chan struct{}, 1), hostChanged: make(chan struct{}, 1),
-		flows: conntrack.NewTable(), wake: make(chan struct{}, 1), file: stateFile{path: filepath.Join(cfg.StateDir, stateFileName), boot: bootID()},
-		cache: cache.New(cache.DefaultLimits), servers: model.DNSServers{Pending: true}, clients: map[*cache.Client]*clientState{},
+		allowed:     cfg.Allowed,
+		resume:      cfg.Resume,
+		starts:      make(chan struct{}, 1),
+		hostChanged: make(chan struct{}, 1),
+		flows:       conntrack.NewTable(),
+		wake:        make(chan struct{}, 1),
+		file:        stateFile{path: filepath.Join(cfg.StateDir, stateFileName), boot: bootID()},
+		cache:       cache.New(cache.DefaultLimits),
+		servers:     model.DNSServers{Pending: true},
+		clients:     map[*cache.Client]*clientState{},
+		saves:       saves{wake: make(chan struct{}, 1)},
 	}
-	l.log, l.passes.ended.L = cfg.Log.With("reconciler", l.String()), &l.mu
-	l.saves.wake, l.saves.ended.L = make(chan struct{}, 1), &l.mu
+	l.log = cfg.Log.With("reconciler", l.String())
+	l.passes.ended.L = &l.mu
+	l.saves.ended.L = &l.mu
 	l.loop = (&reconcile.Loop{Name: l.String(), Log: cfg.Log, Apply: l.applyTable, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
 	l.table = owned.New(owned.DNS, cfg.Log, l.loop.Poke)
 	l.table.Damaged = l.interrupted
 	now := time.Now()
 	if err := l.file.load(func(r cache.Record) error { return l.cache.Restore(r, now) }); err != nil {
 		l.log.Warn("cannot restore all learned addresses", "error", err)
-		l.health.loadErr, l.health.loaded = err, now
+		l.health.loadErr = err
+		l.health.loaded = now
 	}
 	l.updateUsed()
 	return l
@@ -95,6 +105,7 @@ func (l *Learner) String() string { return "DNS policy" }
 
 // Run learns addresses until ctx is cancelled. It must end before the backend, because it drains the queue.
 func (l *Learner) Run(ctx context.Context) error {
+	// The reader stops before the last save, so that the file has the addresses of all released answers.
 	defer l.table.Close()
 	defer l.save(true)
 	defer func() { _ = l.stopReader() }()
@@ -118,7 +129,10 @@ func (l *Learner) Set(snap *model.Snapshot) {
 	old := l.settings
 	l.settings = snap.Felix.DNS
 	l.cache.SetAllPods(l.settings.AllPods)
-	if l.synced && old.AllPods != l.settings.AllPods && l.cache.Resync() {
+	if !l.synced || old.AllPods == l.settings.AllPods {
+		return
+	}
+	if changed := l.cache.Resync(); changed {
 		l.requestPass()
 	}
 }

@@ -66,7 +66,8 @@ func (h *holder) next() []batch {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	out := h.waiting
-	if h.waiting = nil; len(out) == 0 {
+	h.waiting = nil
+	if len(out) == 0 {
 		h.writers--
 	}
 	return out

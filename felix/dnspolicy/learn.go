@@ -66,7 +66,7 @@ type verdicts struct {
 func (l *Learner) learn(packets []capture.Packet, result parser.Result, now time.Time) (v verdicts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	needs := make([]uint64, len(packets))
+	needs := make([]uint64, len(packets)) // the version of the sets that each packet waits for
 	for _, a := range result.Answers {
 		if c, state := l.recipient(&packets[a.Packet]); c != nil {
 			needs[a.Packet] = max(needs[a.Packet], l.learnAnswer(c, state, a, now))
@@ -83,16 +83,18 @@ func (l *Learner) learn(packets []capture.Packet, result parser.Result, now time
 			continue
 		}
 		c, state := l.recipient(p)
-		if c != nil {
-			if !p.UDP {
-				state.stream = max(state.stream, needs[i])
-				needs[i] = state.stream
-			}
+		if c == nil {
+			v.ready = append(v.ready, p.ID)
+			continue
+		}
+		if !p.UDP {
+			state.stream = max(state.stream, needs[i])
+			needs[i] = state.stream
 		}
 		switch {
-		case c != nil && l.synced && needs[i] > state.written:
+		case l.synced && needs[i] > state.written:
 			v.held = append(v.held, heldAnswer{p.ID, c, needs[i]})
-		case c != nil && unreadable[i] && c.HasRules():
+		case unreadable[i] && c.HasRules():
 			v.closing = append(v.closing, p)
 		default:
 			v.ready = append(v.ready, p.ID)

@@ -33,20 +33,32 @@ func (l *Learner) maintain(ctx context.Context) error {
 		}
 		l.mu.Lock()
 		now := time.Now()
-		if !l.stalled(now) {
+		if !l.stalled(now) { // an unread answer may have renewed any entry
 			l.cache.Expire(now)
 		}
 		l.requestSave()
 		l.updateUsed()
-		// A sweep reads all connections. It gets at most a fifth of the time.
-		sweep := l.synced && (now.Sub(swept) > sweepInterval || l.cache.OverLimit() && now.Sub(swept) > 4*sweepTook)
+		sweep := l.sweepDue(now.Sub(swept), sweepTook)
 		l.mu.Unlock()
 		if sweep {
 			l.sweep(ctx)
-			swept, sweepTook = time.Now(), time.Since(now)
+			swept = time.Now()
+			sweepTook = swept.Sub(now)
 		}
 		l.flush()
 	}
+}
+
+// sweepDue takes the time since the last sweep, and that sweep's duration. It is called with mu held.
+func (l *Learner) sweepDue(pause, took time.Duration) bool {
+	if !l.synced {
+		return false
+	}
+	if pause > sweepInterval {
+		return true
+	}
+	// A sweep reads all connections. It gets at most a fifth of the time.
+	return l.cache.OverLimit() && pause > 4*took
 }
 
 // stalled reports whether answers bypass a running reader, as after the agent was frozen. It is called with mu held.
@@ -68,7 +80,8 @@ func (l *Learner) setBeat(beat time.Time) {
 // sweep removes old entries that no connection uses. It locks the cache for one connection or client at a time, because
 // answers wait meanwhile.
 func (l *Learner) sweep(ctx context.Context) {
-	read, inUse := time.Now(), cache.Connections{}
+	read := time.Now()
+	inUse := cache.Connections{}
 	err := l.flows.Flows(ctx, nil, func(f *conntrack.Flow) {
 		if !f.Closed() {
 			l.mu.Lock()

@@ -83,7 +83,7 @@ func (r *reader) run() {
 		default:
 			r.err = err
 		}
-		if r.answers > 0 || len(r.packets) >= maxWaitingPackets || len(r.data) >= maxWaitingBytes {
+		if r.batchDue() {
 			r.process()
 		}
 	}
@@ -92,8 +92,15 @@ func (r *reader) run() {
 	}
 }
 
+// batchDue reports whether the batch must go to the parser now.
+func (r *reader) batchDue() bool {
+	return r.answers > 0 || len(r.packets) >= maxWaitingPackets || len(r.data) >= maxWaitingBytes
+}
+
+// drain releases all queued answers, because the kernel drops them when the socket closes.
 func (r *reader) drain() {
-	for err := r.socket.Bypass(); err == nil || errors.Is(err, capture.ErrOverrun); {
+	err := r.socket.Bypass()
+	for err == nil || errors.Is(err, capture.ErrOverrun) {
 		err = r.socket.ReceiveNow(r.add)
 		r.process()
 	}
@@ -108,12 +115,15 @@ func (r *reader) add(p capture.Packet) {
 	case capture.Answer:
 		r.answers++
 	}
+	// The socket reuses its buffer, and a query stays in the batch until the next answer.
 	start := len(r.data)
 	r.data = append(r.data, p.Data...)
 	p.Data = r.data[start:]
-	r.packets, r.input = append(r.packets, p), append(r.input, parser.Packet{Query: p.Kind == capture.Query, Link: p.Link, Data: p.Data})
+	r.packets = append(r.packets, p)
+	r.input = append(r.input, parser.Packet{Query: p.Kind == capture.Query, Link: p.Link, Data: p.Data})
 }
 
+// process parses the batch, releases or holds each of its answers, and empties it.
 func (r *reader) process() {
 	var result parser.Result
 	if r.err == nil {
@@ -127,5 +137,8 @@ func (r *reader) process() {
 			r.err = cmp.Or(r.err, r.socket.ReleaseAndClose(p))
 		}
 	}
-	r.packets, r.input, r.data, r.answers = r.packets[:0], r.input[:0], r.data[:0], 0
+	r.packets = r.packets[:0]
+	r.input = r.input[:0]
+	r.data = r.data[:0]
+	r.answers = 0
 }

@@ -3,8 +3,6 @@ package dnspolicy
 import (
 	"context"
 	"time"
-
-	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 )
 
 const (
@@ -27,11 +25,14 @@ type saves struct {
 	err     error
 }
 
+// busyFor reports whether the current write has lasted for d.
+func (s *saves) busyFor(d time.Duration) bool { return !s.busy.IsZero() && time.Since(s.busy) >= d }
+
 // requestSave returns the number of the request. It is called with mu held.
 func (l *Learner) requestSave() uint64 {
 	s := &l.saves
 	if l.cache.JournalLen() > maxUnsaved {
-		l.cache.Journal()
+		l.cache.Journal() // discards the records
 		s.rewrite = true
 	}
 	s.requested++
@@ -45,8 +46,9 @@ func (l *Learner) awaitSave() {
 	defer cancel()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s, request := &l.saves, l.requestSave()
-	if s.err == nil && (s.busy.IsZero() || time.Since(s.busy) < maxSaveWait) {
+	s := &l.saves
+	request := l.requestSave()
+	if s.err == nil && !s.busyFor(maxSaveWait) {
 		_ = s.ended.Wait(ctx, func() bool { return s.done >= request })
 	}
 }
@@ -69,24 +71,41 @@ func (l *Learner) runSaves(ctx context.Context) error {
 
 // save writes the changes of the cache. With whole it rewrites the file, which also stores the entries without a rule.
 func (l *Learner) save(whole bool) (ok bool) {
-	s, file := &l.saves, &l.file
+	s := &l.saves
 	l.mu.Lock()
-	usage, _ := l.cache.Usage()
-	request, records, write := s.requested, l.cache.Journal(), file.add
-	switch {
-	case l.cache.Watched() == 0:
-		write = func([]cache.Record) error { return file.remove() }
-	case whole || s.rewrite || file.records == 0 || file.records > 2*(usage.Allowed+usage.Other)+spareRecords:
-		records, write = l.cache.Snapshot(), file.replace
-	}
-	s.busy, s.rewrite = time.Now(), false
+	request := s.requested
+	write := l.nextWrite(whole || s.rewrite)
+	s.busy = time.Now()
+	s.rewrite = false // requestSave may set it again during the write
 	l.mu.Unlock()
 
-	err := write(records)
+	err := write()
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.done, s.busy, s.rewrite, s.err = request, time.Time{}, s.rewrite || err != nil, err
+	s.done = request
+	s.busy = time.Time{}
+	s.err = err
+	if err != nil {
+		s.rewrite = true // the records have left the journal, and the file may end in a partial line
+	}
 	s.ended.Broadcast()
 	return err == nil
+}
+
+// nextWrite empties the journal, and returns the write that brings the file up to date. It is called with mu held; the
+// write needs no lock.
+func (l *Learner) nextWrite(rewrite bool) func() error {
+	file := &l.file
+	usage, _ := l.cache.Usage()
+	changes := l.cache.Journal()
+	mostlyOutdated := file.records > 2*(usage.Allowed+usage.Other)+spareRecords
+	switch {
+	case l.cache.Watched() == 0:
+		return file.remove
+	case rewrite || file.records == 0 || mostlyOutdated:
+		all := l.cache.Snapshot()
+		return func() error { return file.replace(all) }
+	}
+	return func() error { return file.add(changes) }
 }

@@ -42,9 +42,11 @@ func bootID() string {
 // load calls restore for each record. It skips invalid records, and returns the first error.
 func (s *stateFile) load(restore func(cache.Record) error) (failed error) {
 	f, err := os.Open(s.path)
-	if s.absent = errors.Is(err, fs.ErrNotExist); s.absent {
+	s.absent = errors.Is(err, fs.ErrNotExist)
+	if s.absent {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	defer f.Close()
@@ -66,7 +68,8 @@ func (s *stateFile) load(restore func(cache.Record) error) (failed error) {
 			return err
 		}
 		var r cache.Record
-		if err = json.Unmarshal(line, &r); err == nil {
+		err = json.Unmarshal(line, &r)
+		if err == nil {
 			err = restore(r)
 		}
 		if err != nil && failed == nil {
@@ -119,6 +122,7 @@ func (s *stateFile) remove() error {
 	if err := os.Remove(s.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	s.records, s.absent = 0, true
+	s.records = 0
+	s.absent = true
 	return nil
 }

@@ -19,11 +19,15 @@ func (l *Learner) Status() *status.DNSPolicy {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	st := l.health.DNSPolicy
-	if st.Clients = l.cache.Watched(); st.Clients == 0 {
+	st.Clients = l.cache.Watched()
+	if st.Clients == 0 {
 		return nil
 	}
 	usage, evicted := l.cache.Usage()
-	st.Allowed, st.Other, st.Evicted, st.Rejected = usage.Allowed, usage.Other, evicted, maps.Clone(st.Rejected)
+	st.Allowed = usage.Allowed
+	st.Other = usage.Other
+	st.Evicted = evicted
+	st.Rejected = maps.Clone(st.Rejected) // the caller reads it without the lock
 	return &st
 }
 
@@ -62,7 +66,9 @@ func (l *Learner) describe(c *cache.Client) status.DNSClient {
 	now := time.Now()
 	st := status.DNSClient{Untrusted: l.untrustedServer(c, now), Unread: l.unread(c, now)}
 	if c.Interface != cache.Host {
-		st.Namespace, st.Pod, st.Interface = c.ID.Namespace, c.ID.Name, c.Interface
+		st.Namespace = c.ID.Namespace
+		st.Pod = c.ID.Name
+		st.Interface = c.Interface
 	}
 	return st
 }
@@ -70,7 +76,10 @@ func (l *Learner) describe(c *cache.Client) status.DNSClient {
 // untrustedServer returns a server that has recently answered the client and is still not trusted, or the zero Addr.
 func (l *Learner) untrustedServer(c *cache.Client, now time.Time) netip.Addr {
 	state := l.clients[c]
-	if state == nil || now.Sub(state.untrustedAt) > rememberFor || slices.Contains(l.health.Servers, netip.AddrPortFrom(state.untrusted, capture.DNSPort)) {
+	if state == nil || now.Sub(state.untrustedAt) > rememberFor {
+		return netip.Addr{}
+	}
+	if slices.Contains(l.health.Servers, netip.AddrPortFrom(state.untrusted, capture.DNSPort)) {
 		return netip.Addr{}
 	}
 	return state.untrusted

@@ -50,30 +50,37 @@ func sameServers(a, b model.DNSServers) bool {
 // applyTable reconciles the reader and the table. Until the policy is known, the reader uses the previous agent's table.
 func (l *Learner) applyTable(ctx context.Context, resync bool) (err error) {
 	l.mu.Lock()
-	clients, servers, synced, request := l.captured(), l.servers, l.synced, l.passes.requested
+	clients := l.captured()
+	servers := l.servers
+	synced := l.synced
+	request := l.passes.requested // a later request needs another pass
 	maps.DeleteFunc(l.clients, func(c *cache.Client, _ *clientState) bool { return !c.Watched })
 	l.mu.Unlock()
 
-	var tableErr error
 	if len(clients) == 0 {
 		_ = l.stopReader()
 	} else {
 		err = l.startReader(ctx)
 	}
+	var tableErr error
 	if synced {
 		tableErr = l.syncTable(ctx, clients, servers, resync)
 	}
+	err = errors.Join(err, tableErr)
 	learning := false
-	if err = errors.Join(err, tableErr); l.reader != nil {
+	if l.reader != nil {
+		// A new table queues no answer before its first heartbeat.
 		beatErr := capture.Heartbeat()
-		if learning = beatErr == nil; err == nil && synced {
+		learning = beatErr == nil
+		if err == nil && synced { // before that, the table need not exist
 			err = beatErr
 		}
 	}
 
 	l.mu.Lock()
 	h := &l.health
-	h.Learning, h.tableErr = learning, err
+	h.Learning = learning
+	h.tableErr = err
 	if synced && tableErr == nil {
 		h.Servers = slices.Concat(servers.Trusted, servers.NodeLocal)
 	}
@@ -95,7 +102,7 @@ func (l *Learner) syncTable(ctx context.Context, clients []string, servers model
 	}
 	pods := slices.DeleteFunc(slices.Clone(clients), func(name string) bool { return name == cache.Host })
 	chains := capture.Servers(servers)
-	if servers.Pending {
+	if servers.Pending { // the servers in the kernel stay trusted
 		have, err := l.table.Read()
 		if err != nil {
 			return err
@@ -105,7 +112,8 @@ func (l *Learner) syncTable(ctx context.Context, clients []string, servers model
 	if l.queue == "" {
 		l.queue = capture.QueueStatement()
 	}
-	err := l.table.Sync(ctx, append(capture.Clients(pods, len(pods) < len(clients), l.queue), chains...), resync)
+	withHost := len(pods) < len(clients)
+	err := l.table.Sync(ctx, append(capture.Clients(pods, withHost, l.queue), chains...), resync)
 	if err != nil {
 		l.queue = "" // the operator may load either module
 	}
@@ -129,9 +137,10 @@ func (l *Learner) startReader(ctx context.Context) (err error) {
 
 func (l *Learner) stopReader() error {
 	r := l.reader
-	if l.reader = nil; r == nil {
+	if r == nil {
 		return nil
 	}
+	l.reader = nil
 	defer l.setBeat(time.Time{})
 	return r.stop()
 }

@@ -74,9 +74,12 @@ func (c *Cache) updateChains(d *policy.Delta) (changed bool) {
 		}
 		names := chain.Domains()
 		changed = changed || !slices.EqualFunc(old, names, func(a, b *domain.Set) bool { return a.ID() == b.ID() })
-		if delete(c.chains, chain.ID); len(names) > 0 {
-			c.chains[chain.ID], c.dirtyChains[chain.ID] = &namedChain{chain, names}, true
+		if len(names) == 0 {
+			delete(c.chains, chain.ID)
+			return
 		}
+		c.chains[chain.ID] = &namedChain{chain, names}
+		c.dirtyChains[chain.ID] = true
 	}
 	for _, chain := range d.Chains {
 		set(chain)
@@ -166,12 +169,15 @@ func (c *Cache) setChains(ep *policy.Endpoint, chains map[policy.ChainID]bool, w
 // setLists replaces the chains of a client, and matches its entries against their names.
 func (c *Cache) setLists(client *Client, chains map[policy.ChainID]bool) {
 	old, oldChains := client.lists, client.chains
-	client.chains, client.lists = chains, map[string]*list{}
+	client.chains = chains
+	client.lists = map[string]*list{}
 	for id := range chains {
 		for _, names := range c.chains[id].names {
-			if client.lists[names.ID()] = old[names.ID()]; old[names.ID()] == nil {
-				client.lists[names.ID()] = &list{names: names}
+			kept := old[names.ID()]
+			if kept == nil {
+				kept = &list{names: names}
 			}
+			client.lists[names.ID()] = kept
 		}
 	}
 	for _, either := range []map[policy.ChainID]bool{oldChains, chains} {

@@ -71,7 +71,9 @@ func (c *Cache) Learn(client *Client, chain domain.Names, addr netip.Addr, lifet
 			return 0
 		}
 		if e != nil {
-			next.saved, e.saved = e.saved, false // the next record replaces the old one
+			// The next record replaces the old one, so the removal needs none.
+			next.saved = e.saved
+			e.saved = false
 			c.remove(e)
 		}
 		e = next
@@ -106,7 +108,8 @@ func (c *Cache) remove(e *entry) {
 		heap.Remove(&c.expiries, e.index)
 	}
 	entries := e.client.entries
-	if entries[e.addr] = slices.DeleteFunc(entries[e.addr], func(o *entry) bool { return o == e }); len(entries[e.addr]) == 0 {
+	entries[e.addr] = slices.DeleteFunc(entries[e.addr], func(o *entry) bool { return o == e })
+	if len(entries[e.addr]) == 0 {
 		delete(entries, e.addr)
 	}
 	if e.saved {
@@ -118,6 +121,7 @@ func (c *Cache) remove(e *entry) {
 func (c *Cache) match(e *entry) {
 	old := *e
 	e.lists = e.client.matching(e.chain)
+	// In this order, an address that both versions allow never leaves its set.
 	c.account(e, 1)
 	c.account(&old, -1)
 	if !e.saved {
@@ -137,6 +141,7 @@ func (c *Cache) account(e *entry, n int) {
 	for _, l := range e.lists {
 		if l.sets[f] == nil {
 			l.sets[f] = c.addSet(fmt.Sprint(e.client.Interface, e.client.addrs, l.names.ID()), fmt.Sprintf("%s for %s", l.names, e.client), families[f])
+			// The client has no rule for these names until their set exists.
 			for id := range e.client.chains {
 				if c.hasRules(id, map[string]*list{l.names.ID(): l}) {
 					c.dirtyChains[id] = true
@@ -158,7 +163,8 @@ func (c *Cache) Expire(now time.Time) {
 func (c *Cache) expire(e *entry, now time.Time) {
 	c.account(e, -1)
 	heap.Remove(&c.expiries, e.index)
-	e.expired, e.expires = true, now
+	e.expired = true
+	e.expires = now
 	c.account(e, 1)
 	c.save(e)
 }
@@ -237,7 +243,8 @@ func (h expiryHeap) Swap(i, j int) {
 
 func (h *expiryHeap) Push(x any) {
 	e := x.(*entry)
-	e.index, *h = len(*h), append(*h, e)
+	e.index = len(*h)
+	*h = append(*h, e)
 }
 
 func (h *expiryHeap) Pop() any {

@@ -53,18 +53,20 @@ func (c *Cache) count(s *addressSet, addr netip.Addr, n int) {
 	if !had {
 		m.version = c.version
 	}
-	if m.entries += n; m.entries > 0 {
+	m.entries += n
+	if m.entries > 0 {
 		s.members[addr] = m
 	} else {
 		delete(s.members, addr)
 	}
 	if had && m.entries > 0 {
-		return
+		return // the set is unchanged
 	}
-	if _, opposite := s.pending[addr]; opposite {
+	if _, opposite := s.pending[addr]; opposite { // the two changes cancel out
 		delete(s.pending, addr)
 	} else {
-		s.pending[addr], c.dirtySets[s] = !had, true
+		s.pending[addr] = !had
+		c.dirtySets[s] = true
 	}
 }
 
@@ -76,7 +78,10 @@ func (c *Cache) Flush(d *policy.Delta) *policy.Delta {
 		return d
 	}
 	out := *d
-	out.NewSets, out.ChangedSets, out.GoneSets = slices.Clip(d.NewSets), slices.Clip(d.ChangedSets), slices.Clip(d.GoneSets)
+	// An append must not write to the caller's arrays.
+	out.NewSets = slices.Clip(d.NewSets)
+	out.ChangedSets = slices.Clip(d.ChangedSets)
+	out.GoneSets = slices.Clip(d.GoneSets)
 	for _, s := range slices.SortedFunc(maps.Keys(c.dirtySets), func(a, b *addressSet) int { return cmp.Compare(a.ID, b.ID) }) {
 		s.flush(&out)
 	}
@@ -112,7 +117,8 @@ func (s *addressSet) flush(to *policy.Delta) {
 	} else if len(s.pending) > 0 {
 		to.ChangedSets = append(to.ChangedSets, change)
 	}
-	s.flushed, s.pending = true, map[netip.Addr]bool{}
+	s.flushed = true
+	s.pending = map[netip.Addr]bool{}
 }
 
 // expand replaces each rule with DNS names by a rule for each client that has resolved one of them.
@@ -145,15 +151,19 @@ func (c *Cache) appendClientRules(to []policy.Rule, r policy.Rule, client *Clien
 	if s == nil {
 		return to
 	}
-	r.Dst.Domains, r.Dst.In = nil, append(slices.Clip(r.Dst.In), s.ID)
+	r.Dst.Domains = nil
+	r.Dst.In = append(slices.Clip(r.Dst.In), s.ID)
 	if client.Interface == Host {
 		r.Src.In = append(slices.Clip(r.Src.In), c.host.sets[family].ID)
 		return append(to, r)
 	}
 	src := r.Src
 	for _, a := range client.addrs {
-		if familyIndex(a) == family && (!src.Net.IsValid() || src.Net.Contains(a)) && !src.NotNet.Contains(a) {
-			r.Src.Net, r.Src.NotNet = netip.PrefixFrom(a, a.BitLen()), netip.Prefix{}
+		matchesNets := (!src.Net.IsValid() || src.Net.Contains(a)) && !src.NotNet.Contains(a)
+		if familyIndex(a) == family && matchesNets {
+			// The address replaces both networks, so that no other pod can use this client's set.
+			r.Src.Net = netip.PrefixFrom(a, a.BitLen())
+			r.Src.NotNet = netip.Prefix{}
 			to = append(to, r)
 		}
 	}

@@ -60,7 +60,8 @@ func (e *entry) record() Record {
 // save journals an entry that a rule matches or that is already stored. A repeated answer needs no record, because
 // Restore restarts the lifetime.
 func (c *Cache) save(e *entry) {
-	if e.saved = e.saved || len(e.lists) > 0; e.saved {
+	if e.saved || len(e.lists) > 0 {
+		e.saved = true
 		c.journal = append(c.journal, e.record())
 	}
 }

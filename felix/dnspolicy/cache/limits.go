@@ -143,7 +143,8 @@ func (c *Cache) Sweep(client *Client, quota Usage, inUse Connections, read, now 
 		case inUse[connection{client, e.addr}]:
 		case e.allowed() && over: // a later sweep removes it, because a connection may be starting
 			c.evicted++
-			e.evicted, client.LimitReached = true, now
+			e.evicted = true
+			client.LimitReached = now
 			c.expire(e, now)
 		case over && (len(e.lists) == 0 || age > settle), e.expired && age > Retention:
 			c.remove(e)
@@ -152,7 +153,8 @@ func (c *Cache) Sweep(client *Client, quota Usage, inUse Connections, read, now 
 	if len(client.entries) > 0 {
 		return
 	}
-	if client.entries = map[netip.Addr][]*entry{}; !client.Watched { // a map does not shrink
+	client.entries = map[netip.Addr][]*entry{} // a map does not shrink
+	if !client.Watched {
 		c.removeClient(client)
 	}
 }

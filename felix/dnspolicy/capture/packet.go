@@ -62,9 +62,13 @@ func parse(m nlmsg.Message) (p Packet, ok bool) {
 	}
 	switch b := p.Data; {
 	case len(b) >= 20 && b[0]>>4 == 4:
-		p.Src, p.Dst, p.UDP = netip.AddrFrom4([4]byte(b[12:])), netip.AddrFrom4([4]byte(b[16:])), b[9] == unix.IPPROTO_UDP
+		p.Src = netip.AddrFrom4([4]byte(b[12:]))
+		p.Dst = netip.AddrFrom4([4]byte(b[16:]))
+		p.UDP = b[9] == unix.IPPROTO_UDP
 	case len(b) >= 40 && b[0]>>4 == 6:
-		p.Src, p.Dst, p.UDP = netip.AddrFrom16([16]byte(b[8:])), netip.AddrFrom16([16]byte(b[24:])), b[6] == unix.IPPROTO_UDP
+		p.Src = netip.AddrFrom16([16]byte(b[8:]))
+		p.Dst = netip.AddrFrom16([16]byte(b[24:]))
+		p.UDP = b[6] == unix.IPPROTO_UDP
 	}
 	return p, true
 }

@@ -63,7 +63,8 @@ func Open(ctx context.Context) (*Socket, error) {
 		return nil, err
 	}
 	s := &Socket{sock: sock, dropped: newResender(), file: os.NewFile(uintptr(sock.FD), "nfnetlink_queue")}
-	if s.raw, err = s.file.SyscallConn(); err == nil {
+	s.raw, err = s.file.SyscallConn()
+	if err == nil {
 		err = s.bind("NFLOG group", "nfnetlink_log", logConfig, LogGroup, func(e *nlmsg.Encoder) {
 			e.Bytes(configCommand, commandBind)
 			e.Bytes(configMode, 0, 0, 0xff, 0xff, copyPacket, 0)

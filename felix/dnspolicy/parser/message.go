@@ -28,7 +28,8 @@ type message struct {
 // open reads the header and the question. It reports whether the message is a standard query for addresses, or the
 // response to one.
 func (m *message) open(b []byte) (forAddresses bool, err error) {
-	if m.header, err = m.parser.Start(b); err != nil || m.header.OpCode != 0 {
+	m.header, err = m.parser.Start(b)
+	if err != nil || m.header.OpCode != 0 {
 		return false, err
 	}
 	q, err := m.parser.Question()
@@ -152,7 +153,9 @@ func (m *message) readRecord(s *section) error {
 		if err != nil {
 			return err
 		}
-		o.alias, o.target, o.aliasTTL = true, canonical(&r.CNAME), h.TTL
+		o.alias = true
+		o.target = canonical(&r.CNAME)
+		o.aliasTTL = h.TTL
 	case h.Type == dnsmessage.TypeA && h.Length == 4:
 		r, err := m.parser.AResource()
 		if err != nil {

@@ -46,7 +46,11 @@ func decodePacket(p Packet) (s segment, ok bool) {
 		if header < 20 || header > len(b) {
 			return s, false
 		}
-		s.tcp, s.seq, s.ack, s.flags, s.payload = true, be.Uint32(b[4:]), be.Uint32(b[8:]), b[13], b[header:]
+		s.tcp = true
+		s.seq = be.Uint32(b[4:])
+		s.ack = be.Uint32(b[8:])
+		s.flags = b[13]
+		s.payload = b[header:]
 	default:
 		return s, false
 	}
@@ -61,9 +65,12 @@ func decodePacket(p Packet) (s segment, ok bool) {
 func decodeIP(b []byte) (src, dst netip.Addr, protocol byte, payload []byte) {
 	switch {
 	case len(b) >= 20 && b[0]>>4 == 4:
-		src, dst, protocol = netip.AddrFrom4([4]byte(b[12:])), netip.AddrFrom4([4]byte(b[16:])), b[9]
-		header, fragment := int(b[0]&0xf)*4, be.Uint16(b[6:])&0x3fff != 0
-		if b = trim(b, be.Uint16(b[2:])); header >= 20 && header <= len(b) && !fragment {
+		src, dst = netip.AddrFrom4([4]byte(b[12:])), netip.AddrFrom4([4]byte(b[16:]))
+		protocol = b[9]
+		header := int(b[0]&0xf) * 4
+		fragment := be.Uint16(b[6:])&0x3fff != 0 // the flag MF or an offset
+		b = trim(b, be.Uint16(b[2:]))
+		if header >= 20 && header <= len(b) && !fragment {
 			payload = b[header:]
 		}
 	case len(b) >= 40 && b[0]>>4 == 6:

@@ -68,9 +68,11 @@ func (p *Process) spawn() error {
 	p.requests, p.replies = bufio.NewWriterSize(p.stdin, bufferSize), bufio.NewReaderSize(p.stdout, bufferSize)
 	cfg := confine.Config{Exe: confine.Self, Args: []string{Command}, Files: files, UID: UID, GID: UID, NewNetNS: true}
 	var noNetNS error
-	if p.child, noNetNS = confine.Start(cfg); noNetNS != nil {
+	p.child, noNetNS = confine.Start(cfg)
+	if noNetNS != nil {
 		cfg.NewNetNS = false
-		if p.child, err = confine.Start(cfg); err != nil {
+		p.child, err = confine.Start(cfg)
+		if err != nil {
 			return err
 		}
 		p.log.Warn("the DNS parser runs without its own network namespace", "reason", noNetNS)

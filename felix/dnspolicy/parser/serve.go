@@ -51,7 +51,9 @@ func restrict() error {
 }
 
 func serve(in io.Reader, out io.Writer) error {
-	t, r, buffer := newTracker(), bufio.NewReaderSize(in, bufferSize), make([]byte, 4, bufferSize)
+	t := newTracker()
+	r := bufio.NewReaderSize(in, bufferSize)
+	buffer := make([]byte, 4, bufferSize)
 	var result Result
 	for {
 		count, err := next(r, 2)

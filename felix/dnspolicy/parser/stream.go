@@ -45,7 +45,11 @@ func (s *stream) missed() bool { return distance(s.acked, s.next) > 1 }
 func (s *stream) add(seq uint32, payload []byte) Reason {
 	switch gap := distance(seq, s.next); {
 	case len(payload) == 0:
-	case !s.started, gap > 0 && s.missed(), gap > maxEarlyBytes, gap < -maxEarlyBytes:
+	case !s.started:
+		return MidStream
+	case gap > 0 && s.missed(): // acknowledged data is not retransmitted, so the gap stays
+		return MidStream
+	case gap > maxEarlyBytes, gap < -maxEarlyBytes:
 		return MidStream
 	case gap <= 0:
 		s.extend(chunk{seq, payload})
@@ -81,7 +85,8 @@ func (s *stream) messages() iter.Seq[[]byte] {
 			if end > len(rest) {
 				break
 			}
-			more, rest = yield(rest[2:end]), rest[end:]
+			more = yield(rest[2:end])
+			rest = rest[end:]
 		}
 		if len(rest) < len(s.data) {
 			s.data = append([]byte(nil), rest...) // frees the buffer

@@ -79,7 +79,9 @@ func (t *tracker) packet(index int, p Packet, result *Result) {
 // reassemble calls handle for each message that a TCP segment completes. It returns the first reason.
 func (t *tracker) reassemble(p Packet, s segment, handle func([]byte) Reason) Reason {
 	c := cmp.Or(t.established.take(p.Link, s.flow), t.transient.take(p.Link, s.flow))
-	if p.Query && s.flags&(flagSYN|flagACK|flagRST) == flagSYN && (c == nil || c.closed || c.client.isn != s.seq) {
+	clientSYN := p.Query && s.flags&(flagSYN|flagACK|flagRST) == flagSYN
+	sameConnection := c != nil && !c.closed && c.client.isn == s.seq // a retransmitted SYN must not reset it
+	if clientSYN && !sameConnection {
 		c = &connection{client: newStream(s.seq)}
 	}
 	if c == nil {
@@ -92,7 +94,7 @@ func (t *tracker) reassemble(p Packet, s segment, handle func([]byte) Reason) Re
 	for b := range stream.messages() {
 		reason = cmp.Or(reason, handle(b))
 	}
-	if reason == Unsolicited && c.client.missed() {
+	if reason == Unsolicited && c.client.missed() { // the query may have been in the missed data
 		reason = MidStream
 	}
 	connections := t.transient

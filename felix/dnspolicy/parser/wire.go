@@ -105,7 +105,8 @@ func readReply(r *bufio.Reader, packets []Packet) (Result, error) {
 	if size > maxReply {
 		return Result{}, fmt.Errorf("%w: %d bytes", errInvalidReply, size)
 	}
-	if b, err = next(r, int(size)); err != nil {
+	b, err = next(r, int(size))
+	if err != nil {
 		return Result{}, err
 	}
 	return decodeReply(b, packets)
