@@ -41,12 +41,14 @@ func (t *Table) On(node string) (pods []*Pod) {
 func (t *Table) put(id uint64, p *Pod) {
 	if old := t.pods[id]; old != nil {
 		delete(t.pods, id)
-		if t.onNode[old.Node] = slices.DeleteFunc(t.onNode[old.Node], func(other uint64) bool { return other == id }); len(t.onNode[old.Node]) == 0 {
+		t.onNode[old.Node] = slices.DeleteFunc(t.onNode[old.Node], func(other uint64) bool { return other == id })
+		if len(t.onNode[old.Node]) == 0 {
 			delete(t.onNode, old.Node)
 		}
 	}
 	if p != nil {
-		t.pods[id], t.onNode[p.Node] = p, append(t.onNode[p.Node], id)
+		t.pods[id] = p
+		t.onNode[p.Node] = append(t.onNode[p.Node], id)
 	}
 }
 
@@ -83,7 +85,14 @@ func (t *Table) read(r *reader, kind, id uint64) (*Pod, error) {
 		t.nodes[id] = string(r.text())
 		return nil, nil
 	case recordPod:
-		p := &Pod{template: t.templates[r.number()], Node: t.nodes[r.number()], identity: identity{string(r.text()), string(r.text()), r.time()}, status: r.status()}
+		// The order is that of records.pod.
+		p := &Pod{}
+		p.template = t.templates[r.number()]
+		p.Node = t.nodes[r.number()]
+		p.nameSuffix = string(r.text())
+		p.uid = string(r.text())
+		p.created = r.time()
+		p.status = r.status()
 		if p.template == nil || p.Node == "" {
 			return nil, errors.New("its template or node is not defined")
 		}
@@ -92,7 +101,7 @@ func (t *Table) read(r *reader, kind, id uint64) (*Pod, error) {
 		if t.pods[id] == nil {
 			return nil, errors.New("the pod is not defined")
 		}
-		p := *t.pods[id]
+		p := *t.pods[id] // a copy, because callers keep the pods that they were given
 		if kind == recordStatus {
 			p.status = r.status()
 		}

@@ -47,13 +47,15 @@ func (r *records) pod(p *sentPod) {
 	r.last = binary.AppendUvarint(binary.AppendUvarint(r.last, p.template.id), p.node.id)
 	r.text(p.nameSuffix)
 	r.text(p.uid)
-	r.last, r.created = binary.AppendVarint(r.last, p.created-r.created), p.created
+	r.last = binary.AppendVarint(r.last, p.created-r.created)
+	r.created = p.created
 	r.status(p.status)
 }
 
 func (r *records) status(s status) {
 	flags := len(r.last)
-	if r.last = append(r.last, 0); s.terminating {
+	r.last = append(r.last, 0)
+	if s.terminating {
 		r.last[flags] = 1
 	}
 	for i, a := range s.addresses {
@@ -120,7 +122,8 @@ func (d *dictionary) acquire(text string, out *records) *entry {
 }
 
 func (d *dictionary) release(e *entry) {
-	if e.references--; e.references == 0 {
+	e.references--
+	if e.references == 0 {
 		delete(d.entries, e.text)
 		d.ids.put(e.id)
 	}
@@ -131,6 +134,10 @@ type sentPod struct {
 	template, node *entry
 	identity
 	status
+}
+
+func (p *sentPod) equalExceptStatus(other *sentPod) bool {
+	return p.template == other.template && p.node == other.node && p.identity == other.identity
 }
 
 // encoder holds all pods, and encodes each change once for all receivers.
@@ -161,9 +168,13 @@ func (e *encoder) set(obj *corev1.Pod) {
 	}
 	p := podOf(obj)
 	text, _ := json.Marshal(p.template) // strings and numbers cannot fail
-	now := &sentPod{template: e.templates.acquire(string(text), &e.changes), node: e.nodes.acquire(p.Node, &e.changes), identity: p.identity, status: p.status}
+	// The new entries are acquired before the old ones are released, so that an unchanged entry keeps its ID.
+	now := &sentPod{identity: p.identity, status: p.status}
+	now.template = e.templates.acquire(string(text), &e.changes)
+	now.node = e.nodes.acquire(p.Node, &e.changes)
 	old := e.pods[key]
-	if e.pods[key] = now; old == nil {
+	e.pods[key] = now
+	if old == nil {
 		now.id = e.ids.get()
 	} else {
 		now.id = old.id
@@ -171,7 +182,7 @@ func (e *encoder) set(obj *corev1.Pod) {
 		e.nodes.release(old.node)
 	}
 	switch {
-	case old == nil || old.template != now.template || old.node != now.node || old.identity != now.identity:
+	case old == nil || !old.equalExceptStatus(now):
 		e.changes.pod(now)
 	case old.status != now.status:
 		e.changes.begin(recordStatus, now.id)

@@ -44,14 +44,14 @@ func (f Frame) writeTo(w *bufio.Writer) error {
 }
 
 func readFrame(r *bufio.Reader) (Frame, error) {
-	var header [3]uint64
-	for i := range header {
-		var err error
-		if header[i], err = binary.ReadUvarint(r); err != nil {
+	var state, version, size uint64
+	for _, field := range []*uint64{&state, &version, &size} {
+		n, err := binary.ReadUvarint(r)
+		if err != nil {
 			return Frame{}, err
 		}
+		*field = n
 	}
-	state, version, size := header[0], header[1], header[2]
 	if state > uint64(Disconnected) || size > maxRecords {
 		return Frame{}, fmt.Errorf("malformed frame with state %d and %d bytes", state, size)
 	}

@@ -53,7 +53,8 @@ func (l *Log) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := l.state()
-	if change(); len(l.encoder.changes.last) == 0 && l.state() == before {
+	change()
+	if len(l.encoder.changes.last) == 0 && l.state() == before {
 		return
 	}
 	select {
@@ -79,7 +80,12 @@ func (l *Log) Delete(p *corev1.Pod, version uint64) {
 }
 
 // BeginList sets the state Listing. The pods stay.
-func (l *Log) BeginList() { l.update(func() { l.listing, l.currentUntil = true, time.Time{} }) }
+func (l *Log) BeginList() {
+	l.update(func() {
+		l.listing = true
+		l.currentUntil = time.Time{}
+	})
+}
 
 // EndList removes the pods whose Key a complete list did not have. The state stays Listing until Confirm or AbortList.
 func (l *Log) EndList(listed map[string]bool, version uint64) {
@@ -95,7 +101,11 @@ func (l *Log) EndList(listed map[string]bool, version uint64) {
 
 // Confirm records that the pods contain every change up to version. The state is Current until the given time.
 func (l *Log) Confirm(version uint64, until time.Time) {
-	l.update(func() { l.version, l.listing, l.currentUntil = max(l.version, version), false, until })
+	l.update(func() {
+		l.version = max(l.version, version)
+		l.listing = false
+		l.currentUntil = until
+	})
 }
 
 // AbortList ends the state Listing. It does not end the state Current, so that one failed request moves no agent.
@@ -136,7 +146,7 @@ func (l *Log) Run(ctx context.Context) {
 		time.Sleep(time.Until(spentUntil) - batchBurst*interval)
 		l.mu.Lock()
 		select {
-		case <-l.wake:
+		case <-l.wake: // this batch includes the changes during the sleep
 		default:
 		}
 		l.flush()
@@ -160,8 +170,9 @@ func (l *Log) subscribe() ([][]byte, *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.snapshotAt == nil || l.head.state != l.state() {
-		l.flush()
-		l.snapshot, l.snapshotAt = l.encoder.snapshot(), l.head
+		l.flush() // the batches after the snapshot must not repeat its changes
+		l.snapshot = l.encoder.snapshot()
+		l.snapshotAt = l.head
 	}
 	return l.snapshot, l.snapshotAt
 }

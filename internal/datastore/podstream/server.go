@@ -91,7 +91,8 @@ func (s *Server) send(ctx context.Context, conn net.Conn) error {
 	}
 	s.Pods.agents.Add(1)
 	defer s.Pods.agents.Add(-1)
-	for chunks, b := s.Pods.subscribe(); ; chunks, b = b.next.chunks, b.next {
+	chunks, b := s.Pods.subscribe()
+	for {
 		if err := conn.SetWriteDeadline(b.time.Add(maxLag)); err != nil {
 			return err
 		}
@@ -103,6 +104,8 @@ func (s *Server) send(ctx context.Context, conn net.Conn) error {
 			return nil
 		case <-b.linked:
 		}
+		b = b.next
+		chunks = b.chunks
 	}
 }
 

@@ -27,18 +27,9 @@ const (
 	reconnectSpread, maxReconnectSpread = 500 * time.Microsecond, 3 * time.Second
 	// maxRedial is the longest wait between attempts to return from the watch to a stream.
 	maxRedial = 30 * time.Second
-	// replicaGrace is the time that a running replica gets to confirm its pods while the API server works.
-	replicaGrace = 5 * time.Second
-	// absencePerNode times the number of nodes, maxAbsence at most, is the time in which a replica may restart or accept
-	// the agents of another one. It does not apply while a new pod waits.
-	absencePerNode, maxAbsence = 20 * time.Millisecond, 20 * time.Second
 	// stayPerNode times the number of nodes, maxStay at most, is the time after an outage of the API server in which an
 	// agent keeps a connection that is not current. It does not apply while a new pod waits.
 	stayPerNode, maxStay = 50 * time.Millisecond, time.Minute
-	// maxUrgentWait is how long an agent with a waiting pod or policy leaves the list of the pods to the replicas.
-	maxUrgentWait = time.Minute
-	// promptAnswer is the response time above which the API server counts as overloaded.
-	promptAnswer = time.Second
 )
 
 var errNoReplica = errors.New("no controller replica serves the pods")
@@ -75,11 +66,13 @@ func (p *podSource) outdated() bool { return p != nil && p.streamed != nil && p.
 // remotePodFeed returns a feed of the unfinished pods of other nodes.
 func (s *Source) remotePodFeed(f *feed, pods podContents) *dynamicFeed {
 	elsewhere := podsElsewhere(s.cfg.Node)
-	f.resource, f.contents = "pods", pods
+	f.resource = "pods"
+	f.contents = pods
 	f.source = kubeapi.Typed(s.cfg.Clients.Core.CoreV1().Pods(metav1.NamespaceAll), func(o *metav1.ListOptions) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if elsewhere(o); o.ResourceVersion == "0" && !f.synced.IsZero() { // "0" accepts a cache that is older than the stream
+		elsewhere(o)
+		if o.ResourceVersion == "0" && !f.synced.IsZero() { // "0" accepts a cache that is older than the stream
 			o.ResourceVersion = ""
 		}
 	})
@@ -93,7 +86,8 @@ func (s *Source) remotePodFeed(f *feed, pods podContents) *dynamicFeed {
 func (f *feed) reached(version string) {
 	if f.podSource != nil {
 		f.version, _ = strconv.ParseUint(version, 10, 64) // 0 accepts any current stream
-		f.podSource.streamed, f.podSource.displaced = nil, nil
+		f.podSource.streamed = nil
+		f.podSource.displaced = nil
 	}
 }
 
@@ -133,42 +127,58 @@ type streamAccess struct {
 	secret   []byte
 }
 
-// run selects the source until ctx is cancelled.
+// dialPlan is the next attempt to get a stream. The zero value means that none is planned.
+type dialPlan struct {
+	access   streamAccess // a change restarts the backoff
+	at       time.Time
+	failures int // attempts that left the watch running
+}
+
+// run selects the source until ctx is cancelled. It owns the goroutines of the stream and of the watch.
 func (p *podSource) run(ctx context.Context) {
 	defer p.endWatch()
 	defer p.closeStream()
-	var (
-		tried    streamAccess
-		dialAt   time.Time
-		failures int
-	)
+	var plan dialPlan
 	for ctx.Err() == nil {
 		access, spread, needed := p.check()
 		switch {
 		case !needed:
-			tried, dialAt, failures = streamAccess{}, time.Time{}, 0
-		case dialAt.IsZero() || !reflect.DeepEqual(access, tried):
-			tried, dialAt, failures = access, time.Now().Add(spread), 0
-			continue
-		case !time.Now().Before(dialAt):
-			if !p.keepsReplica() && !p.connect(ctx, access) && p.stopWatch == nil && p.mustWatch(ctx) {
-				p.startWatch(ctx)
+			plan = dialPlan{}
+			p.sleep(ctx, nil)
+		case plan.at.IsZero() || !reflect.DeepEqual(access, plan.access):
+			plan = dialPlan{access: access, at: time.Now().Add(spread)}
+		case time.Now().Before(plan.at):
+			p.sleep(ctx, time.After(time.Until(plan.at)))
+		default:
+			p.switchSource(ctx, access)
+			plan.at = time.Now().Add(podstream.Heartbeat + spread)
+			if p.watching() { // the pods are current, so a stream is not urgent
+				plan.failures++
+				plan.at = plan.at.Add(reconcile.Backoff(plan.failures, time.Second, maxRedial))
 			}
-			if dialAt = time.Now().Add(podstream.Heartbeat + spread); p.stopWatch != nil {
-				failures++
-				dialAt = dialAt.Add(reconcile.Backoff(failures, time.Second, maxRedial))
-			}
-			continue
 		}
-		var dial <-chan time.Time
-		if needed {
-			dial = time.After(time.Until(dialAt))
-		}
-		select {
-		case <-ctx.Done():
-		case <-p.wake:
-		case <-dial:
-		}
+	}
+}
+
+// sleep waits for a poke, or for the timer, which may be nil.
+func (p *podSource) sleep(ctx context.Context, timer <-chan time.Time) {
+	select {
+	case <-ctx.Done():
+	case <-p.wake:
+	case <-timer:
+	}
+}
+
+// switchSource tries to get a current stream, and otherwise considers the watch.
+func (p *podSource) switchSource(ctx context.Context, access streamAccess) {
+	if p.keepsReplica() {
+		return
+	}
+	if adopted := p.connect(ctx, access); adopted {
+		return
+	}
+	if !p.watching() && p.mustWatch(ctx) {
+		p.startWatch(ctx)
 	}
 }
 
@@ -177,22 +187,29 @@ func (p *podSource) check() (access streamAccess, spread time.Duration, needed b
 	s := p.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.stream != nil && p.stream.fault == nil {
-		p.fault, p.staleAt = nil, time.Time{}
+	if p.streamIsCurrent() {
+		p.fault = nil
+		p.staleAt = time.Time{}
 		return access, 0, false
 	}
-	if p.stopWatch == nil && p.staleAt.IsZero() {
-		p.staleAt, p.promptAt = time.Now(), time.Time{}
+	if !p.watching() && p.staleAt.IsZero() {
+		p.staleAt = time.Now()
+		p.promptAt = time.Time{}
 	}
-	if !p.synced.IsZero() {
+	if !p.synced.IsZero() { // the first connection is not delayed
 		spread = s.spread(reconnectSpread, maxReconnectSpread)
 	}
 	access = streamAccess{s.nodes.shards.replicas, s.announceKey}
-	read := s.nodes.source != noSource && (len(access.replicas) == 0 || !s.keyFeed.synced.IsZero() || refused(s.keyFeed.failing))
+	// Until the replicas and the key are read, a failed attempt would start the watch without need.
+	keyRead := !s.keyFeed.synced.IsZero() || refused(s.keyFeed.failing)
+	accessRead := s.nodes.source != noSource && (len(access.replicas) == 0 || keyRead)
 	// If neither the agent nor its replica reaches the API server, another replica is unlikely to.
 	outage := s.nodes.reachable.IsZero() && (p.stream == nil || replicaRuns(p.stream.fault))
-	return access, spread, read && !outage
+	return access, spread, accessRead && !outage
 }
+
+// streamIsCurrent is called with the Source's mutex held.
+func (p *podSource) streamIsCurrent() bool { return p.stream != nil && p.stream.fault == nil }
 
 // keepsReplica reports whether the agent waits for its replica to recover from an outage of the API server. Otherwise the
 // first replica that recovers would have to send all pods to the agents of the others.
@@ -202,37 +219,25 @@ func (p *podSource) keepsReplica() bool {
 	defer s.mu.Unlock()
 	connected := p.stream != nil && (replicaRuns(p.stream.fault) || errors.Is(p.stream.fault, errSilent))
 	stay := min(time.Duration(s.nodes.table.len())*stayPerNode, maxStay)
-	return connected && s.nodes.hadOutage && time.Since(s.nodes.reachable) < stay && time.Since(s.urgedAt) >= urgentFor
+	afterOutage := s.nodes.hadOutage && time.Since(s.nodes.reachable) < stay
+	urgent := time.Since(s.urgedAt) < urgentFor
+	return connected && afterOutage && !urgent
 }
 
-// connect tries the replicas in random order, and reports whether it adopted a stream.
+// connect tries the replicas, and reports whether the feed has a current stream. Otherwise it sets p.fault.
 func (p *podSource) connect(ctx context.Context, access streamAccess) (adopted bool) {
-	replicas := slices.Clone(access.replicas)
-	rand.Shuffle(len(replicas), func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })
+	replicas := p.dialOrder(access.replicas)
 	fault := errNoReplica
 	if len(replicas) > 0 && len(access.secret) < announce.MinKey {
-		replicas, fault = nil, errors.New("the agent has no key from the Secret "+announce.SecretName)
-	}
-	if last := p.stream; last != nil { // the replica that just failed is the least promising
-		if i := slices.IndexFunc(replicas, func(r podstream.Replica) bool { return r.Address == last.address }); i >= 0 {
-			replicas[i], replicas[len(replicas)-1] = replicas[len(replicas)-1], replicas[i]
-		}
+		replicas = nil
+		fault = errors.New("the agent has no key from the Secret " + announce.SecretName)
 	}
 	for _, r := range replicas {
-		p.s.mu.Lock()
-		last := p.stream
-		recovered := last != nil && last.fault == nil
-		var err error
-		if last != nil && last.address == r.Address && replicaRuns(last.fault) {
-			err = last.fault // a second connection would report the same
-		}
-		p.s.mu.Unlock()
-		if err == nil && !recovered {
-			err = p.open(ctx, r, access.secret)
-		}
+		err := p.tryReplica(ctx, r, access.secret)
 		if err == nil {
 			return true
 		}
+		// Keep the fault for which mustWatch waits longest: that of a listing replica, then that of a running one.
 		if !replicaRuns(fault) || errors.Is(err, errListing) {
 			fault = fmt.Errorf("controller %s: %w", r.Address, err)
 		}
@@ -243,69 +248,37 @@ func (p *podSource) connect(ctx context.Context, access streamAccess) (adopted b
 	return false
 }
 
-// mustWatch reports whether the watch must start after connect has failed. A watch from every agent costs the API server
-// far more than the replicas do. It therefore starts early only if the API server works and the replicas do not.
-func (p *podSource) mustWatch(ctx context.Context) bool {
-	s := p.s
-	s.mu.Lock()
-	reachable, first, urgent := s.nodes.reachable, p.synced.IsZero(), time.Since(s.urgedAt) < urgentFor
-	spread, recovery := s.spread(switchSpread, maxSwitchSpread), 2*replicaGrace+s.nodes.recovery()
-	absence := min(time.Duration(s.nodes.table.len())*absencePerNode, maxAbsence)
-	afterOutage := s.nodes.hadOutage && time.Since(reachable) < recovery
-	s.mu.Unlock()
-	stale, runs := min(time.Since(p.staleAt), time.Since(reachable)), replicaRuns(p.fault)
-	switch {
-	case reachable.IsZero():
-		return false
-	case p.staleAt.IsZero() || first && !runs || stale >= recovery+spread: // zero: a stream has failed after it ended the watch
-		return true
-	case (errors.Is(p.fault, errListing) || runs && afterOutage) && (!urgent && !first || stale < maxUrgentWait):
-		return false
-	case !urgent && stale < absence+spread:
-		return false
+// dialOrder shuffles the replicas, which spreads the agents over them. The replica that has just failed comes last.
+func (p *podSource) dialOrder(all []podstream.Replica) []podstream.Replica {
+	replicas := slices.Clone(all)
+	swap := func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] }
+	rand.Shuffle(len(replicas), swap)
+	if p.stream == nil {
+		return replicas
 	}
-	ctx, cancel := context.WithTimeout(ctx, promptAnswer)
-	defer cancel()
-	if _, err := s.cfg.Clients.PodsVersion(ctx); err != nil {
-		p.promptAt = time.Time{}
-		return false
+	failed := slices.IndexFunc(replicas, func(r podstream.Replica) bool { return r.Address == p.stream.address })
+	if failed >= 0 {
+		swap(failed, len(replicas)-1)
 	}
-	if p.promptAt.IsZero() {
-		p.promptAt = time.Now()
-	}
-	return !runs || min(stale, time.Since(p.promptAt)) >= replicaGrace
+	return replicas
 }
 
-// startWatch replaces the stream by the watch, unless the stream has recovered.
-func (p *podSource) startWatch(ctx context.Context) {
-	if _, _, needed := p.check(); !needed || ctx.Err() != nil {
-		return
-	}
-	if p.stream != nil || !errors.Is(p.fault, errNoReplica) {
-		p.s.log.Warn("watching all pods, because no controller replica serves them", "watch", p.name, "reason", p.fault)
-	}
-	p.closeStream()
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
+// tryReplica adopts a stream of r, unless the last stream has recovered meanwhile.
+func (p *podSource) tryReplica(ctx context.Context, r podstream.Replica, secret []byte) error {
 	p.s.mu.Lock()
-	p.stopWatch, p.staleAt = func() { cancel(); <-done }, time.Time{}
+	recovered := p.streamIsCurrent()
+	var known error // the fault of the present connection to r
+	if p.stream != nil && p.stream.address == r.Address {
+		known = p.stream.fault
+	}
 	p.s.mu.Unlock()
-	go func() {
-		defer close(done)
-		p.read(ctx)
-	}()
-}
-
-func (p *podSource) endWatch() {
-	if p.stopWatch == nil {
-		return
+	switch {
+	case recovered:
+		return nil
+	case replicaRuns(known):
+		return known // a second connection would report the same
 	}
-	p.stopWatch()
-	p.stands()
-	p.interrupted()
-	p.s.mu.Lock()
-	defer p.s.mu.Unlock()
-	p.stopWatch, p.gap.due = nil, time.Time{}
+	return p.open(ctx, r, secret)
 }
 
 // addStatus sets the source of the pods in st, unless st has one with a fault. The caller holds the Source's mutex.
@@ -313,16 +286,23 @@ func (p *podSource) addStatus(st *Status) {
 	if st.PodsFault != "" {
 		return
 	}
-	switch c := p.stream; {
-	case c != nil && c.fault == nil:
-		st.Pods = PodsFromController + " " + c.address
-	case c != nil:
-		st.Pods, st.PodsFault, st.PodsOutdated = PodsFromController+" "+c.address, c.fault.Error(), true
-	case p.stopWatch != nil && errors.Is(p.fault, errNoReplica) && !p.outdated():
+	noReplica := errors.Is(p.fault, errNoReplica) // normal in a small cluster
+	switch {
+	case p.stream != nil:
+		st.Pods = PodsFromController + " " + p.stream.address
+		if p.stream.fault != nil {
+			st.PodsFault = p.stream.fault.Error()
+			st.PodsOutdated = true
+		}
+	case p.watching():
 		st.Pods = PodsFromWatch
-	case p.stopWatch != nil:
-		st.Pods, st.PodsFault, st.PodsOutdated = PodsFromWatch, p.fault.Error(), p.outdated()
-	case p.fault != nil && !errors.Is(p.fault, errNoReplica):
-		st.Pods, st.PodsFault, st.PodsOutdated = PodsFromController, p.fault.Error(), true
+		if !noReplica || p.outdated() {
+			st.PodsFault = p.fault.Error()
+			st.PodsOutdated = p.outdated()
+		}
+	case p.fault != nil && !noReplica:
+		st.Pods = PodsFromController
+		st.PodsFault = p.fault.Error()
+		st.PodsOutdated = true
 	}
 }

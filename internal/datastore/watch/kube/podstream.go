@@ -52,6 +52,7 @@ type podStream struct {
 	// The Source's mutex guards these after the stream was adopted.
 	table   *podstream.Table
 	version uint64 // of the last current frame before the adoption
+	changed bool   // the feed has records that its version does not cover
 	fault   error  // why the stream is not current
 }
 
@@ -70,30 +71,33 @@ func (p *podSource) open(ctx context.Context, r podstream.Replica, secret []byte
 	defer context.AfterFunc(ctx, conn.Close)()
 	c := &podStream{address: r.Address, conn: conn, done: make(chan struct{}), table: podstream.NewTable()}
 	// The previous source runs until the new one has proved usable. The second call reads up to its last change.
-	if err = p.catchUp(c, timeout); err == nil {
+	err = p.catchUp(c, timeout)
+	if err == nil {
 		p.endWatch()
 		p.closeStream()
 		err = p.catchUp(c, timeout)
 	}
 	if err != nil {
-		if conn.Close(); errors.Is(err, errOlder) {
+		conn.Close()
+		if errors.Is(err, errOlder) {
 			p.detectRestore(ctx)
 		}
 		return err
 	}
 	p.adopt(c)
 	s.log.Info("receiving the pods of other nodes from the controller", "watch", p.name, "replica", r.Address)
-	go p.follow(c)
+	go p.follow(c) // closeStream ends it and waits for it
 	return nil
 }
 
 // catchUp reads until the stream is current, and has every change that the feed had at the time of the call.
 func (p *podSource) catchUp(c *podStream, timeout time.Duration) error {
 	p.s.mu.Lock()
-	want := max(p.version, 1)
+	want := max(p.version, 1) // also a feed without a version needs one complete batch
 	p.s.mu.Unlock()
-	for since, frames := (time.Time{}), 0; c.version < want; frames++ {
-		if !since.IsZero() && time.Since(since) > replicaGrace {
+	var currentAt time.Time // of the first current frame
+	for frames := 0; c.version < want; frames++ {
+		if !currentAt.IsZero() && time.Since(currentAt) > replicaGrace {
 			return errOlder
 		}
 		f, err := c.conn.Read(timeout)
@@ -105,8 +109,9 @@ func (p *podSource) catchUp(c *podStream, timeout time.Duration) error {
 		if err != nil {
 			return err
 		}
-		if c.version = f.Version; f.State == podstream.Current && since.IsZero() {
-			since = time.Now()
+		c.version = f.Version
+		if f.State == podstream.Current && currentAt.IsZero() {
+			currentAt = time.Now()
 		}
 	}
 	return nil
@@ -116,7 +121,7 @@ func (p *podSource) catchUp(c *podStream, timeout time.Duration) error {
 func (p *podSource) detectRestore(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, replicaGrace)
 	defer cancel()
-	if version, err := p.s.cfg.Clients.PodsVersion(ctx); err == nil && p.stopWatch == nil {
+	if version, err := p.s.cfg.Clients.PodsVersion(ctx); err == nil && !p.watching() {
 		p.s.mu.Lock()
 		defer p.s.mu.Unlock()
 		p.version = min(p.version, version)
@@ -127,7 +132,10 @@ func (p *podSource) detectRestore(ctx context.Context) {
 func (p *podSource) adopt(c *podStream) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
-	if p.stream, p.streamed, p.displaced = c, c.table, nil; p.ended {
+	p.stream = c // also in an ended feed, so that closeStream finds it
+	p.streamed = c.table
+	p.displaced = nil
+	if p.ended {
 		return
 	}
 	keys := make(map[string]bool, p.pods.len())
@@ -136,7 +144,9 @@ func (p *podSource) adopt(c *podStream) {
 		p.applyPod(pod, false)
 	}
 	p.pods.retain(keys)
-	if p.version, p.gap = c.version, (gap{}); p.synced.IsZero() {
+	p.version = c.version
+	p.gap = gap{}
+	if p.synced.IsZero() {
 		p.synced = time.Now()
 	}
 	p.onChange()
@@ -161,39 +171,61 @@ func (p *podSource) follow(c *podStream) {
 		p.setFault(c, errSilent)
 	})
 	defer silence.Stop()
-	for changed := false; ; {
+	for {
 		f, err := c.conn.Read(streamTimeout)
 		s.mu.Lock()
-		if err == nil && len(f.Records) > 0 && !p.ended {
-			changed, err = true, c.table.Apply(f.Records, p.applyPod)
-			p.onChange()
+		if err == nil {
+			err = p.applyFrame(c, f)
 		}
 		if err != nil {
 			p.setFault(c, err)
 			s.mu.Unlock()
 			return
 		}
-		if f.State != podstream.Partial {
-			if changed || f.Version < p.version { // a heartbeat's version would make the agent wait for an equal replica
-				p.version, changed = f.Version, f.State == podstream.Listing
-			}
+		if f.State != podstream.Partial { // a replica that only sends a backlog counts as silent
 			silence.Reset(streamSilence)
-			p.setFault(c, stateFault(f.State))
-		}
-		if f.State == podstream.Current && !p.ended {
-			p.restoreDisplaced()
+			p.endBatch(c, f)
 		}
 		s.mu.Unlock()
 	}
 }
 
+// applyFrame applies the records of a frame to the feed. The caller holds the Source's mutex.
+func (p *podSource) applyFrame(c *podStream, f podstream.Frame) error {
+	if len(f.Records) == 0 || p.ended {
+		return nil
+	}
+	c.changed = true
+	err := c.table.Apply(f.Records, p.applyPod)
+	p.onChange() // also after an error, because the records before it are applied
+	return err
+}
+
+// endBatch applies the state and the version of a frame that is not partial. The caller holds the Source's mutex.
+func (p *podSource) endBatch(c *podStream, f podstream.Frame) {
+	// The version rises only with a change. A heartbeat's version would make the agent wait for an equal replica.
+	if c.changed || f.Version < p.version {
+		p.version = f.Version
+		c.changed = f.State == podstream.Listing // the version of a list is known only at its end
+	}
+	p.setFault(c, stateFault(f.State))
+	if f.State == podstream.Current && !p.ended {
+		p.restoreDisplaced()
+	}
+}
+
 // setFault opens or closes the feed's gap. The caller holds the Source's mutex.
 func (p *podSource) setFault(c *podStream, fault error) {
-	if p.stream == c && !p.ended && !errors.Is(c.fault, fault) {
-		c.fault, p.gap.open = fault, fault != nil
-		p.onChange()
-		p.poke()
+	if p.stream != c || p.ended { // the timer of a closed stream may still fire
+		return
 	}
+	if errors.Is(c.fault, fault) {
+		return
+	}
+	c.fault = fault
+	p.gap.open = fault != nil
+	p.onChange()
+	p.poke()
 }
 
 // closeStream ends the adopted stream, which opens the feed's gap.
