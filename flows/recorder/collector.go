@@ -30,7 +30,10 @@ type collector struct {
 
 func newCollector(node string, policy Policy, names Names, from flows.Millis) *collector {
 	c := &collector{
-		node: node, leases: newLeases(), current: period{table.New(), from}, totals: map[status.FlowClass]*flows.Counters{},
+		node:     node,
+		leases:   newLeases(),
+		current:  period{table.New(), from},
+		totals:   map[status.FlowClass]*flows.Counters{},
 		verdicts: verdicts{policy: policy, names: names, byKey: map[uint64]cachedVerdict{}, known: map[uint64][]*hashedVerdict{}},
 		denials:  denials{attempts: map[uint64]flows.Millis{}},
 	}
@@ -40,9 +43,14 @@ func newCollector(node string, policy Policy, names Names, from flows.Millis) *c
 
 // record adds an observation if it has a local pod, a Service or a verdict of a host endpoint.
 func (c *collector) record(o observation) bool {
-	source, dest := c.leases.owner(o.Source, o.Owned), c.leases.owner(o.Dest, o.Owned)
+	if o.Dest.IsLoopback() {
+		return false
+	}
+	source := c.leases.owner(o.Source, o.Owned)
+	dest := c.leases.owner(o.Dest, o.Owned)
+	// The host's other connections are recorded only if a rule decides on them.
 	always := o.Denied || o.Service.IsValid() || source.is(flows.Workload) || dest.is(flows.Workload)
-	if o.Dest.IsLoopback() || !always && !c.verdicts.beyondPods {
+	if !always && !c.verdicts.beyondPods {
 		return false
 	}
 	o.SourceID, o.DestID = source.id, dest.id
@@ -55,12 +63,17 @@ func (c *collector) record(o observation) bool {
 	if c.recent.Table != nil {
 		c.recent.Add(&o.Row, &verdict.Verdict)
 	}
-	atSource := o.Denied && (dest.id == 0 || len(verdict.Decisions) > 0 && verdict.Decisions[0].Egress && verdict.Decisions[0].Denied)
+	// A packet that is denied at its source does not count at its destination.
+	atSource := o.Denied && (dest.id == 0 || deniesEgress(verdict.Decisions))
 	c.count(source, "egress", atSource, &o.Counters)
 	if !atSource {
 		c.count(dest, "ingress", o.Denied, &o.Counters)
 	}
 	return true
+}
+
+func deniesEgress(decisions []flows.Decision) bool {
+	return len(decisions) > 0 && decisions[0].Egress && decisions[0].Denied
 }
 
 func (c *collector) count(end local, direction string, denied bool, by *flows.Counters) {
@@ -99,7 +112,9 @@ func (c *collector) addGap(g flows.Gap) {
 // segment returns the content of a period that ends now.
 func (c *collector) segment(p period, now flows.Millis) *flows.Segment {
 	s := p.Segment()
-	s.Node, s.From, s.To = c.node, min(p.from, now), now
+	s.Node = c.node
+	s.From = min(p.from, now) // the clock may have been set back
+	s.To = now
 	c.leases.addTo(s)
 	return s
 }

@@ -2,7 +2,6 @@ package recorder
 
 import (
 	"hash/maphash"
-	"maps"
 	"net/netip"
 	"time"
 
@@ -33,7 +32,11 @@ type observation struct {
 
 func observe(p trace.Packet, at flows.Millis) observation {
 	o := observation{packet: p, began: at}
-	o.Source, o.Dest, o.Port.Protocol, o.First, o.Owned, o.Last = p.Src, p.Dst, p.Protocol, at, at, at
+	o.Source, o.Dest = p.Src, p.Dst
+	o.Port.Protocol = p.Protocol
+	o.First = at
+	o.Owned = at
+	o.Last = at
 	if o.Port.ICMP() {
 		o.Port.Number = uint16(p.ICMPType)<<8 | uint16(p.ICMPCode)
 	} else if trace.HasPorts(p.Protocol) {
@@ -105,7 +108,8 @@ func (c *connections) started(f *conntrack.Flow, u conntrack.Usage, now flows.Mi
 		if c.midstream == nil || len(c.midstream) >= maxTracked {
 			c.midstream = map[int64]struct{}{}
 		}
-		o.Midstream, c.midstream[eventID(f, &u)] = 1, struct{}{}
+		c.midstream[eventID(f, &u)] = struct{}{}
+		o.Midstream = 1
 	} else {
 		delete(c.midstream, eventID(f, &u))
 		o.Started = 1
@@ -120,35 +124,50 @@ func (c *connections) destroyed(f *conntrack.Flow, u conntrack.Usage, now flows.
 		c.ended[id] = struct{}{}
 	}
 	before, known := c.tracked[id]
-	defer delete(c.midstream, eventID(f, &u))
-	if delete(c.tracked, id); !known && c.inherited(&u) {
-		return
+	delete(c.tracked, id)
+	defer delete(c.midstream, eventID(f, &u)) // increment still reads it
+	if !known && c.inherited(&u) {
+		return // its packets would be counted twice
 	}
 	state := c.stateOf(f, &u, now)
-	if state.owned = max(startOf(&u, now), now-linger); known {
+	if known {
 		state.owned = c.owned(f, &before, &state, false)
+	} else {
+		state.owned = max(startOf(&u, now), now-linger)
 	}
 	if state.owned < now-linger {
 		return // the connection was idle, and its addresses may have other owners by now
 	}
 	o := c.increment(f, &u, &before, &state)
-	o.Completed, o.closing = 1, true
+	o.Completed = 1
+	o.closing = true
 	if before.cut && state.forbidden {
-		o.Denied, o.Answered = true, false
+		o.Denied = true
+		o.Answered = false
 	}
 	c.record(o)
 }
 
 func (c *connections) stateOf(f *conntrack.Flow, u *conntrack.Usage, now flows.Millis) tracked {
-	return tracked{u.Packets, u.Bytes, startOf(u, now), uint32(now/1000) + u.Timeout, c.dump, u.Answered, f.Mark&c.forbiddenMark != 0, false}
+	return tracked{
+		packets:   u.Packets,
+		bytes:     u.Bytes,
+		owned:     startOf(u, now),
+		expires:   uint32(now/1000) + u.Timeout,
+		dump:      c.dump,
+		answered:  u.Answered,
+		forbidden: f.Mark&c.forbiddenMark != 0,
+	}
 }
 
 // owned returns the last time at which both ends certainly had their addresses. The entry of a TCP connection can outlive
 // a remote pod by days. A keepalive, and the reset from the address's next owner, therefore prove nothing.
 func (c *connections) owned(f *conntrack.Flow, before, state *tracked, open bool) flows.Millis {
 	exchanged := min(grown(before.packets[0], state.packets[0]), grown(before.packets[1], state.packets[1]))
-	alive := exchanged > 1 || open && (exchanged > 0 || state.packets[0] == 0 || state.forbidden)
-	if alive || f.Protocol != model.ProtocolTCP && state.packets != before.packets {
+	uncounted := state.packets[0] == 0
+	alive := exchanged > 1 || open && (exchanged > 0 || uncounted || state.forbidden)
+	newDatagrams := f.Protocol != model.ProtocolTCP && state.packets != before.packets
+	if alive || newDatagrams {
 		return max(before.owned, c.lastDump)
 	}
 	return before.owned
@@ -169,120 +188,20 @@ func grown(from, to uint64) uint64 {
 // increment returns the growth of a connection's counters.
 func (c *connections) increment(f *conntrack.Flow, u *conntrack.Usage, before, state *tracked) observation {
 	o := observeConnection(f, state.owned)
-	o.continued, o.began = true, startOf(u, 0)
-	o.Packets, o.ReplyPackets = grown(before.packets[0], u.Packets[0]), grown(before.packets[1], u.Packets[1])
-	o.Bytes, o.ReplyBytes = grown(before.bytes[0], u.Bytes[0]), grown(before.bytes[1], u.Bytes[1])
+	o.continued = true
+	o.began = startOf(u, 0)
+	o.Packets = grown(before.packets[0], u.Packets[0])
+	o.ReplyPackets = grown(before.packets[1], u.Packets[1])
+	o.Bytes = grown(before.bytes[0], u.Bytes[0])
+	o.ReplyBytes = grown(before.bytes[1], u.Bytes[1])
 	// Conntrack also counts the dropped packets of a connection that policy has cut.
 	o.Denied = before.forbidden && state.forbidden && o.Packets+o.ReplyPackets > 0
-	if o.Answered = u.Answered && !o.Denied; o.Answered && !before.answered {
+	o.Answered = u.Answered && !o.Denied
+	if o.Answered && !before.answered {
 		o.Established = 1
 	}
 	if _, ok := c.midstream[eventID(f, u)]; ok {
 		o.Midstream = 1
 	}
 	return o
-}
-
-func (c *connections) beginDump() {
-	c.dump++
-	c.ended, c.postponed = map[uint64]struct{}{}, false
-}
-
-// dumped handles an entry of a dump.
-func (c *connections) dumped(f *conntrack.Flow, u conntrack.Usage, now flows.Millis) {
-	id := identify(f, &u)
-	if _, ended := c.ended[id]; ended {
-		return
-	}
-	state := c.stateOf(f, &u, now)
-	open := u.Open || f.Protocol != model.ProtocolTCP && (u.Start == 0 || now-state.owned > longDatagrams)
-	before, known := c.tracked[id]
-	state.cut = state.forbidden && (open || before.cut)
-	room := known || len(c.tracked) < maxTrackedShort || open && len(c.tracked) < maxTracked
-	missed := !known && c.lastDump == 0 && u.Start >= c.resumed && u.Start < c.subscribed
-	c.postponed = c.postponed || !room
-	active := true
-	switch {
-	case known && state.idleSince(&before):
-		active, state.owned, state.expires = false, before.owned, before.expires
-	case known:
-		state.owned = c.owned(f, &before, &state, open)
-	case c.inherited(&u) || !room && !missed:
-		// The counters are not added now. The connection only appears, if it is in use.
-		before, state.owned = state, now
-		if u.Open && !f.Offloaded {
-			state.owned -= max(c.establishedTimeout-flows.Millis(u.Timeout)*1000, 0)
-		}
-		active = open && !state.forbidden
-	case !room:
-		before = state
-	case open:
-		state.owned = max(state.owned, c.lastDump)
-	}
-	c.recordWithoutPackets(f, &u, &before, &state, dumpEntry{now: now, known: known, open: open, active: active})
-	// A cut connection without counters has no allowed packets.
-	active = active && !(state.forbidden && state.packets[0] == 0)
-	if active && state.owned >= now-linger {
-		o := c.increment(f, &u, &before, &state)
-		if o.closing = !open || state.forbidden && !o.Denied; !o.closing {
-			o.Last = max(now, o.Last)
-		}
-		if missed {
-			o.Started = 1
-		}
-		room = (c.record(o) || known) && room
-	}
-	if room {
-		c.tracked[id] = state
-	}
-}
-
-// dumpEntry describes a connection in a dump.
-type dumpEntry struct {
-	now    flows.Millis
-	known  bool // the previous dump had it
-	open   bool
-	active bool // it had packets since that dump; for a new one: it is in use
-}
-
-// recordWithoutPackets records the open connections that their counters do not show: one that policy has cut, and an
-// idle one from before the recording.
-func (c *connections) recordWithoutPackets(f *conntrack.Flow, u *conntrack.Usage, before, state *tracked, e dumpEntry) {
-	idle := state.owned < e.now-linger
-	var denied bool
-	switch {
-	case !e.open:
-		return
-	case state.forbidden && (!e.known || !before.forbidden):
-		denied = true
-	case state.forbidden && e.active && state.packets[0] == 0: // it has no counters, and its timeout was refreshed
-		denied = true
-	case !e.known && idle && u.Open:
-	default:
-		return
-	}
-	o := observeConnection(f, e.now)
-	o.continued = true
-	o.began = startOf(u, 0)
-	o.Idle = idle
-	o.Denied = denied
-	o.Answered = !denied
-	c.record(o)
-}
-
-func (t *tracked) idleSince(before *tracked) bool {
-	const rounding = 2 // seconds
-	if t.packets[0] == 0 {
-		return max(t.expires, before.expires)-min(t.expires, before.expires) <= rounding
-	}
-	return t.packets == before.packets
-}
-
-// endDump forgets the connections whose DESTROY event was lost. A dump of a changing table can skip an entry, so a
-// connection must be absent twice.
-func (c *connections) endDump(began flows.Millis, complete bool) {
-	c.ended, c.lastDump = nil, began
-	if complete {
-		maps.DeleteFunc(c.tracked, func(_ uint64, t tracked) bool { return c.dump-t.dump >= 2 })
-	}
 }

@@ -32,21 +32,21 @@ type arrival struct {
 // observe returns the observation of a packet. sampled is set if the kernel may have omitted other packets.
 func (d *denials) observe(p trace.Denial, now flows.Millis) (o observation, sampled bool) {
 	o = observe(p.Packet, now)
-	o.Denied, o.Packets, o.Bytes = true, 1, uint64(p.Length)
-	// kube-proxy chooses an endpoint again for each packet of a denied connection.
-	attempt := trace.Denial{Packet: p.Packet, Attempt: p.Attempt}
-	if attempt.In, attempt.Out, attempt.Names = "", "", ""; p.FirstDst.IsValid() {
-		attempt.Dst, attempt.DstPort = netip.Addr{}, 0
-	}
-	id := maphash.Comparable(seed, attempt)
-	if _, repeated := d.attempts[id]; !repeated && p.Midstream {
-		o.Midstream = 1
-	} else if !repeated {
-		o.Started = 1
+	o.Denied = true
+	o.Packets = 1
+	o.Bytes = uint64(p.Length)
+	id := attemptID(p)
+	if _, repeated := d.attempts[id]; !repeated {
+		if p.Midstream {
+			o.Midstream = 1
+		} else {
+			o.Started = 1
+		}
 	}
 	d.attempts[id] = now
 
-	d.recent = append(slices.DeleteFunc(d.recent, func(a arrival) bool { return now-a.at > rateWindow || a.at > now }), arrival{p.Src, now})
+	d.recent = slices.DeleteFunc(d.recent, func(a arrival) bool { return now-a.at > rateWindow || a.at > now })
+	d.recent = append(d.recent, arrival{p.Src, now})
 	ofSource := 0
 	for _, a := range d.recent {
 		if a.source == p.Src {
@@ -54,6 +54,17 @@ func (d *denials) observe(p trace.Denial, now flows.Millis) (o observation, samp
 		}
 	}
 	return o, ofSource >= frame.NFLOGRatePerSource || len(d.recent) >= frame.NFLOGRateTotal
+}
+
+// attemptID is the same for all packets of one connection attempt.
+func attemptID(p trace.Denial) uint64 {
+	attempt := trace.Denial{Packet: p.Packet, Attempt: p.Attempt}
+	attempt.In, attempt.Out = "", ""
+	attempt.Names = ""
+	if p.FirstDst.IsValid() { // kube-proxy chooses an endpoint again for each packet of a denied connection
+		attempt.Dst, attempt.DstPort = netip.Addr{}, 0
+	}
+	return maphash.Comparable(seed, attempt)
 }
 
 func (d *denials) prune(now flows.Millis) {

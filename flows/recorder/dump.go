@@ -46,8 +46,13 @@ func (s *session) dumpIfDue(ctx context.Context) {
 	d := &s.dumper
 	d.Lock()
 	defer d.Unlock()
-	if now := time.Now(); now.After(d.due) || now.After(d.earliest) && d.hastened.Swap(false) {
+	switch now := time.Now(); {
+	case now.After(d.due):
 		s.dump(ctx)
+	case now.After(d.earliest): // until then a request of hasten stays pending
+		if requested := d.hastened.Swap(false); requested {
+			s.dump(ctx)
+		}
 	}
 }
 
@@ -67,6 +72,8 @@ func (s *session) dumpIfCheap(ctx context.Context) (counted bool) {
 	return s.dump(ctx)
 }
 
+// dump counts the packets of all connections. s.dumper must be locked. It takes s.mu for one entry at a time, so that
+// events are received meanwhile.
 func (s *session) dump(ctx context.Context) (counted bool) {
 	began := time.Now()
 	s.mu.Lock()

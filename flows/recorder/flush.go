@@ -41,8 +41,10 @@ func (s *session) flushPeriodically(ctx context.Context) {
 		}
 		segment := s.flush()
 		s.mu.Unlock()
-		if err := cmp.Or(s.write(segment), s.store.Compact(ctx, time.Now())); ctx.Err() == nil {
-			s.diskFault.set(err)
+		writeErr := s.write(segment)
+		compactErr := s.store.Compact(ctx, time.Now()) // also after a failed write, because it limits the unsaved segments
+		if ctx.Err() == nil {
+			s.diskFault.set(cmp.Or(writeErr, compactErr))
 		}
 	}
 }

@@ -76,7 +76,8 @@ func (l *leases) readHost(node string, now flows.Millis) error {
 		found = slices.DeleteFunc(found, func(a netlink.Addr) bool { return a.LinkIndex == link.Attrs().Index })
 	}
 	identity := &flows.Identity{Type: flows.Node, Name: node}
-	owner, addrs := local{flows.IDOf(identity), identity}, map[netip.Addr]local{}
+	owner := local{flows.IDOf(identity), identity}
+	addrs := map[netip.Addr]local{}
 	for _, a := range found {
 		if addr, ok := netip.AddrFromSlice(a.IP); ok {
 			addrs[addr.Unmap()] = owner
@@ -101,9 +102,11 @@ func (l *leases) set(owner model.PolicyEndpointID, addrs map[netip.Addr]local, n
 	}
 	for a, holder := range addrs {
 		next := &lease{holder, a, now, running}
-		current, l.byAddr[a] = append(current, next), append(l.byAddr[a], next)
+		current = append(current, next)
+		l.byAddr[a] = append(l.byAddr[a], next)
 	}
-	if l.byOwner[owner] = current; len(current) == 0 {
+	l.byOwner[owner] = current
+	if len(current) == 0 {
 		delete(l.byOwner, owner)
 	}
 }
@@ -136,7 +139,8 @@ func (l *leases) addTo(s *flows.Segment) {
 	defer l.mu.Unlock()
 	for a, history := range l.byAddr {
 		for _, x := range history {
-			if s.Identities[x.id] = x.Identity; a.IsGlobalUnicast() {
+			s.Identities[x.id] = x.Identity
+			if a.IsGlobalUnicast() {
 				s.Leases = append(s.Leases, flows.Lease{Addr: a, ID: x.id, From: x.from, To: max(min(x.to, s.To), x.from)})
 			}
 		}
@@ -148,7 +152,8 @@ func (l *leases) prune(now flows.Millis) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for a, history := range l.byAddr {
-		if l.byAddr[a] = slices.DeleteFunc(history, func(x *lease) bool { return x.to < now-linger }); len(l.byAddr[a]) == 0 {
+		l.byAddr[a] = slices.DeleteFunc(history, func(x *lease) bool { return x.to < now-linger })
+		if len(l.byAddr[a]) == 0 {
 			delete(l.byAddr, a)
 		}
 	}

@@ -23,12 +23,14 @@ type names struct {
 
 // namesOf looks up the names. last is the last verdict of the observation's key, or nil.
 func (v *verdicts) namesOf(o *observation, last *hashedVerdict) (n names) {
-	if n.dns.Read = o.SourceID != 0 && v.names.ReadsDNS(o.Source); n.dns.Read {
+	n.dns.Read = o.SourceID != 0 && v.names.ReadsDNS(o.Source)
+	if n.dns.Read {
 		n.choose(v.names.Resolved(o.Source, o.Dest), o)
 	}
 	// A deleted pod's names are gone before its connections end. A connection can also be older than the first read answer.
 	if len(n.all) == 0 && o.continued {
-		if n.dns = (flows.DNS{}); last != nil {
+		n.dns = flows.DNS{}
+		if last != nil {
 			n.dns = last.DNS
 		}
 	}
@@ -43,7 +45,8 @@ func (n *names) choose(all domain.Resolutions, o *observation) {
 	var expired []domain.Names
 	for i := range all {
 		if r := &all[i]; !r.Expired || flows.MillisOf(r.Expires) > since {
-			n.valid, n.hash = append(n.valid, r.Chain), n.hash+maphash.String(seed, string(r.Chain))
+			n.valid = append(n.valid, r.Chain)
+			n.hash += maphash.String(seed, string(r.Chain)) // a sum does not depend on the order
 		} else if len(n.valid) == 0 {
 			expired = append(expired, r.Chain)
 		}
@@ -52,7 +55,8 @@ func (n *names) choose(all domain.Resolutions, o *observation) {
 	if len(shown) == 0 {
 		shown = expired
 	}
-	n.all, n.dns = all, flows.NewDNS(shown...)
+	n.all = all
+	n.dns = flows.NewDNS(shown...)
 	n.dns.Expired = len(all) > 0 && len(n.valid) == 0
 }
 
@@ -72,7 +76,8 @@ func (n *names) evaluate(o *observation, with func(domain.Names) conntrack.Evalu
 	case e.Allowed && o.Denied && len(valid) > 0: // the answer has arrived after the packet
 		return with("")
 	case !e.Allowed && !o.Denied && len(valid) < len(n.all): // an open connection also matches expired names
-		if e = with(n.all.All()); e.Allowed {
+		e = with(n.all.All())
+		if e.Allowed {
 			*n = names{all: n.all}
 			n.choose(n.all, &observation{})
 		}

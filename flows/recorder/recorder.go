@@ -131,7 +131,7 @@ func (r *Recorder) Run(ctx context.Context) error {
 		if r.enabled() {
 			err = r.record(ctx)
 		}
-		if !r.enabled() {
+		if !r.enabled() { // also if it was switched off during record
 			remains, expireErr := r.expire(ctx)
 			if remains {
 				retry = time.After(time.Hour)
@@ -139,7 +139,8 @@ func (r *Recorder) Run(ctx context.Context) error {
 			_, err = RestoreSysctls(r.cfg.RunDir, r.cfg.ProcSys)
 			err = errors.Join(expireErr, err)
 		}
-		if r.failure.set(err); err != nil {
+		r.failure.set(err)
+		if err != nil {
 			retry = time.After(retryInterval)
 		}
 	}

@@ -52,13 +52,16 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		return
 	}
-	for q.Since = 0; err == nil && follower != nil; {
+	q.Since = 0 // a follower gets all new rows
+	for err == nil && follower != nil {
 		select {
 		case <-req.Context().Done():
 			return
 		case segment, ok := <-follower:
-			if err = errStopped; ok {
+			if ok {
 				err = send(q.Filter(segment))
+			} else {
+				err = errStopped
 			}
 		}
 	}
@@ -105,7 +108,8 @@ func (r *Recorder) sendHistory(ctx context.Context, s *session, q store.Query, f
 func (s *session) view(follower chan *flows.Segment) (store.View, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.receive(); s.err != nil {
+	s.receive()
+	if s.err != nil {
 		return store.View{}, s.err
 	}
 	if follower != nil {
@@ -147,7 +151,8 @@ func (s *session) dropFollower(f chan *flows.Segment) {
 func (s *session) unfollow(f chan *flows.Segment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.followers, f); len(s.followers) == 0 {
+	delete(s.followers, f)
+	if len(s.followers) == 0 {
 		s.recent = period{}
 	}
 }

@@ -1,7 +1,6 @@
 package recorder
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -9,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/trace"
@@ -22,19 +19,10 @@ import (
 )
 
 const (
-	// batchDelay lets events accumulate, and lets the evaluated rules catch up with the kernel's.
-	batchDelay = 10 * time.Millisecond
-	// After a batch of busyBatch events the next one takes busyDelay, because a wake-up costs more than dozens of events.
-	// The sockets hold that time's events up to 250,000 connections a second.
-	busyBatch     = 20
-	busyDelay     = 50 * time.Millisecond
-	checkInterval = 5 * time.Second
 	// countedFile, in the run directory, means that the last session has stored the counters of all connections.
 	countedFile = "flows-counted"
 	// stopTimeout limits the wait for the last write.
 	stopTimeout = 2 * time.Second
-	// lossWarning is how long lost events are reported as a warning.
-	lossWarning = 5 * time.Minute
 )
 
 // session is one uninterrupted recording. Separate goroutines receive events, dump the table and write to the disk.
@@ -78,8 +66,15 @@ func startSession(cfg Config, history *store.Store, settings func() *settings) (
 		return nil, err
 	}
 	s := &session{
-		cfg: cfg, store: history, settings: settings, events: events, denied: make(chan trace.Denial, 1024), received: subscribed, checked: subscribed,
-		collector: newCollector(cfg.Node, cfg.Policy, cfg.Names, millis()), followers: map[chan *flows.Segment]struct{}{},
+		cfg:       cfg,
+		store:     history,
+		settings:  settings,
+		events:    events,
+		denied:    make(chan trace.Denial, 1024),
+		checked:   subscribed,
+		collector: newCollector(cfg.Node, cfg.Policy, cfg.Names, millis()),
+		received:  subscribed,
+		followers: map[chan *flows.Segment]struct{}{},
 	}
 	s.dumper.wake = make(chan struct{}, 1)
 	s.kernelFault.set(errors.Join(sysctlErr, s.leases.readHost(cfg.Node, millis())))
@@ -93,20 +88,30 @@ func startSession(cfg Config, history *store.Store, settings func() *settings) (
 		default: // the queued packets exceed the rate limit, so they cause a gap
 		}
 	})
-	// No pod is attached without the agent, so the pods are the same as when it stopped.
-	resumed := flows.MillisOf(subscribed)
-	counted := os.Remove(filepath.Join(cfg.RunDir, countedFile)) == nil
-	if oldest, stopped, _ := history.Usage(); stopped != 0 {
-		s.logged, resumed = stopped, min(max(stopped+1, resumed-linger), resumed)
-		if !counted {
-			s.addGap(flows.Gap{Kind: flows.LostEnds, From: max(oldest, stopped-flows.Millis(maxDumpInterval.Milliseconds())).Time(), To: stopped.Time()})
-		}
-	}
-	s.leases.backdate(resumed)
-	s.connections.resumed, s.connections.subscribed = resumed.Time().UnixNano(), subscribed.UnixNano()
+	s.resume(subscribed)
 	s.connections.forbiddenMark = cfg.ForbiddenMark
 	s.tick()
 	return s, nil
+}
+
+// resume continues the history of the last session. subscribed is the time from which this one has events.
+func (s *session) resume(subscribed time.Time) {
+	// The file is removed so that a crash of this session leaves none.
+	counted := os.Remove(filepath.Join(s.cfg.RunDir, countedFile)) == nil
+	resumed := flows.MillisOf(subscribed)
+	if oldest, stopped, _ := s.store.Usage(); stopped != 0 {
+		s.logged = stopped
+		// Continue where the last session stopped, but at most linger ago, and never in the future.
+		resumed = min(max(stopped+1, resumed-linger), resumed)
+		if !counted { // the packets since that session's last dump are lost
+			lastDump := max(oldest, stopped-flows.Millis(maxDumpInterval.Milliseconds()))
+			s.addGap(flows.Gap{Kind: flows.LostEnds, From: lastDump.Time(), To: stopped.Time()})
+		}
+	}
+	// No pod is attached without the agent, so the pods are the same as when it stopped.
+	s.leases.backdate(resumed)
+	s.connections.resumed = resumed.Time().UnixNano()
+	s.connections.subscribed = subscribed.UnixNano()
 }
 
 // run records until ctx is cancelled or the events fail. It then writes the last segment.
@@ -118,36 +123,58 @@ func (s *session) run(parent context.Context) error {
 		<-ctx.Done()
 		s.events.Wake()
 	})
-	last, written := make(chan *flows.Segment, 1), make(chan struct{})
-	var counted bool // set before last is sent
-	go func() {
+	last := make(chan lastSegment, 1)
+	written := make(chan struct{})
+	go func() { // the only writer of the disk; not one of tasks, because the wait for it has a limit
 		defer close(written)
 		s.flushPeriodically(ctx)
-		if err := s.write(<-last); err != nil {
-			s.cfg.Log.Warn("the last flow records are lost", "error", err)
-		} else if counted {
-			_ = rundir.Save(filepath.Join(s.cfg.RunDir, countedFile), nil) // without it, the next session reports a gap
-		}
+		s.writeLast(<-last)
 	}()
+
 	err := s.receiveEvents(ctx)
+
 	cancel()
 	tasks.Wait()
 	s.cfg.Denials.Observe(nil)
 	s.cfg.Policy.ObservePods(nil)
-	counted = s.dumpIfCheap(context.WithoutCancel(parent))
+	counted := s.dumpIfCheap(context.WithoutCancel(parent))
 	s.checkKernel()
-	last <- s.stop()
-	select {
-	case <-written:
-	case <-time.After(stopTimeout):
-		// Unless the agent exits, the next session or the expiry uses the same directory.
-		if parent.Err() == nil || errors.Is(context.Cause(parent), errSwitchedOff) {
-			<-written
-		}
-	}
+	last <- lastSegment{s.stop(), counted}
+	awaitWriter(parent, written)
 	return err
 }
 
+// lastSegment ends a session.
+type lastSegment struct {
+	segment *flows.Segment
+	counted bool // it has the counters of all connections
+}
+
+func (s *session) writeLast(last lastSegment) {
+	if err := s.write(last.segment); err != nil {
+		s.cfg.Log.Warn("the last flow records are lost", "error", err)
+		return
+	}
+	if last.counted {
+		_ = rundir.Save(filepath.Join(s.cfg.RunDir, countedFile), nil) // without it, the next session reports a gap
+	}
+}
+
+// awaitWriter waits for the last write, which cannot be cancelled. Only an agent that exits abandons it, after
+// stopTimeout. Otherwise the next session or the expiry would use the same directory.
+func awaitWriter(ctx context.Context, written <-chan struct{}) {
+	select {
+	case <-written:
+		return
+	case <-time.After(stopTimeout):
+	}
+	agentExits := ctx.Err() != nil && !errors.Is(context.Cause(ctx), errSwitchedOff)
+	if !agentExits {
+		<-written
+	}
+}
+
+// stop ends the events and the followers, and returns the last segment.
 func (s *session) stop() *flows.Segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,119 +185,4 @@ func (s *session) stop() *flows.Segment {
 		s.dropFollower(f)
 	}
 	return segment
-}
-
-func (s *session) receiveEvents(ctx context.Context) (err error) {
-	for next, busy := time.Now().Add(time.Second), false; err == nil && ctx.Err() == nil; {
-		if busy {
-			time.Sleep(busyDelay)
-		} else {
-			s.events.Wait(time.Until(next))
-			time.Sleep(batchDelay)
-		}
-		s.mu.Lock()
-		if busy = s.receive() >= busyBatch; time.Now().After(next) {
-			next = time.Now().Add(time.Second)
-			s.tick()
-		}
-		err = s.err
-		s.mu.Unlock()
-	}
-	return err
-}
-
-// receive handles the queued events, and returns the number of conntrack's. s.mu must be held.
-func (s *session) receive() (events int) {
-	if s.err != nil {
-		return 0
-	}
-	s.verdicts.generation, s.verdicts.beyondPods = s.cfg.Policy.Generation()
-	began := time.Now()
-	now := flows.MillisOf(began)
-	for range len(s.denied) {
-		o, sampled := s.denials.observe(<-s.denied, now)
-		if s.record(o); sampled {
-			s.addGap(flows.Gap{Kind: flows.Sampled, From: min(now-rateWindow, flows.MillisOf(s.received)).Time(), To: (now + 1000).Time()})
-		}
-	}
-	for kind, handler := range [...]struct {
-		handle func(*conntrack.Flow, conntrack.Usage, flows.Millis)
-		gap    flows.GapKind
-	}{conntrack.Started: {s.connections.started, flows.LostStarts}, conntrack.Ended: {s.connections.destroyed, flows.LostEnds}} {
-		lost, err := s.events.Receive(conntrack.EventKind(kind), func(f *conntrack.Flow) {
-			if events++; recorded(f) {
-				handler.handle(f, f.Usage(), now)
-			}
-		})
-		if s.err = cmp.Or(s.err, err); lost > 0 {
-			s.lost[kind] += lost
-			s.lastLoss = began
-			s.addGap(flows.Gap{Kind: handler.gap, From: s.received.UTC(), To: time.Now().UTC(), Count: lost})
-		}
-	}
-	s.received = began
-	return events
-}
-
-// recorded excludes the second entry that the holder of an egress address has in its own zone.
-func recorded(f *conntrack.Flow) bool { return !model.IsEgressZone(f.Zone) }
-
-// tick does the work of each second. s.mu must be held.
-func (s *session) tick() {
-	s.verdicts.spent = 0
-	s.current.SetPools(s.settings().pools)
-	s.denials.prune(millis())
-	if cut := s.cfg.Policy.Cut(); cut != s.cut {
-		s.cut = cut
-		s.dumper.hasten()
-	}
-	s.publish()
-	from, _, bytes := s.store.Usage()
-	s.status.Store(&status.FlowRecords{
-		Since: cmp.Or(from, s.current.from).Time(), StoredBytes: bytes, LostStarts: s.lost[conntrack.Started], LostEnds: s.lost[conntrack.Ended], Totals: s.listTotals(),
-	})
-	var loss error
-	if time.Since(s.lastLoss) < lossWarning {
-		loss = errors.New("conntrack events were lost in the last 5 minutes: give the agent more CPU time if this recurs")
-	}
-	s.lossFault.set(loss)
-}
-
-// watchKernel dumps the connections and calls checkKernel, until ctx is cancelled.
-func (s *session) watchKernel(ctx context.Context) {
-	checks := time.NewTicker(checkInterval)
-	defer checks.Stop()
-	for {
-		s.dumpIfDue(ctx)
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.dumper.wake:
-		case <-checks.C:
-			s.checkKernel()
-		}
-	}
-}
-
-// checkKernel reads the host's addresses, repairs the sysctls, and adds a gap for each fault since the last call. It also
-// runs before each flush, so that no stored period lacks its gap after a crash.
-func (s *session) checkKernel() {
-	s.checking.Lock()
-	defer s.checking.Unlock()
-	began := time.Now()
-	wereOff, err := setSysctls(&s.cfg)
-	s.kernelFault.set(errors.Join(err, s.leases.readHost(s.cfg.Node, flows.MillisOf(s.checked))))
-	details := status.Messages(s.kernelFault.get(), s.dumpFault.get(), s.cfg.Denials.Err())
-	for _, name := range wereOff {
-		details = append(details, "another program has set "+name+" to 0")
-	}
-	if _, err := netlink.LinkByName("nodelocaldns"); err == nil {
-		details = append(details, "allowed queries to NodeLocal DNSCache bypass conntrack")
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, detail := range details {
-		s.addGap(flows.Gap{Kind: flows.Degraded, From: s.checked.UTC(), To: time.Now().UTC(), Detail: detail})
-	}
-	s.checked = began
 }

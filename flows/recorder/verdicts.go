@@ -53,10 +53,15 @@ func (v *verdicts) of(o *observation, source, dest local) *hashedVerdict {
 	cached, ok := v.byKey[hash]
 	n := v.namesOf(o, cached.hashedVerdict)
 	inputs := v.generation + n.hash
-	if ok && cached.DNS == n.dns && (cached.inputs == inputs || o.closing) && !n.mayHaveExpired(o) {
+	sameNames := ok && cached.DNS == n.dns
+	if sameNames && (cached.inputs == inputs || o.closing) && !n.mayHaveExpired(o) {
 		return cached.hashedVerdict
 	}
-	if v.spent > 3*evaluationBudget || v.spent > evaluationBudget && !ok && !o.Answered && !o.Denied {
+	budget := 3 * evaluationBudget
+	if mayBeFlood := !ok && !o.Answered && !o.Denied; mayBeFlood {
+		budget = evaluationBudget
+	}
+	if v.spent > budget {
 		return v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.NotEvaluated}}, DNS: n.dns})
 	}
 	began := time.Now()
@@ -76,7 +81,7 @@ func (v *verdicts) of(o *observation, source, dest local) *hashedVerdict {
 	default: // cached too, or the connection's end would meet the rules of the address's next owner
 		out = v.intern(flows.Verdict{Decisions: []flows.Decision{{Denied: o.Denied, Reason: flows.ByChangedRules}}, DNS: n.dns})
 	}
-	if e.SourcePort {
+	if e.SourcePort { // the key lacks that port, so the verdict is for this connection only
 		delete(v.byKey, hash)
 		return out
 	}
@@ -92,7 +97,11 @@ func meetsPods(r *trace.Result, source, dest local) bool {
 	passed := func(point trace.Point) bool {
 		return slices.ContainsFunc(r.Stages, func(s trace.Stage) bool { return s.Point == point })
 	}
-	return (!source.is(flows.Workload) || passed(trace.WorkloadEgress)) && (!dest.is(flows.Workload) || source.is(flows.Node) || passed(trace.WorkloadIngress))
+	if source.is(flows.Workload) && !passed(trace.WorkloadEgress) {
+		return false
+	}
+	// The host always reaches its own pods.
+	return !dest.is(flows.Workload) || source.is(flows.Node) || passed(trace.WorkloadIngress)
 }
 
 func (v *verdicts) intern(verdict flows.Verdict) *hashedVerdict {

@@ -66,10 +66,14 @@ func (s *Store) shrink(ctx context.Context, saved bool, limit int64) {
 				shortest, period = parts[i:i+2], b.to-a.from
 			}
 		}
-		if shortest == nil || s.merge(ctx, shortest) != nil && ctx.Err() == nil {
-			oldest := slices.IndexFunc(parts, func(p *part) bool { return p.saved() == saved })
-			s.replace(parts[oldest : oldest+1])
+		if shortest != nil {
+			err := s.merge(ctx, shortest)
+			if err == nil || ctx.Err() != nil { // a cancelled merge is no reason to lose records
+				continue
+			}
 		}
+		oldest := slices.IndexFunc(parts, func(p *part) bool { return p.saved() == saved })
+		s.replace(parts[oldest : oldest+1])
 	}
 }
 
@@ -98,7 +102,8 @@ func (s *Store) merge(ctx context.Context, parts []*part) error {
 	segment := t.Segment()
 	defer release(len(segment.Rows))
 	merged := &part{first: parts[0].first, last: parts[len(parts)-1].last, from: segment.From, to: segment.To, segment: segment}
-	if merged.encode(); parts[0].saved() {
+	merged.encode()
+	if parts[0].saved() {
 		if err := s.write(merged); err != nil {
 			return err
 		}
@@ -116,7 +121,8 @@ func (s *Store) removeObsolete() (failed error) {
 	s.mu.Unlock()
 	for _, name := range names {
 		if err := os.Remove(filepath.Join(s.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			failed, left = err, append(left, name)
+			failed = err
+			left = append(left, name)
 		}
 	}
 	s.mu.Lock()

@@ -39,7 +39,8 @@ func (s *Store) Log(report *flows.Report) error {
 		return err
 	}
 	w := bufio.NewWriterSize(f, 1<<16)
-	if err = flows.WriteLog(w, report); err == nil {
+	err = flows.WriteLog(w, report)
+	if err == nil {
 		err = w.Flush()
 	}
 	if err != nil {

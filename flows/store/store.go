@@ -138,7 +138,8 @@ func (s *Store) Sync() (err error) {
 			continue
 		}
 		next := *p
-		if next.encode(); err == nil {
+		next.encode() // also after a failure, so that the memory holds the encoded form
+		if err == nil {
 			err = s.write(&next)
 		}
 		s.replace([]*part{p}, &next)

@@ -30,7 +30,13 @@ func (q Query) Filter(s *flows.Segment) *flows.Segment {
 	out := *s
 	out.Gaps = slices.DeleteFunc(slices.Clone(s.Gaps), func(g flows.Gap) bool { return !g.To.IsZero() && flows.MillisOf(g.To) < q.Since })
 	omitted := func(r flows.Row) bool {
-		return q.NoRows || r.Last < q.Since || q.Namespace != "" && !r.Denied && !inNamespace(r.SourceID) && !inNamespace(r.DestID)
+		if q.NoRows || r.Last < q.Since {
+			return true
+		}
+		if q.Namespace == "" || r.Denied {
+			return false
+		}
+		return !inNamespace(r.SourceID) && !inNamespace(r.DestID)
 	}
 	if slices.ContainsFunc(s.Rows, omitted) {
 		out.Rows = slices.DeleteFunc(slices.Clone(s.Rows), omitted)
@@ -61,7 +67,8 @@ func (v View) Read(q Query, each func(*flows.Segment) error) error {
 	}()
 	out := response{send: each, covered: q.Since, missing: flows.NoHistory}
 	for i, p := range v.parts {
-		if v.parts[i] = nil; p.to < q.Since && i < len(v.parts)-1 {
+		v.parts[i] = nil // a long response must not keep the segments that it has sent
+		if p.to < q.Since && i < len(v.parts)-1 {
 			out.missing = flows.NotRecording
 			continue
 		}
@@ -100,11 +107,14 @@ func (r *response) add(s *flows.Segment) error {
 	if r.pending == nil && s.From > r.covered { // a table finds the gaps between its own segments
 		s.Gaps = append(s.Gaps, flows.Gap{Kind: r.missing, From: r.covered.Time(), To: s.From.Time()})
 	}
-	if r.covered, r.missing = s.To, flows.NotRecording; len(s.Rows) >= responseRows {
+	r.covered = s.To
+	r.missing = flows.NotRecording
+	if len(s.Rows) >= responseRows {
 		return r.send(s)
 	}
 	if r.pending == nil {
-		r.pending, r.from = table.Unlimited(), s.From
+		r.pending = table.Unlimited()
+		r.from = s.From
 	}
 	r.pending.AddSegment(s)
 	return nil

@@ -71,6 +71,7 @@ func (t *Table) place(r *flows.Row, verdict *flows.Verdict, hash uint64, named f
 			return row
 		}
 	}
+	// Each further step omits more of the key. The last one has no limit.
 	partial := withoutRemote(key)
 	if exceeded == byPorts {
 		partial = withoutPort(key)
@@ -90,15 +91,19 @@ func (t *Table) countSummarized(r *flows.Row) {
 	if g.Kind == "" {
 		*g = flows.Gap{Kind: flows.Summarized, From: r.First.Time(), To: r.Last.Time()}
 	}
-	g.From, g.To = min(flows.MillisOf(g.From), r.First).Time(), max(flows.MillisOf(g.To), r.Last).Time()
+	g.From = min(flows.MillisOf(g.From), r.First).Time()
+	g.To = max(flows.MillisOf(g.To), r.Last).Time()
 	g.Count += r.Started
 }
 
 // summary returns the row of a key, or nil if a new one would exceed a limit of the class.
 func (t *Table) summary(c *class, key flows.Key, r *flows.Row, named flows.ID) *flows.Row {
 	hash := maphash.Comparable(seed, key)
-	if row := t.index[hash]; row != nil || t.charge(c, &key, named) != 0 {
+	if row := t.index[hash]; row != nil {
 		return row
+	}
+	if exceeded := t.charge(c, &key, named); exceeded != 0 {
+		return nil
 	}
 	return t.insert(key, hash, r)
 }

@@ -73,7 +73,9 @@ func (t *Table) Add(r *flows.Row, verdict *flows.Verdict) {
 	}
 	to.Add(&r.Counters)
 	to.Expiry.Update(r.Expiry, r.Last >= to.Last)
-	to.First, to.Owned, to.Last = min(to.First, r.First), max(to.Owned, r.Owned), max(to.Last, r.Last)
+	to.First = min(to.First, r.First)
+	to.Owned = max(to.Owned, r.Owned)
+	to.Last = max(to.Last, r.Last)
 	to.Answered = to.Answered || r.Answered
 	to.Idle = to.Idle && r.Idle
 }
