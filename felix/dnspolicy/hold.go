@@ -34,14 +34,28 @@ type holder struct {
 	l          *Learner
 	release    func(ids []uint32) error
 	unreleased sync.WaitGroup
+	wake       chan struct{} // capacity 1; wakes one writer
 
 	mu      sync.Mutex
 	waiting []batch
-	writers int
 }
 
 func newHolder(l *Learner, release func([]uint32) error) *holder {
-	return &holder{l: l, release: release}
+	return &holder{l: l, release: release, wake: make(chan struct{}, 1)}
+}
+
+// start starts the writers. stop cancels their waits for the backend, and returns when they have ended. Call it after
+// close, because a cancelled wait releases its answers early.
+func (h *holder) start() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var writers sync.WaitGroup
+	for range maxWriters {
+		writers.Go(func() { h.runWriter(ctx) })
+	}
+	return func() {
+		cancel()
+		writers.Wait()
+	}
 }
 
 func (h *holder) add(answers []heldAnswer) {
@@ -51,49 +65,56 @@ func (h *holder) add(answers []heldAnswer) {
 	h.unreleased.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.waiting = append(h.waiting, batch{answers, time.AfterFunc(maxHold, func() { h.finish(answers, context.DeadlineExceeded) })})
-	if h.writers < maxWriters {
-		h.writers++
-		go h.write()
-	}
+	timer := time.AfterFunc(maxHold, func() { h.finish(answers, context.DeadlineExceeded) })
+	h.waiting = append(h.waiting, batch{answers, timer})
+	signal(h.wake)
 }
 
 // close waits until all answers are released.
 func (h *holder) close() { h.unreleased.Wait() }
 
-// next returns the waiting batches. If there are none, the calling writer must end.
+// next takes all waiting batches, so that they share one write.
 func (h *holder) next() []batch {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	out := h.waiting
 	h.waiting = nil
-	if len(out) == 0 {
-		h.writers--
-	}
 	return out
 }
 
-func (h *holder) write() {
-	for batches := h.next(); len(batches) > 0; batches = h.next() {
-		h.l.flush()
-		h.l.awaitSave() // before the release, so that the next agent does not cut the connection
-		ctx, cancel := context.WithTimeout(context.Background(), maxHold)
-		results := map[*cache.Client]error{}
-		for _, b := range batches {
-			var failed error
-			for _, a := range b.answers {
-				if _, known := results[a.client]; !known {
-					results[a.client] = h.await(ctx, a.client)
-				}
-				if err := results[a.client]; err != nil {
-					failed = err
-				}
+func (h *holder) runWriter(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-h.wake:
+		}
+		if batches := h.next(); len(batches) > 0 {
+			h.write(ctx, batches)
+		}
+	}
+}
+
+// write passes the new addresses to the backend, and releases each batch when the kernel has those of its clients.
+func (h *holder) write(ctx context.Context, batches []batch) {
+	h.l.flush()
+	h.l.awaitSave() // before the release, so that the next agent does not cut the connection
+	ctx, cancel := context.WithTimeout(ctx, maxHold)
+	defer cancel()
+	results := map[*cache.Client]error{}
+	for _, b := range batches {
+		var failed error
+		for _, a := range b.answers {
+			if _, known := results[a.client]; !known {
+				results[a.client] = h.await(ctx, a.client)
 			}
-			if b.timer.Stop() {
-				h.finish(b.answers, failed)
+			if err := results[a.client]; err != nil {
+				failed = err
 			}
 		}
-		cancel()
+		if b.timer.Stop() { // otherwise the timer releases the batch
+			h.finish(b.answers, failed)
+		}
 	}
 }
 

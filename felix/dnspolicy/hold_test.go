@@ -2,11 +2,13 @@ package dnspolicy
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +27,8 @@ type stalled struct {
 	enforce.Backend
 	resume chan struct{}
 	holder *holder
+	stop   func()       // ends the writers
+	waits  atomic.Int32 // running calls of Wait
 
 	mu       sync.Mutex
 	released []uint32
@@ -33,7 +37,18 @@ type stalled struct {
 func (*stalled) Apply(*policy.Delta) {}
 func (*stalled) InSync()             {}
 
-func (s *stalled) Wait(context.Context, ...string) error {
+// Wait ignores the deadline, so that only a batch's timer can release its answers.
+func (s *stalled) Wait(ctx context.Context, _ ...string) error {
+	s.waits.Add(1)
+	defer s.waits.Add(-1)
+	select {
+	case <-s.resume:
+		return nil
+	case <-ctx.Done():
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ctx.Err()
+	}
 	<-s.resume
 	return nil
 }
@@ -48,6 +63,8 @@ func newStalled(t *testing.T) *stalled {
 	})
 	b.InSync()
 	s.holder = newHolder(l, s.release)
+	s.stop = s.holder.start()
+	t.Cleanup(s.stop)
 	return s
 }
 
@@ -105,6 +122,22 @@ func TestStalledBackendDoesNotStopDNS(t *testing.T) {
 		}
 		close(s.resume)
 		s.wantReleased(t, 1, 2)
+	})
+}
+
+func TestStopEndsWaitingWriters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStalled(t)
+		s.receive(1, true, "a.test")
+		s.wantReleased(t)
+		if n := s.waits.Load(); n != 1 {
+			t.Errorf("%d writers wait for the backend, want 1", n)
+		}
+		s.stop()
+		if n := s.waits.Load(); n != 0 {
+			t.Errorf("%d writers still wait for the backend", n)
+		}
+		s.wantReleased(t, 1)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,7 @@ type reader struct {
 	parser  *parser.Process
 	holder  *holder
 	stopped atomic.Bool
+	running sync.WaitGroup
 	ended   chan struct{}
 	err     error // the first failure; after it packets are released unparsed
 
@@ -36,8 +38,8 @@ type reader struct {
 	answers int
 }
 
-// newReader starts a reader. It runs until stop or a failure.
-func newReader(ctx context.Context, l *Learner) (*reader, error) {
+// openReader opens the socket and starts the parser. The caller must call start, whose goroutine closes both.
+func openReader(ctx context.Context, l *Learner) (*reader, error) {
 	socket, err := capture.Open(ctx)
 	if err != nil {
 		return nil, err
@@ -47,23 +49,28 @@ func newReader(ctx context.Context, l *Learner) (*reader, error) {
 		socket.Close()
 		return nil, err
 	}
-	r := &reader{l: l, socket: socket, parser: child, holder: newHolder(l, socket.Release), ended: make(chan struct{})}
-	go func() {
-		defer l.loop.Poke()
-		defer close(r.ended)
-		defer child.Close()
-		defer socket.Close()
+	return &reader{l: l, socket: socket, parser: child, holder: newHolder(l, socket.Release), ended: make(chan struct{})}, nil
+}
+
+// start runs the reader until stop or a failure.
+func (r *reader) start() {
+	r.running.Go(func() {
+		stopWriters := r.holder.start()
 		r.run()
 		r.drain()
-	}()
-	return r, nil
+		r.socket.Close()
+		r.parser.Close()
+		stopWriters()
+		close(r.ended)
+		r.l.loop.Poke() // after a failure, the next pass finds ended closed and replaces the reader
+	})
 }
 
 // stop ends the reader without losing an answer, and returns its failure.
 func (r *reader) stop() error {
 	r.stopped.Store(true)
 	r.socket.SetDeadline(time.Now())
-	<-r.ended
+	r.running.Wait()
 	return r.err
 }
 

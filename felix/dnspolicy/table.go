@@ -122,10 +122,15 @@ func (l *Learner) syncTable(ctx context.Context, clients []string, servers model
 
 // startReader starts the reader unless it runs. If it has failed, startReader returns its error, so that the loop
 // retries after a backoff.
-func (l *Learner) startReader(ctx context.Context) (err error) {
+func (l *Learner) startReader(ctx context.Context) error {
 	if l.reader == nil {
-		l.reader, err = newReader(ctx, l)
-		return err
+		r, err := openReader(ctx, l)
+		if err != nil {
+			return err
+		}
+		l.reader = r
+		r.start()
+		return nil
 	}
 	select {
 	case <-l.reader.ended:
