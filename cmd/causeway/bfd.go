@@ -27,8 +27,9 @@ func bfdCommand() *cobra.Command {
 		Long: "Run the node's BFD sessions. The agent configures them through a socket in --run-dir.\n\n" +
 			"Sessions stay up while the agent is down, and when another process replaces this one. Started as\n" +
 			"root, it switches to --uid, with real-time scheduling if that is permitted.\n\n" +
-			"After SIGTERM it waits 3 s for a new process, and sends AdminDown to the peers if none comes. After SIGHUP\n" +
-			"it exits at once, and a process that starts within the detection time resumes the sessions.\n\n" +
+			"After SIGTERM it waits 3 s for a new process. If none comes, it raises the peers' detection time to 255 s while\n" +
+			"the agent runs, and otherwise sends AdminDown. After SIGHUP it exits at once. A process that starts within the\n" +
+			"detection time resumes the sessions.\n\n" +
 			"Every flag may be given as an environment variable: --run-dir is CAUSEWAY_RUN_DIR.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -51,7 +51,7 @@ type Server struct {
 	gone      []netip.Addr // peers removed since the last report to the agent
 	agent     net.Conn     // receives the status changes; nil if no agent is connected
 	sendAll   bool
-	stopping  bool // shutdown has disabled the sessions; no new ones start
+	stopping  bool // shutdown has parked or disabled the sessions; the agent cannot change them
 }
 
 // New returns a Server without sessions.

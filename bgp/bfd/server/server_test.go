@@ -32,6 +32,8 @@ type host struct {
 	agent *control.Client
 	poke  chan struct{}
 
+	stopAgent func()
+
 	mu  sync.Mutex
 	log bytes.Buffer
 }
@@ -99,13 +101,9 @@ func newHosts(t *testing.T) (a, b *host) {
 	}
 	mk := func(netns string) *host {
 		e := &host{t: t, dir: t.TempDir(), netns: netns, poke: make(chan struct{}, 1)}
-		e.agent = control.NewClient(control.Config{Socket: e.dir + "/" + control.SocketName, Log: slog.New(slog.DiscardHandler), Changed: e.changed})
-		ctx, cancel := context.WithCancel(context.Background())
-		var running sync.WaitGroup
-		running.Go(func() { _ = e.agent.Run(ctx) })
+		e.startAgent()
 		t.Cleanup(func() {
-			cancel()
-			running.Wait()
+			e.stopAgent()
 			if t.Failed() {
 				t.Logf("log of %s:\n%s", e.dir, &e.log)
 			}
@@ -113,6 +111,19 @@ func newHosts(t *testing.T) (a, b *host) {
 		return e
 	}
 	return mk(""), mk(there)
+}
+
+// startAgent starts a client without sessions.
+func (e *host) startAgent() {
+	agent := control.NewClient(control.Config{Socket: e.dir + "/" + control.SocketName, Log: slog.New(slog.DiscardHandler), Changed: e.changed})
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = agent.Run(ctx) })
+	e.agent = agent
+	e.stopAgent = func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // start starts a BFD process on the host.

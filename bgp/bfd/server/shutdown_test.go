@@ -3,12 +3,13 @@ package server
 import (
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/causeway-net/causeway/bgp/bfd"
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 )
 
-// TestShutdown checks that the peer receives AdminDown only if no process takes over the session.
+// TestShutdown checks that the peer receives AdminDown only if no process takes over the session and no agent runs.
 func TestShutdown(t *testing.T) {
 	a, b := newHosts(t)
 	process := a.start()
@@ -30,7 +31,18 @@ func TestShutdown(t *testing.T) {
 	_ = process.Wait()
 	a.requireUndisturbed(b, before)
 
-	// kubectl delete daemonset
+	// kubectl delete pod, and the next pod starts late
+	_ = next.Process.Signal(syscall.SIGTERM)
+	_ = next.Wait()
+	if s := b.await("parked", addrA, func(s control.Session) bool { return s.Detection > time.Minute }); s.State != bfd.Up || s.Detection != parkedMult*parkedTx {
+		t.Fatalf("the peer's session is not Up with a long detection time: %+v", s)
+	}
+	next = a.start()
+	b.await("back at its timers", addrA, func(s control.Session) bool { return s.Detection < time.Minute })
+	a.requireUndisturbed(b, before)
+
+	// The host shuts down.
+	a.stopAgent()
 	_ = next.Process.Signal(syscall.SIGTERM)
 	if err := next.Wait(); err != nil {
 		t.Errorf("exit after SIGTERM: %v", err)
@@ -39,6 +51,8 @@ func TestShutdown(t *testing.T) {
 		t.Errorf("the peer did not receive AdminDown: %+v", s)
 	}
 
+	a.startAgent()
+	a.want(addrA, addrB, "bfd0")
 	a.start()
 	b.await("up again", addrA, up)
 }

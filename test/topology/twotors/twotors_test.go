@@ -3,11 +3,13 @@
 package twotors
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -36,6 +38,7 @@ func TestTwoToRs(t *testing.T) {
 		{"02 a ToR is dead, its links are not", func(t *testing.T, f *fabric) { f.Silent(t, "tor1", 0, "prerouting") }},
 		{"03 a ToR's packets are lost one way", func(t *testing.T, f *fabric) { f.Silent(t, "tor2", 1, "postrouting") }},
 		{"04 agent, speaker and BFD process are replaced", replaced},
+		{"05 the next BFD process starts late", lateSuccessor},
 	} {
 		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
 			t.FailNow() // later scenarios depend on this one
@@ -104,4 +107,38 @@ func replaced(t *testing.T, f *fabric) {
 	streams.Afterwards(t, time.Second) // longer than the ToRs' BFD detection time
 	streams.LostNothing(t)
 	before.Undisturbed(t, n1, n2)
+}
+
+// lateSuccessor starts n1's next BFD process only after the old one has exited, as for a deleted pod whose replacement
+// is slow. FRR 8 and BIRD 2.0 would reset BGP on AdminDown. No packet may be lost, and the timers must return.
+func lateSuccessor(t *testing.T, f *fabric) {
+	ctx := scenario.Context(t, 2*time.Minute)
+	n1 := f.Node("n1")
+	before := operator.PathsOf(t, n1)
+	streams := f.Streams(ctx, t)
+
+	old := f.bfd["n1"]
+	if err := old.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := old.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	streams.Afterwards(t, 1500*time.Millisecond) // longer than the ToRs' usual detection time
+	f.bfd["n1"] = operator.StartBFD(t, n1)
+	f.AwaitHealthy(t)
+	streams.LostNothing(t)
+	before.Undisturbed(t, n1)
+
+	scenario.Eventually(t, 10*time.Second, "the ToRs have the usual detection time", func() error {
+		out, err := f.Node("tor1").Exec(ctx, "vtysh", "-c", "show bfd peers")
+		if err != nil || strings.Count(out, "Detect-multiplier: 3\n") != 8 || strings.Count(out, "Transmission interval: 300ms") != 8 {
+			return errors.Join(err, fmt.Errorf("FRR:\n%s", out))
+		}
+		out, err = f.Node("tor2").Exec(ctx, "birdc", "show", "bfd", "sessions")
+		if err != nil || strings.Count(out, " 0.900") != 4 {
+			return errors.Join(err, fmt.Errorf("BIRD:\n%s", out))
+		}
+		return nil
+	})
 }
