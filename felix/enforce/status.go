@@ -159,8 +159,8 @@ func (e *Enforcer) Counters(ctx context.Context) ([]policy.Counter, error) {
 	return b.Counters(ctx)
 }
 
-// Trace evaluates the programmed rules for a packet. For rules that almost match, the result has the selectors as the
-// user wrote them and the labels that do not match. The indexes of rules are those of the user's objects.
+// Trace evaluates the programmed rules for a packet. For rules that almost match, the result has the selectors and
+// networks as the user wrote them, and why they do not match. The indexes of rules are those of the user's objects.
 func (e *Enforcer) Trace(p trace.Packet) trace.Result {
 	r := e.judge.Trace(p)
 	e.mu.Lock()

@@ -61,7 +61,7 @@ type peerForm struct {
 	ports, notPorts []model.PortRange
 	named, notNamed []setForm
 	domains         *domain.Set
-	// written is this end as the policy defines it, for ExplainPeer. It is nil if the end has no selector.
+	// written is this end as the policy defines it, for ExplainPeer. It is nil if the end has neither selectors nor networks.
 	written *model.EntityRule
 }
 
@@ -200,7 +200,9 @@ func (c *compiler) peer(field string, e *model.EntityRule, r *model.Rule, own, d
 		s := c.selector(field+".nodeSelector", e.NodeSelector)
 		out.in = append(out.in, setForm{definition{source: fromNodes, text: s.String()}, s})
 	}
-	if len(out.in)+len(out.notIn) > 0 {
+	hasSelector := len(out.in)+len(out.notIn) > 0
+	hasNetworks := len(e.Nets)+len(e.NotNets) > 0 && len(e.Domains) == 0 // trace describes a rule with DNS names
+	if hasSelector || hasNetworks {
 		written := *e
 		out.written = &written
 	}

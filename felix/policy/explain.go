@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -8,11 +9,12 @@ import (
 
 	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // ExplainPeer describes the peer of a rule, which is its source for ingress and its destination for egress. selects has
-// the rule's selectors as the user wrote them. mismatch names the labels because of which they do not select addr.
-// Both are empty if the peer has no selector. The cost is linear in the number of endpoints.
+// the rule's selectors and networks as the user wrote them. mismatch names the labels or the exception because of which
+// they do not select addr. Both are empty if the peer has neither. The cost is linear in the number of endpoints.
 func (e *Engine) ExplainPeer(chain ChainID, index int, addr netip.Addr) (selects, mismatch string) {
 	p := e.policies[chain.Policy]
 	if p == nil || p.shown == nil || index >= len(p.shown.rules[chain.Direction]) {
@@ -26,7 +28,14 @@ func (e *Engine) ExplainPeer(chain ChainID, index int, addr netip.Addr) (selects
 	if peer.written == nil {
 		return "", ""
 	}
+	excepted := describeException(peer.written.NotNets, addr)
+	if len(peer.in)+len(peer.notIn) == 0 {
+		return describeNetworks(peer.written), excepted
+	}
 	selects = describePeer(chain.Policy, peer.written)
+	if excepted != "" {
+		return selects, excepted
+	}
 	name, g := e.addressOwner(addr, chain.Policy.Kind, peer.written.NodeSelector != "")
 	if g == nil {
 		return selects, fmt.Sprintf("this node has no labels for %s", addr)
@@ -80,15 +89,46 @@ func describePeer(id model.PolicyID, r *model.EntityRule) string {
 		out += " of " + with("service accounts", r.ServiceAccountSelector)
 	}
 	if len(r.Nets) > 0 {
-		out += fmt.Sprintf(" within %v", r.Nets)
+		out += " within " + listPrefixes(r.Nets)
 	}
 	if len(r.NotNets) > 0 {
-		out += fmt.Sprintf(" outside %v", r.NotNets)
+		out += " outside " + listPrefixes(r.NotNets)
 	}
 	if r.NotSelector != "" {
 		out += " except " + with("endpoints", r.NotSelector)
 	}
 	return out
+}
+
+// describeNetworks formats an end of a rule that has only networks. The compiled form is not used, because one exception
+// splits a network into as many prefixes as their lengths differ.
+func describeNetworks(r *model.EntityRule) string {
+	out := cmp.Or(listPrefixes(r.Nets), "all addresses")
+	if len(r.NotNets) > 0 {
+		out += " except " + listPrefixes(r.NotNets)
+	}
+	return out
+}
+
+// describeException names the exception that contains addr, or returns "".
+func describeException(exceptions []netip.Prefix, addr netip.Addr) string {
+	for _, p := range exceptions {
+		if p.Contains(addr) {
+			return fmt.Sprintf("%s is in the exception %s", addr, p)
+		}
+	}
+	return ""
+}
+
+// maxListedPrefixes limits the prefixes of one list in a description.
+const maxListedPrefixes = 8
+
+func listPrefixes(prefixes []netip.Prefix) string {
+	texts := make([]string, len(prefixes))
+	for i, p := range prefixes {
+		texts[i] = p.String()
+	}
+	return plural.List(texts, maxListedPrefixes)
 }
 
 // userNotation returns a selector in the notation of its policy's API. internal/datastore/watch translates Kubernetes label

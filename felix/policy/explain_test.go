@@ -11,6 +11,12 @@ import (
 func TestExplainPeer(t *testing.T) {
 	const pod, external, node = "10.0.0.2", "192.0.2.7", "10.9.0.1"
 	addrs := func(a string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(a)} }
+	nets := func(texts ...string) (out []netip.Prefix) {
+		for _, text := range texts {
+			out = append(out, netip.MustParsePrefix(text))
+		}
+		return out
+	}
 	kube := model.PolicyID{Kind: model.PolicyKubernetes, Namespace: "shop", Name: "p"}
 	calico := model.PolicyID{Kind: model.PolicyNamespaced, Namespace: "shop", Name: "p"}
 	global := model.PolicyID{Kind: model.PolicyGlobal, Name: "p"}
@@ -37,7 +43,13 @@ func TestExplainPeer(t *testing.T) {
 		{global, model.EntityRule{Selector: "zone == 'office'"}, external,
 			"endpoints with zone == 'office'", "GlobalNetworkSet partners has the label zone=partner"},
 		{cluster, model.EntityRule{NodeSelector: "has(edge)"}, node, "nodes with edge", "Node n2 has no label edge"},
-		{kube, model.EntityRule{Nets: []netip.Prefix{netip.MustParsePrefix("10.7.0.0/16")}}, pod, "", ""},
+		{kube, model.EntityRule{Nets: nets("10.7.0.0/16")}, pod, "10.7.0.0/16", ""},
+		{kube, model.EntityRule{Nets: nets("0.0.0.0/0"), NotNets: nets("172.16.0.0/12", "10.0.0.0/16")}, pod,
+			"0.0.0.0/0 except 172.16.0.0/12, 10.0.0.0/16", "10.0.0.2 is in the exception 10.0.0.0/16"},
+		{global, model.EntityRule{NotNets: nets("10.0.0.0/8")}, pod, "all addresses except 10.0.0.0/8", "10.0.0.2 is in the exception 10.0.0.0/8"},
+		{global, model.EntityRule{Selector: "has(app)", NotNets: nets("10.0.0.0/8")}, pod,
+			"endpoints with has(app) outside 10.0.0.0/8", "10.0.0.2 is in the exception 10.0.0.0/8"},
+		{global, model.EntityRule{}, pod, "", ""},
 	} {
 		e := New(Config{})
 		e.SetNamespace(model.Namespace{Name: "dev", Labels: map[string]string{"team": "c"}})

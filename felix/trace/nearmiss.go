@@ -15,7 +15,8 @@ type Miss struct {
 	Wants string // the unmet criterion: "from role == \"front\"", "at port 5432"
 	// Peer is the address that the rule does not select. It is invalid if only the port or the DNS name differs.
 	Peer netip.Addr
-	// Mismatch names the labels of Peer that do not match. Near leaves it empty, because a Program has no labels.
+	// Mismatch names the labels of Peer that do not match, or the exception that contains it.
+	// NearMisses leaves it empty, because a Program has no labels.
 	Mismatch string
 }
 

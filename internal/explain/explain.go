@@ -158,6 +158,8 @@ type Step struct {
 	What    string  `json:"what"`
 	Verdict Verdict `json:"verdict"`
 	Remedy  string  `json:"remedy,omitempty"` // how to fix a drop
+	// Brief replaces a long What in the table of steps, because the findings above the table have all of it. Optional.
+	Brief string `json:"brief,omitempty"`
 	// Noteworthy is set for a step that passes, but that is listed with the findings.
 	Noteworthy bool `json:"noteworthy,omitempty"`
 }

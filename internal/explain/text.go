@@ -97,7 +97,7 @@ func (l *Lines) addSteps(name string, way *Path) {
 			l.Steps = append(l.Steps, Line{name, "-", "-", "not checked", leg.Unchecked})
 		default:
 			for _, s := range leg.Hop.Steps {
-				l.Steps = append(l.Steps, Line{name, cmp.Or(leg.Hop.Node, "-"), s.Place, string(s.Verdict), s.What})
+				l.Steps = append(l.Steps, Line{name, cmp.Or(leg.Hop.Node, "-"), s.Place, string(s.Verdict), cmp.Or(s.Brief, s.What)})
 			}
 			if leg.Hop.Mesh != "" {
 				l.Steps = append(l.Steps, Line{name, leg.Hop.Node, placeMesh, "not checked", leg.Hop.Mesh})

@@ -204,6 +204,10 @@ func (p *packet) policy(context.Context) error {
 				why += fmt.Sprintf("; but %s precedes policy (chainInsertMode), and may accept the packet", strings.Join(chains, " and "))
 			}
 			p.stop(explain.PlacePolicy, fix, "%s of %s denies: %s", s.Point, subject, why)
+			if misses := nearMisses(&result); misses != "" {
+				step := &p.Steps[len(p.Steps)-1]
+				step.Brief = strings.Replace(step.What, misses, "", 1)
+			}
 			return nil
 		}
 		if s.Point != trace.SourceCheck {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -135,6 +136,7 @@ func run(t *testing.T, nftablesMode, backend string) {
 			t.Errorf("metrics lack %s (%v)", line, err)
 		}
 	}
+	n.exception(m, rogue.Address(false))
 	n.barred(ctx, trace("good/client", "shop/web", "--protocol", "icmp"), func() error { return pings(client) })
 	if testing.Verbose() {
 		for _, args := range [][]string{{"status"}, {"policy"}, {"policy", "trial"}, {"endpoint"}, {"endpoint", "shop/web"}, trace("good/client", "shop/web", "--protocol", "icmp"), trace("bad/rogue", "shop/web", "--port", "80")} {
@@ -142,6 +144,25 @@ func run(t *testing.T, nftablesMode, backend string) {
 			t.Logf("causewayctl %s\n%s", strings.Join(args, " "), out)
 		}
 	}
+}
+
+// exception checks that explain prints an ipBlock once and as it is written. The kernel has 16 prefixes for it.
+func (n node) exception(m operator.Manifests, client netip.Addr) {
+	n.t.Helper()
+	except := netip.PrefixFrom(client, 16).Masked()
+	m.Write(n.t, "except.yaml", fmt.Sprintf(`apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: outside, namespace: shop}
+spec: {podSelector: {}, ingress: [{ports: [{port: 80}], from: [{ipBlock: {cidr: 0.0.0.0/0, except: [%s]}}]}]}
+`, except))
+	want := fmt.Sprintf("allows it from 0.0.0.0/0 except %s, but %s is in the exception %[1]s", except, client)
+	scenario.Eventually(n.t, 10*time.Second, "explain prints the ipBlock", func() error {
+		out, err := n.Exec(scenario.Context(n.t, 10*time.Second), "causewayctl", "explain", "bad/rogue", "shop/web:80")
+		if err != nil || strings.Count(out, want) != 1 {
+			return errors.Join(err, fmt.Errorf("want %q once:\n%s", want, out))
+		}
+		return nil
+	})
 }
 
 // barred has a firewall of the host drop what policy allows: a trace says so, and whose rule it is.
