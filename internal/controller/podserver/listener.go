@@ -3,6 +3,7 @@ package podserver
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync"
 
 	"github.com/causeway-net/causeway/internal/datastore/podstream"
@@ -10,20 +11,21 @@ import (
 
 // listener runs a podstream.Server for one key of the agents.
 type listener struct {
-	address string
-	server  *podstream.Server
+	server *podstream.Server
 
-	bound   string // the address of the open socket, or ""
+	address netip.AddrPort // as passed to open
+	bound   string         // the address of the open socket, or ""
 	secret  []byte
 	stop    context.CancelFunc
 	serving sync.WaitGroup
 }
 
-func (l *listener) open(ctx context.Context, secret []byte) error {
-	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", l.address)
+func (l *listener) open(ctx context.Context, address netip.AddrPort, secret []byte) error {
+	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", address.String())
 	if err != nil {
 		return err
 	}
+	l.address = address
 	l.bound, l.secret = socket.Addr().String(), secret
 	ctx, l.stop = context.WithCancel(ctx)
 	l.serving.Go(func() {

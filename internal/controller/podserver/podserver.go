@@ -54,11 +54,17 @@ func (o Options) Check() error {
 	if o.Address == "" {
 		return nil
 	}
-	host, port, _ := net.SplitHostPort(o.Address) // unlike netip, it accepts an IPv4 address in brackets
-	if a, err := netip.ParseAddrPort(net.JoinHostPort(host, port)); err != nil || a.Addr().IsUnspecified() {
+	if a := o.addrPort(); !a.IsValid() || a.Addr().IsUnspecified() {
 		return fmt.Errorf("--pod-stream-address %q: want an IP address of this host that the nodes can reach and a port, such as 192.0.2.1:5473", o.Address)
 	}
 	return nil
+}
+
+// addrPort returns Address, or the zero value if it is malformed.
+func (o Options) addrPort() netip.AddrPort {
+	host, port, _ := net.SplitHostPort(o.Address) // unlike netip, it accepts an IPv4 address in brackets
+	a, _ := netip.ParseAddrPort(net.JoinHostPort(host, port))
+	return a
 }
 
 // Service implements controller.Service.
@@ -71,6 +77,8 @@ type Service struct {
 
 	started atomic.Bool // the replica is published, or it does not serve
 	server  atomic.Pointer[podstream.Server]
+	// addressErr is set while the replica should serve and has no address.
+	addressErr atomic.Pointer[error]
 }
 
 // New returns a Service. namespace is that of the Secret announce.SecretName.
@@ -80,8 +88,12 @@ func New(o Options, clients *kubeapi.Clients, namespace string, log *slog.Logger
 
 func (s *Service) String() string { return "pod stream" }
 
-// Ready delays a rolling update until this replica can take over the agents of the next one.
+// Ready delays a rolling update until this replica can take over the agents of the next one. It also fails while the
+// replica has no address.
 func (s *Service) Ready() error {
+	if err := s.addressErr.Load(); err != nil {
+		return *err
+	}
 	if s.options.Address == "" || s.started.Load() || time.Since(s.created) > maxStartup {
 		return nil
 	}
@@ -146,7 +158,9 @@ func (s *Service) serveLargeCluster(ctx context.Context, shards shardCache) {
 	running.Go(func() { server.Pods.Run(ctx) })
 	running.Go(func() { (&reader{clients: s.clients, pods: server.Pods, log: s.log}).run(ctx) })
 
-	l := &listener{address: s.options.Address, server: server}
+	addresses := &addressChooser{configured: s.options.addrPort(), shards: shards, log: s.log}
+	defer s.addressErr.Store(nil)
+	l := &listener{server: server}
 	defer l.close()
 	r := &registration{shards: shards, key: public}
 	defer func() {
@@ -159,7 +173,7 @@ func (s *Service) serveLargeCluster(ctx context.Context, shards shardCache) {
 			s.log.Info("stopped serving the pods, because the cluster is small", "nodes", nodes)
 			return
 		}
-		err := s.updateListener(ctx, l, secrets)
+		err := s.updateListener(ctx, l, addresses, secrets)
 		lasting := err != nil
 		if err = errors.Join(err, r.update(ctx, l.bound)); err == nil {
 			logged = ""
@@ -173,9 +187,19 @@ func (s *Service) serveLargeCluster(ctx context.Context, shards shardCache) {
 	}
 }
 
-// updateListener listens with the current key of the agents. A new key closes all connections. The last key stays while
-// the Secret is missing, as it does in the agents.
-func (s *Service) updateListener(ctx context.Context, l *listener, secrets cache.SharedIndexInformer) error {
+// updateListener listens on the current address with the current key of the agents. A change of either closes all
+// connections. The last key stays while the Secret is missing, as it does in the agents.
+func (s *Service) updateListener(ctx context.Context, l *listener, addresses *addressChooser, secrets cache.SharedIndexInformer) error {
+	address, err := addresses.choose()
+	if address != l.address {
+		l.close()
+	}
+	if err != nil {
+		s.addressErr.Store(&err)
+		return err
+	}
+	s.addressErr.Store(nil)
+
 	name := s.namespace + "/" + announce.SecretName
 	secret := controller.Cached[corev1.Secret](secrets, name)
 	switch {
@@ -188,7 +212,7 @@ func (s *Service) updateListener(ctx context.Context, l *listener, secrets cache
 	if len(secret.Data[announce.SecretKey]) < announce.MinKey {
 		return fmt.Errorf("the Secret %s has no key of %d bytes or more; delete it to generate one", name, announce.MinKey)
 	}
-	if err := l.open(ctx, secret.Data[announce.SecretKey]); err != nil {
+	if err := l.open(ctx, address, secret.Data[announce.SecretKey]); err != nil {
 		return fmt.Errorf("%w; free the port, or change --pod-stream-address", err)
 	}
 	s.log.Info("serving the pods to the agents", "address", l.bound)

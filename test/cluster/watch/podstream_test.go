@@ -1,11 +1,14 @@
 package watch_test
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
+	"os/exec"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/causeway-net/causeway/internal/controller/podserver"
 	"github.com/causeway-net/causeway/internal/datastore/announce"
@@ -171,6 +174,37 @@ func TestPodStreamSettings(t *testing.T) {
 	remove(t, "v1/nodes", "", "n2")
 	remove(t, "v1/nodes", "", "n3")
 	s.awaitPods(kube.PodsFromWatch, "")
+	s.allows(webAddress)
+	s.expectRemovals(0)
+}
+
+// TestPodStreamAddressChange gives the replica's host another address, which its kubelet reports a moment later.
+func TestPodStreamAddressChange(t *testing.T) {
+	const before, after = "198.51.100.1", "198.51.100.2"
+	address := func(verb, a string) {
+		t.Helper()
+		if out, err := exec.Command("ip", "address", verb, a+"/32", "dev", "lo").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	streamCluster(t)
+	address("add", before)
+	r := servePods(t, podserver.Options{Address: "[" + before + "]:5473"})
+	s := subscribe(t, false)
+	s.awaitPods(before+":5473", "")
+
+	address("del", before)
+	address("add", after)
+	defer address("del", after)
+	eventually(t, "an unready replica", func() bool { return r.ready() != nil }, func() string { return "" })
+	patch := fmt.Appendf(nil, `{"status":{"addresses":[{"type":"InternalIP","address":%q}]}}`, after)
+	if _, err := clients(t, server.Config).Core.CoreV1().Nodes().Patch(t.Context(), "n2", types.MergePatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitPods(after+":5473", "")
+	if err := r.ready(); err != nil {
+		t.Error(err)
+	}
 	s.allows(webAddress)
 	s.expectRemovals(0)
 }

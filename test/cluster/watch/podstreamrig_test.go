@@ -89,6 +89,7 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 // replica is the pod stream of one controller replica.
 type replica struct {
 	stop         func()
+	ready        func() error
 	watchStalled atomic.Bool // its watch of the pods is silent, and its other requests work
 }
 
@@ -106,6 +107,7 @@ func servePods(t *testing.T, o podserver.Options) *replica {
 		})
 	})
 	s := podserver.New(o, clients(t, cfg), "kube-system", slog.New(slog.NewTextHandler(t.Output(), nil)).With("replica", o.Address))
+	r.ready = s.Ready
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
