@@ -5,6 +5,8 @@
 #   kubectl create clusterrolebinding causeway-operators --clusterrole=causeway-operator-nodes --group=GROUP
 #   kubectl -n kube-system create rolebinding causeway-operators --role=causeway-operator --group=GROUP
 #
+# If Causeway is installed in another namespace, replace kube-system in the Role and in the last command.
+#
 # Kubernetes cannot limit pods/exec to the agents' pods: this role allows commands in every pod of the namespace,
 # which is equivalent to root on all nodes.
 #
@@ -34,8 +36,12 @@ rules:
     resources: [egressgateways] # causewayctl egress
     verbs: [list]
   - apiGroups: [""]
-    resources: [events] # causewayctl service, for a pending LoadBalancer
+    resources: [events] # causewayctl service, for a pending LoadBalancer; nodes, for a missing agent pod
     verbs: [list]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings] # to find the agents' namespace
+    resourceNames: [causeway-agent]
+    verbs: [get]
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingadmissionpolicybindings] # causewayctl problems, after a takeover
     resourceNames: [causeway-calico-removed, causeway-calico-own-crds]

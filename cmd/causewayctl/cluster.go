@@ -35,8 +35,8 @@ func (c *cluster) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Node, "node", "", "query only the agent on this node of the cluster")
 	f.StringVar(&c.Kubeconfig, "kubeconfig", "", "kubeconfig of the cluster to query (default outside a node: the same as kubectl)")
 	f.StringVar(&c.Context, "context", "", "kubeconfig context to use")
-	f.StringVar(&c.Namespace, "namespace", "kube-system", "namespace of the agents")
-	f.StringVar(&c.Namespace, "agent-namespace", "kube-system", "namespace of the agents, also in commands whose --namespace selects workloads")
+	f.StringVar(&c.Namespace, "namespace", "", "namespace of the agents (default: that of the installation, or kube-system)")
+	f.StringVar(&c.Namespace, "agent-namespace", "", "namespace of the agents, also in commands whose --namespace selects workloads")
 	f.DurationVar(&c.Each, "timeout", 4*time.Second, "timeout for each node of a cluster")
 }
 

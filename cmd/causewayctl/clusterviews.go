@@ -249,7 +249,7 @@ func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*cluste
 	if err != nil {
 		return nil, err
 	}
-	out.Problems = append(rollout.Problems(cmd.Context(), f.RESTConfig(), f.Namespace()), old.Problems(cmd.Context(), f.RESTConfig())...)
+	out.Problems = append(rollout.Problems(cmd.Context(), f.RESTConfig(), f.Namespace(cmd.Context())), old.Problems(cmd.Context(), f.RESTConfig())...)
 	for _, p := range out.Problems {
 		severity, effect := effectOf(p)
 		out.rows = append(out.rows, row{severity: severity, text: effect + "\t-\t" + oneCell(p.String())})

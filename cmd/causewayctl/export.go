@@ -50,7 +50,7 @@ func readTimeoutFlag(cmd *cobra.Command) {
 	cmd.Flags().Duration("timeout", 10*time.Minute, "time limit for reading the cluster")
 }
 
-// readCluster loads the kubeconfig, and applies the time limit, for a command with readTimeoutFlag.
+// readCluster loads the kubeconfig, and applies the time limit, for a command with readTimeoutFlag. It sets c.Namespace.
 func (c *cluster) readCluster(cmd *cobra.Command) (*rest.Config, context.Context, context.CancelFunc, error) {
 	for _, name := range []string{"node", "socket"} {
 		if cmd.Flags().Changed(name) {
@@ -66,5 +66,6 @@ func (c *cluster) readCluster(cmd *cobra.Command) (*rest.Config, context.Context
 		return nil, nil, nil, err
 	}
 	ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("--timeout %v expired", timeout))
+	c.Namespace = f.Namespace(ctx)
 	return f.RESTConfig(), ctx, cancel, nil
 }

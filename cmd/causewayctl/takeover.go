@@ -31,7 +31,7 @@ Until finish, revert returns nodes to Calico and abort removes Causeway. Every c
 	return cmd
 }
 
-// takeoverCluster loads the kubeconfig for a subcommand of takeover.
+// takeoverCluster loads the kubeconfig for a subcommand of takeover, and sets c.Namespace.
 func (c *cluster) takeoverCluster(cmd *cobra.Command) (*rest.Config, error) {
 	for _, name := range []string{"node", "socket"} {
 		if cmd.Flags().Changed(name) {
@@ -42,6 +42,7 @@ func (c *cluster) takeoverCluster(cmd *cobra.Command) (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Namespace = f.Namespace(cmd.Context())
 	return f.RESTConfig(), nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -19,10 +20,41 @@ const container = "agent"
 // errForbidden is returned if RBAC denies pods/exec.
 var errForbidden = errors.New("you are not permitted to run commands in the agents' pods (pods/exec); deploy/operator.yaml grants the required permissions")
 
+const (
+	kubeletRemedy = "allow TCP 10250 from the control plane in the node's host policy and firewall"
+	// kubeletBlocked is a guess. The API server accepts a WebSocket before it connects to the kubelet, and reports a
+	// dropped connection only after 30 s.
+	kubeletBlocked = "the API server probably cannot reach the kubelet: " + kubeletRemedy + ", or raise --timeout"
+)
+
+// errIncomplete is returned by exec if ctx ends after the command has written output.
+var errIncomplete = errors.New("the response is incomplete")
+
+// timeoutCause returns the likely cause of a timeout, with its remedy. err is the result of exec.
+func timeoutCause(a agent, err error) string {
+	if errors.Is(err, errIncomplete) {
+		return errIncomplete.Error() + ", so raise --timeout"
+	}
+	return a.timeoutCause
+}
+
+// notingWriter records whether it was written to.
+type notingWriter struct {
+	io.Writer
+	written *atomic.Bool
+}
+
+func (w notingWriter) Write(p []byte) (int, error) {
+	if len(p) > 0 {
+		w.written.Store(true)
+	}
+	return w.Writer.Write(p)
+}
+
 // exec runs causewayctl in a pod; in may be nil. Like kubectl, it tries WebSocket first and falls back to SPDY for
 // proxies without WebSocket support.
-func (f *Fleet) exec(ctx context.Context, pod string, args []string, in io.Reader, out, stderr io.Writer) error {
-	url := f.clients.Core.CoreV1().RESTClient().Post().Namespace(f.cfg.Namespace).Resource("pods").Name(pod).SubResource("exec").
+func (f *Fleet) exec(ctx context.Context, a agent, args []string, in io.Reader, out, stderr io.Writer) error {
+	url := f.clients.Core.CoreV1().RESTClient().Post().Namespace(a.namespace).Resource("pods").Name(a.pod).SubResource("exec").
 		VersionedParams(&corev1.PodExecOptions{
 			Container: container, Command: append([]string{"causewayctl"}, args...), Stdin: in != nil, Stdout: true, Stderr: true,
 		}, scheme.ParameterCodec).URL()
@@ -40,13 +72,16 @@ func (f *Fleet) exec(ctx context.Context, pod string, args []string, in io.Reade
 	if err != nil {
 		return err
 	}
-	err = run.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: in, Stdout: out, Stderr: stderr})
+	var written atomic.Bool
+	err = run.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: in, Stdout: notingWriter{out, &written}, Stderr: notingWriter{stderr, &written}})
 	switch {
 	case err == nil:
+	case ctx.Err() != nil && written.Load():
+		return fmt.Errorf("%w: %w", errIncomplete, err)
 	case forbidden(err):
 		return errForbidden
 	case strings.Contains(err.Error(), "dialing backend"): // UpgradeAwareHandler, in k8s.io/apimachinery/pkg/util/proxy
-		return fmt.Errorf("the API server cannot reach its kubelet, which may be down: %w", err)
+		return fmt.Errorf("the API server cannot reach its kubelet, which may be down: %w; if it runs, %s", err, kubeletRemedy)
 	}
 	return err
 }

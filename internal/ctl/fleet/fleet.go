@@ -26,7 +26,7 @@ import (
 // Config selects the cluster and the nodes to query.
 type Config struct {
 	Kubeconfig, Context string // as for kubectl; empty means its defaults
-	Namespace           string // of the agents; required
+	Namespace           string // of the agents; empty means that of the installation
 	Node                string // the only node to query; empty means all
 	// Each is the timeout for one node; required.
 	Each time.Duration
@@ -37,6 +37,8 @@ type Fleet struct {
 	cfg     Config
 	rest    *rest.Config
 	clients *kubeapi.Clients
+
+	installation *installation
 }
 
 // Open loads the kubeconfig. It sends no request.
@@ -52,7 +54,7 @@ func Open(cfg Config, userAgent string) (*Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Fleet{cfg: cfg, rest: c, clients: clients}, nil
+	return &Fleet{cfg: cfg, rest: c, clients: clients, installation: &installation{}}, nil
 }
 
 // Unreachable is a node that did not respond, with the error.
@@ -64,20 +66,27 @@ type Unreachable struct {
 // agent is the agent pod of a node.
 type agent struct {
 	node, pod string
+	namespace string // of the pod
 	down      string // why the pod cannot be queried, or empty
 	ready     bool
-	meta      *metav1.ObjectMeta // of the Node
+	// timeoutCause is the likely cause if a command returns nothing in time, with its remedy.
+	timeoutCause string
+	meta         *metav1.ObjectMeta // of the Node
 }
+
+// agentLabels selects the agents' pods.
+const agentLabels = "app.kubernetes.io/name=causeway,app.kubernetes.io/component=agent"
 
 // agents returns the agent of the given node, or of all nodes if node is empty. Agents that are not ready come last, so
 // that their timeouts do not delay the others.
 func (f *Fleet) agents(ctx context.Context, node string) ([]agent, error) {
-	opts := metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=causeway,app.kubernetes.io/component=agent"}
+	namespace := f.Namespace(ctx)
+	opts := metav1.ListOptions{LabelSelector: agentLabels}
 	nodes := metav1.ListOptions{LabelSelector: "kubernetes.io/os!=windows"}
 	if node != "" {
 		opts.FieldSelector, nodes.FieldSelector = "spec.nodeName="+node, "metadata.name="+node
 	}
-	pods, err := f.clients.Core.CoreV1().Pods(f.cfg.Namespace).List(ctx, opts)
+	pods, err := f.clients.Core.CoreV1().Pods(namespace).List(ctx, opts)
 	if err != nil {
 		return nil, fmt.Errorf("list the agents' pods: %w", err)
 	}
@@ -94,11 +103,12 @@ func (f *Fleet) agents(ctx context.Context, node string) ([]agent, error) {
 		}
 	}
 	var out []agent
+	absence := sync.OnceValue(func() *absence { return f.readAbsence(ctx, namespace, len(pods.Items) > 0) })
 	for i := range list.Items {
 		name := list.Items[i].Name
 		a, ok := found[name]
 		if !ok {
-			a = agent{node: name, down: "the node has no agent pod"}
+			a = agent{node: name, down: absence().describe(&list.Items[i].ObjectMeta)}
 		}
 		a.meta = &list.Items[i].ObjectMeta
 		out = append(out, a)
@@ -114,7 +124,7 @@ func (f *Fleet) agents(ctx context.Context, node string) ([]agent, error) {
 
 // agentOf converts a pod to an agent. A running pod is queried even if it is not ready.
 func agentOf(p *corev1.Pod) agent {
-	a := agent{node: p.Spec.NodeName, pod: p.Name}
+	a := agent{node: p.Spec.NodeName, pod: p.Name, namespace: p.Namespace, timeoutCause: kubeletBlocked}
 	if p.Status.Phase != corev1.PodRunning {
 		a.down = "the agent pod is " + string(p.Status.Phase)
 	}
@@ -128,6 +138,11 @@ func agentOf(p *corev1.Pod) agent {
 			a.down = "the agent is not running: " + c.State.Waiting.Reason
 		case c.State.Terminated != nil:
 			a.down = "the agent is not running: " + c.State.Terminated.Reason
+		case !c.Ready:
+			a.timeoutCause = "the agent is not ready, so read its log"
+		case podCondition(p, corev1.PodReady).Status == corev1.ConditionFalse:
+			// The node lifecycle controller changes only the condition when a kubelet stops reporting.
+			a.timeoutCause = "the node is not ready, and may be down"
 		}
 	}
 	return a
@@ -196,9 +211,9 @@ func (f *Fleet) query(ctx context.Context, a agent, args []string, into any) err
 	ctx, cancel := context.WithTimeout(ctx, f.cfg.Each)
 	defer cancel()
 	var out, stderr bounded
-	if err := f.exec(ctx, a.pod, args, nil, &out, &stderr); err != nil {
+	if err := f.exec(ctx, a, args, nil, &out, &stderr); err != nil {
 		if ctx.Err() != nil {
-			return fmt.Errorf("no answer within %v", f.cfg.Each)
+			return fmt.Errorf("no answer within %v; %s", f.cfg.Each, timeoutCause(a, err))
 		}
 		return failure(&stderr, err)
 	}
@@ -227,9 +242,9 @@ func (f *Fleet) Run(ctx context.Context, node string, args []string, out, stderr
 	case agents[0].down != "":
 		return fmt.Errorf("%s: %s", node, agents[0].down)
 	}
-	err = f.exec(ctx, agents[0].pod, args, nil, out, stderr)
+	err = f.exec(ctx, agents[0], args, nil, out, stderr)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("%s does not answer", node)
+		return fmt.Errorf("%s does not answer; %s", node, timeoutCause(agents[0], err))
 	}
 	return err
 }

@@ -103,7 +103,7 @@ func TestSilentNodes(t *testing.T) {
 	}
 	dead := 0
 	for _, s := range silent { // on a busy machine healthy nodes may time out too
-		if s.Why != "no answer within 1s" {
+		if !strings.HasPrefix(s.Why, "no answer within 1s; ") {
 			t.Errorf("%s: %s", s.Node, s.Why)
 		}
 		if strings.HasPrefix(s.Node, "dead") {

@@ -14,7 +14,7 @@ type Log struct{ Node, Pod, Container string }
 
 // Logs lists the containers of all of Causeway's pods.
 func (f *Fleet) Logs(ctx context.Context) ([]Log, error) {
-	pods, err := f.clients.Core.CoreV1().Pods(f.cfg.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=causeway"})
+	pods, err := f.clients.Core.CoreV1().Pods(f.Namespace(ctx)).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=causeway"})
 	if err != nil {
 		return nil, fmt.Errorf("list pods: %w", err)
 	}
@@ -39,7 +39,7 @@ const tailLines = 5000
 func (f *Fleet) Tail(ctx context.Context, l Log, to io.Writer) error {
 	read := func(previous bool) error {
 		tail := int64(tailLines)
-		in, err := f.clients.Core.CoreV1().Pods(f.cfg.Namespace).GetLogs(l.Pod, &corev1.PodLogOptions{Container: l.Container, Previous: previous, TailLines: &tail}).Stream(ctx)
+		in, err := f.clients.Core.CoreV1().Pods(f.Namespace(ctx)).GetLogs(l.Pod, &corev1.PodLogOptions{Container: l.Container, Previous: previous, TailLines: &tail}).Stream(ctx)
 		if err != nil {
 			return err
 		}

@@ -17,17 +17,17 @@ const ProbeContainer = container
 
 // ProbeFromNode sends probes from a node's own network namespace.
 func (f *Fleet) ProbeFromNode(ctx context.Context, n Node, r probe.Request) ([]probe.Result, error) {
-	return f.probe(ctx, f.cfg.Namespace, n.agent, r)
+	return f.probe(ctx, n.agent, r)
 }
 
 // ProbeFromPod sends probes from a pod that runs the agent's image.
 func (f *Fleet) ProbeFromPod(ctx context.Context, namespace, pod string, r probe.Request) ([]probe.Result, error) {
-	return f.probe(ctx, namespace, agent{pod: pod}, r)
+	return f.probe(ctx, agent{pod: pod, namespace: namespace, timeoutCause: kubeletBlocked}, r)
 }
 
-func (f *Fleet) probe(ctx context.Context, namespace string, a agent, r probe.Request) (out []probe.Result, err error) {
+func (f *Fleet) probe(ctx context.Context, a agent, r probe.Request) (out []probe.Result, err error) {
 	other := *f
-	other.cfg.Namespace, other.cfg.Each = namespace, f.cfg.Each+r.Timeout()
+	other.cfg.Each += r.Timeout()
 	if err = other.query(ctx, a, r.Args(), &out); err == nil && len(out) != len(r.Targets) {
 		err = fmt.Errorf("the response has %d results for %d targets", len(out), len(r.Targets))
 	}
@@ -52,7 +52,7 @@ func (f *Fleet) confirm(ctx context.Context, statuses map[string]status.Status, 
 		if len(r.Targets) == 0 {
 			return nil, nil
 		}
-		return f.probe(ctx, f.cfg.Namespace, a, r)
+		return f.probe(ctx, a, r)
 	})
 	arrived := map[reach.Probe]bool{}
 	for node, list := range results {
@@ -80,4 +80,4 @@ func IsForbidden(err error) bool { return err != nil && err.Error() == errForbid
 func (f *Fleet) CoreV1() typedv1.CoreV1Interface { return f.clients.Core.CoreV1() }
 
 // AgentPod returns the namespace and the name of a node's agent pod.
-func (f *Fleet) AgentPod(n Node) (namespace, name string) { return f.cfg.Namespace, n.agent.pod }
+func (f *Fleet) AgentPod(n Node) (namespace, name string) { return n.agent.namespace, n.agent.pod }

@@ -46,7 +46,7 @@ func (f *Fleet) Copy(ctx context.Context, n Node, args []string, out io.Writer) 
 	in, closeIn := io.Pipe()
 	defer closeIn.Close()
 	var stderr bounded
-	err := f.exec(ctx, n.agent.pod, args, in, out, &stderr)
+	err := f.exec(ctx, n.agent, args, in, out, &stderr)
 	if err == nil || ctx.Err() != nil { // after a cancellation, stderr may still be written
 		return err
 	}
@@ -84,7 +84,7 @@ func (f *Fleet) Stream(ctx context.Context, n Node, args []string, onLine func(l
 		cancel()
 	}()
 	var stderr bounded
-	err := f.exec(ctx, n.agent.pod, args, in, to, &stderr)
+	err := f.exec(ctx, n.agent, args, in, to, &stderr)
 	to.Close()
 	<-read
 	if err == nil {
