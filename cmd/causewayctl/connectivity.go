@@ -25,8 +25,9 @@ func testCommand(c *cluster) *cobra.Command {
 from pod to ClusterIP Service, and from node to pod. Up to 8 nodes are tested in all pairs. In a larger cluster, each
 node sends to one node of its own rack and subnet, and to two others.
 
-The pods run the agent's image in a temporary namespace, which needs the rights of a cluster administrator. The
-namespace of a test that was killed is deleted by the next test. The exit status is 1 if a check fails.`,
+The pods run the agent's image in a temporary namespace, which needs the rights of a cluster administrator. A
+NetworkPolicy there allows their port. The namespace of a test that was killed is deleted by the next test. The exit
+status is 1 if a check fails.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			access := c.Config
 			access.Each += hopTimeout

@@ -147,7 +147,7 @@ func fromStep(s explain.Step, encapsulated bool) diagnosis {
 	case d.verdict == Firewall:
 		d.remedy = "let the host's firewall accept packets from and to the CIDRs of the IPPools"
 	case d.verdict == Policy:
-		d.remedy = "correct the policy; if it is intended, allow the traffic of pods with the label " + Label + " to test the rest of the network"
+		d.remedy = "correct the policy; if it is intended, exempt pods with the label " + Label + " from it to test the rest of the network"
 	}
 	return d
 }

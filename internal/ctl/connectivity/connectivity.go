@@ -128,9 +128,9 @@ func diagnoseAgent(n fleet.Node, st *status.Status, err error) (d diagnosis, fai
 	switch {
 	case n.Down != "":
 		return diagnosis{verdict: NoAgent, cause: n.Down,
-			remedy: "check the nodeSelector and the pods of DaemonSet causeway-agent with kubectl describe; if it is in another namespace, set --namespace"}, true
+			remedy: "correct this cause; kubectl describe shows the events of DaemonSet causeway-agent and of its pods"}, true
 	case err != nil:
-		return diagnosis{verdict: NoAgent, cause: "the agent does not respond: " + err.Error(), remedy: "check the node's kubelet and the agent's log"}, true
+		return diagnosis{verdict: NoAgent, cause: "the agent does not respond: " + err.Error(), remedy: "check the node's kubelet, the API server's connection to it, and the agent's log"}, true
 	case !st.Ready:
 		return diagnosis{verdict: NoAgent, cause: "the agent is not ready: " + st.NotReady, remedy: "kubectl causeway status --node NODE shows the details"}, true
 	}

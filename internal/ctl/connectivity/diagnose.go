@@ -140,7 +140,9 @@ func (t *test) findPolicies(ctx context.Context, w *workload, e *evidence) {
 		for _, path := range endpoints[i].Paths {
 			for _, tier := range path.Tiers {
 				for _, id := range tier.Policies {
-					names = insert(names, id.String())
+					if id.Namespace != w.namespace || id.Name != objectName { // the test's own policy denies no probe
+						names = insert(names, id.String())
+					}
 				}
 			}
 		}

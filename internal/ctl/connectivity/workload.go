@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	objectName   = "probe" // of the Service and the ServiceAccount
+	objectName   = "probe" // of the Service, the ServiceAccount and the NetworkPolicy
 	backendLabel = "causeway-net.github.io/backend"
 	// maxBackends limits the Service's endpoints, because every node's kube-proxy programs each of them.
 	maxBackends = 8
@@ -51,6 +51,7 @@ func (t *test) startWorkload(ctx context.Context, namespace string) (*workload, 
 	if _, err := api.ServiceAccounts(namespace).Create(ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: objectName}}, metav1.CreateOptions{}); err != nil {
 		return nil, withRightsHint(fmt.Errorf("create a ServiceAccount: %w", err))
 	}
+	t.allowProbes(ctx, namespace)
 	service, err := api.Services(namespace).Create(ctx, serviceManifest(), metav1.CreateOptions{})
 	if err != nil {
 		return nil, withRightsHint(fmt.Errorf("create a Service: %w", err))
