@@ -19,8 +19,8 @@ import (
 func (a *agent) statusTasks() []task.Task {
 	collector := &status.Collector{
 		Node: a.o.nodeName, Version: version, Started: time.Now(),
-		// Unlike the CNI STATUS, this fails while policy cannot be written. It has no effect on the Node.
-		Ready: status.All(a.data.Ready, a.ipam.Operational, a.felix.Healthy),
+		// Unlike the CNI STATUS, this fails while policy cannot be read or written. It has no effect on the Node.
+		Ready: status.All(a.data.Healthy, a.ipam.Operational, a.felix.Healthy),
 		Parts: []status.Part{a.data.Source, a.ipam, a.felix, a.bgp, a.flows, otherParts{a}},
 	}
 	probes := slices.Concat(a.felix.Probes(), a.bgp.Probes(), []task.Probe{task.Responds("ipam", a.ipam.Ready), {Name: "cni", Check: a.cni.Ping}})

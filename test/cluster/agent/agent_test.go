@@ -119,6 +119,8 @@ func TestAgents(t *testing.T) {
 		}
 	})
 
+	step("the connectivity test under a default-deny", func(t *testing.T) { probesUnderDefaultDeny(t, p1, p2) })
+
 	step("no address", func(t *testing.T) {
 		p := n1.newPod("greedy", map[string]string{"cni.projectcalico.org/ipv4pools": `["tiny"]`})
 		if out, err := p.cni("add"); err == nil {
@@ -223,6 +225,8 @@ func TestAgents(t *testing.T) {
 			c.must(err)
 		}
 	})
+
+	step("the service-account key is replaced", func(t *testing.T) { replacedKey(t, n1, n2, p1, p2) })
 
 	step("the journal and its backup are lost", func(t *testing.T) {
 		fresh := n1.newPod("unnamed", nil).add() // its block does not name it yet

@@ -145,6 +145,15 @@ func (s *Server) writeKeys() error {
 	)
 }
 
+// ReplaceServiceAccountKey restarts kube-apiserver with a new key. It then rejects all tokens that it has issued.
+func (s *Server) ReplaceServiceAccountKey() error {
+	s.StopAPI()
+	if err := s.writeKeys(); err != nil {
+		return err
+	}
+	return s.StartAPI()
+}
+
 // StartAPI starts kube-apiserver, after StopAPI again, and waits until it is ready.
 func (s *Server) StartAPI() error {
 	key := filepath.Join(s.dir, "sa.key")

@@ -122,6 +122,20 @@ func TestForbidden(t *testing.T) {
 	if len(s.Pools) != 1 || !hasProblem(s, "the objects read earlier stay applied") {
 		t.Errorf("%+v", s)
 	}
+	if err := r.Refusal(); err != nil {
+		t.Errorf("no pod's policy depends on the pools: %v", err)
+	}
 	apply(t, readerRBAC)
 	r.await("its end", func(s *model.Snapshot) bool { return len(s.Problems) == 0 && len(s.Pools) == 1 })
+}
+
+// TestPolicyForbidden checks that the agent is unhealthy while it may not read a kind of policy.
+func TestPolicyForbidden(t *testing.T) {
+	clean(t)
+	apply(t, strings.Replace(readerRBAC, "networking.k8s.io, policy.", "policy.", 1))
+	e := enforce(t, impersonated(server.Config, "reader"))
+	describe := func() string { return fmt.Sprint(e.Refusal()) }
+	eventually(t, "a refusal", func() bool { return strings.Contains(describe(), "networkpolicies.networking.k8s.io is forbidden") }, describe)
+	apply(t, readerRBAC)
+	eventually(t, "its end", func() bool { return e.Refusal() == nil }, describe)
 }

@@ -141,8 +141,10 @@ func (f *feed) wait(ctx context.Context, d time.Duration) {
 	if !f.awayCounted {
 		back = nil
 	}
-	if !refused(f.failing) && d > 2*lastWait {
-		d = lastWait + rand.N(lastWait) // lastIgnoredWait is for a refusal; after an outage the NodeShards must return in time
+	if (!refused(f.failing) || apierrors.IsUnauthorized(f.failing)) && d > 2*lastWait {
+		// lastIgnoredWait is for the refusal of one kind. After an outage the NodeShards must return in time, and after the
+		// renewal of the token new pods wait for every kind of policy.
+		d = lastWait + rand.N(lastWait)
 	}
 	neverInstalled := f.absent() && f.synced.IsZero()
 	if f.gap.open && refused(f.failing) && !neverInstalled && time.Since(f.failingSince) < maxBehind {
@@ -400,7 +402,7 @@ func (f *feed) problem() (model.Problem, bool) {
 	case apierrors.IsForbidden(f.failing):
 		p.Message = "is forbidden; grant list and watch to the agent, as its ClusterRole in this release does: " + f.failing.Error()
 	case apierrors.IsUnauthorized(f.failing):
-		p.Message = "is refused, because the API server does not accept the agent's token: " + f.failing.Error()
+		return f.s.UnauthorizedProblem(), true
 	case apierrors.IsBadRequest(f.failing):
 		p.Message = "is refused; apply the CustomResourceDefinitions of this release, which make their fields selectable: " + f.failing.Error()
 	default:

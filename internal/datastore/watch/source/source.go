@@ -231,6 +231,17 @@ func (s *Source) Ready() error {
 	return nil
 }
 
+// Healthy is Ready, but also fails while the API server refuses what a new pod needs. That must not fail the CNI STATUS,
+// because a NotReady Node takes its running pods out of their Services (I4).
+func (s *Source) Healthy() error {
+	if s.kube != nil {
+		if err := s.kube.Refusal(); err != nil {
+			return err
+		}
+	}
+	return s.Ready()
+}
+
 // Err returns why the delivered objects may be outdated, or nil.
 func (s *Source) Err() error {
 	if s.kube == nil {
@@ -268,7 +279,7 @@ func watchError(st kube.Status) error {
 	return nil
 }
 
-// AddStatus fills st.Source.
+// AddStatus fills st.Source, and adds the problem of rejected credentials.
 func (s *Source) AddStatus(st *status.Status, _ bool) {
 	st.Source.Datastore = s.cfg.Name
 	if s.kube != nil {
@@ -279,11 +290,19 @@ func (s *Source) AddStatus(st *status.Status, _ bool) {
 	if err := s.Err(); err != nil {
 		st.Source.Error = err.Error()
 	}
+	if s.unauthorized() { // an agent that starts with a rejected token publishes no snapshot with the problem
+		st.AddProblems([]model.Problem{s.kube.UnauthorizedProblem()})
+	}
+}
+
+// unauthorized reports whether the API server rejects the agent's credentials.
+func (s *Source) unauthorized() bool {
+	return s.kube != nil && errors.Is(s.kube.Refusal(), kube.ErrUnauthorized)
 }
 
 // Warnings reports an unreachable datastore, and a pod stream that is outdated or unreachable.
 func (s *Source) Warnings() []string {
-	if s.kube == nil {
+	if s.kube == nil || s.unauthorized() { // that is a problem with its own remedy
 		return nil
 	}
 	return warnings(s.kube.Status())
