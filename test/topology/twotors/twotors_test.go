@@ -109,15 +109,15 @@ func replaced(t *testing.T, f *fabric) {
 	before.Undisturbed(t, n1, n2)
 }
 
-// lateSuccessor starts n1's next BFD process only after the old one has exited, as for a deleted pod whose replacement
+// lateSuccessor starts n2's next BFD process only after the old one has exited, as for a deleted pod whose replacement
 // is slow. FRR 8 and BIRD 2.0 would reset BGP on AdminDown. No packet may be lost, and the timers must return.
 func lateSuccessor(t *testing.T, f *fabric) {
 	ctx := scenario.Context(t, 2*time.Minute)
-	n1 := f.Node("n1")
-	before := operator.PathsOf(t, n1)
+	n2 := f.Node("n2")
+	before := operator.PathsOf(t, n2)
 	streams := f.Streams(ctx, t)
 
-	old := f.bfd["n1"]
+	old := f.bfd["n2"]
 	if err := old.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -125,10 +125,10 @@ func lateSuccessor(t *testing.T, f *fabric) {
 		t.Fatal(err)
 	}
 	streams.Afterwards(t, 1500*time.Millisecond) // longer than the ToRs' usual detection time
-	f.bfd["n1"] = operator.StartBFD(t, n1)
+	f.bfd["n2"] = operator.StartBFD(t, n2)
 	f.AwaitHealthy(t)
 	streams.LostNothing(t)
-	before.Undisturbed(t, n1)
+	before.Undisturbed(t, n2)
 
 	scenario.Eventually(t, 10*time.Second, "the ToRs have the usual detection time", func() error {
 		out, err := f.Node("tor1").Exec(ctx, "vtysh", "-c", "show bfd peers")
