@@ -9,7 +9,6 @@ import (
 
 	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
 // ExplainPeer describes the peer of a rule, which is its source for ingress and its destination for egress. selects has
@@ -124,11 +123,15 @@ func describeException(exceptions []netip.Prefix, addr netip.Addr) string {
 const maxListedPrefixes = 8
 
 func listPrefixes(prefixes []netip.Prefix) string {
-	texts := make([]string, len(prefixes))
-	for i, p := range prefixes {
-		texts[i] = p.String()
+	var texts []string
+	for _, p := range prefixes[:min(len(prefixes), maxListedPrefixes)] {
+		texts = append(texts, p.String())
 	}
-	return plural.List(texts, maxListedPrefixes)
+	out := strings.Join(texts, ", ")
+	if more := len(prefixes) - len(texts); more > 0 {
+		out += fmt.Sprintf(" and %d more", more)
+	}
+	return out
 }
 
 // userNotation returns a selector in the notation of its policy's API. internal/datastore/watch translates Kubernetes label
