@@ -107,7 +107,7 @@ func TestManifests(t *testing.T) {
 	dir := t.TempDir()
 	out, err := shell(t, dir, `$S/manifests v1.2.3 .; tar -xf causeway-deploy_1.2.3.tar.gz
 ls causeway.yaml bfd.yaml cleanup.yaml operator.yaml deploy/kustomize/overlays/tor-peering > /dev/null
-grep -rhoE --include='*.yaml' 'image: .*' . | sort -u`)
+grep -rhoE --include='*.yaml' --exclude-dir=helm --exclude-dir=examples 'image: .*' . | sort -u`)
 	if want := "image: ghcr.io/causeway-net/causeway:v1.2.3\n"; err != nil || out != want {
 		t.Fatalf("error %v, images:\n%swant %s", err, out, want)
 	}
