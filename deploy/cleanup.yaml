@@ -40,6 +40,8 @@ spec:
           env:
             - name: CAUSEWAY_NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+          resources: # the agent's; add limits if a ResourceQuota requires them
+            requests: {cpu: 100m, memory: 96Mi}
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: false

@@ -1111,6 +1111,10 @@ spec:
           image: ghcr.io/causeway-net/causeway:dev
           imagePullPolicy: IfNotPresent
           args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin, --takeover]
+          resources: # a ResourceQuota requires them; the pod's total is that of its largest step, so it does not grow
+            requests:
+              cpu: 100m
+              memory: 96Mi
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: false

@@ -9,6 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -71,10 +72,19 @@ func pullPod(ds *appsv1.DaemonSet, node string) *corev1.Pod {
 		if !slices.ContainsFunc(pod.Spec.Containers, func(other corev1.Container) bool { return other.Image == c.Image }) {
 			pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
 				Name: c.Name, Image: c.Image, ImagePullPolicy: c.ImagePullPolicy, Command: []string{"/causeway-image-pull"},
+				Resources: pullResources(),
 			})
 		}
 	}
 	return pod
+}
+
+// pullResources satisfies a ResourceQuota on requests or limits. The limits suffice for the runtime's attempt to start.
+func pullResources() corev1.ResourceRequirements {
+	return corev1.ResourceRequirements{
+		Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("16Mi")},
+		Limits:   corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("64Mi")},
+	}
 }
 
 // pullProgress returns the pull that is in progress, or "" if the node has all images.

@@ -35,6 +35,8 @@ agent:
   bgpSecrets: [bgp-secrets] # Secrets in the release's namespace that agents may read, in addition to causeway-announce
   maxUnavailable: 1 # a number or a percentage of nodes
   nodeSelector: {}
+  # Also of the init container and of the uninstall's Jobs. No pod has limits by default, because a throttled or killed agent
+  # delays every pod of its node. Under a ResourceQuota on limits, set them here, for the controller and for bfd.
   resources:
     requests:
       cpu: 100m

@@ -27,6 +27,7 @@ func cleanupPod(ds *appsv1.DaemonSet) (*corev1.PodSpec, error) {
 	agent, no, yes := of.Containers[i], false, true
 	c := corev1.Container{
 		Name: "cleanup", Image: agent.Image, ImagePullPolicy: agent.ImagePullPolicy, Args: []string{"agent", "--cleanup"},
+		Resources:                agent.Resources, // a ResourceQuota that admitted the agent admits this pod in its place
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		SecurityContext: &corev1.SecurityContext{
 			RunAsUser: new(int64), AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,

@@ -299,7 +299,7 @@ func compareWithManifest(t *testing.T, c *cluster) {
 		c := p.Containers[0]
 		slices.SortFunc(c.VolumeMounts, func(a, b corev1.VolumeMount) int { return strings.Compare(a.Name, b.Name) })
 		args := slices.DeleteFunc(c.Args, func(arg string) bool { return arg == "--datastore=kubernetes" })
-		return []any{p.Volumes, p.SecurityContext, p.Tolerations, p.HostNetwork, c.Image, args, c.VolumeMounts, c.SecurityContext}
+		return []any{p.Volumes, p.SecurityContext, p.Tolerations, p.HostNetwork, c.Image, args, c.VolumeMounts, c.SecurityContext, c.Resources}
 	}
 	if got, want := summary(got), summary(want); !reflect.DeepEqual(got, want) {
 		t.Errorf("the Job has\n%v\ndeploy/cleanup.yaml has\n%v", got, want)

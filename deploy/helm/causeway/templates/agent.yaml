@@ -47,6 +47,8 @@ spec:
           image: {{ include "causeway.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin{{ if include "causeway.takeover" . }}, --takeover{{ end }}{{ if .Values.agent.calicoCNIFile }}, --link-calico{{ end }}]
+          resources: # a ResourceQuota requires them; the pod's total is that of its largest step, so it does not grow
+            {{- toYaml .Values.agent.resources | nindent 12 }}
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: false
