@@ -167,6 +167,7 @@ func (a *agent) newKubernetesParts() (err error) {
 		Clients: a.data.clients, Node: a.o.nodeName, Log: a.log, Restarted: a.run.Restarted(), AfterCalico: a.o.supervised != nil,
 		Ready: status.All(a.ready(), a.bgp.Reachable), Policy: a.felix.PolicyErr, Subnet: a.felix.Subnet,
 		ShutsDown: func(now bool) { a.drain.Set(drain.Shutdown, now) }, AutoHostEndpoints: a.data.AutoHostEndpoints,
+		Uninstalling: func(now bool) { a.drain.Set(drain.Uninstall, now) },
 	}
 	if cfg.IPv4, cfg.IPv6, err = a.o.addressMethods(); err != nil {
 		return err

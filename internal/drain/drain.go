@@ -1,5 +1,5 @@
 // Package drain tracks whether traffic should be moved away from this node, and why: causewayctl drain, the Node's
-// annotation, or a host shutdown. bgp/gobgp performs the BGP graceful shutdown.
+// annotation, a host shutdown, or an uninstall. bgp/gobgp performs the BGP graceful shutdown.
 package drain
 
 import (
@@ -21,6 +21,7 @@ const (
 	Command    Reason = "causewayctl drain"
 	Annotation Reason = "the Node's annotation"
 	Shutdown   Reason = "the shutdown of the host"
+	Uninstall  Reason = "causewayctl uninstall"
 )
 
 // ConvergenceDelay is how long peers get to move traffic to other paths after the drain was advertised. It covers a few rounds
@@ -123,8 +124,8 @@ func (d *Drain) Reasons() ([]Reason, time.Time) {
 // ShouldWithdraw is called when the agent stops. It reports whether peers should drop the node's routes immediately, instead
 // of keeping them for the next agent (graceful restart).
 //
-// It returns true if the host is shutting down, according to the Node (internal/datastore/node) or to systemd's job list. It
-// also returns true for a drained node, unless the agent is only being replaced: pods may still run there.
+// It returns true if the host is shutting down, according to the Node (internal/datastore/node) or to systemd's job list, and
+// during an uninstall. It also returns true for a drained node, unless the agent is only being replaced: pods may still run there.
 func (d *Drain) ShouldWithdraw() bool {
 	host := hostJobs()
 	if host.shutdown {
@@ -134,7 +135,7 @@ func (d *Drain) ShouldWithdraw() bool {
 	switch {
 	case len(reasons) == 0:
 		return false
-	case slices.Contains(reasons, Shutdown):
+	case slices.Contains(reasons, Shutdown), slices.Contains(reasons, Uninstall):
 		return true
 	case host.restart:
 		return false

@@ -95,6 +95,7 @@ func TestShouldWithdraw(t *testing.T) {
 		"reboot":                            {reboot, nil, false, true},
 		"reboot of a drained host":          {reboot, []Reason{Command}, true, true},
 		"kubelet reports a shutdown":        {nothing, []Reason{Shutdown}, true, true},
+		"uninstall":                         {nothing, []Reason{Uninstall}, true, true},
 		"upgrade on a drained node":         {nothing, []Reason{Annotation}, true, false},
 		"a drained node's container killed": {nothing, []Reason{Command}, false, true},
 	} {

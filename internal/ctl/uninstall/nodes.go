@@ -15,9 +15,8 @@ import (
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
-// taintKey keeps new pods off a node during the uninstall. Unlike a cordon, it also stops DaemonSets, and its removal
-// does not undo an operator's cordon.
-const taintKey = "causeway-net.github.io/uninstall"
+// taintKey keeps new pods off a node during the uninstall. It also makes the agent withdraw its routes when it stops.
+const taintKey = node.UninstallTaint
 
 // The controller writes these annotations.
 const (

@@ -48,6 +48,8 @@ type Config struct {
 	// ShutsDown hears, with each version of the Node, whether its host shuts down (ShutsDown). Optional;
 	// it must not block.
 	ShutsDown func(bool)
+	// Uninstalling is called like ShutsDown, with whether the Node has UninstallTaint. Optional.
+	Uninstalling func(bool)
 	// AutoHostEndpoints reports whether automatic HostEndpoints are enabled, and whether they have templates. Optional.
 	AutoHostEndpoints func() (enabled, templates bool)
 	// Subnet returns an address of this node with the length of its subnet, the zero
@@ -137,6 +139,9 @@ func (r *Reporter) Run(ctx context.Context) error {
 		if n != nil && r.cfg.ShutsDown != nil {
 			r.cfg.ShutsDown(ShutsDown(n))
 		}
+		if n != nil && r.cfg.Uninstalling != nil {
+			r.cfg.Uninstalling(uninstalling(n))
+		}
 		r.poke()
 	}
 	_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
@@ -223,6 +228,7 @@ func slim(o any) (any, error) {
 	}
 	return &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: n.Name, UID: n.UID, ResourceVersion: n.ResourceVersion, Annotations: n.Annotations},
+		Spec:       corev1.NodeSpec{Taints: n.Spec.Taints},
 		Status: corev1.NodeStatus{
 			Addresses: n.Status.Addresses, Conditions: n.Status.Conditions,
 			NodeInfo: corev1.NodeSystemInfo{ContainerRuntimeVersion: n.Status.NodeInfo.ContainerRuntimeVersion},

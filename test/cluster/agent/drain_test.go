@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
 
-// drains drains n1 first by the Node's annotation and then by kubelet's shutdown condition. n2 is n1's BGP peer.
+// drains drains n1 by the Node's annotation, by the uninstall's taint and by kubelet's shutdown condition. n2 is n1's BGP peer.
 func drains(t *testing.T, n1, n2 *node, p1, p2 *pod) {
 	annotate := func(value string) {
 		t.Helper()
@@ -52,6 +52,16 @@ func drains(t *testing.T, n1, n2 *node, p1, p2 *pod) {
 	annotate("null")
 	by("")
 	n1.hasEvent("Node", n1.name, "DrainEnded")
+
+	taints := func(list string) {
+		t.Helper()
+		_, err := n1.clients.Core.CoreV1().Nodes().Patch(t.Context(), n1.name, types.MergePatchType, []byte(`{"spec":{"taints":`+list+`}}`), metav1.PatchOptions{})
+		n1.must(err)
+	}
+	taints(`[{"key":"causeway-net.github.io/uninstall","effect":"NoSchedule"}]`)
+	by("causewayctl uninstall")
+	taints("null")
+	by("")
 
 	kubelet(corev1.ConditionFalse, "node is shutting down")
 	by("the shutdown of the host")
