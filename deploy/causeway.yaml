@@ -9055,6 +9055,10 @@ rules:
   - apiGroups: [projectcalico.org] # the objects "default"
     resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
     verbs: [create]
+  - apiGroups: [projectcalico.org] # their managedFields, so that users' server-side apply has no conflict
+    resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
+    resourceNames: [default]
+    verbs: [patch]
   - {apiGroups: [projectcalico.org], resources: [kubecontrollersconfigurations/status], verbs: [update]}
   - {apiGroups: [projectcalico.org], resources: [clusterinformations], verbs: [get, create, patch]}
   - {apiGroups: [projectcalico.org], resources: [hostendpoints], verbs: [list, watch, create, update, delete]} # the automatic ones
@@ -9831,6 +9835,30 @@ spec:
         && variables.changed.all(k, k in ['causeway-net.github.io/ip-autodetection-method', 'causeway-net.github.io/ip6-autodetection-method'])
       message: the controller may change the annotations of a Node that hold the autodetection methods, and nothing else
 ---
+# The configurations named "default". The controller may patch them only to remove itself from their managedFields.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-controller-configurations
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [projectcalico.org]
+        apiVersions: ["*"]
+        resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
+        operations: [UPDATE]
+  matchConditions:
+    - name: controller
+      expression: request.userInfo.username == 'system:serviceaccount:kube-system:causeway-controller'
+  validations:
+    - expression: |-
+        dyn(object).?spec == dyn(oldObject).?spec && object.metadata.?labels == oldObject.metadata.?labels
+        && object.metadata.?annotations == oldObject.metadata.?annotations && object.metadata.?finalizers == oldObject.metadata.?finalizers
+        && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
+      message: the controller may change .metadata.managedFields of a configuration and nothing else
+---
 # NodeShards. Agents read the addresses and labels of other nodes from them, so only the controller may write them. This
 # policy applies to all other users: a role with wildcards does not suffice. Deleting a NodeShard is harmless.
 apiVersion: admissionregistration.k8s.io/v1
@@ -9850,7 +9878,7 @@ spec:
     - expression: >-
         request.operation == 'UPDATE' && dyn(object).?index == dyn(oldObject).?index && dyn(object).?nodes == dyn(oldObject).?nodes &&
         dyn(object).?replicas == dyn(oldObject).?replicas
-      message: only Causeway's controller may write NodeShards; it copies them from the Nodes, so change the Node
+      message: only Causeway's controller may write NodeShards; it copies them from the Nodes, so change the Node, and omit NodeShards from a restore
 ---
 # The status of EgressGateways. Agents advertise its addresses by BGP, so only the controller may write it. This policy
 # applies to all other users: a role with wildcards does not suffice.
@@ -9872,6 +9900,31 @@ spec:
       message: only Causeway's controller may write .status.addresses of an EgressGateway; request an address in .spec.addresses
     - expression: dyn(object).?status.?clientNamespaceSelector == dyn(oldObject).?status.?clientNamespaceSelector
       message: only Causeway's controller may write .status.clientNamespaceSelector of an EgressGateway; set it in the spec
+---
+# IPAMBlocks. A saved copy lacks the addresses that were given out since, so that they would be given out again (I1).
+# This policy applies to all other users. A takeover copies Calico's blocks, whose numbers start at another value.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-ipamblocks-restore
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [projectcalico.org], apiVersions: ["*"], resources: [ipamblocks], operations: [UPDATE]}
+  matchConditions:
+    - name: not-causeway
+      expression: >-
+        request.userInfo.username != 'system:serviceaccount:kube-system:causeway-agent' &&
+        request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller'
+    - name: not-a-takeover
+      expression: dyn(request).?options.?fieldManager.orValue('') != 'causeway-takeover'
+  validations:
+    - expression: object.spec.?sequenceNumber.orValue(0) >= oldObject.spec.?sequenceNumber.orValue(0)
+      message: >-
+        this IPAMBlock is older than the one in the cluster (.spec.sequenceNumber), and could give one address to two pods;
+        omit IPAMBlocks from a restore
 ---
 # Implements Calico's "Configure RBAC for tiered policies". In addition to access to the policy's kind,
 # a user needs `get` on the Tier, and the verb (create, update, delete) on tier.KIND of projectcalico.org,
@@ -10745,6 +10798,15 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: causeway-controller-configurations
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-controller-configurations
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: causeway-nodeshards
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 spec:
@@ -10758,6 +10820,15 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 spec:
   policyName: causeway-egressgateways
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-ipamblocks-restore
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-ipamblocks-restore
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

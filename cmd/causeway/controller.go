@@ -38,6 +38,7 @@ type controllerOptions struct {
 	logLevel       string
 	nodeGrace      time.Duration
 	defaults       ipamcontroller.Defaults
+	configurations defaultconfig.Loop
 	podStream      podserver.Options
 	takeover       bool
 }
@@ -74,6 +75,7 @@ func newControllerCommand() (*controllerOptions, *cobra.Command) {
 	f.StringVar(&o.podStream.Address, "pod-stream-address", "", "serve all pods to the agents on this IP address and port; empty: disabled")
 	f.IntVar(&o.podStream.MinNodes, "pod-stream-min-nodes", podserver.DefaultMinNodes, "number of nodes from which the pods are served")
 	f.BoolVar(&o.defaults.None, "no-default-pools", false, "create no IPPool in a new cluster")
+	f.StringSliceVar(&o.configurations.Skip, "no-default-configurations", nil, "create no object \"default\" of these `kinds`, such as FelixConfiguration")
 	poolFlags(f, "ipv4", &o.defaults.V4)
 	f.StringVar(&o.defaults.V4.IPIP, "ipv4-pool-ipip", "Never", "ipipMode of the default IPv4 pool: Never, CrossSubnet or Always")
 	f.BoolVar(&o.defaults.V4.NATOutgoing, "ipv4-pool-nat-outgoing", true, "natOutgoing of the default IPv4 pool")
@@ -114,16 +116,16 @@ func (o controllerOptions) check() error {
 			return fmt.Errorf("%s %q: want an address and a port, such as 127.0.0.1:9098", flag, address)
 		}
 	}
-	return o.podStream.Check()
+	return errors.Join(o.configurations.Check(), o.podStream.Check())
 }
 
 // controllerLoops returns the loops that the leader runs.
-func controllerLoops(ipamLoop controller.Loop) []controller.Loop {
+func controllerLoops(ipamLoop, configurations controller.Loop) []controller.Loop {
 	return []controller.Loop{
 		ipamLoop,
 		announcekey.Loop,
 		autodetection.Loop,
-		defaultconfig.Loop,
+		configurations,
 		defaulttiers.Loop,
 		hostendpoints.Loop,
 		nodeshards.Loop{},
@@ -156,7 +158,7 @@ func runController(ctx context.Context, o controllerOptions) error {
 		return err
 	}
 	settings := controller.Config{
-		Clients: clients, Namespace: o.namespace, Log: log, Loops: controllerLoops(ipamLoop),
+		Clients: clients, Namespace: o.namespace, Log: log, Loops: controllerLoops(ipamLoop, o.configurations),
 		Services: []controller.Service{podserver.New(o.podStream, clients, o.namespace, log)},
 		// Two replicas on one host, or a container that starts again, are not the same.
 		Identity: fmt.Sprintf("%s_%d_%d", hostname, os.Getpid(), time.Now().UnixNano()),

@@ -121,6 +121,39 @@ spec:
   policyName: causeway-controller-nodes
   validationActions: [Deny]
 ---
+# The configurations named "default". The controller may patch them only to remove itself from their managedFields.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-controller-configurations
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [projectcalico.org]
+        apiVersions: ["*"]
+        resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
+        operations: [UPDATE]
+  matchConditions:
+    - name: controller
+      expression: request.userInfo.username == 'system:serviceaccount:kube-system:causeway-controller'
+  validations:
+    - expression: |-
+        dyn(object).?spec == dyn(oldObject).?spec && object.metadata.?labels == oldObject.metadata.?labels
+        && object.metadata.?annotations == oldObject.metadata.?annotations && object.metadata.?finalizers == oldObject.metadata.?finalizers
+        && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
+      message: the controller may change .metadata.managedFields of a configuration and nothing else
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-controller-configurations
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-controller-configurations
+  validationActions: [Deny]
+---
 # NodeShards. Agents read the addresses and labels of other nodes from them, so only the controller may write them. This
 # policy applies to all other users: a role with wildcards does not suffice. Deleting a NodeShard is harmless.
 apiVersion: admissionregistration.k8s.io/v1
@@ -140,7 +173,7 @@ spec:
     - expression: >-
         request.operation == 'UPDATE' && dyn(object).?index == dyn(oldObject).?index && dyn(object).?nodes == dyn(oldObject).?nodes &&
         dyn(object).?replicas == dyn(oldObject).?replicas
-      message: only Causeway's controller may write NodeShards; it copies them from the Nodes, so change the Node
+      message: only Causeway's controller may write NodeShards; it copies them from the Nodes, so change the Node, and omit NodeShards from a restore
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -179,4 +212,38 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 spec:
   policyName: causeway-egressgateways
+  validationActions: [Deny]
+---
+# IPAMBlocks. A saved copy lacks the addresses that were given out since, so that they would be given out again (I1).
+# This policy applies to all other users. A takeover copies Calico's blocks, whose numbers start at another value.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-ipamblocks-restore
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [projectcalico.org], apiVersions: ["*"], resources: [ipamblocks], operations: [UPDATE]}
+  matchConditions:
+    - name: not-causeway
+      expression: >-
+        request.userInfo.username != 'system:serviceaccount:kube-system:causeway-agent' &&
+        request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller'
+    - name: not-a-takeover
+      expression: dyn(request).?options.?fieldManager.orValue('') != 'causeway-takeover'
+  validations:
+    - expression: object.spec.?sequenceNumber.orValue(0) >= oldObject.spec.?sequenceNumber.orValue(0)
+      message: >-
+        this IPAMBlock is older than the one in the cluster (.spec.sequenceNumber), and could give one address to two pods;
+        omit IPAMBlocks from a restore
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-ipamblocks-restore
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+spec:
+  policyName: causeway-ipamblocks-restore
   validationActions: [Deny]

@@ -35,11 +35,15 @@
 //	  projectcalico.org    ipamblocks                         list, watch, create, update, delete
 //	  projectcalico.org    bfdconfigurations                  list, watch
 //	  projectcalico.org    bgpconfigurations                  list, watch, create
+//	  projectcalico.org    bgpconfigurations default          patch
 //	  projectcalico.org    felixconfigurations                list, watch, create
+//	  projectcalico.org    felixconfigurations default        patch
 //	  projectcalico.org    hostendpoints                      list, watch, create, update, delete
 //	  projectcalico.org    ipamconfigurations                 list, watch, create
+//	  projectcalico.org    ipamconfigurations default         patch
 //	  projectcalico.org    ipreservations                     list, watch
 //	  projectcalico.org    kubecontrollersconfigurations      list, watch, create
+//	  projectcalico.org    kubecontrollersconfigurations default  patch
 //	  projectcalico.org    kubecontrollersconfigurations/status  update
 //	  projectcalico.org    clusterinformations                get, create, patch
 //	  projectcalico.org    tiers                              list, watch, create, patch

@@ -18,6 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/tools/cache"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
@@ -37,6 +38,7 @@ type poolCreator struct {
 	*reconcile.Loop
 	defaults Defaults
 	core     kubernetes.Interface
+	metadata metadata.Interface
 	log      *slog.Logger
 	nodes    cache.SharedIndexInformer
 	event    controller.EventFunc
@@ -54,7 +56,8 @@ type poolCreator struct {
 func newPoolCreator(t *term) *poolCreator {
 	c := t.Clients.V3
 	f := &poolCreator{
-		defaults: t.cfg.Defaults, core: t.Clients.Core, event: t.Event, log: t.Log, nodes: t.nodes, failure: errors.New("the default IPPools have not been set up yet"),
+		defaults: t.cfg.Defaults, core: t.Clients.Core, metadata: t.Clients.Metadata, event: t.Event, log: t.Log, nodes: t.nodes,
+		failure:    errors.New("the default IPPools have not been set up yet"),
 		infoClient: kubeapi.NewResource[v3.ClusterInformation, v3.ClusterInformationList](c, "clusterinformations", ""),
 		poolClient: kubeapi.NewResource[v3.IPPool, v3.IPPoolList](c, "ippools", ""),
 	}
@@ -79,9 +82,13 @@ func (f *poolCreator) apply(ctx context.Context, _ bool) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
 	defer cancel()
-	err := f.makePools(ctx)
+	failure := f.makePools(ctx)
+	// Users apply their own settings to the default pools, also to those of an earlier release. Readiness does not depend on it.
+	err := errors.Join(failure,
+		controller.DisownSpec(ctx, f.metadata, "ippools", defaultPool4),
+		controller.DisownSpec(ctx, f.metadata, "ippools", defaultPool6))
 	f.mu.Lock()
-	f.failure, f.done = err, err == nil
+	f.failure, f.done = failure, err == nil
 	f.mu.Unlock()
 	return err
 }
@@ -126,7 +133,7 @@ func (f *poolCreator) makePools(ctx context.Context) error {
 	}
 	var names []string
 	for _, p := range pools {
-		_, err := f.poolClient.Create(ctx, p, metav1.CreateOptions{})
+		_, err := f.poolClient.Create(ctx, p, metav1.CreateOptions{FieldManager: controller.Name})
 		if err != nil && !apierrors.IsAlreadyExists(err) {
 			return fmt.Errorf("create IPPool %s: %w", p.Name, err)
 		}

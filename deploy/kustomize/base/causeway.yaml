@@ -90,6 +90,10 @@ rules:
   - apiGroups: [projectcalico.org] # the objects "default"
     resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
     verbs: [create]
+  - apiGroups: [projectcalico.org] # their managedFields, so that users' server-side apply has no conflict
+    resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
+    resourceNames: [default]
+    verbs: [patch]
   - {apiGroups: [projectcalico.org], resources: [kubecontrollersconfigurations/status], verbs: [update]}
   - {apiGroups: [projectcalico.org], resources: [clusterinformations], verbs: [get, create, patch]}
   - {apiGroups: [projectcalico.org], resources: [hostendpoints], verbs: [list, watch, create, update, delete]} # the automatic ones

@@ -8,12 +8,15 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/tools/cache"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
@@ -83,13 +86,36 @@ type configurer struct {
 	ipamClient  kubeapi.Resource[*v3.IPAMConfiguration, *v3.IPAMConfigurationList]
 	kccClient   kubeapi.Resource[*v3.KubeControllersConfiguration, *v3.KubeControllersConfigurationList]
 
-	created bool
+	metadata metadata.Interface
+	skip     []string // kinds
+
+	created, disowned bool
 }
 
+// kinds have an object named "default".
+var kinds = []string{v3.KindBGPConfiguration, v3.KindFelixConfiguration, v3.KindIPAMConfiguration, v3.KindKubeControllersConfiguration}
+
 // Loop creates the default objects and maintains the status of the KubeControllersConfiguration.
-var Loop controller.LoopFunc = func(t *controller.Term) error {
+type Loop struct {
+	// Skip has the kinds whose object another tool creates. Helm refuses to install an object that exists.
+	Skip []string
+}
+
+// Check returns an error if Skip has an unknown kind.
+func (l Loop) Check() error {
+	for _, kind := range l.Skip {
+		if !slices.Contains(kinds, kind) {
+			return fmt.Errorf("--no-default-configurations %q: want some of %s", kind, strings.Join(kinds, ", "))
+		}
+	}
+	return nil
+}
+
+// Setup implements controller.Loop.
+func (l Loop) Setup(t *controller.Term) error {
 	c, kcc := t.Clients.V3, t.KubeControllers()
 	f := &configurer{
+		metadata: t.Clients.Metadata, skip: l.Skip,
 		log: t.Log, kcc: kcc.GetStore(), mode: func() v3.AssignIPs { return controller.AssignIPs(kcc) },
 		nodes:       t.Nodes(watch.AnnotationWireGuardKey, watch.AnnotationWireGuardKeyV6).GetStore(),
 		felixClient: kubeapi.NewResource[v3.FelixConfiguration, v3.FelixConfigurationList](c, "felixconfigurations", ""),
@@ -109,14 +135,32 @@ func (f *configurer) apply(ctx context.Context, _ bool) error {
 	if !f.created {
 		err := errors.Join(
 			f.createFelix(ctx),
-			create(ctx, f.log, f.bgpClient, defaultBGP()),
-			create(ctx, f.log, f.ipamClient, defaultIPAM()),
-			create(ctx, f.log, f.kccClient, defaultKubeControllers()))
+			create(ctx, f, f.bgpClient, defaultBGP()),
+			create(ctx, f, f.ipamClient, defaultIPAM()),
+			create(ctx, f, f.kccClient, defaultKubeControllers()))
 		if err != nil {
 			return err
 		}
 		f.created = true
 	}
+	return errors.Join(f.disown(ctx), f.writeStatus(ctx))
+}
+
+// disown leaves the fields of the default objects to users. It includes the objects that an earlier release created.
+func (f *configurer) disown(ctx context.Context) error {
+	if f.disowned {
+		return nil
+	}
+	for _, kind := range kinds {
+		if err := controller.DisownSpec(ctx, f.metadata, strings.ToLower(kind)+"s", defaultObject); err != nil {
+			return err
+		}
+	}
+	f.disowned = true
+	return nil
+}
+
+func (f *configurer) writeStatus(ctx context.Context) error {
 	obj, exists, _ := f.kcc.GetByKey(defaultObject)
 	if !exists {
 		return nil // deleted, or not yet in the cache; its arrival triggers the loop
@@ -142,7 +186,7 @@ func (f *configurer) createFelix(ctx context.Context) error {
 			return nil
 		}
 	}
-	return create(ctx, f.log, f.felixClient, defaultFelix())
+	return create(ctx, f, f.felixClient, defaultFelix())
 }
 
 // running returns the effective configuration: the supported fields of s, with defaults for those that are unset.
@@ -167,18 +211,21 @@ func (f *configurer) running(ctx context.Context, s *v3.KubeControllersConfigura
 	return &out
 }
 
-// create creates a cluster-scoped object unless one with that name exists.
+// create creates a cluster-scoped object unless one with that name exists, or its kind is skipped.
 func create[T interface {
 	metav1.Object
 	runtime.Object
-}](ctx context.Context, log *slog.Logger, c interface {
+}](ctx context.Context, f *configurer, c interface {
 	Create(context.Context, T, metav1.CreateOptions) (T, error)
 }, o T) error {
 	kind := o.GetObjectKind().GroupVersionKind().Kind
-	_, err := c.Create(ctx, o, metav1.CreateOptions{})
+	if slices.Contains(f.skip, kind) {
+		return nil
+	}
+	_, err := c.Create(ctx, o, metav1.CreateOptions{FieldManager: controller.Name})
 	switch {
 	case err == nil:
-		log.Info("default configuration created", "kind", kind, "name", o.GetName())
+		f.log.Info("default configuration created", "kind", kind, "name", o.GetName())
 	case !apierrors.IsAlreadyExists(err):
 		return fmt.Errorf("create %s %s: %w", kind, o.GetName(), err)
 	}

@@ -140,7 +140,10 @@ func Write(ctx context.Context, clients *kubeapi.Clients, o nodeshard.Object) (v
 	o.TypeMeta = metav1.TypeMeta{APIVersion: nodeshard.Resource.GroupVersion().String(), Kind: nodeshard.Kind}
 	o.ObjectMeta = metav1.ObjectMeta{
 		Name: o.Name, ResourceVersion: o.ResourceVersion,
-		Labels: map[string]string{"app.kubernetes.io/name": "causeway", "app.kubernetes.io/component": "controller"},
+		Labels: map[string]string{
+			"app.kubernetes.io/name": "causeway", "app.kubernetes.io/component": "controller",
+			"velero.io/exclude-from-backup": "true", // the admission policy refuses a restore
+		},
 		// In an update, one empty entry removes the managed fields, which every agent would receive.
 		ManagedFields: []metav1.ManagedFieldsEntry{{}},
 	}

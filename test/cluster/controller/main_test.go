@@ -148,7 +148,7 @@ func (c *cluster) clear() {
 			c.Fatal(err)
 		}
 	}
-	for _, r := range []string{"tiers", "clusterinformations", "felixconfigurations", "hostendpoints", "ipamconfigurations", "ipreservations", "kubecontrollersconfigurations"} {
+	for _, r := range []string{"tiers", "bgpconfigurations", "clusterinformations", "felixconfigurations", "hostendpoints", "ipamconfigurations", "ipreservations", "kubecontrollersconfigurations"} {
 		c.must(c.V3.Delete().Resource(r).Do(c.ctx).Error())
 	}
 }
@@ -229,7 +229,8 @@ type replica struct {
 // replicaConfig holds the settings of a replica and of its IPAM loop.
 type replicaConfig struct {
 	controller.Config
-	ipam ipamcontroller.Config
+	ipam           ipamcontroller.Config
+	configurations defaultconfig.Loop
 
 	takeover bool // as --takeover, with the rights of takeoverGroup
 	// only returns a loop that replaces all others.
@@ -261,7 +262,7 @@ func (c *cluster) replica(set ...func(*replicaConfig)) replica {
 	}
 	ipamLoop, err := ipamcontroller.New(cfg.ipam)
 	c.must(err)
-	cfg.Loops = []controller.Loop{ipamLoop, announcekey.Loop, autodetection.Loop, defaultconfig.Loop, defaulttiers.Loop, hostendpoints.Loop, nodeshards.Loop{RenewSeconds: 1}, policystatus.Loop}
+	cfg.Loops = []controller.Loop{ipamLoop, announcekey.Loop, autodetection.Loop, cfg.configurations, defaulttiers.Loop, hostendpoints.Loop, nodeshards.Loop{RenewSeconds: 1}, policystatus.Loop}
 	if cfg.takeover {
 		cfg.Lead = takeovercontroller.Config{Normal: cfg.Config, REST: rc, Sweeper: ipamLoop.BesideCalico(), HostLocalSweeper: ipamLoop.BesideHostLocal(), Interval: 50 * time.Millisecond}.Lead
 	}

@@ -25,6 +25,9 @@ func (c *cluster) published(nodes, shards int) (versions map[string]string) {
 		objects := map[string]nodeshard.Object{}
 		for _, o := range list.Items {
 			objects[o.Name] = o
+			if o.Labels["velero.io/exclude-from-backup"] != "true" {
+				return fmt.Errorf("Velero would restore %s, which the admission policy refuses", o.Name)
+			}
 			if o.Name == nodeshard.IndexName && len(o.ManagedFields) > 0 {
 				return fmt.Errorf("%s has managed fields", o.Name)
 			}
