@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
+	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
@@ -25,6 +26,8 @@ import (
 	"github.com/causeway-net/causeway/flows/policycmd"
 	"github.com/causeway-net/causeway/flows/query"
 	"github.com/causeway-net/causeway/internal/ctl/dns"
+	"github.com/causeway-net/causeway/internal/ctl/helmhook"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/internal/status"
@@ -94,7 +97,8 @@ func command(plugin bool) *cobra.Command {
 	policy.AddCommand(policycmd.Commands(fleet.flowSource, &asJSON)...)
 	root.AddCommand(egressCommand(fleet), flows, query.RawCommand(&socket), dns.Command(fleet.open, &socket, &asJSON))
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
-	root.AddCommand(uninstallCommand(fleet), takeoverCommand(fleet))
+	root.AddCommand(backupCommand(fleet), uninstallCommand(fleet), takeoverCommand(fleet))
+	root.AddCommand(helmhook.Command(func() (*rest.Config, error) { return kubeapi.Load(fleet.Kubeconfig, "causewayctl/"+root.Version) }))
 	return root
 }
 

@@ -100,7 +100,6 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 	if err := p.findSharing(ctx, all.Items); err != nil {
 		return err
 	}
-	var foreign []string
 	for _, meta := range all.Items {
 		resource, group, _ := strings.Cut(meta.Name, ".")
 		version := v3.SchemeGroupVersion
@@ -116,7 +115,7 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 		case err != nil:
 			return err
 		case version != ownGroup && !isOwnCRD(o):
-			foreign = append(foreign, meta.Name)
+			p.foreignCRDs = append(p.foreignCRDs, meta.Name)
 			continue
 		}
 		c := crd{Unstructured: o, resource: version.WithResource(resource)}
@@ -128,8 +127,8 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 		}
 		p.crds = append(p.crds, c)
 	}
-	if len(foreign) > 0 {
-		p.notef("These CRDs are not Causeway's, and stay with their objects: %s.", abbreviate(foreign))
+	if len(p.foreignCRDs) > 0 {
+		p.notef("These CRDs are not Causeway's, and stay with their objects: %s.", abbreviate(p.foreignCRDs))
 	}
 	return nil
 }

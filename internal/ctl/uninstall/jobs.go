@@ -90,8 +90,11 @@ func (p *Plan) jobName(node string) string {
 	return fmt.Sprintf("causeway-cleanup-%x", sum[:8])
 }
 
+// jobComponents select the cleanup Jobs, and the Jobs of the chart's hooks, which stay after a failure.
+const jobComponents = "cleanup,helm-hook"
+
 func (p *Plan) jobs(ctx context.Context) (map[string]*batchv1.Job, error) {
-	list, err := p.core.BatchV1().Jobs(p.namespace).List(ctx, componentSelector("cleanup"))
+	list, err := p.core.BatchV1().Jobs(p.namespace).List(ctx, componentSelector(jobComponents))
 	if err != nil {
 		return nil, err
 	}
@@ -198,5 +201,5 @@ func (p *Plan) deleteJobs(ctx context.Context) error {
 			return err
 		}
 	}
-	return p.deleteOwnPods(ctx, "cleanup")
+	return p.deleteOwnPods(ctx, jobComponents)
 }

@@ -43,6 +43,8 @@ type Plan struct {
 	services  []corev1.Service
 	notes     []string
 	denied    []string // missing permissions
+
+	foreignCRDs []string // of projectcalico.org, but not Causeway's
 }
 
 // Inspect reads the cluster and changes nothing. It does not retry, so that a wrong kubeconfig fails at once.

@@ -44,6 +44,26 @@ func (p *Plan) networkedPods(ctx context.Context, nodes map[string]*corev1.Node,
 	}), nil
 }
 
+// NetworkedPods returns the keys of the running pods that have an address of Causeway. It lists only Nodes, pods and
+// IPAMBlocks, so the controller's permissions suffice.
+func NetworkedPods(ctx context.Context, client *admin.Client) ([]string, error) {
+	list, err := client.Core.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	nodes := map[string]*corev1.Node{}
+	for i := range list.Items {
+		nodes[list.Items[i].Name] = &list.Items[i]
+	}
+	p := &Plan{client: client, core: client.Core}
+	pods, err := p.networkedPods(ctx, nodes, false)
+	var keys []string
+	for i := range pods {
+		keys = append(keys, key(&pods[i]))
+	}
+	return keys, err
+}
+
 // isForced reports whether only a finalizer keeps a deleted pod.
 func isForced(pod *corev1.Pod) bool {
 	return pod.DeletionGracePeriodSeconds != nil && *pod.DeletionGracePeriodSeconds == 0

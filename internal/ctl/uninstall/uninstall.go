@@ -1,5 +1,5 @@
 // Package uninstall removes Causeway from a Kubernetes cluster: its pods' network, its state on the nodes, and its API
-// objects.
+// objects. `causewayctl backup` prints the objects that it saves first.
 //
 // Inspect only reads, and returns a Plan. Every step of Plan.Run is idempotent, and deletes nothing that an earlier
 // step needs. A ConfigMap holds the facts that outlive the agents' DaemonSet, and is deleted last. A new Plan therefore
