@@ -14,6 +14,16 @@ kubernetesService:
   host: ""
   port: ""
 
+# IPPools and BGPPeers, each a map from the name to the spec (docs/guides/gitops.md). If a pool is for pods, the controller
+# creates no default pools. Helm never deletes a pool: drain it, and use kubectl.
+ipPools: {}
+bgpPeers: {}
+# The specs of the objects named "default". Empty: the controller creates the object, and Helm leaves it alone.
+bgpConfiguration: {}
+felixConfiguration: {}
+ipamConfiguration: {}
+kubeControllersConfiguration: {}
+
 agent:
   logLevel: info # debug, info, warn, error
   iptablesBackend: auto # auto, legacy, nft
@@ -70,6 +80,9 @@ controller:
   defaultPools:
     ipv4: {}
     ipv6: {}
+  # The kinds whose default objects another chart creates, so that the controller must not: IPPool, BGPConfiguration,
+  # FelixConfiguration, IPAMConfiguration, KubeControllersConfiguration.
+  skipDefaults: []
   nodeSelector: {}
   tolerations: [] # in addition to those for new nodes and for the control planes of kubeadm, k3s and RKE2
   resources:

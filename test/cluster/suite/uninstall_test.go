@@ -63,7 +63,15 @@ func testReinstall(t *testing.T) {
 func uninstall(t *testing.T) {
 	t.Helper()
 	if viaHelm() {
-		if _, err := c.Helm(t.Context(), "uninstall", "causeway", "--namespace", "kube-system", "--wait", "--timeout", "60s"); err != nil {
+		args := []string{"uninstall", "causeway", "--namespace", "kube-system", "--wait", "--timeout", "60s"}
+		if _, err := c.Helm(t.Context(), args...); err == nil {
+			t.Fatal("helm uninstall succeeded while pods use Causeway")
+		}
+		if log := kubectl(t, "-n", "kube-system", "logs", "job/use-kubectl-causeway-uninstall"); !strings.Contains(log, "kubectl causeway uninstall") {
+			t.Errorf("the hook does not name the remedy:\n%s", log)
+		}
+		kubectl(t, "-n", "kube-system", "delete", "job/use-kubectl-causeway-uninstall")
+		if _, err := c.Helm(t.Context(), append(args, "--no-hooks")...); err != nil {
 			t.Fatal(err)
 		}
 		return

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -87,6 +88,8 @@ func contains(t *testing.T, text string, want ...string) {
 type cluster struct {
 	kubernetes.Interface
 	cleaned sync.Map // node → corev1.PodSpec of its Job
+
+	hookError atomic.Value // the text of the last hook's error
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -112,6 +115,12 @@ func (c *cluster) step(ctx context.Context) {
 	}
 	if jobs, err := c.BatchV1().Jobs("").List(ctx, metav1.ListOptions{}); err == nil {
 		for _, j := range jobs.Items {
+			if j.Labels["app.kubernetes.io/component"] == "helm-hook" {
+				if j.Status.StartTime == nil {
+					c.runHook(ctx, &j)
+				}
+				continue
+			}
 			if spec := j.Spec.Template.Spec; j.Status.Succeeded == 0 && spec.NodeName != "hung" {
 				c.cleaned.Store(spec.NodeName, spec)
 				j.Status.Succeeded = 1

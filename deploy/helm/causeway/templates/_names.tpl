@@ -41,3 +41,22 @@ httpGet: {host: "{{ .address | trimSuffix (printf ":%s" $port) | trimAll "[]" }}
 {{- define "causeway.controllerHealth" -}}
 {{- if include "causeway.takeover" . }}{{ regexReplaceAll ":9098$" .Values.controller.healthAddress ":9096" }}{{ else }}{{ .Values.controller.healthAddress }}{{ end -}}
 {{- end }}
+
+{{- /* The nodes of the controller and of the hooks. */ -}}
+{{- define "causeway.controllerPlacement" -}}
+nodeSelector:
+  kubernetes.io/os: linux
+  {{- with .Values.controller.nodeSelector }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+tolerations:
+  - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoSchedule}
+  - {key: node.kubernetes.io/network-unavailable, operator: Exists, effect: NoSchedule}
+  - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists, effect: NoSchedule}
+  - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+  - {key: node-role.kubernetes.io/etcd, operator: Exists} # Rancher's first node has it, with NoExecute
+  - {key: CriticalAddonsOnly, operator: Exists}
+  {{- with .Values.controller.tolerations }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}

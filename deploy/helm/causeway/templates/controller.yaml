@@ -11,6 +11,10 @@ metadata:
   name: causeway-controller
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  {{- with (include "causeway.objectPlan" . | fromJson).manifest }}
+  annotations:
+    causeway-net.github.io/chart-objects: {{ keys . | sortAlpha | join "," | quote }}
+  {{- end }}
 spec:
   replicas: {{ .Values.controller.replicas }}
   selector:
@@ -32,21 +36,7 @@ spec:
       {{- with include "causeway.pullSecrets" . }}
       {{- . | nindent 6 }}
       {{- end }}
-      nodeSelector:
-        kubernetes.io/os: linux
-        {{- with .Values.controller.nodeSelector }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      tolerations:
-        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoSchedule}
-        - {key: node.kubernetes.io/network-unavailable, operator: Exists, effect: NoSchedule}
-        - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists, effect: NoSchedule}
-        - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
-        - {key: node-role.kubernetes.io/etcd, operator: Exists} # Rancher's first node has it, with NoExecute
-        - {key: CriticalAddonsOnly, operator: Exists}
-        {{- with .Values.controller.tolerations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      {{- include "causeway.controllerPlacement" . | nindent 6 }}
       affinity:
         podAntiAffinity: # two on one node would want the same port
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -82,6 +72,13 @@ spec:
             {{- end }}
             {{- with .Values.controller.nodeGrace }}
             - --node-grace={{ . }}
+            {{- end }}
+            {{- $skipped := include "causeway.skippedDefaults" . | splitList " " | compact }}
+            {{- if has "IPPool" $skipped }}
+            - --no-default-pools
+            {{- end }}
+            {{- with without $skipped "IPPool" }}
+            - --no-default-configurations={{ join "," . }}
             {{- end }}
             {{- range $family, $pool := .Values.controller.defaultPools }}
             {{- range $key, $value := $pool }}

@@ -1,0 +1,4 @@
+{{- range (include "causeway.objectPlan" . | fromJson).manifest }}
+---
+{{ toYaml . }}
+{{- end }}
