@@ -75,6 +75,14 @@ spec:
 	t.Log(run("yes\n", 0, "Causeway is uninstalled", "--delete-pods"))
 	run("", 0, "Causeway is not installed", "--yes")
 
+	// Routes that were not withdrawn would stay as stale for the restart time of two minutes.
+	eventually(t, 20*time.Second, func() error {
+		out, err := c.ToR(1).Vtysh(t.Context(), "show bgp ipv4 unicast")
+		if err == nil && strings.Contains(out, "10.244.") {
+			err = errors.New("the router still has routes to pods:\n" + out)
+		}
+		return err
+	})
 	if got := address(); got != "" {
 		t.Errorf("the Service still has the address %s", got)
 	}
