@@ -4848,6 +4848,7 @@ spec:
                     nullable: true
                   type: array
                   x-kubernetes-list-type: atomic
+                  x-kubernetes-preserve-unknown-fields: true
                 attributes:
                   description: Attributes of the allocations.
                   items:

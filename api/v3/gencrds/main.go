@@ -79,11 +79,14 @@ func finish(path string) error {
 	}
 	root := doc.Content[0]
 	if strings.HasSuffix(path, "_ipamblocks.yaml") {
-		items := at(root, "spec", "versions", "0", "schema", "openAPIV3Schema", "properties", "spec", "properties", "allocations", "items")
-		if items == nil {
+		allocations := at(root, "spec", "versions", "0", "schema", "openAPIV3Schema", "properties", "spec", "properties", "allocations")
+		if allocations == nil || at(allocations, "items") == nil {
 			return errors.New("no items of .spec.allocations")
 		}
-		set(items, "nullable", "true")
+		set(at(allocations, "items"), "nullable", "true")
+		// kubectl validates a List itself, with OpenAPI v2, and refuses the whole List for one null. This removes the
+		// array's type from that schema. The API server still validates the items.
+		set(allocations, "x-kubernetes-preserve-unknown-fields", "true")
 	}
 	if err := addConstraints(root); err != nil {
 		return err

@@ -1,6 +1,8 @@
 package api_test
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -35,5 +37,19 @@ func checkCategory(t *testing.T) {
 	}
 	if t.Failed() {
 		t.Log("\n" + out)
+	}
+}
+
+// checkList checks that kubectl accepts a List with a block that has free addresses, as `kubectl get causeway -o yaml` prints it.
+func checkList(t *testing.T) {
+	t.Helper()
+	const list = `{apiVersion: v1, kind: List, items: [{apiVersion: projectcalico.org/v3, kind: IPAMBlock, metadata: {name: 10-9-0-0-32},
+  spec: {cidr: 10.9.0.0/32, strictAffinity: false, allocations: [null], unallocated: [0], attributes: []}}]}`
+	file := filepath.Join(t.TempDir(), "list.yaml")
+	if err := os.WriteFile(file, []byte("---\n"+list), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := kubectl(t, "create", "--dry-run=server", "-f", file); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -42,6 +42,7 @@ func TestKubectl(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	checkCategory(t)
+	checkList(t)
 	if out, err := kubectl(t, "explain", "bgppeer.spec.ttlSecurity"); err != nil || !strings.Contains(out, "hops") {
 		t.Errorf("%v\n%s", err, out)
 	}
