@@ -233,7 +233,11 @@ func TestApply(t *testing.T) {
 	must(t, apiserver.Apply(t.Context(), config, filepath.Join(root, "deploy/causeway.yaml")))
 	for _, overlay := range []string{"tor-peering", "dual-stack", "vxlan"} {
 		t.Run(overlay, func(t *testing.T) {
-			warnings, err := apiserver.ApplyYAML(t.Context(), config, kustomize(t, "overlays/"+overlay))
+			manifest := kustomize(t, "overlays/"+overlay)
+			if hasPool := bytes.Contains(manifest, []byte("\nkind: IPPool\n")); hasPool != bytes.Contains(manifest, []byte("--no-default-pools")) {
+				t.Error("either the overlay or the controller must create the pools")
+			}
+			warnings, err := apiserver.ApplyYAML(t.Context(), config, manifest)
 			must(t, err)
 			if len(warnings) > 0 {
 				t.Errorf("something in it is not in force: %q", warnings)

@@ -7,3 +7,7 @@ resources:
   - bgp.yaml
   - rack1.yaml
   - rack2.yaml
+patches: # The controller could start before pools.yaml is applied, and create other pools.
+  - target: {kind: Deployment, name: causeway-controller}
+    patch: |-
+      - {op: add, path: /spec/template/spec/containers/0/args/-, value: --no-default-pools}
