@@ -9903,7 +9903,7 @@ spec:
       message: only Causeway's controller may write .status.clientNamespaceSelector of an EgressGateway; set it in the spec
 ---
 # IPAMBlocks. A saved copy lacks the addresses that were given out since, so that they would be given out again (I1).
-# This policy applies to all other users. A takeover copies Calico's blocks, whose numbers start at another value.
+# This policy applies to all other users.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -9919,8 +9919,6 @@ spec:
       expression: >-
         request.userInfo.username != 'system:serviceaccount:kube-system:causeway-agent' &&
         request.userInfo.username != 'system:serviceaccount:kube-system:causeway-controller'
-    - name: not-a-takeover
-      expression: dyn(request).?options.?fieldManager.orValue('') != 'causeway-takeover'
   validations:
     - expression: object.spec.?sequenceNumber.orValue(0) >= oldObject.spec.?sequenceNumber.orValue(0)
       message: >-

@@ -4,8 +4,6 @@ import (
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/causeway-net/causeway/internal/calico/takeover"
 )
 
 // TestRestoredBlock checks that a saved IPAMBlock cannot replace a newer one (I1).
@@ -20,11 +18,10 @@ func TestRestoredBlock(t *testing.T) {
 	must(t, err)
 
 	saved.ResourceVersion = live.ResourceVersion
-	restore := func(manager string) error {
-		_, err := c.adminBlocks.Update(ctx, saved, metav1.UpdateOptions{FieldManager: manager, DryRun: []string{metav1.DryRunAll}})
+	restore := func() error {
+		_, err := c.adminBlocks.Update(ctx, saved, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
 		return err
 	}
-	c.until(t, "causeway-ipamblocks-restore", func() error { return restore("") })
-	refused(t, restore("kubectl"), "omit IPAMBlocks from a restore")
-	must(t, restore(takeover.CopyManager))
+	c.until(t, "causeway-ipamblocks-restore", restore)
+	refused(t, restore(), "omit IPAMBlocks from a restore")
 }

@@ -7,6 +7,8 @@
 {{- $text := $.Files.Get (printf "files/policies/%s.yaml" $name) }}
 {{- if $takeover }}
 {{- $text = replace "variables.changed.all(k, k in [\n" "variables.changed.all(k, k in [\n          'causeway-net.github.io/takeover-status',\n" $text }}
+{{- /* A takeover copies Calico's blocks, whose sequence numbers can decrease. */}}
+{{- $text = replace "    - name: not-causeway\n" "    - name: not-a-takeover\n      expression: dyn(request).?options.?fieldManager.orValue('') != 'causeway-takeover'\n    - name: not-causeway\n" $text }}
 {{- end }}
 ---
 {{ $text | replace "system:serviceaccount:kube-system:" (printf "system:serviceaccount:%s:" $.Release.Namespace) | replace `["",""]` (toJson $methods) }}
