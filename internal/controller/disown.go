@@ -55,7 +55,7 @@ func withoutSpecFields(managers []metav1.ManagedFieldsEntry) (out []metav1.Manag
 			continue
 		}
 		var fields map[string]map[string]any
-		if err := json.Unmarshal(m.FieldsV1.Raw, &fields); err != nil {
+		if err := json.Unmarshal(m.FieldsV1.GetRawBytes(), &fields); err != nil {
 			return nil, false, err
 		}
 		if len(fields["f:spec"]) == 0 {
@@ -66,7 +66,7 @@ func withoutSpecFields(managers []metav1.ManagedFieldsEntry) (out []metav1.Manag
 		if err != nil {
 			return nil, false, err
 		}
-		out[i].FieldsV1 = &metav1.FieldsV1{Raw: raw}
+		out[i].FieldsV1 = metav1.NewFieldsV1(string(raw))
 		changed = true
 	}
 	return out, changed, nil
