@@ -88,12 +88,18 @@ func (c *cluster) wrap(commands ...*cobra.Command) {
 
 func (c *cluster) run(cmd *cobra.Command, args []string) error {
 	view, known := clusterViews[cmd.Name()]
-	if c.Node == "" && !known {
+	namesPod := cmd.Name() == "endpoint" && len(args) == 1 && strings.Contains(args[0], "/")
+	if c.Node == "" && !known && !namesPod {
 		return fmt.Errorf("%s queries a single node: select it with --node", cmd.Name())
 	}
 	f, err := fleet.Open(c.Config, "causewayctl/"+release.Version(version))
 	if err != nil {
 		return fmt.Errorf("%w; to query a local agent, use --socket", err)
+	}
+	if c.Node == "" && namesPod {
+		if c.Node, err = f.NodeOf(cmd.Context(), args[0]); err != nil {
+			return err
+		}
 	}
 	words := append(c.remoteArgs(cmd), args...)
 	if following(cmd) {

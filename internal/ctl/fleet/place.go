@@ -46,6 +46,21 @@ func (f *Fleet) Find(ctx context.Context, name string) (explain.Place, error) {
 	return out, nil
 }
 
+// NodeOf returns the node of the pod NAMESPACE/NAME.
+func (f *Fleet) NodeOf(ctx context.Context, pod string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, f.cfg.Each)
+	defer cancel()
+	namespace, name, _ := strings.Cut(pod, "/")
+	p, err := f.clients.Core.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return "", withRBACHint(err)
+	}
+	if p.Spec.NodeName == "" {
+		return "", fmt.Errorf("the pod is not scheduled yet: kubectl -n %s describe pod %s", namespace, name)
+	}
+	return p.Spec.NodeName, nil
+}
+
 // withRBACHint adds the remedy to a Forbidden error.
 func withRBACHint(err error) error {
 	if apierrors.IsForbidden(err) {
