@@ -21,6 +21,8 @@ import (
 const (
 	root     = "../../.."
 	tutorial = "get-started/tutorial.md"
+	// typingTime lets a change reach the nodes before the next command, whose connection may be made only once.
+	typingTime = time.Second
 )
 
 var wait = flag.Duration("wait", time.Minute, "time until a command must have the page's output")
@@ -99,6 +101,7 @@ func (s *site) perform(ctx context.Context, st step) (output string, err error) 
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	if len(st.output) == 0 {
+		defer time.Sleep(typingTime)
 		return s.run(ctx, st)
 	}
 	matched := sandbox.Wait{Timeout: *wait, Interval: time.Second}.Reached(func() bool {
