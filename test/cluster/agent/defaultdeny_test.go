@@ -24,7 +24,10 @@ func probesUnderDefaultDeny(t *testing.T, from, to *pod) {
 	ctl := filepath.Join(c.bin, "causewayctl")
 	echo := exec.Command("ip", "netns", "exec", to.ns, ctl, "probe", "serve")
 	ended := c.launch(echo)
-	defer func() { echo.Process.Kill(); <-ended }()
+	defer func() {
+		c.must(echo.Process.Kill())
+		<-ended
+	}()
 	for _, p := range []*pod{from, to} {
 		patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:"true"}}}`, connectivity.Label)
 		_, err := c.clients.Core.CoreV1().Pods("default").Patch(ctx, p.name, types.MergePatchType, patch, metav1.PatchOptions{})

@@ -21,12 +21,12 @@ func replacedKey(t *testing.T, n1, n2 *node, p1, p2 *pod) {
 	}
 
 	// A restarted container has the same token.
-	n1.stop(unix.SIGTERM)
+	_ = n1.stop(unix.SIGTERM)
 	n1.start()
 	n1.reportsUnauthorized()
 
 	for _, n := range []*node{n1, n2} {
-		n.stop(unix.SIGTERM)
+		_ = n.stop(unix.SIGTERM)
 		n.must(n.clients.Core.CoreV1().Pods("kube-system").Delete(t.Context(), "causeway-agent-"+n.name, *metav1.NewDeleteOptions(0)))
 		n.writeKubeconfig()
 		n.start()
