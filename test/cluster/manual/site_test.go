@@ -80,11 +80,9 @@ func (s *site) provideWireGuard(t *testing.T) {
 	must(t, err)
 }
 
-// removeRouterPassword undoes the BGP guide on tor1. FRR 8.4 keeps the password of a listen range until the range is removed.
+// removeRouterPassword undoes the BGP guide on tor1. FRR 8.4 keeps the password of a listen range until it restarts.
 func (s *site) removeRouterPassword(t *testing.T) {
-	const listen = "bgp listen range 172.30.1.0/24 peer-group NODES4"
-	_, err := s.ToR(1).Vtysh(t.Context(), "configure", "router bgp 65001", "no "+listen, "no neighbor NODES4 password", listen)
-	must(t, err)
+	must(t, s.ToR(1).Restart(t.Context()))
 }
 
 // run returns the standard output and error of a step.
