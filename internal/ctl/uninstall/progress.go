@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -46,7 +47,13 @@ func (p *Plan) findInstallation(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sets.Items = slices.DeleteFunc(sets.Items, func(ds appsv1.DaemonSet) bool { return !hasOwnName(&ds) })
+	bound, err := p.boundNamespaces(ctx)
+	if err != nil {
+		return err
+	}
+	// A tenant can copy the names and labels of namespaced objects.
+	foreign := func(namespace string) bool { return len(bound) > 0 && !slices.Contains(bound, namespace) }
+	sets.Items = slices.DeleteFunc(sets.Items, func(ds appsv1.DaemonSet) bool { return !hasOwnName(&ds) || foreign(ds.Namespace) })
 	var namespaces []string
 	for _, ds := range sets.Items {
 		namespaces = append(namespaces, ds.Namespace)
@@ -62,6 +69,7 @@ func (p *Plan) findInstallation(ctx context.Context) error {
 			namespaces = append(namespaces, a.Namespace)
 		}
 	}
+	namespaces = slices.DeleteFunc(namespaces, foreign)
 	p.namespace = cmp.Or(append(namespaces, p.cfg.Namespace, metav1.NamespaceSystem)...)
 	if p.cfg.Namespace != "" && p.cfg.Namespace != p.namespace {
 		return fmt.Errorf("--namespace %s: Causeway is installed in %s", p.cfg.Namespace, p.namespace)
@@ -90,6 +98,24 @@ func (p *Plan) findInstallation(ctx context.Context) error {
 			"install Causeway again, then uninstall it", nodes.Items[i].Name)
 	}
 	return nil
+}
+
+// boundNamespaces returns the namespaces whose ServiceAccounts have Causeway's cluster-wide rights.
+// The list is empty after the bindings' deletion, which follows the cleanup of the nodes.
+func (p *Plan) boundNamespaces(ctx context.Context) ([]string, error) {
+	bindings, err := p.core.RbacV1().ClusterRoleBindings().List(ctx, componentSelector("agent"))
+	if err != nil {
+		return nil, err
+	}
+	var namespaces []string
+	for _, binding := range bindings.Items {
+		for _, subject := range binding.Subjects {
+			if hasOwnName(&binding) && subject.Kind == rbacv1.ServiceAccountKind {
+				namespaces = append(namespaces, subject.Namespace)
+			}
+		}
+	}
+	return namespaces, nil
 }
 
 // begin starts a new progress record. It lists the nodes that may have run an agent.

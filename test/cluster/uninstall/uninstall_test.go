@@ -63,6 +63,11 @@ func (i interrupter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, errInterrupted
 }
 
+// tenantsDaemonSet has the agents' name and labels in another namespace.
+const tenantsDaemonSet = `{apiVersion: apps/v1, kind: DaemonSet,
+metadata: {name: causeway-agent, namespace: default, labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}},
+spec: {selector: {matchLabels: {app: tenant}}, template: {metadata: {labels: {app: tenant}}, spec: {containers: [{name: agent, image: tenant}]}}}}`
+
 // TestInterrupted uninstalls a Helm release with k3s's paths from its own namespace, and is interrupted in every step.
 func TestInterrupted(t *testing.T) {
 	c := newCluster(t)
@@ -102,7 +107,9 @@ scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, se
 	c.addService(t, "metallb", "203.0.113.1")
 
 	cfg := uninstall.Config{BackupDir: t.TempDir(), NodeTimeout: 4 * time.Second}
+	apply(t, tenantsDaemonSet)
 	plan, out := inspect(t, config, cfg)
+	kubectl(t, "delete", "-n", "default", "daemonset/causeway-agent")
 	contains(t, out.String(), "namespace net", "2 pods", "Node down is skipped", "sh.helm.release.v1.net.v1", "No controller recreates these pods: default/stuck, default/web")
 	contains(t, fmt.Sprint(plan.Run(t.Context())), "--delete-pods")
 	cfg.DeletePods = true
