@@ -34,8 +34,7 @@ contents:
   - {src: debian/agent.env, dst: /etc/causeway/agent.env, type: config|noreplace}
   - {src: debian/10-causeway.conflist, dst: /etc/cni/net.d/10-causeway.conflist, type: config|noreplace}
   - {dst: /etc/causeway/manifests, type: dir, file_info: {mode: 0o700}} # may contain Secrets
-  - {src: doc/*, dst: /usr/share/doc/causeway/}
-  - {src: reference/*, dst: /usr/share/doc/causeway/reference/}
+  - {src: doc, dst: /usr/share/doc/causeway, type: tree}
   - {src: man/*, dst: /usr/share/man/man8/}
   - {src: bash/*, dst: /usr/share/bash-completion/completions/}
   - {src: zsh/*, dst: /usr/share/zsh/vendor-completions/, packager: deb}
@@ -44,8 +43,6 @@ contents:
   # rpm removes only the directories that a package lists.
   - {dst: /etc/causeway, type: dir}
   - {dst: /usr/libexec/causeway, type: dir}
-  - {dst: /usr/share/doc/causeway, type: dir}
-  - {dst: /usr/share/doc/causeway/reference, type: dir}
 
 # The scripts accept the arguments of dpkg and of rpm.
 scripts:
