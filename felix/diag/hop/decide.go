@@ -92,12 +92,12 @@ func from(peers []netip.Addr) string {
 func (p *packet) checkRouter(foreign bool, advertisers []netip.Addr) {
 	w := &p.fib
 	isNode := func(a netip.Addr) bool { return p.nodeAt(a) != "" }
-	if w.Tunnel != nil || isNode(w.Neighbour) || w.Neighbour == p.q.To || !p.inAnyPool() || w.Diverted {
+	if w.Tunnel != nil || isNode(w.Neighbour) || w.Neighbour == p.q.To || !p.inAnyPool(p.q.To) || w.Diverted {
 		return
 	}
 	switch {
 	case foreign && w.Route.Bits() == 0:
-		p.Warn("route", p.noRouteRemedy(), "no BGP peer advertised a route to %s: the router %s needs a route to it", p.q.To, w.Neighbour)
+		p.Warn("route", p.noRouteRemedy(), "the node has no BGP route to %s: the router %s needs a route to it", p.q.To, w.Neighbour)
 	case foreign:
 		p.Warn("route", fmt.Sprintf("check that the route is intended: ip route show %s", w.Route), "a foreign route sends the packet to the router %s, which needs a route to %s", w.Neighbour, p.q.To)
 	case len(advertisers) > 0 && !slices.ContainsFunc(advertisers, func(a netip.Addr) bool { return !isNode(a) }):
@@ -105,13 +105,14 @@ func (p *packet) checkRouter(foreign bool, advertisers []netip.Addr) {
 	}
 }
 
-func (p *packet) inAnyPool() bool {
-	return slices.ContainsFunc(p.cfg.Snapshot().Pools, func(pool model.Pool) bool { return pool.CIDR.Contains(p.q.To) })
+func (p *packet) inAnyPool(a netip.Addr) bool {
+	return slices.ContainsFunc(p.cfg.Snapshot().Pools, func(pool model.Pool) bool { return pool.CIDR.Contains(a) })
 }
 
-// noRouteRemedy returns the remedy for a pod address to which no BGP peer advertised a route.
+// noRouteRemedy returns the remedy for a pod address to which the node has accepted no route.
 func (p *packet) noRouteRemedy() string {
-	return fmt.Sprintf("run causewayctl peers on both nodes to check the sessions. If all are up, a router filters the pod's block: kubectl causeway routes %s shows to which peers it is advertised", p.q.To)
+	return fmt.Sprintf("run kubectl causeway peers to check the sessions. If all are up, kubectl causeway routes %s shows "+
+		"where the route is advertised or rejected. A router may filter it, or lack as-override", p.q.To)
 }
 
 // reportUnroutable records that the kernel rejects the packet, and names the rule and the route that do.
@@ -133,8 +134,8 @@ func (p *packet) reportUnroutable(prefix netip.Prefix, known *model.KernelRoute)
 		remedy = p.ruleRemedy(c, p.q.To)
 	case c.Rule != nil && c.Rule.Own() && c.Rule.Table != unix.RT_TABLE_MAIN:
 		what, remedy = fmt.Sprintf("%s, in Causeway's table %d", what, c.Rule.Table), "run causewayctl problems to see the faults of WireGuard and of egress addresses"
-	case known == nil && p.inAnyPool():
-		what, remedy = fmt.Sprintf("%s: no BGP peer advertised a route to %s", what, p.q.To), p.noRouteRemedy()
+	case known == nil && p.inAnyPool(p.q.To):
+		what, remedy = fmt.Sprintf("%s: the node has no BGP route to %s", what, p.q.To), p.noRouteRemedy()
 	case owner == model.OwnerBlock.String():
 		what, remedy = fmt.Sprintf("no pod of this node has the address, which is in its block %s", prefix), "use the address of a running pod; see causewayctl addresses"
 	case owner == model.OwnerService.String():

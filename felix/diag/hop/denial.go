@@ -93,6 +93,10 @@ func (p *packet) describeDenial(result *trace.Result) (why, fix string) {
 	if len(result.Near) > 0 {
 		fix += ", or change the labels or the port to match one of these rules"
 	}
+	fromOutside := !p.inAnyPool(p.q.From) && p.nodeAt(p.q.From) == ""
+	if s.Reason == trace.ByTier && s.Point == trace.WorkloadIngress && fromOutside {
+		fix += ". To allow a host outside the cluster, use its address in ipBlock or nets"
+	}
 	return why + nearMisses(result), fix
 }
 

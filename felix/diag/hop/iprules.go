@@ -129,7 +129,7 @@ func (p *packet) checkDiversion() {
 	switch toNode := w.Neighbour != p.q.To && p.nodeAt(w.Neighbour) != ""; {
 	case p.to != nil && p.to.Interface != w.Name:
 		p.unroutable(p.ruleRemedy(w.Cause, p.q.To), "%s instead of the interface of %s%s", what, p.to.ID, p.marked)
-	case p.to == nil && !toNode && (p.inAnyPool() || p.nodeAt(p.q.To) != ""):
+	case p.to == nil && !toNode && (p.inAnyPool(p.q.To) || p.nodeAt(p.q.To) != ""):
 		p.Warn("route", p.ruleRemedy(w.Cause, p.q.To), "%s, and it may not reach the destination from there%s", what, p.marked)
 	}
 }

@@ -35,7 +35,7 @@ func (p *packet) mesh(context.Context) error {
 		return nil
 	}
 	p.Ambient.From = p.from != nil && firewall.InAmbientMesh(p.q.From)
-	p.Ambient.ToPool = p.Ambient.From && p.inAnyPool()
+	p.Ambient.ToPool = p.Ambient.From && p.inAnyPool(p.q.To)
 	p.Ambient.To = p.to != nil && firewall.InAmbientMesh(p.q.To)
 	p.Ambient.FromSidecar = p.sidecar(p.from) == "Istio"
 	p.Ambient.ToSidecar = p.sidecar(p.to) == "Istio" && slices.Contains(strings.Split(p.cfg.Label(p.to.ID, "networking.istio.io/tunnel"), ","), "http")

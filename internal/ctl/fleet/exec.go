@@ -24,7 +24,7 @@ const (
 	kubeletRemedy = "allow TCP 10250 from the control plane in the node's host policy and firewall"
 	// kubeletBlocked is a guess. The API server accepts a WebSocket before it connects to the kubelet, and reports a
 	// dropped connection only after 30 s.
-	kubeletBlocked = "the API server probably cannot reach the kubelet: " + kubeletRemedy + ", or raise --timeout"
+	kubeletBlocked = "the node is busy, or the API server cannot reach its kubelet: raise --timeout, or " + kubeletRemedy
 )
 
 // errIncomplete is returned by exec if ctx ends after the command has written output.
