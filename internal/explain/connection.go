@@ -37,7 +37,7 @@ type Port struct {
 }
 
 // ErrNotFound is returned when a name cannot be resolved.
-var ErrNotFound = errors.New("no pod, Service or node has this name")
+var ErrNotFound = errors.New("no pod, Service or node has this name: specify NAMESPACE/POD, NAMESPACE/SERVICE, a node or an address")
 
 // ErrNotLocal replaces ErrNotFound in a Fabric of one node.
 var ErrNotLocal = errors.New("no local pod and no node has this name: use its address, or run kubectl causeway explain")

@@ -111,7 +111,7 @@ func (p *packet) inAnyPool(a netip.Addr) bool {
 
 // noRouteRemedy returns the remedy for a pod address to which the node has accepted no route.
 func (p *packet) noRouteRemedy() string {
-	return fmt.Sprintf("run kubectl causeway peers to check the sessions. If all are up, kubectl causeway routes %s shows "+
+	return fmt.Sprintf("run kubectl causeway nodes to check the sessions of both nodes. If all are up, kubectl causeway routes %s shows "+
 		"where the route is advertised or rejected. A router may filter it, or lack as-override", p.q.To)
 }
 

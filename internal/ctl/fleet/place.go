@@ -27,6 +27,9 @@ func (f *Fleet) Find(ctx context.Context, name string) (explain.Place, error) {
 	if !ok {
 		return f.node(ctx, name)
 	}
+	if strings.Contains(pod, "/") {
+		return explain.Place{}, explain.ErrNotFound
+	}
 	p, err := f.clients.Core.CoreV1().Pods(namespace).Get(ctx, pod, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return f.service(ctx, namespace, pod)

@@ -77,7 +77,7 @@ func TestFind(t *testing.T) {
 			t.Errorf("%s: %v %v, want %s", name, p, err, want)
 		}
 	}
-	for name, want := range map[string]string{"shop/nobody": explain.ErrNotFound.Error(), "c": explain.ErrNotFound.Error(), "shop/new": "no address yet", "shop/headless": "specify one of its pods"} {
+	for name, want := range map[string]string{"shop/nobody": explain.ErrNotFound.Error(), "c": explain.ErrNotFound.Error(), "shop/deploy/web": "specify NAMESPACE/POD", "shop/new": "no address yet", "shop/headless": "specify one of its pods"} {
 		if p, err := f.Find(t.Context(), name); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v %v, want %s", name, p, err, want)
 		}
