@@ -30,6 +30,7 @@ var deliberate = []struct {
 	{re(`^BGPConfiguration .spec.(service\w+IPs|prefixAdvertisements)\[\].cidr$`), "maxLength", "bounds the cost of a rule; a CIDR is no longer"},
 	{re(`^BGPConfiguration .spec.service\w+IPs$`), "maxItems", "bounds the cost of a rule"},
 	{re(`^IPAMBlock .spec.cidr$`), "maxLength", "bounds the cost of a rule; a CIDR is no longer"},
+	{re(`^IPAMBlock .spec.allocations$`), "x-kubernetes-preserve-unknown-fields", "kubectl otherwise refuses a List with a block that has free addresses"},
 	{re(`^IPReservation .spec.reservedCIDRs(\[\])?$`), "format maxItems maxLength", "a rule accepts single addresses, too, as Calico's own manifests have them; no larger list fits into etcd"},
 	{re(`^(Global)?NetworkSet .spec.nets\[\]$`), "anyOf pattern", "refuses what is no network or address"},
 	{re(`^HostEndpoint .spec.expectedIPs\[\]$`), "anyOf pattern", "refuses what is no address"},
