@@ -28,7 +28,7 @@ func mistakes(t *testing.T, f *scenario.Fabric) {
 		{"no password", `password "` + password + `";`, "", []string{"peers"}, "has the same password"},
 		{"another AS of the nodes", "as 64512;", "as 64999;", []string{"peers"}, "expects AS 64512 for this node"},
 		{"another AS of its own", "as 65001;", "as 65009;", []string{"peers"}, "asNumber must be the peer's AS"},
-		{"a filter against pods", "ipv4 { import all;", "ipv4 { import where net !~ [10.244.0.0/16+];", explain, "a router filters the pod's block"},
+		{"a filter against pods", "ipv4 { import all;", "ipv4 { import where net !~ [10.244.0.0/16+];", explain, "A router may filter it"},
 	} {
 		if err := os.WriteFile(tor.Path(file), []byte(strings.ReplaceAll(string(config), x.right, x.wrong)), 0o644); err != nil {
 			t.Fatal(err)
