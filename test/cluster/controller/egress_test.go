@@ -351,7 +351,7 @@ func TestEgressCRDIsMissing(t *testing.T) {
 				req = req.Clone(req.Context())
 				req.URL.Path = strings.Replace(req.URL.Path, "/v1/egressgateways", "/v9/egressgateways", 1)
 			}
-			if req.Method == http.MethodGet && strings.HasSuffix(req.URL.Path, "/felixconfigurations") {
+			if req.URL.Query().Has("watch") && strings.HasSuffix(req.URL.Path, "/felixconfigurations") {
 				inputs.Store(true)
 			}
 			return next.RoundTrip(req)
@@ -362,7 +362,7 @@ func TestEgressCRDIsMissing(t *testing.T) {
 	c.ready(c.replica(func(cfg *replicaConfig) { cfg.Clients = clients }))
 	c.stays(300*time.Millisecond, func() error {
 		if inputs.Load() {
-			return errors.New("the controller reads FelixConfigurations without a gateway")
+			return errors.New("the controller watches FelixConfigurations without a gateway")
 		}
 		_, err := c.blocks.Get(c.ctx, "198-51-100-0-32", metav1.GetOptions{})
 		return err
@@ -370,4 +370,10 @@ func TestEgressCRDIsMissing(t *testing.T) {
 	installed.Store(true)
 	c.gateway("b", poolFour)
 	c.gatewayHas("b", "Assigned", e1)
+	c.until(func() error {
+		if !inputs.Load() {
+			return errors.New("the controller does not watch FelixConfigurations")
+		}
+		return nil
+	})
 }
