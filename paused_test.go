@@ -1,39 +1,95 @@
 package causeway_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/test/sandbox"
+)
+
+// The environment of the test binary that runs under the script.
+const (
+	firstRunVar  = "PAUSED_FIRST_RUN"
+	secondRunVar = "PAUSED_SECOND_RUN"
+	repeatLogVar = "PAUSED_LOG"
 )
 
 func TestRepeatIfPaused(t *testing.T) {
-	// pause stops one of the processes that read the clock. Their parent is the script's other child.
-	const pause = `pid=$(pgrep -n -P $(pgrep -P $PPID | grep -vx $$)); kill -STOP $pid; sleep 0.3; kill -CONT $pid; `
+	if os.Getenv(repeatLogVar) != "" {
+		playRun(t)
+		return
+	}
 	if out, err := exec.Command("chrt", "--fifo", "2", "true").CombinedOutput(); err != nil {
 		t.Skipf("pauses are not measured without real-time priority: %v: %s", err, out)
 	}
 	for _, c := range []struct {
-		name, first, second string
-		status, runs        int
+		first, second string
+		passes        bool
+		runs          int
 	}{
-		{"a pass with a pause", pause + "exit 0", "exit 4", 0, 1},
-		{"a failure without a pause", "exit 3", "exit 0", 3, 1},
-		{"a failure with a pause", pause + "exit 3", "exit 0", 0, 2},
-		{"two failures", pause + "exit 3", "exit 4", 4, 2},
+		{"pause", "", true, 1},
+		{"pause loss", "", true, 2},
+		{"pause loss", "loss", false, 2},
+		{"pause loss", "forbidden", false, 2},
+		{"pause forbidden", "", false, 1},
+		{"pause loss forbidden", "", false, 1},
+		{"pause earlier-loss", "", false, 1},
+		{"pause later-loss", "", false, 1},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		t.Run(c.first+", "+c.second, func(t *testing.T) {
+			t.Parallel()
 			log := filepath.Join(t.TempDir(), "log")
-			script := `echo run; if [ -e "$0" ]; then ` + c.second + "; else " + c.first + "; fi"
-			cmd := exec.Command("deploy/scripts/repeat-if-paused", log, "sh", "-c", script, log)
-			out, _ := cmd.CombinedOutput()
-			if status := cmd.ProcessState.ExitCode(); status != c.status || string(out) != strings.Repeat("run\n", c.runs) {
-				t.Errorf("status %d and output %q, want status %d and %d runs", status, out, c.status, c.runs)
+			cmd := exec.Command("deploy/scripts/repeat-if-paused", log, os.Args[0], "-test.v", "-test.run=^TestRepeatIfPaused$")
+			cmd.Env = append(os.Environ(), repeatLogVar+"="+log, firstRunVar+"="+c.first, secondRunVar+"="+c.second)
+			out, err := cmd.CombinedOutput()
+			seeds := regexp.MustCompile(`seed \d+`).FindAllString(string(out), -1)
+			if (err == nil) != c.passes || len(seeds) != c.runs || len(slices.Compact(seeds)) != 1 {
+				t.Errorf("error %v; want pass=%t after %d runs with one seed:\n%s", err, c.passes, c.runs, out)
 			}
-			if text, _ := os.ReadFile(log); strings.Contains(string(text), "was paused") != (c.runs == 2) {
+			if text, _ := os.ReadFile(log); strings.Contains(string(text), "lost a packet") != (c.runs == 2) {
 				t.Errorf("the log is %q after %d runs", text, c.runs)
 			}
 		})
+	}
+}
+
+// playRun is the test that runs under the script.
+func playRun(t *testing.T) {
+	t.Log("seed", sandbox.Seed())
+	steps := os.Getenv(firstRunVar)
+	if _, err := os.Stat(os.Getenv(repeatLogVar)); err == nil {
+		steps = os.Getenv(secondRunVar)
+	}
+	offsets := map[string]time.Duration{"loss": 0, "earlier-loss": -time.Hour, "later-loss": time.Hour}
+	now := time.Now()
+	for step := range strings.FieldsSeq(steps) {
+		switch step {
+		case "pause":
+			// This stops one of the processes that read the clock. Their parent is the script's other child.
+			const script = `pid=$(pgrep -n -P $(pgrep -P %d | grep -vx $PPID)); kill -STOP $pid; sleep 0.3; kill -CONT $pid`
+			sandbox.Run(t, "sh", "-ec", fmt.Sprintf(script, os.Getppid()))
+			now = time.Now()
+			sandbox.Until(t, "the pause is recorded", func() bool { return sandbox.PausedAt(now) })
+		case "forbidden":
+			t.Error("a forbidden packet passed")
+		default:
+			sandbox.Interrupted(t, sandbox.PausedAt(now, now.Add(offsets[step])), "lost a packet")
+		}
+	}
+}
+
+// TestRepeatedTestsKeepTheirSeed checks that the tests under the script draw no seed of their own.
+func TestRepeatedTestsKeepTheirSeed(t *testing.T) {
+	out, _ := sandbox.Output("grep", "-rnEi", "--include=*.go", `seed.*(rand\.(Uint|Int)|UnixNano)`,
+		"test/topology", "test/differential", "test/calicodiff/routes", "test/campaign")
+	if out != "" {
+		t.Errorf("use sandbox.Seed:\n%s", out)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 const (
@@ -59,7 +59,7 @@ func selected[T any](t *testing.T, list string, all []T, name func(T) string) []
 
 func TestDifferential(t *testing.T) {
 	t.Setenv(binVar, *binFlag)
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	seed := cmp.Or(*seedFlag, sandbox.Seed())
 	tops := selected(t, *fabricFlag, topologies, func(top topology) string { return top.Name })
 	kinds := selected(t, *kindsFlag, slices.Concat(changes, faults), func(k kind) string { return string(k) })
 	if *eventsFlag < 1 {

@@ -34,6 +34,19 @@ type Report struct {
 	// LongestOutage is the longest Outage of any flow.
 	LongestOutage Millis       `json:"longest_outage_ms"`
 	Flows         []FlowReport `json:"flows"`
+
+	start time.Time
+}
+
+// OutageTimes returns the begin and the end of each outage.
+func (r *Report) OutageTimes() []time.Time {
+	var times []time.Time
+	for _, f := range r.Flows {
+		for _, l := range f.LostRanges {
+			times = append(times, r.start.Add(time.Duration(l.At)), r.start.Add(time.Duration(l.At+l.Outage)))
+		}
+	}
+	return times
 }
 
 // FlowReport is one flow's part.
@@ -62,7 +75,7 @@ type LostRange struct {
 }
 
 func (s *Stream) report(took time.Duration, ports []int) *Report {
-	r := &Report{From: s.cfg.From.String(), To: s.cfg.To.String(), Target: s.cfg.Target.String(), Duration: Millis(took), SendErrors: s.sendErrors}
+	r := &Report{From: s.cfg.From.String(), To: s.cfg.To.String(), Target: s.cfg.Target.String(), Duration: Millis(took), SendErrors: s.sendErrors, start: s.start}
 	for i := range s.flows {
 		fr := s.flows[i].report(took)
 		fr.Flow, fr.SourcePort = i, ports[i]

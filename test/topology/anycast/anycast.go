@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/test/lab/traffic"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -100,6 +101,19 @@ func (a *Client) Stop(t *testing.T) (lost int, outage time.Duration) {
 func (a *Client) LostNothing(t *testing.T) {
 	t.Helper()
 	if lost, _ := a.Stop(t); lost > 0 {
-		t.Errorf("lost %d packets", lost)
+		sandbox.Interrupted(t, sandbox.PausedAt(a.lossTimes()...), "lost %d packets", lost)
 	}
+}
+
+// lossTimes returns the times at which the packets without a reply were sent.
+func (a *Client) lossTimes() []time.Time {
+	var times []time.Time
+	for _, p := range a.flows {
+		for _, packet := range p.Packets(time.Now()) {
+			if !packet.Answered {
+				times = append(times, packet.Sent)
+			}
+		}
+	}
+	return times
 }

@@ -16,9 +16,10 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var seed = flag.Uint64("seed", rand.Uint64(), "seed of the connections")
+var seed = flag.Uint64("seed", sandbox.Seed(), "seed of the connections")
 
 // mixture makes connections of many kinds from n1 to n2.
 type mixture struct {

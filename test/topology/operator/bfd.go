@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
@@ -85,17 +86,20 @@ func BFDDown(st status.Status, peers ...netip.Addr) error {
 	return nil
 }
 
-// Paths maps each BFD session to a text with its state, the time of its last change and its number of failures.
-type Paths map[string]string
+// Paths is the state of BFD sessions at one time.
+type Paths struct {
+	Read     time.Time
+	sessions map[string]string // a text with the state, the time of the last change and the number of failures
+}
 
 // PathsOf returns the state of the nodes' BFD sessions.
 func PathsOf(t *testing.T, nodes ...*lab.Node) Paths {
 	t.Helper()
-	out := Paths{}
+	out := Paths{Read: time.Now(), sessions: map[string]string{}}
 	for _, n := range nodes {
 		for _, p := range Status(t, n).Peers {
 			if p.BFD != nil {
-				out[n.Name()+" to "+p.Address.String()] = fmt.Sprintf("%s since %s, lost %d times", p.BFD.State, p.BFD.Since.Format(time.RFC3339Nano), p.BFD.Losses)
+				out.sessions[n.Name()+" to "+p.Address.String()] = fmt.Sprintf("%s since %s, lost %d times", p.BFD.State, p.BFD.Since.Format(time.RFC3339Nano), p.BFD.Losses)
 			}
 		}
 	}
@@ -105,10 +109,10 @@ func PathsOf(t *testing.T, nodes ...*lab.Node) Paths {
 // Undisturbed fails the test if any BFD session has changed since p was read.
 func (p Paths) Undisturbed(t *testing.T, nodes ...*lab.Node) {
 	t.Helper()
-	now := PathsOf(t, nodes...)
-	for path, was := range p {
+	now := PathsOf(t, nodes...).sessions
+	for path, was := range p.sessions {
 		if now[path] != was {
-			t.Errorf("BFD from %s: %s; it was %s", path, now[path], was)
+			sandbox.Interrupted(t, sandbox.PausedSince(p.Read), "BFD from %s: %s; it was %s", path, now[path], was)
 		}
 	}
 }

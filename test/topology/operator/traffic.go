@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
@@ -61,7 +62,7 @@ func (s Streams) LostNothing(t *testing.T) {
 		r := st.Stop()
 		t.Log(r)
 		if r.Sent == 0 || r.Lost != 0 {
-			t.Errorf("lost %d of %d packets", r.Lost, r.Sent)
+			sandbox.Interrupted(t, sandbox.PausedAt(r.OutageTimes()...), "lost %d of %d packets", r.Lost, r.Sent)
 		}
 	}
 }

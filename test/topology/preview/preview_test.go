@@ -111,7 +111,7 @@ func stage(m file.Manifest, remove bool) (file.Manifest, bool) {
 
 func (b *bed) randomChanges(t *testing.T, report *flows.Report, passing []bool) {
 	if *seed == 0 {
-		*seed = rand.Uint64()
+		*seed = sandbox.Seed()
 	}
 	t.Logf("-seed %d; %d probes, %d records", *seed, len(b.probes), len(report.Records))
 	g, counts := generator{rand.New(rand.NewPCG(*seed, 0)), b}, map[string]int{}

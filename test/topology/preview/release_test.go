@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/causeway-net/causeway/flows/policycmd"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
@@ -26,7 +27,7 @@ const maxDialTime = 900 * time.Millisecond
 func TestLongReleases(t *testing.T) {
 	b := up(t, true)
 	if *seed == 0 {
-		*seed = rand.Uint64()
+		*seed = sandbox.Seed()
 	}
 	t.Logf("-seed %d", *seed)
 	counts := map[string]int{}

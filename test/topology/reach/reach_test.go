@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -30,7 +31,7 @@ func TestMain(m *testing.M) {
 	lab.Reexec()
 	flag.Parse()
 	if *seed == 0 {
-		*seed = rand.Uint64()
+		*seed = sandbox.Seed()
 	}
 	os.Exit(m.Run())
 }

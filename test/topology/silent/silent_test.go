@@ -19,6 +19,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/anycast"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
@@ -304,6 +305,6 @@ func replaced(t *testing.T, f *fabric) {
 	}
 	before.Undisturbed(t, agents...)
 	if now := f.readRouters(ctx, t); !now.equal(viewBefore) {
-		t.Errorf("the routers' BFD sessions are %v, were %v", now, viewBefore)
+		sandbox.Interrupted(t, sandbox.PausedSince(before.Read), "the routers' BFD sessions are %v, were %v", now, viewBefore)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -23,6 +22,7 @@ import (
 	"github.com/causeway-net/causeway/test/campaign"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var allLabs = []string{"folder-iptables", "folder-nftables", "kubernetes-iptables", "kubernetes-nftables"}
@@ -104,7 +104,7 @@ func runAll(ctx context.Context, names []string) error {
 		return fmt.Errorf("-faults %d: want 1 or more", *faults)
 	}
 	if *seed == 0 {
-		*seed = rand.Uint64N(1e9) + 1
+		*seed = sandbox.Seed()
 	}
 	fmt.Println("seed", *seed)
 	var running sync.WaitGroup
