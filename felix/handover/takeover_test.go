@@ -39,8 +39,11 @@ func TestCalico328(t *testing.T) {
 		sh(t, "ip link del probe")
 		n.ipip, n.iptables = true, "legacy"
 	}
-	if takeAndReturn(n); n.ipip {
+	takeAndReturn(n)
+	if n.ipip {
 		t.Log("this kernel has ipip, and tunl0 was taken and returned")
+	} else {
+		sandbox.SkipFeature(t, "IPIP")
 	}
 }
 

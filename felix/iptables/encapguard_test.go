@@ -453,6 +453,8 @@ func TestIPIPSource(t *testing.T) {
 		in(node, "ip link set tunl0 up")
 		in(node, "ip address add 10.9.0.1/32 dev tunl0")
 		in(node, "ip route add 10.9.0.2/32 via 192.0.2.2 dev tunl0 onlink")
+	} else {
+		sandbox.SkipFeature(t, "IPIP")
 	}
 	table := owned.New(owned.IPIPSource, discard(), func() {})
 	defer table.Close()

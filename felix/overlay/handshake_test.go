@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/lab/traffic"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // TestAgentDown changes the encapsulation under traffic while the agent of c is down. The agent
@@ -26,6 +27,8 @@ func TestAgentDown(t *testing.T) {
 	if kernelHasIPIP(t, newNetNS(t)) {
 		ipip := r.snapshot(always, never, never)
 		changes = append(changes, ipip, vxlan, ipip, off)
+	} else {
+		sandbox.SkipFeature(t, "IPIP")
 	}
 	for i := range r.nodes {
 		r.start(i, off)

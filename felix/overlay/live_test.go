@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/lab/traffic"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // change is one live change: the modes after it, and the device that packets of a take to b
@@ -115,7 +116,7 @@ func TestLiveIPIP(t *testing.T) {
 // testNoIPIP: without ipip the flows go on as they did, nothing leaves by another way, and
 // the status names the module.
 func testNoIPIP(t *testing.T) {
-	t.Log("CAUSEWAY: this kernel has no ipip; its refusal is checked here, traffic through tunl0 in the VM tier (make test-vm)")
+	sandbox.SkipFeature(t, "IPIP")
 	r := newRacks(t, 0)
 	before := r.snapshot(never, cross, cross)
 	for i := range r.nodes {

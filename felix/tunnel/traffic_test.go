@@ -183,8 +183,7 @@ func TestTraffic(t *testing.T) {
 				if err := wait(t, d); err == nil || !strings.Contains(err.Error(), "modprobe ipip") {
 					t.Fatalf("this kernel has no ipip, but Wait says %v", err)
 				}
-				t.Log("CAUSEWAY: this kernel has no ipip; its error is checked")
-				return
+				t.Skip("this kernel has no IPIP, so only its error is checked; run make test-vm")
 			}
 			p.tunnelBetween(t, k)
 			wire := p[0].capture()

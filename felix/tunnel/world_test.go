@@ -36,7 +36,14 @@ func worlds(t *testing.T, scenario func(*testing.T, world)) {
 		f.noIPIP = true
 		scenario(t, &fakeWorld{f})
 	})
-	t.Run("kernel", func(t *testing.T) { t.Parallel(); scenario(t, newNetNS(t)) })
+	t.Run("kernel", func(t *testing.T) {
+		t.Parallel()
+		n := newNetNS(t)
+		if !n.hasIPIP() {
+			sandbox.SkipFeature(t, "IPIP")
+		}
+		scenario(t, n)
+	})
 }
 
 type fakeWorld struct{ *fakeKernel }

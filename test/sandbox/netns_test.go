@@ -89,6 +89,22 @@ func TestReexecTest(t *testing.T) {
 	}
 }
 
+// TestSkipPropagates checks that a test that skips in its own process does not count as passed.
+func TestSkipPropagates(t *testing.T) {
+	const skipVar = "SANDBOX_TEST_SKIP"
+	if reason := os.Getenv(skipVar); reason != "" {
+		if ReexecTest(t) {
+			t.Skip(reason)
+		}
+		return
+	}
+	t.Setenv(skipVar, "the reason")
+	out := Run(t, "/proc/self/exe", "-test.v", "-test.run=^"+t.Name()+"$")
+	if !strings.Contains(out, "\n--- SKIP: ") || !strings.Contains(out, "the reason") {
+		t.Errorf("the test is not skipped with its reason:\n%s", out)
+	}
+}
+
 func TestUnshare(t *testing.T) {
 	Unshare(t)
 	wantNewNamespace(t)

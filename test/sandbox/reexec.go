@@ -115,14 +115,14 @@ func ReexecTest(t *testing.T) bool {
 	}
 	t.Parallel()
 	var out strings.Builder
-	cmd := exec.Command("/proc/self/exe", "-test.run=^"+regexp.QuoteMeta(t.Name())+"$", "-test.timeout="+Slow(testTimeout).String())
-	if testing.Verbose() {
-		cmd.Args = append(cmd.Args, "-test.v")
-	}
+	cmd := exec.Command("/proc/self/exe", "-test.v", "-test.run=^"+regexp.QuoteMeta(t.Name())+"$", "-test.timeout="+Slow(testTimeout).String())
 	cmd.Env = append(os.Environ(), testVar+"="+t.Name())
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := (Config{}).run(cmd); err != nil {
 		t.Fatalf("in a new network namespace: %v\n%s", err, &out)
+	}
+	if strings.Contains(out.String(), "--- SKIP: "+t.Name()+" (") {
+		t.Skipf("in a new network namespace:\n%s", &out)
 	}
 	if testing.Verbose() {
 		t.Logf("in a new network namespace:\n%s", &out)

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // ipvs checks policy behind kube-proxy's IPVS mode. A backend must start in that mode if the Lab HasIPVSLink.
@@ -67,7 +68,7 @@ func newIPVSNode(n *Node, start Start) *ipvsNode {
 	if kernelHasIPVS() {
 		s.addVirtualServices()
 	} else {
-		n.Log("this kernel has no IPVS; rules of nftables translate in its place")
+		sandbox.SkipFeature(n.T, "IPVS")
 		s.imitateIPVS()
 	}
 	// A tunnel's outer or inner packet would inherit these bits. The input hook keeps the bit of a preDNAT policy for IPVS.

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -124,6 +125,8 @@ func failover(t *testing.T, f *fabric) {
 	// wireguard-go sends on the interface of the peer's last packet, and can lose packets when the route moves.
 	if native, err := n1.HasWireGuard(); native || err != nil {
 		streams.LostNothing(t)
+	} else {
+		sandbox.SkipFeature(t, "WireGuard")
 	}
 	f.PodsTalk(t, time.Minute)
 }

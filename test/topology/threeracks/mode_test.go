@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -368,7 +369,7 @@ func rightRules(ctx context.Context, n *lab.Node, m mode) error {
 // inMode changes to the mode and looks at its packets; then the topology's mode is back.
 func (f *fabric) inMode(t *testing.T, m mode) {
 	if m.needsIPIP() && !f.ipip {
-		t.Logf("%s is not tried: this kernel has no IPIP; it is in the machine of make test-vm", m.name)
+		sandbox.SkipFeature(t, "IPIP")
 		return
 	}
 	f.switchTo(t, m)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -25,7 +26,7 @@ func natOutgoing(t *testing.T, f *fabric) {
 	a, far := f.pod("n1a"), f.pod("n2a")
 	for _, m := range []mode{vxlanCross, ipipCross} {
 		if m.needsIPIP() && !f.ipip {
-			t.Logf("%s is not tried: this kernel has no IPIP; it is in the machine of make test-vm", m.name)
+			sandbox.SkipFeature(t, "IPIP")
 			continue
 		}
 		for _, nat := range []bool{false, true, false} {

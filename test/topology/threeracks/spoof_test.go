@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -91,7 +92,7 @@ func sendEncapsulated(s traffic.Space, tun model.Tunnel, mac net.HardwareAddr, n
 func spoofed(t *testing.T, f *fabric) {
 	for _, m := range []mode{vxlanAlways, ipipAlways} {
 		if m.needsIPIP() && !f.ipip {
-			t.Logf("%s is not tried: this kernel has no IPIP; it is in the machine of make test-vm", m.name)
+			sandbox.SkipFeature(t, "IPIP")
 			continue
 		}
 		f.manifests().Write(t, "pools.yaml", m.pools(true))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -74,7 +75,7 @@ func kernelHasIPIP(t *testing.T, n *lab.Node) bool {
 		if os.Getenv("CAUSEWAY_TEST_VM") != "" {
 			t.Fatalf("a stock kernel has IPIP, this one does not: %v", err)
 		}
-		t.Logf("this kernel has no IPIP (%v): what needs it runs in the machine of make test-vm alone", err)
+		sandbox.SkipFeature(t, "IPIP")
 		return false
 	}
 	if _, err := n.Exec(ctx, "ip", "link", "delete", "probe"); err != nil {
