@@ -101,9 +101,9 @@ test-manual: deps build plugins kubernetes image
 tiers:
 	@deploy/scripts/tier list
 
-## tier: run the long tier NAME, and record its pass in test/tiers.txt
+## tier: run long tiers, and record their passes in test/tiers.txt; NAME=all or NAME=core runs the outdated tiers of that set
 tier:
-	@deploy/scripts/tier run '$(NAME)'
+	@deploy/scripts/tier run $(NAME)
 
 ## campaign: inject random, overlapping faults under traffic, with both datastores and both backends (test/campaign/README.md); ARGS=-help for the options
 campaign: deps build kubernetes-api

@@ -27,12 +27,12 @@ func TestEveryTierIsListed(t *testing.T) {
 		t.Fatalf("found only %d targets and %d packages", len(targets), len(packages))
 	}
 	for _, target := range targets {
-		if !regexp.MustCompile(`(?m)^(step|[^#].*\|) make (\S+ )*` + target[1] + `( |$)`).MatchString(lists) {
+		if !regexp.MustCompile(`(?m)^(step| +) make (\S+ )*` + target[1] + `( |$)`).MatchString(lists) {
 			t.Errorf("neither .ci/run nor test/tiers.txt runs `make %s`", target[1])
 		}
 	}
 	for _, p := range packages {
-		if p[2] == "" && !regexp.MustCompile(`make test-vm ARGS='-only (\S+,)?`+p[1]+`[,']`).MatchString(lists) {
+		if p[2] == "" && !regexp.MustCompile(` test-vm ARGS='-only (\S+,)?`+p[1]+`[,']`).MatchString(lists) {
 			t.Errorf("test/tiers.txt does not run %s in the virtual machine", p[1])
 		}
 	}
@@ -41,41 +41,60 @@ func TestEveryTierIsListed(t *testing.T) {
 	}
 }
 
-// TestTierRecord runs deploy/scripts/tier in a repository of its own. Each case starts with the tier "one" current.
+// tierRepository creates a repository with two current tiers. The files in b make steps fail, edit a or kill the runner.
+const tierRepository = `git init -q; git config user.name test; git config user.email test@localhost
+commit() { git add -A; git commit -qm change; }
+ran() { echo "ran:$(tr -d '\n' < b/ran)."; }
+mkdir test a b; echo > a/x; echo > b/x
+cat > test/tiers.txt << 'END'
+one | core | none | - | a test
+  echo 1 >> b/ran; test -z "${ARGS-}"
+  echo 2 >> b/ran; test ! -e b/fail; test ! -e b/edit || echo >> a/x; test ! -e b/kill || kill -$(cat b/kill) $PPID
+two | full | none | - | a
+  echo 3 >> b/ran
+END
+commit; $T run all > /dev/null; : > b/ran; commit
+`
+
 func TestTierRecord(t *testing.T) {
 	script, err := filepath.Abs("deploy/scripts/tier")
 	if err != nil {
 		t.Fatal(err)
 	}
-	const setUp = `git init -q; git config user.name test; git config user.email test@localhost
-commit() { git add -A; git commit -qm change; }
-mkdir test a b; echo > a/x; echo > b/x
-echo 'one | none | a test | test -z "${ARGS-}" && test ! -e b/fail && { test ! -e b/edit || echo >> a/x; }' > test/tiers.txt
-commit; $T run one > /dev/null; commit
-`
+	const change = "echo >> a/x; commit; "
 	for _, c := range []struct {
-		script, want string
+		script, want string // want is a regular expression for the output
 		fails        bool
 	}{
-		{"$T check; $T list", "current   one", false},
-		{"echo >> b/x; echo > a/README.md; commit; $T check; $T list", "current   one", false},
-		{"echo >> a/x; commit; $T list", "outdated  one", false},
-		{"echo > a/new; $T list", "outdated  one", false},
-		{"sed -i 's/$/; true/' test/tiers.txt; commit; $T list", "outdated  one", false},
-		{"echo >> a/x; commit; $T check", "outdated: one;", true},
-		{"echo >> a/x; commit; ARGS=part $T run one; $T check", "one passed", false},
-		{"echo >> a/x; touch b/fail; commit; $T run one || $T check", "outdated: one;", true},
+		{"$T check; $T list", `current +one +core +\d`, false},
+		{"echo >> b/x; echo > a/README.md; commit; $T check; $T run all; ran", `ran:\.`, false},
+		{"$T run two; ran", `passed +two.*ran:3\.`, false},
+		{"echo > a/new; $T list", "outdated +one", false},
+		{"echo '  true' >> test/tiers.txt; commit; $T list", "current +one.*outdated +two", false},
+		{change + "$T check", "outdated: one two;", true},
+		{change + "ARGS=part $T run all; $T check; ran", `passed +one.*passed +two.*ran:123\.`, false},
+		{change + "$T run core; ran", `passed +one.*outdated +two.*ran:12\.`, false},
+		{change + "touch b/fail; $T run all || $T check", `FAILED +one[^\n]*one.2.log.*passed +two.*outdated: one;`, true},
+		{change + "touch b/fail; $T run all || rm b/fail; $T run all; $T check; ran", `ran:1232\.`, false},
+		{change + "touch b/fail; $T run one || rm b/fail; " + change + "$T run one; ran", `ran:1212\.`, false},
+		{change + "echo KILL > b/kill; $T run all || rm b/kill; $T run all; $T check; ran", `ran:1223\.`, false},
+		{change + "echo TERM > b/kill; $T run all", "interrupted +one.*outdated +two", true},
+		{"touch b/fail; $T run one || $T check", "outdated: one;", true},
 		{"touch b/edit; $T run one", "changed meanwhile", true},
+		{"flock .cache/tiers/lock $T run one", "another run", true},
 		{"echo >> a/x; $T run one", "commit these changes first:\n M a/x", true},
 		{"git mv a c; commit; $T list", "one lists a, which is not in HEAD", true},
-		{"$T run two", "NAME=two: use one of one", true},
-		{"echo 'two | none' >> test/tiers.txt; $T list", "the line of two is not", true},
+		{"$T run three", "NAME=three: use all, core, or some of one two", true},
+		{"$T run", "NAME=: use all", true},
+		{"echo 'three | none' >> test/tiers.txt; $T list", "the line of three is not", true},
+		{"echo 'three | full | none | - | a' >> test/tiers.txt; $T list", "three has no step", true},
 	} {
-		cmd := exec.CommandContext(t.Context(), "bash", "-ec", setUp+c.script)
-		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "T="+script, "GIT_CONFIG_GLOBAL=/dev/null", "ARGS=")
+		cmd := exec.CommandContext(t.Context(), "bash", "-ec", tierRepository+c.script)
+		cmd.Dir = t.TempDir()
+		cmd.Env = append(os.Environ(), "T="+script, "GIT_CONFIG_GLOBAL=/dev/null", "ARGS=")
 		out, err := cmd.CombinedOutput()
-		if (err != nil) != c.fails || !strings.Contains(string(out), c.want) {
-			t.Errorf("%s: error %v, output %q; want failure=%t and %q", c.script, err, out, c.fails, c.want)
+		if (err != nil) != c.fails || !regexp.MustCompile("(?s)"+c.want).Match(out) {
+			t.Errorf("%s: error %v; want failure=%t and %q in:\n%s", c.script, err, c.fails, c.want, out)
 		}
 	}
 }

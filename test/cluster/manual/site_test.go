@@ -2,6 +2,7 @@ package manual
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,7 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
-	c, err := cluster.Up(t.Context(), cluster.Config{Name: "manual"})
+	c, err := cluster.Up(t.Context(), cluster.Config{Name: cmp.Or(os.Getenv("CAUSEWAY_CLUSTER"), "manual")})
 	must(t, err)
 	t.Cleanup(func() {
 		if os.Getenv("CAUSEWAY_CLUSTER_KEEP") == "" {

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -63,7 +64,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.short, "short", false, "run only a few representative specs of each suite; nothing is recorded")
 	f.IntVar(&o.atOnce, "at-once", 0, "`number` of specs that run at a time; default what suits the suite")
 	f.StringVar(&o.record, "record", "docs/reference/conformance.md", "`file` for the results; results of other suites and combinations are kept")
-	f.StringVar(&o.name, "cluster", "conformance", "`name` of the cluster to bring up")
+	f.StringVar(&o.name, "cluster", cmp.Or(os.Getenv("CAUSEWAY_CLUSTER"), "conformance"), "`name` of the cluster to bring up")
 	f.StringVar(&o.logs, "logs", filepath.Join(os.TempDir(), "causeway-conformance-logs"), "`directory` for the specs' output, and for the cluster's logs when they fail")
 	if err := f.Parse(args); err != nil {
 		return o, err
