@@ -9,7 +9,7 @@ export PATH := $(CURDIR)/$(BIN):/usr/sbin:/sbin:$(PATH)
 export CGO_ENABLED := 0
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION ?= $(shell deploy/release/version build)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 KUBERNETES_PACKAGES := gcc libc6-dev busybox-static runc iproute2 iptables nftables ipset conntrack iputils-ping iputils-arping tcpdump procps frr \
   curl netcat-openbsd socat bind9-dnsutils iperf
@@ -218,8 +218,7 @@ image-lock:
 	@deploy/scripts/deps debian-archive-keyring
 	deploy/image/lock
 
-## release: build all files of a release into dist/ (deploy/release/README.md); needs a clean tree at a tag vX.Y.Z,
-## and no outdated tier
+## release: build all files of a release into dist/ (deploy/release/README.md); needs a clean tree and no outdated tier
 ## snapshot: the same from any tree, with the version v0.0.0-snapshot.TIME.COMMIT
 release snapshot:
 	@deploy/release/version $@ > /dev/null

@@ -129,7 +129,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: copier
-          image: ghcr.io/causeway-net/causeway:dev
+          image: ghcr.io/causeway-net/causeway:v0.5.0
           imagePullPolicy: IfNotPresent
           args:
             - calico-v1

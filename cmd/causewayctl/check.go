@@ -36,7 +36,7 @@ func checkCommand(asJSON *bool) *cobra.Command {
 		Long: `Read manifests as an agent with --datastore file:///DIRECTORY would, and list the objects that would be applied
 and all problems. All files and directories are read as one set.
 
-It also lists the policy fields that release ef5fdc6 and earlier ones enforced differently. Read these before an upgrade.
+It also lists the policy fields that release 0.4.0 and earlier ones enforced differently. Read these before an upgrade.
 
 The exit status is 1 if a file or object would be rejected, or if an object exceeds a limit of its CRD.
 For an Installation of Calico's operator, the equivalent objects, flags and Helm values are printed.`,
@@ -101,6 +101,6 @@ func printChecked(w io.Writer, c checked) {
 	}
 	printProblems(w, status.Status{Problems: c.Problems})
 	for _, p := range c.Changed {
-		fmt.Fprintf(w, "Changed after ef5fdc6\t%s\n", p)
+		fmt.Fprintf(w, "Changed after 0.4.0\t%s\n", p)
 	}
 }

@@ -21,7 +21,7 @@ items:
 	if err := os.WriteFile(path, []byte(list), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for asJSON, heading := range map[bool]string{false: "Changed after ef5fdc6", true: `"changedMeaning"`} {
+	for asJSON, heading := range map[bool]string{false: "Changed after 0.4.0", true: `"changedMeaning"`} {
 		var out strings.Builder
 		cmd := checkCommand(&asJSON)
 		cmd.SetArgs([]string{path})

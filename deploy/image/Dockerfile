@@ -1,12 +1,13 @@
 # The image of Causeway: agent, controller, and the CNI plugins to install on the host.
-#   docker build -f deploy/image/Dockerfile --build-arg VERSION=v0.1.0 -t ghcr.io/causeway-net/causeway:v0.1.0 .
+#   docker build -f deploy/image/Dockerfile -t ghcr.io/causeway-net/causeway:v0.5.0 .
 # `make image` makes the same without Docker and without a registry: both run the scripts
 # next to this file, programs and rootfs.
+ARG VERSION=v0.5.0
 ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
 ARG DEBIAN_IMAGE=docker.io/library/debian:bookworm-slim
 
 FROM ${GO_IMAGE} AS programs
-ARG VERSION=dev
+ARG VERSION
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
@@ -18,7 +19,7 @@ COPY deploy/image/rootfs /rootfs
 RUN apt-get update && /rootfs /out
 
 FROM scratch
-ARG VERSION=dev
+ARG VERSION
 LABEL org.opencontainers.image.title="Causeway" \
       org.opencontainers.image.description="A Kubernetes network: routed pods, BGP to the fabric" \
       org.opencontainers.image.source="https://github.com/causeway-net/causeway" \

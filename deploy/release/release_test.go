@@ -52,18 +52,42 @@ See [filters](docs/bgp.md#filters), [below](#v122) and [the RFC](https://www.rfc
 Old.
 `
 
+// repository commits a chart of the version v1.2.3, and the files of the working directory.
+const repository = `git init -qb main; git config user.name test; git config user.email test@localhost
+C=deploy/helm/causeway/Chart.yaml
+chart() { echo "appVersion: $1" > $C; git add .; git commit -qm version; }
+unreleased() { sed -i '1i ## Unreleased\nNext.' CHANGELOG.md; git commit -qam next; }
+mkdir -p deploy/helm/causeway; chart v1.2.3
+`
+
+// TestOneVersion checks the files that repeat the chart's appVersion. TestManifests checks the manifests.
+func TestOneVersion(t *testing.T) {
+	out, err := shell(t, "../..", `set -x; version=$($S/version chart)
+grep -x "version: ${version#v}" deploy/helm/causeway/Chart.yaml
+grep -x "ARG VERSION=$version" deploy/image/Dockerfile
+$S/notes "$version-rc.1" > /dev/null`)
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestVersion(t *testing.T) {
 	for _, c := range []struct {
 		script, want string // want is a regular expression for the output
 		refused      bool
 	}{
 		{"git tag v1.2.3; $S/version release", `^v1\.2\.3\n$`, false},
-		{"git tag v1.3.0-rc.1; $S/version release", `^v1\.3\.0-rc\.1\n$`, false},
+		{"chart v1.3.0; unreleased; git tag v1.3.0-rc.1; $S/version release", `^v1\.3\.0-rc\.1\n$`, false},
+		{"$S/version chart", `^v1\.2\.3\n$`, false},
+		{"unreleased; echo >> CHANGELOG.md; $S/version build", `^v1\.2\.3-1-g[0-9a-f]+\n$`, false},
+		{"git tag v1.2.3; echo >> $C; $S/version build", `^v1\.2\.3-dirty\n$`, false},
+		{"rm -rf .git; $S/version build", `^v1\.2\.3\n$`, false},
 		{"git tag v1.2.3; git tag v1.2.3-rc.1; TAG=v1.2.3 $S/version release", `^v1\.2\.3\n$`, false},
 		{"$S/version snapshot", `^v0\.0\.0-snapshot\.\d{14}\.g[0-9a-f]+\n$`, false},
 		{"touch new; $S/version snapshot", `\.dirty\n$`, false},
-		{"$S/version release", `HEAD has no version tag`, true},
-		{"git tag v1.2.3; git commit -qm next --allow-empty; $S/version release", `HEAD has no version tag`, true},
+		{"$S/version release", `^v1\.2\.3\n$`, false},
+		{"unreleased; $S/version release", `begins with "## Unreleased"`, true},
+		{"git tag v1.2.3; git commit -qm next --allow-empty; $S/version release", `is the tag of another commit`, true},
 		{"git tag v1.2.3; echo >> CHANGELOG.md; $S/version release", `(?s)has changes.*CHANGELOG.md`, true},
 		{"git tag v1.2.3; touch new.go; $S/version release", `(?s)has changes.*new.go`, true},
 		{"git tag v1.2.3; git tag v1.2.3-rc.1; $S/version release", `select one with TAG=`, true},
@@ -71,11 +95,11 @@ func TestVersion(t *testing.T) {
 		{"git tag v1.2; $S/version release", `is not like v1.2.3`, true},
 		{"git tag v1.2.3+build; $S/version release", `is not like v1.2.3`, true},
 		{"git tag v1.2.3-rc.01; $S/version release", `is not like v1.2.3`, true},
-		{"git tag v1.2.4; $S/version release", `CHANGELOG.md has no section "## v1.2.4"`, true},
+		{"git tag v1.2.4; $S/version release", `Chart.yaml has v1.2.3`, true},
+		{"chart v1.2.4; $S/version release", `begins with "## v1.2.3"`, true},
 	} {
 		dir := t.TempDir()
-		write(t, filepath.Join(dir, "CHANGELOG.md"), []byte(changelog))
-		const repository = "git init -qb main; git config user.name test; git config user.email test@localhost; git add .; git commit -qm first; "
+		write(t, filepath.Join(dir, "CHANGELOG.md"), []byte(changelog[strings.Index(changelog, "## v1.2.3"):]))
 		out, err := shell(t, dir, repository+c.script)
 		if (err != nil) != c.refused || !regexp.MustCompile(c.want).MatchString(out) {
 			t.Errorf("%s: error %v, output %q; want refused=%t and %s", c.script, err, out, c.refused, c.want)

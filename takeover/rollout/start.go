@@ -40,7 +40,7 @@ type StartConfig struct {
 var (
 	imageReference = regexp.MustCompile(`^[A-Za-z0-9\[][A-Za-z0-9._/:@\[\]-]*$`)
 	releaseVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+(-(alpha|beta|rc|snapshot)[0-9a-z.]*)?$`)
-	manifestImage  = regexp.MustCompile(`image: (\S+):dev\n`)
+	manifestImage  = regexp.MustCompile(`image: (\S+):v[0-9.]+\n`)
 )
 
 func (c StartConfig) validate() error {
