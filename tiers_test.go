@@ -41,10 +41,12 @@ func TestEveryTierIsListed(t *testing.T) {
 	}
 }
 
+const tierFunctions = `commit() { git add -A; git commit -qm change; }
+ran() { echo "ran:$(tr -d '\n' < b/ran)."; }
+`
+
 // tierRepository creates a repository with two current tiers. The files in b make steps fail, edit a or kill the runner.
 const tierRepository = `git init -q; git config user.name test; git config user.email test@localhost
-commit() { git add -A; git commit -qm change; }
-ran() { echo "ran:$(tr -d '\n' < b/ran)."; }
 mkdir test a b; echo > a/x; echo > b/x
 cat > test/tiers.txt << 'END'
 one | core | none | - | a test
@@ -60,6 +62,16 @@ func TestTierRecord(t *testing.T) {
 	script, err := filepath.Abs("deploy/scripts/tier")
 	if err != nil {
 		t.Fatal(err)
+	}
+	shell := func(dir, text string) ([]byte, error) {
+		cmd := exec.CommandContext(t.Context(), "bash", "-ec", tierFunctions+text)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "T="+script, "GIT_CONFIG_GLOBAL=/dev/null", "ARGS=")
+		return cmd.CombinedOutput()
+	}
+	template := t.TempDir()
+	if out, err := shell(template, tierRepository); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 	const change = "echo >> a/x; commit; "
 	for _, c := range []struct {
@@ -89,10 +101,7 @@ func TestTierRecord(t *testing.T) {
 		{"echo 'three | none' >> test/tiers.txt; $T list", "the line of three is not", true},
 		{"echo 'three | full | none | - | a' >> test/tiers.txt; $T list", "three has no step", true},
 	} {
-		cmd := exec.CommandContext(t.Context(), "bash", "-ec", tierRepository+c.script)
-		cmd.Dir = t.TempDir()
-		cmd.Env = append(os.Environ(), "T="+script, "GIT_CONFIG_GLOBAL=/dev/null", "ARGS=")
-		out, err := cmd.CombinedOutput()
+		out, err := shell(t.TempDir(), "cp -a '"+template+"/.' .; "+c.script)
 		if (err != nil) != c.fails || !regexp.MustCompile("(?s)"+c.want).Match(out) {
 			t.Errorf("%s: error %v; want failure=%t and %q in:\n%s", c.script, err, c.fails, c.want, out)
 		}
