@@ -1,7 +1,6 @@
 package iptables
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -50,6 +49,7 @@ type Reconciler struct {
 
 	// The rest belongs to the goroutine of Run.
 	tables map[Table]*table
+	dump   *dump // of all tables; nil after a write and between rounds
 }
 
 // New makes the Reconciler of one family. It does nothing until Run.
@@ -377,6 +377,7 @@ func (r *Reconciler) apply(ctx context.Context, resync bool) error {
 	}
 	r.mu.Unlock()
 
+	defer func() { r.dump = nil }()
 	var errs []error
 	for _, name := range tables {
 		t := r.tables[name]
@@ -528,40 +529,4 @@ func conflict(no *RestoreError) bool {
 		}
 	}
 	return len(no.Lines) > 0 && strings.HasSuffix(no.Message, "failed")
-}
-
-// read takes the table from the kernel and finds out which of our rules are as we wrote
-// them.
-func (r *Reconciler) read(ctx context.Context, t *table) error {
-	wanted := t.name
-	if t.ifThere || t.ifUsed {
-		wanted = "" // to read a table by its name makes it
-	}
-	text, err := r.kernel.Save(ctx, wanted)
-	if err != nil {
-		return err
-	}
-	all, err := parseSave(text)
-	if err != nil {
-		return err
-	}
-	now := all[t.name]
-	if now == nil && t.ifUsed && bytes.Contains(text, []byte("Table `"+string(t.name)+"' is incompatible")) {
-		if _, err := r.kernel.Save(ctx, t.name); err != nil { // which says more
-			return err
-		}
-		return ErrForeign
-	}
-	if now == nil && wanted == "" {
-		now = newActual()
-		now.absent = true
-	}
-	if now == nil {
-		return fmt.Errorf("iptables-save does not show table %s", t.name)
-	}
-	if err := r.verify(ctx, t, now); err != nil {
-		return err
-	}
-	t.now = now
-	return nil
 }

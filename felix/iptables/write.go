@@ -31,6 +31,7 @@ func (r *Reconciler) restore(ctx context.Context, text []byte) error {
 
 // write runs one transaction of some parts, and takes them into t when it passed.
 func (r *Reconciler) write(ctx context.Context, t *table, parts []part, drift bool) error {
+	r.dump = nil
 	text, owner := script(t.name, parts)
 	if err := r.restore(ctx, text); err != nil {
 		var no *RestoreError
