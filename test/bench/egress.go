@@ -10,59 +10,61 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/test/lab"
-	"github.com/causeway-net/causeway/test/topology/fabric"
 )
+
+// natOutgoingIn begins the name of a side that the page omits.
+const natOutgoingIn = "natOutgoing in "
 
 // egressBench compares a client of an egress address with a pod on the same node that uses natOutgoing. Both send to the
 // server of the shipped topology. n3 reaches the holder through the tunnel and the spine, and n1 is the holder.
 func (b *bench) egressBench(ctx context.Context) error {
-	l, err := b.up(ctx, "deploy/containerlab/egress/egress.clab.yml", "cwb-egress")
-	if err != nil {
-		return err
+	return b.withTwins(ctx, "deploy/containerlab/egress/egress.clab.yml", "cwb-egress", func(labs twins) error {
+		for _, f := range labs {
+			if err := b.poll(ctx, lab.Slow(time.Minute), "the sessions", func() error { return f.Established(ctx) }); err != nil {
+				return err
+			}
+		}
+		if err := b.compareEgress(ctx, labs, "n3", "egress address"); err != nil {
+			return err
+		}
+		return b.compareEgress(ctx, labs, "n1", "egress address on its holder")
+	})
+}
+
+// compareEgress measures the pods of one node.
+func (b *bench) compareEgress(ctx context.Context, labs twins, node, name string) (err error) {
+	var pods [2][2]*wire // by lab
+	for i, f := range labs {
+		server := &wire{to: f.Node("server"), at: netip.MustParseAddr("192.0.2.10")}
+		if pods[i], err = b.egressPods(ctx, f.Node(node), server); err != nil {
+			return err
+		}
 	}
-	defer b.down(ctx, l)
-	server := &wire{to: l.Node("server"), at: netip.MustParseAddr("192.0.2.10")}
-	stop, err := server.serve(ctx)
+	sides := []side{{wire: pods[0][0]}, {wire: pods[0][1], name: "natOutgoing"}, {wire: pods[1][0], name: b.twinName()}}
+	// The second lab's other pod runs too. Otherwise the first lab's nodes would be in the CPU's caches more often.
+	sides = append(sides, side{wire: pods[1][1], name: natOutgoingIn + b.twinName()})
+	for _, p := range []pattern{bulk(1), onePacket} {
+		if err := b.compareSlices(ctx, name, sides, p, b.size.sliced); err != nil {
+			return err
+		}
+	}
+	stop, err := sides[0].listen(connectPort)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	end, err := server.listen(connectPort)
-	if err != nil {
-		return err
-	}
-	defer end()
-	f := &fabric.Fabric{Lab: l}
-	if err := b.poll(ctx, lab.Slow(time.Minute), "the sessions", func() error { return f.Established(ctx) }); err != nil {
-		return err
-	}
-	for _, c := range []struct{ node, name string }{{"n3", "egress address, "}, {"n1", "egress address on its holder, "}} {
-		sides, err := b.egressPods(ctx, l.Node(c.node), server)
-		if err != nil {
+	turns := make([][]float64, b.size.pairs)
+	for i := range turns {
+		turns[i] = make([]float64, 2)
+		err := inTurns(i, func(k int) (err error) {
+			turns[i][k], err = sides[k].connections(1500)
 			return err
-		}
-		for _, m := range []struct {
-			name, unit string
-			measure    func(*wire) (float64, error)
-		}{
-			{"TCP, 1 stream", "Gbit/s", func(w *wire) (float64, error) { return w.throughput(ctx, 1, time.Second) }},
-			{"processor time of one packet", "µs", (*wire).packet},
-			{"new connections", "/s", func(w *wire) (float64, error) { return w.connections(1500) }},
-		} {
-			comparison := &Comparison{Name: c.name + m.name, Versus: "natOutgoing", Unit: m.unit}
-			for i := range b.size.pairs {
-				var got [2]float64
-				if err := inTurns(i, func(side int) (err error) {
-					got[side], err = m.measure(sides[side])
-					return err
-				}); err != nil {
-					return fmt.Errorf("%s: %w", comparison.Name, err)
-				}
-				comparison.add(got[0], got[1])
-			}
-			b.compare(comparison)
+		})
+		if err != nil {
+			return fmt.Errorf("%s, new connections: %w", name, err)
 		}
 	}
+	b.compareTurns(name+", new connections", "/s", sides[:2], turns)
 	return nil
 }
 

@@ -53,25 +53,18 @@ var vxlanDevice = []string{
 // encapBench compares throughput between pods with that between pods that were wired by
 // hand, over each path. Without IPIP in the kernel it leaves that out, and says so.
 func (b *bench) encapBench(ctx context.Context) error {
-	if _, err := exec.LookPath("iperf3"); err != nil {
-		return fmt.Errorf("%w (apt-get install iperf3)", err)
-	}
-	l, err := b.up(ctx, "test/bench/encap/encap.clab.yml", "cwb-encap")
-	if err != nil {
-		return err
-	}
-	defer b.down(ctx, l)
-	f := &fabric.Fabric{Lab: l}
-	for _, p := range paths {
-		if p.name == "IPIP" && !hasIPIP(ctx, l.Node("p1")) {
-			b.say("this kernel has no IPIP: BENCH=vm measures it under one that has")
-			continue
+	return b.withTwins(ctx, "test/bench/encap/encap.clab.yml", "cwb-encap", func(labs twins) error {
+		for _, p := range paths {
+			if p.name == "IPIP" && !hasIPIP(ctx, labs[0].Node("p1")) {
+				b.say("this kernel has no IPIP: BENCH=vm measures it under one that has")
+				continue
+			}
+			if err := b.onPath(ctx, labs, p, b.comparePath); err != nil {
+				return fmt.Errorf("%s: %w", p.name, err)
+			}
 		}
-		if err := b.onPath(ctx, f, p); err != nil {
-			return fmt.Errorf("%s: %w", p.name, err)
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func hasIPIP(ctx context.Context, n *lab.Node) bool {
@@ -82,99 +75,57 @@ func hasIPIP(ctx context.Context, n *lab.Node) bool {
 	return err == nil
 }
 
-func (b *bench) onPath(ctx context.Context, f *fabric.Fabric, p path) (err error) {
-	ours, down1, err := b.causewayPods(ctx, f, p)
-	defer func() { err = errors.Join(err, down1()) }()
-	if err != nil {
-		return err
-	}
-	plain, down2, err := plainPods(ctx, f.Lab, p)
-	defer func() { err = errors.Join(err, down2()) }()
-	if err != nil {
-		return err
-	}
-	hosts := &wire{f.Node("p1"), f.Node("p2"), netip.MustParseAddr("10.60.4.2")}
-	for _, w := range []*wire{ours, plain, hosts} {
-		if err := b.poll(ctx, lab.Slow(30*time.Second), "pods reach each other", func() error { return reaches(ctx, w) }); err != nil {
-			return err
+// onPath connects pods over p in both labs, and calls compare with all sides. The second lab's plain nodes track
+// connections.
+func (b *bench) onPath(ctx context.Context, labs twins, p path, compare func(context.Context, string, []side) error) (err error) {
+	var removals []func() error
+	defer func() {
+		for _, remove := range slices.Backward(removals) {
+			err = errors.Join(err, remove())
 		}
-		stop, err := w.serve(ctx)
+	}()
+	if err := errors.Join(track(ctx, labs[1].Lab, true), p.configure(labs[1].Lab)); err != nil { // both labs change at once
+		return err
+	}
+	var ours, plain [2]*wire
+	for i, f := range labs {
+		var remove func() error
+		ours[i], remove, err = b.causewayPods(ctx, f, p)
+		removals = append(removals, remove)
 		if err != nil {
 			return err
 		}
-		defer stop()
+		plain[i], remove, err = plainPods(ctx, f.Lab, p)
+		removals = append(removals, remove)
+		if err != nil {
+			return err
+		}
 	}
-	untracked := func() error { return track(ctx, f.Lab, false) }
-	sides := []side{{wire: ours}, {wire: plain, name: plainRouting, prepare: untracked}}
+	sides := []side{
+		{wire: ours[0]},
+		{wire: plain[0], name: plainRouting, least: p.least},
+		{wire: plain[1], name: trackedRouting, least: p.least},
+		{wire: ours[1], name: b.twinName()},
+	}
 	if p.device == nil {
-		sides = append(sides, side{wire: hosts, name: "host to host, without pods", prepare: untracked, limit: true})
+		hosts := &wire{labs[0].Node("p1"), labs[0].Node("p2"), netip.MustParseAddr("10.60.4.2")}
+		sides = append(sides, side{wire: hosts, name: "host to host, without pods"})
 	}
-	tracked := side{wire: plain, name: trackedRouting, prepare: func() error { return track(ctx, f.Lab, true) }}
-	measure := func(sides []side, name, unit string, least float64, one func(*wire) (float64, error)) error {
-		var cs []*Comparison
-		for _, s := range sides[1:] {
-			c := &Comparison{Name: "pod to pod, " + p.name + ", " + name, Versus: s.name, Unit: unit}
-			if !s.limit {
-				c.Least = least
-			}
-			cs = append(cs, c)
-		}
-		// Throughput moves with what else the machine does: many short rounds say more than few
-		// long ones.
-		rounds := 2 * b.size.pairs
-		for i := range rounds {
-			got := make([]float64, len(sides))
-			for k := range sides { // each is the first one in turn
-				k = (k + i) % len(sides)
-				err := sides[k].ready()
-				if err == nil {
-					got[k], err = one(sides[k].wire)
-				}
-				if err != nil {
-					return err
-				}
-			}
-			for k, c := range cs {
-				c.add(got[0], got[k+1])
-			}
-			b.say("%s, round %d/%d: %.2f against %.2f %s", cs[0].Name, i+1, rounds, got[0], got[1:], unit)
-		}
-		b.compare(cs...)
-		return nil
-	}
-	if p.keys == nil { // WireGuard encrypts in other threads than the sender's
-		if err := measure(slices.Concat(sides, []side{tracked}), "processor time of one packet", "µs", 0, (*wire).packet); err != nil {
+	for _, s := range sides {
+		if err := b.poll(ctx, lab.Slow(30*time.Second), "pods reach each other", func() error { return reaches(ctx, s.wire) }); err != nil {
 			return err
 		}
-	} else {
-		sides = append(sides, tracked)
 	}
-	for _, streams := range []int{1, 8} {
-		name := fmt.Sprintf("TCP, %d streams", streams)
-		if streams == 1 {
-			name = "TCP, 1 stream"
-		}
-		err := measure(sides, name, "Gbit/s", p.least, func(w *wire) (float64, error) { return w.throughput(ctx, streams, time.Second) })
-		if err != nil {
+	return compare(ctx, "pod to pod, "+p.name, sides)
+}
+
+func (b *bench) comparePath(ctx context.Context, name string, sides []side) error {
+	for _, p := range []pattern{onePacket, bulk(1), bulk(8)} {
+		if err := b.compareSlices(ctx, name, sides, p, b.size.sliced); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// side is one of those that are compared: a path, and what its nodes do with its packets.
-type side struct {
-	*wire
-	name    string
-	prepare func() error // nil: nothing
-	limit   bool         // the physical limit, for which there is no goal
-}
-
-func (s *side) ready() error {
-	if s.prepare == nil {
-		return nil
-	}
-	return s.prepare()
 }
 
 // track has the plain nodes track connections, as all nodes do where anything translates Services or

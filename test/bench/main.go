@@ -36,6 +36,7 @@ type size struct {
 	rest    time.Duration // before the memory of an idle node is read
 	settle  time.Duration // between a workload and the reading of its memory
 	flood   time.Duration // of denied packets
+	sliced  time.Duration // CPU time of each side in a comparison by slices
 	filters int           // changes of a BGPFilter
 	changes int           // of each kind and size of cluster, forth and back
 	// services are the sizes of the cluster in which Services are measured: what one endpoint's change costs must not
@@ -44,8 +45,8 @@ type size struct {
 }
 
 var sizes = map[string]size{
-	"full":  {pairs: 5, pods: 50, burst: 50, starts: 100, rest: time.Minute, settle: 30 * time.Second, flood: 15 * time.Second, filters: 20, changes: 50, services: [2]int{500, 5_000}},
-	"short": {pairs: 5, pods: 20, burst: 50, starts: 50, rest: 10 * time.Second, settle: 10 * time.Second, flood: 5 * time.Second, filters: 10, changes: 20, services: [2]int{100, 1_000}},
+	"full":  {pairs: 5, pods: 50, burst: 50, starts: 100, rest: time.Minute, settle: 30 * time.Second, flood: 15 * time.Second, sliced: 2 * time.Second, filters: 20, changes: 50, services: [2]int{500, 5_000}},
+	"short": {pairs: 5, pods: 20, burst: 50, starts: 50, rest: 10 * time.Second, settle: 10 * time.Second, flood: 5 * time.Second, sliced: time.Second, filters: 10, changes: 20, services: [2]int{100, 1_000}},
 }
 
 // savedResults holds the samples behind the page.
@@ -68,6 +69,8 @@ type bench struct {
 	began     time.Time
 	report    Report
 	exits     []error // of agents in the labs of the running part
+
+	otherBinDir string // of --against, or empty
 }
 
 func main() {
@@ -97,6 +100,7 @@ func run(ctx context.Context, args []string) error {
 	command := fs.String("command", "", "the command line to show in the results; default: this one")
 	state := fs.String("state", "/var/tmp/cwb", "directory for the labs' state; must be on a disk and have a short path")
 	bin := fs.String("bin", "bin", "directory with causeway and the CNI plugins")
+	against := fs.String("against", "", "with --only encap, wireguard or egress: the bin directory of another build to compare with")
 	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress, flows, preview, dns; default: those of the page, which is then written")
 	details := fs.Bool("details", false, "also measure what the page omits: BFD, legacy iptables, 10,000 routes, 100 policies, a flood from one source")
 	update := fs.Bool("update", false, "with --only: replace the results of these parts in the --json file of the same commit, and write the page")
@@ -132,6 +136,9 @@ func run(ctx context.Context, args []string) error {
 		if name != "" && !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
 			return fmt.Errorf("--only %q: want some of attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress, flows, preview, dns", *only)
 		}
+	}
+	if err := b.setOtherBuild(*against, chosen, *update); err != nil {
+		return fmt.Errorf("--against: %w", err)
 	}
 	if err := kubernetesThere(); err != nil && *only == "" {
 		if *mode == "full" {

@@ -78,8 +78,14 @@ func pass(from, to *os.File) error {
 const packetPort = 5202
 
 // dial connects the two pods, both ends in this process.
-func (w *wire) dial() (from, to *os.File, err error) {
-	socket := func() (int, error) { return unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0) }
+func (w *wire) dial() (from, to *os.File, err error) { return w.dialWith(tcpSocket) }
+
+func tcpSocket() (int, error) {
+	return unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+}
+
+// dialWith is dial with a function that creates the client's and the listener's socket.
+func (w *wire) dialWith(socket func() (int, error)) (from, to *os.File, err error) {
 	var listener, client int
 	err = w.to.Do(func() (err error) {
 		if listener, err = socket(); err != nil {

@@ -180,7 +180,7 @@ func (r *Report) summary() *Report {
 	s := *r
 	s.Breakdowns = nil
 	s.Comparisons = slices.DeleteFunc(slices.Clone(r.Comparisons), func(c Comparison) bool {
-		return isDetail(c.Name) || strings.Contains(c.Versus, "connections tracked") && c.Unit == "Gbit/s"
+		return isDetail(c.Name) || c.Versus == natOutgoingIn+equalLab
 	})
 	s.Figures = slices.DeleteFunc(slices.Clone(r.Figures), func(f Figure) bool { return isDetail(f.Name) })
 	s.PolicyChanges = slices.DeleteFunc(slices.Clone(r.PolicyChanges), func(c PolicyChange) bool { return c.GrowthTime == 0 })

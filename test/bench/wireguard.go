@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -21,24 +22,21 @@ import (
 // wireGuardBench measures throughput against a tunnel made with wg(8), and the cost of a node that joins. Both sides use
 // the kernel's module if there is one, and wireguard-go otherwise.
 func (b *bench) wireGuardBench(ctx context.Context) error {
-	return errors.Join(b.wireGuardThroughput(ctx), b.wireGuardJoin(ctx))
+	err := b.withTwins(ctx, "test/bench/encap/encap.clab.yml", "cwb-wg", func(labs twins) error { return b.wireGuardThroughput(ctx, labs) })
+	return errors.Join(err, b.wireGuardJoin(ctx))
 }
 
-func (b *bench) wireGuardThroughput(ctx context.Context) error {
-	l, err := b.up(ctx, "test/bench/encap/encap.clab.yml", "cwb-wg")
-	if err != nil {
-		return err
-	}
-	defer b.down(ctx, l)
-	f := &fabric.Fabric{Lab: l}
+func (b *bench) wireGuardThroughput(ctx context.Context, labs twins) error {
 	p := path{name: "WireGuard", pool: "ipipMode: Never, vxlanMode: Never", felix: "wireguardEnabled: true", mtu: 1440, least: 0.95, device: []string{
 		"wg set tunnel listen-port 51820 private-key /run/key peer KEYOTHER endpoint 10.60.OTHER.2:51820 allowed-ips 10.61.OTHER.0/24",
 	}}
-	native, err := l.Node("p1").HasWireGuard()
+	native, err := labs[0].Node("p1").HasWireGuard()
 	if err != nil {
 		return err
 	}
+	compare := b.compareWireGuardGo
 	if native {
+		compare = b.compareWallTime
 		p.device = append([]string{"ip link add tunnel type wireguard"}, p.device...)
 	} else {
 		p.name = "wireguard-go"
@@ -49,12 +47,82 @@ func (b *bench) wireGuardThroughput(ctx context.Context) error {
 			return err
 		}
 		p.keys = append(p.keys, fmt.Sprint("KEY", 3+i), key.PublicKey().String())
-		n := l.Node(name)
-		if err := errors.Join(os.WriteFile(n.Path("/run/key"), []byte(key.String()), 0o600), n.ProvideWireGuard(ctx, "tunnel"), f.Agents()[i].ProvideWireGuard(ctx, "wireguard.cali")); err != nil {
-			return err
+		for _, f := range labs {
+			n := f.Node(name)
+			err := errors.Join(
+				os.WriteFile(n.Path("/run/key"), []byte(key.String()), 0o600),
+				n.ProvideWireGuard(ctx, "tunnel"),
+				f.Agents()[i].ProvideWireGuard(ctx, "wireguard.cali"),
+			)
+			if err != nil {
+				return err
+			}
 		}
 	}
-	return b.onPath(ctx, f, p)
+	return b.onPath(ctx, labs, p, compare)
+}
+
+// compareWireGuardGo includes the CPU time of wireguard-go on both nodes of each side.
+func (b *bench) compareWireGuardGo(ctx context.Context, name string, sides []side) error {
+	for i, s := range sides {
+		device := "wireguard.cali"
+		if s.name == plainRouting || s.name == trackedRouting {
+			device = "tunnel"
+		}
+		for _, end := range []wireEnd{s.from, s.to} {
+			pid, err := wireGuardGoPID(ctx, end.(*lab.Pod).Node(), device)
+			if err != nil {
+				return err
+			}
+			sides[i].helpers = append(sides[i].helpers, pid)
+		}
+	}
+	// A step takes much longer than sliceTime here, so enough turns need more time.
+	if err := b.compareSlices(ctx, name, sides, bulk(1), 3*b.size.sliced); err != nil {
+		return err
+	}
+	return b.compareSlices(ctx, name, sides, bulk(8), 8*b.size.sliced)
+}
+
+func wireGuardGoPID(ctx context.Context, n *lab.Node, device string) (int, error) {
+	shell, err := n.NewDaemon("wireguard-go-" + device).PID(ctx)
+	if err != nil {
+		return 0, err
+	}
+	pids, err := children(shell)
+	if err != nil {
+		return 0, err
+	}
+	if len(pids) != 1 {
+		return 0, fmt.Errorf("node %s has %d processes of wireguard-go for %s, want 1", n, len(pids), device)
+	}
+	return pids[0], nil
+}
+
+// compareWallTime compares with iperf3. The kernel's module encrypts in worker threads, whose CPU time belongs to no side.
+func (b *bench) compareWallTime(ctx context.Context, name string, sides []side) error {
+	for _, s := range sides {
+		stop, err := s.serve(ctx)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	for _, p := range []pattern{bulk(1), bulk(8)} {
+		turns := make([][]float64, 2*b.size.pairs)
+		for i := range turns {
+			turns[i] = make([]float64, len(sides))
+			for _, k := range rand.Perm(len(sides)) {
+				rate, err := sides[k].throughput(ctx, p.streams, time.Second)
+				if err != nil {
+					return err
+				}
+				turns[i][k] = rate
+			}
+		}
+		b.compareTurns(name+", "+p.name, "Gbit/s", sides, turns)
+	}
+	return nil
 }
 
 // joinSide is one agent with simulated other nodes.
