@@ -32,6 +32,9 @@ const TokenKey = "causeway-token"
 // of them. One that is not the first, or begins after an event, is GoBGP's own.
 const PackedKey = "causeway-packed"
 
+// OwnRoutesKey is the gRPC metadata key that makes ResetPeer advertise only the node's own routes, without End-of-RIB.
+const OwnRoutesKey = "causeway-own-routes"
+
 // MalformedKey is the gRPC metadata key with which a ListPeer call requests a trailer of the same name. Each value of the
 // trailer is a peer's address, a space, and a description of its routes that are treated as withdrawn.
 const MalformedKey = "causeway-malformed-bin"

@@ -56,9 +56,9 @@ func (l *life) apply(ctx context.Context, resync bool) error {
 	if errs[0] == nil {
 		// Without its policy a peer could become a transit: sessions wait for that.
 		l.choreo.want = want
-		errs = append(errs, l.advertise(ctx, want), l.greet(ctx), l.applyPeers(ctx, want))
+		errs = append(errs, l.advertise(ctx, want), l.advertiseEarly(ctx), l.applyPeers(ctx, want))
 	}
-	if !l.advertisedDuringDeferral() {
+	if len(l.deferredSessions()) == 0 {
 		errs = append(errs, l.withdraw(ctx, want))
 	}
 	err := errors.Join(errs...)
@@ -265,7 +265,9 @@ func (l *life) applyPeers(ctx context.Context, want *bgp.Speaker) error {
 	l.recordAbsent(now)
 	open, err := l.openListeners(ctx, now)
 	errs = append(errs, err)
-	for _, t := range []time.Time{open, turn, expiry} {
+	poll, err := l.observeDeferral(ctx)
+	errs = append(errs, err)
+	for _, t := range []time.Time{open, turn, expiry, poll} {
 		next = earliest(next, t)
 	}
 	if again {

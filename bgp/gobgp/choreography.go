@@ -2,7 +2,6 @@ package gobgp
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -236,30 +235,6 @@ func (l *life) closeGate(ctx context.Context, now time.Time) error {
 		}
 	}
 	return err
-}
-
-// greet sends our routes and End-of-RIB at once to each returning peer that gets nothing from us
-// but our own prefixes: there is no other peer to wait for, and the sooner its restart is over,
-// the less a second death can cost (RFC 4724, section 4.2). The others wait for the gate.
-func (l *life) greet(ctx context.Context) error {
-	var errs []error
-	for a, p := range l.established() {
-		l.mu.Lock()
-		s := l.sessions[a]
-		due := s.up() && l.returning[a] && !s.greeted
-		l.mu.Unlock()
-		if !due || l.passesOn(p) {
-			continue
-		}
-		if err := l.softReset(ctx, a, api.ResetPeerRequest_OUT); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		l.mu.Lock()
-		s.greeted, l.endOfRIBAt = true, time.Now()
-		l.mu.Unlock()
-	}
-	return errors.Join(errs...)
 }
 
 // passesOn reports whether routes of another peer are passed on to p.

@@ -29,7 +29,7 @@ func (l *life) owesEndOfRIB() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.sessions {
-		if s.connected() && (l.deferring && !s.greeted || time.Since(l.endOfRIBAt) < sendTime) {
+		if s.connected() && (l.deferring && !s.early.endOfRIB || time.Since(l.endOfRIBAt) < sendTime) {
 			return true
 		}
 	}
@@ -44,20 +44,4 @@ func (l *life) setDeferring(on bool) {
 		l.endOfRIBAt = time.Now()
 	}
 	l.deferring = on
-}
-
-// advertisedDuringDeferral reports whether a peer has already received our routes while the restart gate (gate.go)
-// still makes GoBGP suppress updates. A route that is deleted in this period would never be withdrawn from that peer.
-func (l *life) advertisedDuringDeferral() bool {
-	if l.choreo.gate == nil {
-		return false
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, s := range l.sessions {
-		if s.up() && s.greeted {
-			return true
-		}
-	}
-	return false
 }

@@ -87,7 +87,7 @@ type session struct {
 	asn         uint32    // the peer's, as it said last
 	families    familySet // that the present session may carry
 	eors        familySet // whose End-of-RIB was received in it
-	greeted     bool      // our routes were sent ahead of the gate
+	early       earlyUpdate
 	graceful    capability
 	restartTime time.Duration // of the peer's capability; 0: not known
 	stale       bool          // the speaker still holds routes of the session before
@@ -428,7 +428,8 @@ func (l *life) takePeer(p *api.Peer) {
 		s.state, s.since = state, now
 		if state == api.PeerState_ESTABLISHED {
 			s.families, s.eors = setOf(families(a)...), 0
-			s.greeted, s.graceful, s.restartTime, s.stale = false, unknown, 0, false
+			s.early = earlyUpdate{}
+			s.graceful, s.restartTime, s.stale = unknown, 0, false
 			s.refusals = allowance{}
 			s.established, s.dead = now, false
 		} else if was == api.PeerState_ESTABLISHED {

@@ -75,6 +75,7 @@ func Run(ctx context.Context, opts Options) error {
 	sessions := erratum.NewSessions(log)
 	routes := erratum.NewRoutes()
 	messages := newFilter(sessions.Logger(log))
+	own := &ownRoutes{}
 	log.observe, g.feed.changed = routes.Log, routes.BestChanged
 	srv := server.NewBgpServer(
 		server.LoggerOption(messages),
@@ -84,7 +85,7 @@ func Run(ctx context.Context, opts Options) error {
 			grpc.UnaryInterceptor(g.unary),
 			grpc.ChainUnaryInterceptor(sessions.Unary), // runs after the guard
 			grpc.StreamInterceptor(g.stream),
-			grpc.ChainUnaryInterceptor(routes.Unary, messages.unary),
+			grpc.ChainUnaryInterceptor(routes.Unary, messages.unary, own.unary),
 			grpc.ChainStreamInterceptor(routes.Stream, messages.stream),
 			grpc.MaxRecvMsgSize(maxMessage),
 			grpc.MaxSendMsgSize(maxMessage),
@@ -92,6 +93,7 @@ func Run(ctx context.Context, opts Options) error {
 	)
 	sessions.Attach(srv)
 	messages.srv = srv
+	own.srv = srv
 	tap(srv, g.feed)
 	go srv.Serve() // for as long as the process lives; GoBGP has no way to end it
 	go limits.Run(ctx, srv)

@@ -53,7 +53,8 @@
 //   - filter.go, conn.go: the parser crashes, accepts attributes that must be ignored (bgp/sanitize), and does not log a
 //     NOTIFICATION before Established. A hold time of 0 fails every write.
 //   - confirm.go: an abandoned connection ends the peer's graceful restart.
-//   - tap.go: WatchEvent is slow. Only this file and filter.go use unexported names.
+//   - ownroutes.go: a restart also defers the node's own routes.
+//   - tap.go: WatchEvent is slow. Only this file, filter.go and ownroutes.go use unexported names.
 //   - redact.go: API responses contain passwords.
 //   - guard.go, log.go: bad arguments of a call panic or exit.
 //
