@@ -87,6 +87,11 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 			}
 			fmt.Fprintf(b.Out, "round %d took %s; so far %s\n", round, time.Since(began).Round(time.Second), totals)
 		}
+		if len(cfg.Kinds) > 0 {
+			fmt.Fprintln(b.Out, "the excused share has no limit, because -kinds may select only faults with an excuse")
+		} else {
+			failures = append(failures, totals.checkExcusedShare())
+		}
 		return errors.Join(failures...)
 	})
 	return totals, err
@@ -121,7 +126,6 @@ func (b *testbed) plan(random *rand.Rand, kinds []faultKind, count int) []*fault
 // runRound applies the faults, waits for the lab to recover, and checks the state of the nodes.
 func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) error {
 	began := time.Now()
-	b.readvertises.Store(b.settings.exportsLearned())
 	var injected, cni sync.WaitGroup
 	for _, f := range faults {
 		f.cni = &cni

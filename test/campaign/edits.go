@@ -57,9 +57,7 @@ func addPolicy(ctx context.Context, f *fault) error {
 
 func editFilter(ctx context.Context, f *fault) error {
 	return f.edit(ctx, func(s *settings) (object, string) {
-		if s.filter += 1 + f.variant/3%3; s.exportsLearned() {
-			f.readvertises.Store(true)
-		}
+		s.filter += 1 + f.variant/3%3
 		return s.bgpFilter(), fmt.Sprint("variant ", s.filter%filterVariants)
 	})
 }

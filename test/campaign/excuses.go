@@ -17,8 +17,9 @@ import (
 // after the fault, the nodes have had the level until for grace without interruption: a dead agent cannot repair anything.
 // It ends earlier when they have had that level for quiet, and none of its packets was wrong in that time.
 type excuse struct {
-	loss      bool // allowed packets may be lost
-	forbidden bool // forbidden packets may pass
+	stated    statement // where the manual states the loss
+	loss      bool      // allowed packets may be lost
+	forbidden bool      // forbidden packets may pass
 	scope     scope
 	hosts     bool // it also applies to packets between hosts
 	until     level
@@ -61,10 +62,7 @@ const (
 	// interval before and one after it.
 	bfdTolerance = time.Second
 	// firstUpdateTime is the time that a speaker has from the start of a session to its first UPDATE.
-	firstUpdateTime = time.Second / 2
-	// deferralTime replaces it if a filter makes the node re-advertise routes. GoBGP then sends nothing until all
-	// peers are back (docs/reference/bgp.md, "When the agent or the speaker restarts").
-	deferralTime = 7 * time.Second
+	firstUpdateTime = time.Second
 	// parseTime is the time that the agent has to read a DNS answer. It may then hold it for maxHold (docs/reference/dns-policy.md),
 	// after a restart also for a known address.
 	parseTime, maxHold = time.Second / 4, 2 * time.Second
@@ -74,79 +72,87 @@ const (
 	saveRetry = 6 * time.Second
 )
 
+// convergence returns the excuse for packets between nodes until BGP has converged.
+func convergence(stated statement) excuse {
+	return excuse{stated: stated, loss: true, scope: fabricScope, hosts: true, until: converged, grace: repairTime, quiet: fabricQuiet}
+}
+
 // excuseFor returns the excuse of a fault, if it has one. others are the faults from its beginning until the fabric has converged again.
 func excuseFor(e event, others []event) (excuse, bool) {
-	convergence := excuse{loss: true, scope: fabricScope, hosts: true, until: converged, grace: repairTime, quiet: fabricQuiet}
-	if e.silent > 0 {
+	if e.silent > 0 && e.kind != speakerStop { // the speaker ignores SIGTERM
 		// A peer deletes its stale routes if a session ends again before they were refreshed (RFC 4724, section 4.2).
 		// No speaker can close that window. It must be short, unless a stall kept it open.
 		stalled := slices.ContainsFunc(others, func(o event) bool {
 			return o.host == e.host && (o.kind == speakerStall || o.kind == agentStall) && o.overlaps(e.begin.Add(-e.silent), e.begin)
 		})
-		return convergence, stalled || e.silent < lab.Slow(choose(e.readvertises, deferralTime, firstUpdateTime))
+		return convergence(statedSecondRestart), stalled || e.silent < lab.Slow(firstUpdateTime)
 	}
 	switch e.kind {
 	case rulesRemoved:
 		// Without rules nothing filters. With half of the rules, packets are dropped.
-		return excuse{loss: true, forbidden: true, scope: policyScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
+		return excuse{stated: statedFlush, loss: true, forbidden: true, scope: policyScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
 	case setsFlushed:
-		// The kernel has no notification for ipsets.
-		return excuse{loss: true, forbidden: true, scope: policyScope, until: ready, grace: setPollInterval + repairTime, quiet: nodeQuiet}, true
+		// The kernel has no notification for ipsets. No Deny rule of the lab has a set, so empty sets open no pod.
+		return excuse{stated: statedSetFlush, loss: true, scope: policyScope, until: ready, grace: setPollInterval + repairTime, quiet: nodeQuiet}, true
 	case routesRemoved:
 		// An agent that starts meanwhile has to receive the routes from its peers first.
-		return excuse{loss: true, scope: nodeScope, hosts: true, until: converged, grace: repairTime, quiet: nodeQuiet}, true
+		return excuse{stated: statedRepair, loss: true, scope: nodeScope, hosts: true, until: converged, grace: repairTime, quiet: nodeQuiet}, true
 	case sysctlReset:
-		return excuse{loss: true, scope: nodeScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
+		return excuse{stated: statedRepair, loss: true, scope: nodeScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
 	case linkFlap:
 		// The other nodes send to the ToR until its withdrawal reaches their kernels.
-		return convergence, true
+		return convergence(statedCarrierLoss), true
 	case bfdKill, bfdStop, bfdStall:
 		// A long silence is a dead path by definition. Restarts in quick succession add up.
-		return convergence, bfdAbsence(e, others) > bfdTolerance
+		return convergence(statedBFDAbsence), bfdAbsence(e, others) > bfdTolerance && !parksSessions(e, others)
 	case torRestart:
 		// RFC 4724 covers the restart of one end of a session, once. The ToR has no routes of a node that is down,
 		// and stale routes do not survive a second restart.
-		return convergence, slices.ContainsFunc(others, func(o event) bool { return o != e && interruptsBGP(o) })
+		return convergence(statedRouterRestart), slices.ContainsFunc(others, func(o event) bool { return o != e && interruptsBGP(o) })
 	case keyRotation, deviceRemoved:
 		// The other nodes drop the node's packets until they have read its new key.
-		convergence.grace, convergence.hosts = convergence.grace+handshakeRetry, false
-		return convergence, true
+		x := convergence(statedNewKey)
+		x.grace += handshakeRetry
+		x.hosts = false
+		return x, true
 	case egressRemoved:
-		return excuse{loss: true, scope: egressScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
+		return excuse{stated: statedRepair, loss: true, scope: egressScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
 	case drain:
-		// The agent of a drained node withdraws its routes when it stops (docs/reference/bgp.md).
-		if slices.ContainsFunc(others, func(o event) bool { return o.host == e.host && o.terminates && o.overlaps(e.begin, e.end) }) {
-			return convergence, true
+		// The agent of a drained node withdraws its routes when it stops.
+		if slices.ContainsFunc(others, func(o event) bool {
+			return o.host == e.host && o.terminates && o.kind != bfdStop && o.overlaps(e.begin, e.end)
+		}) {
+			return convergence(statedDrainedStop), true
 		}
-		// A move loses packets to the holders' own addresses (docs/reference/egress.md, "Limits"). The two ToRs pass on a new
-		// preference at different times, so a route lacks one uplink for a moment (docs/reference/hosts.md, "Strict rp_filter").
-		return excuse{loss: true, scope: choose(e.strict, reversePathScope, holderScope), until: converged, grace: repairTime}, true
+		// A move loses packets to the holders' own addresses. The two ToRs pass on a new
+		// preference at different times, so a route lacks one uplink for a moment.
+		return excuse{stated: choose(e.strict, statedStrictDrain, statedEgressMove), loss: true, scope: choose(e.strict, reversePathScope, holderScope), until: converged, grace: repairTime}, true
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
-		return excuse{loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime + choose(e.podStream, streamSilence, 0)}, true
+		return excuse{stated: statedPolicyChange, loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime + choose(e.podStream, streamSilence, 0)}, true
 	case queueLost:
 		// The kernel drops the queued answers when their socket closes or a hook is removed. The excuse ends with the event.
-		return excuse{loss: true, scope: queryScope, until: down}, true
+		return excuse{stated: statedLostAnswers, loss: true, scope: queryScope, until: down}, true
 	case answersUnread, parserKill, dnsTableRemoved:
 		// Answers pass unread, so a new address stays closed. Queries and known addresses must work.
-		return excuse{loss: true, scope: newAddressScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
+		return excuse{stated: statedUnreadAnswers, loss: true, scope: newAddressScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
 	case namesForgotten:
 		// Each address is closed until its next query. A long flow takes a moment to notice that, so there is no early end.
-		return excuse{loss: true, scope: nameScope, until: ready, grace: repairTime}, true
+		return excuse{stated: statedLostNames, loss: true, scope: nameScope, until: ready, grace: repairTime}, true
 	case nameSwitch:
-		return excuse{loss: true, forbidden: true, scope: nameScope, until: ready, grace: repairTime}, true
-	case downgrade:
+		return excuse{stated: statedPolicyChange, loss: true, forbidden: true, scope: nameScope, until: ready, grace: repairTime}, true
+	case openingDowngrade:
 		// The agents of 3af8cfb and 0035af7 can open all pods for a moment while they start.
-		return excuse{forbidden: true, scope: nodeScope, until: converged, grace: repairTime}, true
+		return excuse{stated: statedDowngrade, forbidden: true, scope: policyScope, until: converged, grace: repairTime}, true
 	case freshAgent:
 		// The check removes all of the agent's objects from the kernel.
-		return excuse{loss: true, forbidden: true, scope: policyScope, hosts: true, until: converged, grace: time.Second / 2, quiet: nodeQuiet}, true
+		return excuse{stated: statedFlush, loss: true, forbidden: true, scope: policyScope, hosts: true, until: converged, grace: time.Second / 2, quiet: nodeQuiet}, true
 	}
 	return excuse{}, false
 }
 
 // pinnedInterfaceTime is how long wireguard-go may keep sending on the interface of a peer's last packet after the route
-// has moved. The kernel's module follows the route.
+// has moved. The kernel's module follows the route (docs/reference/encryption.md, "Limits").
 const pinnedInterfaceTime = 15 * time.Second
 
 // parts divides an excuse that waits for BGP. Policies and the routes of local pods do not need BGP, so their part ends
@@ -161,15 +167,28 @@ func (x excuse) parts(wireGuardGo bool) (local, remote excuse) {
 }
 
 func interruptsBGP(e event) bool {
-	return slices.Contains([]string{agentKill, agentStop, agentStall, speakerKill, speakerStop, speakerStall, backendSwitch,
+	return slices.Contains([]string{agentKill, agentStop, agentStall, speakerKill, speakerStall, backendSwitch,
 		stateReadOnly, stateLost, dnsFileDamaged, torRestart, processExit}, e.kind)
+}
+
+func interruptsBFD(e event) bool {
+	return slices.Contains([]string{bfdKill, bfdStop, bfdStall}, e.kind)
+}
+
+// parksSessions reports whether a BFD process could raise its peers' detection time before it exited. That needs SIGTERM,
+// a running agent and undisturbed sessions.
+func parksSessions(e event, others []event) bool {
+	return e.terminates && !slices.ContainsFunc(others, func(o event) bool {
+		sameNode := o.host == e.host || o.host == nil
+		return o != e && sameNode && (interruptsBGP(o) || interruptsBFD(o) || o.kind == linkFlap)
+	})
 }
 
 // bfdAbsence returns the length of a fault of the BFD process, joined with the faults that follow it within bfdTolerance.
 func bfdAbsence(e event, others []event) time.Duration {
 	end := e.end
 	for _, o := range others {
-		if o.host == e.host && slices.Contains([]string{bfdKill, bfdStop, bfdStall}, o.kind) && o.overlaps(e.begin, end.Add(bfdTolerance)) {
+		if o.host == e.host && interruptsBFD(o) && o.overlaps(e.begin, end.Add(bfdTolerance)) {
 			end = latest(end, o.end)
 		}
 	}
@@ -183,7 +202,7 @@ const secondRestart = "second-restart"
 const processExit = "exit"
 
 // processExited records the exit of a process. The only excuse: an agent does not start without its directory of
-// manifests, because that may be an unmounted file system.
+// manifests, because that may be an unmounted file system (docs/reference/standalone.md).
 func (b *testbed) processExited(h *host, p *process, started time.Time, exit string) {
 	h.health.disturb()()
 	b.history.record(event{kind: processExit, host: h, detail: p.daemon.Name + ": " + exit})()

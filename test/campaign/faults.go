@@ -97,7 +97,7 @@ func (f *fault) length(limit time.Duration) time.Duration {
 func (f *fault) begin(ctx context.Context, on *host, format string, args ...any) (end func()) {
 	f.cni.Go(func() { f.failed.add(f.replacePod(ctx, f.host)) })
 	return f.history.record(event{
-		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent, readvertises: f.readvertises.Load(),
+		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent,
 		terminates: f.terminates, family: f.family, strict: f.has(strictRPFilter), podStream: f.PodStream,
 	})
 }
@@ -178,6 +178,7 @@ func (f *fault) bfdAbsence() time.Duration {
 func (f *fault) restartBFD(ctx context.Context, signal syscall.Signal) error {
 	f.host.bfd.mu.Lock()
 	defer f.host.bfd.mu.Unlock()
+	f.terminates = signal == syscall.SIGTERM
 	defer f.begin(ctx, f.host, "%s, down for %s", signal, f.bfdAbsence())()
 	return f.host.bfd.restart(ctx, signal, func() error { sleep(ctx, f.bfdAbsence()); return nil })
 }

@@ -18,11 +18,9 @@ type event struct {
 	// silent is set if the fault killed a speaker that had established a session and not yet sent its routes. It is the
 	// age of the oldest such session.
 	silent time.Duration
-	// readvertises is set if the BGPFilter had an export rule with Accept at some time in the round.
-	readvertises bool
 	// family is set if the fault damages only one address family.
 	family family
-	// terminates is set if the fault sent SIGTERM to the agent.
+	// terminates is set if the fault sent SIGTERM to the agent or the BFD process.
 	terminates bool
 	// strict is set if the nodes have a strict rp_filter.
 	strict    bool

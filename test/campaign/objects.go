@@ -101,9 +101,6 @@ func (s settings) felix() object {
 
 const filterVariants = 4
 
-// exportsLearned reports whether the filter has an export rule with Accept.
-func (s settings) exportsLearned() bool { return s.filter%filterVariants >= 2 }
-
 // bgpFilter returns a filter that passes the routes of pods and nodes in every variant.
 func (s settings) bgpFilter() object {
 	const in = "matchOperator: In, action"

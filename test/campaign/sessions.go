@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/causeway-net/causeway/test/lab"
 )
 
 const bgpPort = 179
@@ -28,10 +30,13 @@ func freeze(h *host, speaker *os.Process) (silent time.Duration, err error) {
 				if s.TCPInfo == nil || id.Destination.IsLoopback() || id.SourcePort != bgpPort && id.DestinationPort != bgpPort {
 					continue
 				}
-				// Two segments are OPEN and KEEPALIVE. A third is the first UPDATE, which may have only some of the
-				// routes.
-				if segments := s.TCPInfo.Data_segs_out; s.InetDiagMsg.State == netlink.TCP_ESTABLISHED && (segments == 2 || segments == 3) {
-					silent = max(silent, time.Duration(s.TCPInfo.Last_data_sent+1)*time.Millisecond)
+				// Two segments are OPEN and KEEPALIVE. A third is the first UPDATE. Further own routes follow it at once, but
+				// End-of-RIB may be deferred.
+				segments := s.TCPInfo.Data_segs_out
+				age := time.Duration(s.TCPInfo.Last_data_sent+1) * time.Millisecond
+				incomplete := segments == 2 || segments == 3 && age < lab.Slow(firstUpdateTime)
+				if s.InetDiagMsg.State == netlink.TCP_ESTABLISHED && incomplete {
+					silent = max(silent, age)
 				}
 			}
 		}

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"text/template"
 	"time"
 
@@ -78,9 +77,8 @@ type testbed struct {
 	kubernetes *kubernetes // nil with a directory
 	replicas   []*process  // of the controller
 
-	settingsMu   sync.Mutex
-	settings     settings
-	readvertises atomic.Bool // for event.readvertises
+	settingsMu sync.Mutex
+	settings   settings
 
 	torMu, datastoreMu sync.Mutex // held by the fault that has taken down a ToR or the datastore
 	namesMu            sync.Mutex // held by the fault that has removed the rule with names

@@ -14,6 +14,8 @@ type Totals struct {
 	Faults  int
 	Packets int // of all probes
 	Share       // of Packets, under any excuse
+	// Allowed and Forbidden divide Packets by the verdict of the policy.
+	Allowed, Forbidden Coverage
 	// ByRule divides Share by the kind of fault. A packet under several excuses counts for the earliest fault.
 	ByRule map[string]Share
 	// LongestOutage is the longest time for which a probe was wrong, also under an excuse.
@@ -39,6 +41,8 @@ func (t *Totals) addExcused(rule string, s Share) {
 // Add adds the counts of another run.
 func (t *Totals) Add(o Totals) {
 	t.Faults, t.Packets = t.Faults+o.Faults, t.Packets+o.Packets
+	t.Allowed.add(o.Allowed)
+	t.Forbidden.add(o.Forbidden)
 	t.LongestOutage, t.LongestSilence = max(t.LongestOutage, o.LongestOutage), max(t.LongestSilence, o.LongestSilence)
 	for rule, s := range o.ByRule {
 		t.addExcused(rule, s)
@@ -50,8 +54,8 @@ func (t Totals) percent(packets int) float64 {
 }
 
 func (t Totals) String() string {
-	return fmt.Sprintf("%d faults, %d packets, %d or %.1f %% under an excuse (%d of those lost or passed); longest outage %.1f s, unreported %.1f s",
-		t.Faults, t.Packets, t.Excused, t.percent(t.Excused), t.Wrong, t.LongestOutage.Seconds(), t.LongestSilence.Seconds())
+	return fmt.Sprintf("%d faults, %d packets, %d or %.1f %% under an excuse (%.1f %% of the allowed, %.1f %% of the forbidden; %d lost or passed); longest outage %.1f s, unreported %.1f s",
+		t.Faults, t.Packets, t.Excused, t.percent(t.Excused), t.Allowed.percent(), t.Forbidden.percent(), t.Wrong, t.LongestOutage.Seconds(), t.LongestSilence.Seconds())
 }
 
 // ExcuseTable returns one line for each rule, with its share of all packets. The largest is first.

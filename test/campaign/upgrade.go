@@ -14,26 +14,35 @@ import (
 )
 
 // The kinds of the events that replace an agent.
-const upgrade, downgrade = "upgrade", "downgrade"
+const upgrade, downgrade, openingDowngrade = "upgrade", "downgrade", "opening-downgrade"
 
-// Upgrade starts a lab with the binaries in oldBin, replaces them node by node with those of s.BinDir, and goes back
+// nodeBinaries are the binaries that a rollout replaces.
+var nodeBinaries = []string{"causeway", "causeway-cni"}
+
+// downgradeTo returns the kind of the events of a downgrade to a release.
+func downgradeTo(release string) string {
+	return choose(release == "3af8cfb" || release == "0035af7", openingDowngrade, downgrade)
+}
+
+// Upgrade starts a lab with a release's binaries in oldBin, replaces them node by node with those of s.BinDir, and goes back
 // the same way. The probes run all the time, and no loss is excused. Each release deletes pods that the other one added.
 // A lab with egress addresses does not go back. With s.PodStream the new controller starts first, and stays.
-func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err error) {
+func Upgrade(ctx context.Context, s Setup, release, oldBin string) (totals Totals, err error) {
 	newBin := s.BinDir
 	s.oldRelease = true
 	if s.BinDir, err = os.MkdirTemp("", "causeway-upgrade-"); err != nil {
 		return totals, err
 	}
 	defer os.RemoveAll(s.BinDir)
-	if err := errors.Join(os.Chmod(s.BinDir, 0o755), install(oldBin, s.BinDir)); err != nil {
+	// causewayctl only saves the state of a failed lab, so the old release needs none.
+	if err := errors.Join(os.Chmod(s.BinDir, 0o755), install(newBin, s.BinDir, "causewayctl"), install(oldBin, s.BinDir, nodeBinaries...)); err != nil {
 		return totals, err
 	}
 	err = withTestbed(ctx, s, false, func(ctx context.Context, b *testbed) error {
 		began := time.Now()
 		err := b.rollOut(ctx, upgrade, newBin)
 		if err == nil && !s.Egress {
-			err = b.rollOut(ctx, downgrade, oldBin)
+			err = b.rollOut(ctx, downgradeTo(release), oldBin)
 		}
 		if err == nil {
 			err = b.awaitRecovery(ctx, began)
@@ -50,7 +59,7 @@ func Upgrade(ctx context.Context, s Setup, oldBin string) (totals Totals, err er
 
 // rollOut installs the binaries of a release and restarts one agent after the other.
 func (b *testbed) rollOut(ctx context.Context, kind, bin string) error {
-	if err := install(bin, b.BinDir); err != nil {
+	if err := install(bin, b.BinDir, nodeBinaries...); err != nil {
 		return err
 	}
 	streams := b.PodStream && kind == upgrade
@@ -82,8 +91,8 @@ func (b *testbed) rollOut(ctx context.Context, kind, bin string) error {
 }
 
 // install replaces the binaries in to by those in from. A running process keeps its own file.
-func install(from, to string) error {
-	for _, name := range []string{"causeway", "causeway-cni", "causewayctl"} {
+func install(from, to string, names ...string) error {
+	for _, name := range names {
 		data, err := os.ReadFile(filepath.Join(from, name))
 		if err != nil {
 			return err

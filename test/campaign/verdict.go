@@ -198,6 +198,8 @@ func evaluate(packets []packet, windows []window, switches []event) (Totals, []*
 	for _, p := range packets {
 		allow := allowed(p, switches)
 		excuse := slices.IndexFunc(windows, func(w window) bool { return w.covers(p, allow) })
+		coverage := choose(allow, &totals.Allowed, &totals.Forbidden)
+		coverage.add(Coverage{Packets: 1, Excused: choose(excuse >= 0, 1, 0)})
 		wrong := p.wrong(allow)
 		switch {
 		case excuse >= 0:

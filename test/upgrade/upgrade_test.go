@@ -6,8 +6,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/causeway-net/causeway/test/campaign"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
@@ -19,96 +20,112 @@ const root = "../.."
 
 var releases = []string{"3af8cfb", "0035af7", "d06be91", "ef5fdc6"}
 
-// binVar names the directory with one subdirectory of binaries for each release. It is set for the inner process.
-const binVar = "UPGRADE_TEST_RELEASES"
+// binVar names the directory of the old release's binaries. It is set in the process of a lab.
+const binVar = "UPGRADE_TEST_RELEASE"
 
-// TestMain builds the releases, which may download modules, and runs the tests in a new network namespace.
 func TestMain(m *testing.M) {
 	lab.Reexec()
-	if os.Getenv(binVar) != "" {
-		os.Exit(m.Run())
-	}
-	if err := buildAndRun(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
+	os.Exit(m.Run())
 }
 
-func buildAndRun() error {
-	dir, err := os.MkdirTemp("", "causeway-releases-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	for _, release := range releases {
-		const script = `set -o pipefail; mkdir "$2" && git -C "$3" archive "$1" | tar -x -C "$2" &&
-go -C "$2" build -trimpath -buildvcs=false -ldflags '-s -w' -o bin/ ./cmd/causeway ./cmd/causeway-cni ./cmd/causewayctl`
-		if out, err := exec.Command("bash", "-c", script, "build", release, filepath.Join(dir, release), root).CombinedOutput(); err != nil {
-			return fmt.Errorf("build release %s (a shallow clone needs `git fetch --unshallow`): %w\n%s", release, err, out)
-		}
-	}
-	if err := os.Setenv(binVar, dir); err != nil {
-		return err
-	}
-	if code, _ := sandbox.Reexec(sandbox.Config{}); code != 0 {
-		return fmt.Errorf("the tests exited with code %d", code)
-	}
-	return nil
+// upgradeLab is one upgrade, and usually the downgrade.
+type upgradeLab struct {
+	release    string
+	variant    string
+	kubernetes bool
+	setup      campaign.Setup
 }
 
-func TestUpgradeAndBack(t *testing.T) {
-	var apiPort sync.Mutex // only one API server can listen in the namespace
-	count := 0
+func allLabs() (labs []upgradeLab) {
 	for _, release := range releases {
 		for _, datastore := range []string{"folder", "kubernetes"} {
 			for _, backend := range []string{"iptables", "nftables"} {
-				count++
-				name := fmt.Sprintf("upgrade-%d-%d", os.Getpid(), count)
-				t.Run(release+"/"+datastore+"/"+backend, func(t *testing.T) {
-					t.Parallel()
-					setup := campaign.Setup{
-						Name: name, BinDir: filepath.Join(root, "bin"), Deploy: filepath.Join(root, "deploy"), NFTables: backend == "nftables",
-						LogDir: filepath.Join(os.TempDir(), "causeway-upgrade-logs", release+"-"+datastore+"-"+backend), Out: t.Output(),
-						// Recent kernels refuse this release's nftables rules for sets of prefixes.
-						AnySource: release == "3af8cfb" && backend == "nftables",
-						PodStream: (release == "d06be91" || release == "ef5fdc6") && datastore == "kubernetes" && backend == "nftables",
-					}
-					if datastore == "kubernetes" {
-						apiPort.Lock()
-						defer apiPort.Unlock()
-						var err error
-						if setup.API, err = apiserver.Start(t.TempDir()); err != nil {
-							t.Fatal(err)
-						}
-						defer setup.API.Stop()
-					}
-					totals, err := campaign.Upgrade(t.Context(), setup, filepath.Join(os.Getenv(binVar), release, "bin"))
-					if err != nil {
-						t.Fatal(err)
-					}
-					if totals.Packets <= 2*totals.Excused {
-						t.Fatalf("the probes prove nothing: %s", totals)
-					}
-					t.Log(totals)
-				})
+				l := upgradeLab{release: release, variant: datastore + "/" + backend, kubernetes: datastore == "kubernetes"}
+				l.setup.NFTables = backend == "nftables"
+				// Recent kernels refuse this release's nftables rules for sets of prefixes.
+				l.setup.AnySource = release == "3af8cfb" && l.setup.NFTables
+				l.setup.PodStream = (release == "d06be91" || release == "ef5fdc6") && l.kubernetes && l.setup.NFTables
+				labs = append(labs, l)
 			}
 		}
 	}
+	return append(labs,
+		upgradeLab{release: "d06be91", variant: "folder/wireguard", setup: campaign.Setup{WireGuard: true}},
+		// A downgrade ends the connections of egress clients (docs/reference/downgrade.md), so this lab is only upgraded.
+		upgradeLab{release: "d06be91", variant: "folder/egress", setup: campaign.Setup{Egress: true, NFTables: true}},
+	)
 }
 
-// TestUpgradeWithFeatures has nodes of d06be91 and of this release side by side, with required encryption and with egress
-// addresses. A downgrade ends the connections of egress clients (docs/reference/downgrade.md), so that lab is only upgraded.
-func TestUpgradeWithFeatures(t *testing.T) {
-	for name, setup := range map[string]campaign.Setup{"wireguard": {WireGuard: true}, "egress": {Egress: true, NFTables: true}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			setup.Name, setup.BinDir, setup.Out = fmt.Sprintf("upgrade-%d-%s", os.Getpid(), name), filepath.Join(root, "bin"), t.Output()
-			setup.LogDir = filepath.Join(os.TempDir(), "causeway-upgrade-logs", name)
-			totals, err := campaign.Upgrade(t.Context(), setup, filepath.Join(os.Getenv(binVar), "d06be91", "bin"))
-			if err != nil || totals.Packets <= 2*totals.Excused {
-				t.Fatalf("%s: %v", totals, err)
+// TestUpgradeAndBack builds the releases of the selected labs first, so that no compiler competes with a lab.
+func TestUpgradeAndBack(t *testing.T) {
+	dir := t.TempDir()
+	for _, l := range allLabs() {
+		t.Run(l.release+"/"+l.variant, func(t *testing.T) {
+			if bin := os.Getenv(binVar); bin != "" {
+				l.run(t, bin)
+				return
 			}
-			t.Log(totals)
+			bin := build(t, l.release, dir)
+			t.Parallel()
+			runIsolated(t, bin)
 		})
 	}
+}
+
+// build returns the directory of a release's binaries below dir. The first call builds them, and may download modules.
+func build(t *testing.T, release, dir string) string {
+	source := filepath.Join(dir, release)
+	bin := filepath.Join(source, "bin")
+	if _, err := os.Stat(bin); err == nil {
+		return bin
+	}
+	const script = `set -o pipefail; mkdir -p "$2" && git -C "$3" archive "$1" | tar -x -C "$2" &&
+go -C "$2" build -trimpath -buildvcs=false -ldflags '-s -w' -o bin/ ./cmd/causeway ./cmd/causeway-cni`
+	began := time.Now()
+	if out, err := exec.Command("bash", "-c", script, "build", release, source, root).CombinedOutput(); err != nil {
+		t.Fatalf("build release %s (a shallow clone needs `git fetch --unshallow`): %v\n%s", release, err, out)
+	}
+	t.Logf("built %s in %s", release, time.Since(began).Round(time.Second))
+	return bin
+}
+
+// runIsolated runs the calling subtest in a new process and network namespace, because an API server has fixed ports.
+func runIsolated(t *testing.T, bin string) {
+	cmd := exec.Command("/proc/self/exe", "-test.v", "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), binVar+"="+bin)
+	sandbox.Isolate(cmd)
+	// The scheduler may divide the CPU by session. In one session all probes and API servers would get the share of one daemon.
+	cmd.SysProcAttr.Setsid = true
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+		t.Fatalf("the lab has not passed: %v", err)
+	}
+}
+
+func (l upgradeLab) run(t *testing.T, oldBin string) {
+	setup := l.setup
+	setup.Name = fmt.Sprint("upgrade-", os.Getpid())
+	setup.BinDir = filepath.Join(root, "bin")
+	setup.Deploy = filepath.Join(root, "deploy")
+	setup.LogDir = filepath.Join(os.TempDir(), "causeway-upgrade-logs", l.release, l.variant)
+	setup.Out = t.Output()
+	if l.kubernetes {
+		server, err := apiserver.Start(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer server.Stop()
+		setup.API = server
+	}
+	totals, err := campaign.Upgrade(t.Context(), setup, l.release, oldBin)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []campaign.Coverage{totals.Allowed, totals.Forbidden} {
+		if c.Packets <= 2*c.Excused {
+			t.Fatalf("the probes prove nothing: %s", totals)
+		}
+	}
+	t.Log(totals)
 }

@@ -1,0 +1,27 @@
+package campaign
+
+// statement is the place where the manual states the loss that a rule of excuses.go excuses.
+type statement struct {
+	page    string // in docs/reference
+	heading string
+	words   string // a part of the text below the heading
+}
+
+var (
+	statedSecondRestart = statement{"bgp.md", "A second restart", "its first UPDATE: within a second"}
+	statedRouterRestart = statement{"bgp.md", "When the agent or the speaker restarts", "can be lost if a router's restart overlaps"}
+	statedCarrierLoss   = statement{"bgp.md", "Advertised and accepted routes", "are lost until the router's withdrawal"}
+	statedDrainedStop   = statement{"bgp.md", "When a node leaves", "unreachable until the next agent"}
+	statedBFDAbsence    = statement{"bfd.md", "BFD", "loses packets until BGP is back"}
+	statedFlush         = statement{"policy.md", "Changes and repairs", "forbidden packets can pass and allowed ones can be lost"}
+	statedSetFlush      = statement{"policy.md", "Changes and repairs", "flushed ipsets every 2 s"}
+	statedPolicyChange  = statement{"policy.md", "Changes and repairs", "the old verdict applies"}
+	statedLostNames     = statement{"policy.md", "Changes and repairs", "closes the addresses of DNS names"}
+	statedRepair        = statement{"hosts.md", "Other network managers", "Packets can be lost"}
+	statedStrictDrain   = statement{"hosts.md", "Strict rp_filter", "when its drain begins or ends"}
+	statedNewKey        = statement{"encryption.md", "Keys", "until it has read the new key"}
+	statedEgressMove    = statement{"egress.md", "Limits", "can lose packets to such an address of a holder"}
+	statedLostAnswers   = statement{"dns-policy.md", "Failures", "at that instant are lost"}
+	statedUnreadAnswers = statement{"dns-policy.md", "Failures", "allows no new address"}
+	statedDowngrade     = statement{"downgrade.md", "Downgrade", "can open all pods of a node"}
+)
