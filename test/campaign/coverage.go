@@ -26,8 +26,8 @@ type shareLimit struct {
 }
 
 var (
-	allowedLimit   = shareLimit{base: 30, margin: 60}
-	forbiddenLimit = shareLimit{base: 15, margin: 50}
+	allowedLimit   = shareLimit{base: 40, margin: 50}
+	forbiddenLimit = shareLimit{base: 12, margin: 40}
 )
 
 func (l shareLimit) check(verdict string, c Coverage, faults int) error {
