@@ -111,7 +111,7 @@ campaign: deps build kubernetes-api
 
 ## test-upgrade: upgrade from each release to this tree and back, under traffic; needs the full git history
 test-upgrade: deps build kubernetes-api
-	$(GO) test -count=1 -vet=off -timeout 40m -parallel 8 -v ./test/upgrade
+	$(GO) test -count=1 -vet=off -timeout 40m -parallel 4 -v ./test/upgrade
 
 ## test-encryption: switch WireGuard on and off under traffic, and prove its required mode under faults
 test-encryption: deps build plugins

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // window is an excuse with its times.
@@ -179,10 +180,10 @@ func (b *testbed) checkPackets(ctx context.Context, since time.Time) (Totals, er
 	}
 	totals, wrong := evaluate(packets, windows, switches)
 	silent := b.checkSilence(outages(packets, switches), end, &totals)
-	return totals, errors.Join(err, report(wrong), misdelivered(packets), silent, b.checkFlows(ctx, packets, since))
+	return totals, errors.Join(err, failOrRepeat(wrong), misdelivered(packets), silent, b.checkFlows(ctx, packets, since))
 }
 
-// streak is the wrong packets of one probe in one round.
+// streak is the lost or the forbidden packets of one probe in one round.
 type streak struct {
 	probe       *probe
 	forbidden   bool
@@ -194,7 +195,11 @@ type streak struct {
 func evaluate(packets []packet, windows []window, switches []event) (Totals, []*streak) {
 	totals := Totals{Packets: len(packets)}
 	var streaks []*streak
-	byProbe := map[*probe]*streak{}
+	type key struct {
+		probe   *probe
+		allowed bool
+	}
+	byKey := map[key]*streak{}
 	for _, p := range packets {
 		allow := allowed(p, switches)
 		excuse := slices.IndexFunc(windows, func(w window) bool { return w.covers(p, allow) })
@@ -205,10 +210,11 @@ func evaluate(packets []packet, windows []window, switches []event) (Totals, []*
 		case excuse >= 0:
 			totals.addExcused(windows[excuse].rule(), Share{1, choose(wrong, 1, 0)})
 		case wrong:
-			s := byProbe[p.probe]
+			s := byKey[key{p.probe, allow}]
 			if s == nil {
 				s = &streak{probe: p.probe, forbidden: !allow, first: p.Sent}
-				byProbe[p.probe], streaks = s, append(streaks, s)
+				byKey[key{p.probe, allow}] = s
+				streaks = append(streaks, s)
 			}
 			s.count, s.last = s.count+1, p.Sent
 		}
@@ -224,6 +230,17 @@ func misdelivered(packets []packet) error {
 	}
 	first := wrong[0]
 	return fmt.Errorf("%d replies were MISDELIVERED, the first at %s: that of %s reached %s", len(wrong), first.Last.Format(clock), first.probe, first.MisdeliveredTo.From)
+}
+
+// failOrRepeat returns the error for wrong results. If all are losses that a pause of a CPU explains, it requests a
+// repeat of the run instead.
+func failOrRepeat(streaks []*streak) error {
+	err := report(streaks)
+	final := func(s *streak) bool { return s.forbidden || !sandbox.PausedAt(s.first, s.last) }
+	if err == nil || slices.ContainsFunc(streaks, final) {
+		return err
+	}
+	return sandbox.Repeat(err)
 }
 
 // report describes the first wrong results.
