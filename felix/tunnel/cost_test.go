@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -54,11 +55,11 @@ func (u unread) close()                    { close(u) }
 
 // queued returns the notifications that wait in the socket. The kernel sends those of a write before it
 // acknowledges the write.
-func queued(t *testing.T, sub *subscription) (out []syscall.NetlinkMessage) {
+func queued(t *testing.T, sub *nlmsg.Socket) (out []syscall.NetlinkMessage) {
 	t.Helper()
 	buf := make([]byte, 64<<10)
 	for {
-		n, _, err := unix.Recvfrom(sub.s.GetFd(), buf, unix.MSG_DONTWAIT)
+		n, _, err := unix.Recvfrom(sub.FD, buf, unix.MSG_DONTWAIT)
 		if errors.Is(err, unix.EAGAIN) {
 			return out
 		} else if err != nil {
@@ -91,17 +92,17 @@ func TestCostOfAChange(t *testing.T) {
 			}
 			// A notification that is read after the next change contradicts it, and rightly costs a reading.
 			d.listen = func() (notices, error) { return make(unread), nil }
-			var notes *subscription
+			var notes *nlmsg.Socket
 			n.run(func() {
 				var err error
-				if notes, err = subscribe(); err != nil {
+				if notes, err = nlmsg.Open(notifications); err != nil {
 					t.Error(err)
 				}
 			})
 			if t.Failed() {
 				return
 			}
-			defer notes.close()
+			defer notes.Close()
 			startIn(t, n, d)
 			dev := deviceOf(k, 1)
 			for i := range 1000 {

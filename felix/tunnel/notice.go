@@ -1,13 +1,12 @@
 package tunnel
 
 import (
+	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
@@ -184,55 +183,48 @@ type notices interface {
 	close()
 }
 
+// notifications configures the socket of a subscription.
+var notifications = nlmsg.Config{
+	Protocol: unix.NETLINK_ROUTE, Receive: eventBuffer, Read: 64 << 10,
+	Groups: []uint{
+		unix.RTNLGRP_LINK, unix.RTNLGRP_NEIGH, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR,
+		unix.RTNLGRP_IPV4_NETCONF, unix.RTNLGRP_IPV6_NETCONF,
+	},
+}
+
 // subscription is the socket of the kernel's notifications.
 type subscription struct {
-	s      *nl.NetlinkSocket
-	closed atomic.Bool
+	watcher *nlmsg.Watcher
+	closed  atomic.Bool
 }
 
 func subscribe() (*subscription, error) {
-	s, err := nl.Subscribe(unix.NETLINK_ROUTE,
-		unix.RTNLGRP_LINK, unix.RTNLGRP_NEIGH, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR,
-		unix.RTNLGRP_IPV4_NETCONF, unix.RTNLGRP_IPV6_NETCONF)
+	w, err := nlmsg.Watch(notifications)
 	if err != nil {
 		return nil, fmt.Errorf("subscribe to links, neighbours and addresses: %w", err)
 	}
-	if err := s.SetReceiveBufferSize(eventBuffer, true); err != nil {
-		s.Close()
-		return nil, fmt.Errorf("netlink socket buffer: %w", err)
-	}
-	return &subscription{s: s}, nil
+	return &subscription{watcher: w}, nil
 }
 
 func (s *subscription) close() {
 	s.closed.Store(true)
-	s.s.Close()
+	s.watcher.Close()
 }
 
 // read implements notices.
 func (s *subscription) read(in *inbox, poke func()) error {
-	for {
-		msgs, from, err := s.s.Receive()
-		switch {
-		case err != nil && s.closed.Load():
-			return nil
-		case errors.Is(err, unix.ENOBUFS):
-			in.overrun()
-			poke()
-			continue
-		case errors.Is(err, unix.EINTR):
-			continue
-		case err != nil:
-			return fmt.Errorf("netlink notifications: %w", err)
-		}
-		ours := false
-		for _, m := range msgs {
-			if from.Pid == nl.PidKernel && in.put(m.Header.Type, m.Data) {
-				ours = true
-			}
-		}
-		if ours {
+	each := func(m nlmsg.Message) {
+		if in.put(m.Type, m.Body) {
 			poke()
 		}
 	}
+	lost := func() {
+		in.overrun()
+		poke()
+	}
+	err := s.watcher.Run(context.Background(), each, lost)
+	if s.closed.Load() {
+		return nil
+	}
+	return err
 }

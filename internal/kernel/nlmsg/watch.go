@@ -27,6 +27,8 @@ func Watch(cfg Config) (*Watcher, error) {
 
 // Run calls each for every notification, and lost after an overrun (ENOBUFS) or a truncated datagram. It returns nil when
 // ctx is cancelled, and closes the socket.
+//
+// After lost the caller must read the kernel's state. Every later change is reported, by each or by another call of lost.
 func (w *Watcher) Run(ctx context.Context, each func(Message), lost func()) error {
 	defer w.socket.Close()
 	defer context.AfterFunc(ctx, func() { w.socket.Close() })()
@@ -40,7 +42,10 @@ func (w *Watcher) Run(ctx context.Context, each func(Message), lost func()) erro
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, unix.ENOBUFS):
-			lost()
+			for errors.Is(err, unix.ENOBUFS) {
+				err = w.discard()
+				lost()
+			}
 		case err != nil:
 			return fmt.Errorf("read notifications: %w", err)
 		default:
@@ -51,7 +56,22 @@ func (w *Watcher) Run(ctx context.Context, each func(Message), lost func()) erro
 	}
 }
 
-// Close closes a Watcher that is not run.
+// discard empties the queue after an overrun. Until then the kernel drops all notifications, and reports no further
+// error (NETLINK_S_CONGESTED in net/netlink/af_netlink.c).
+//
+// It returns EAGAIN, or ENOBUFS if the socket has overflowed again.
+func (w *Watcher) discard() error {
+	return w.control(func(fd int) error {
+		for {
+			// Without a buffer, recvfrom(2) dequeues a datagram and copies nothing.
+			if _, _, err := unix.Recvfrom(fd, nil, 0); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// Close closes the socket. A running Run then returns an error.
 func (w *Watcher) Close() error { return w.socket.Close() }
 
 // Filter makes the kernel drop the notifications for which a classic BPF program returns 0.
