@@ -2,7 +2,6 @@ package nftables
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 
@@ -47,11 +46,19 @@ func (h *Host) ReadExcept(_ context.Context, sets map[string]bool) (s State, err
 	return s, err
 }
 
-// Members returns the keys of a set.
-func (h *Host) Members(_ context.Context, set string) ([]string, error) {
-	c := content{members: map[string]string{}}
-	err := h.within(func() error { return nft.With(func(conn *nft.Conn) error { return readMembers(conn, set, &c) }) })
-	return slices.Sorted(maps.Keys(c.members)), err
+// Members implements Kernel.
+func (h *Host) Members(_ context.Context, set string) (keys []string, err error) {
+	err = h.within(func() error {
+		return nft.With(func(conn *nft.Conn) error {
+			elements, err := conn.ScanElements(policyTable, set)
+			for _, e := range elements {
+				keys = append(keys, string(e.Key)+string(e.KeyEnd))
+			}
+			return err
+		})
+	})
+	slices.Sort(keys)
+	return slices.Compact(keys), err
 }
 
 // Count hands over how much each rule of a chain has met; of all chains where it is empty.

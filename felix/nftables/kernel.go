@@ -19,7 +19,8 @@ type Kernel interface {
 	Read(ctx context.Context) (State, error)
 	// ReadExcept is Read without the members of some sets.
 	ReadExcept(ctx context.Context, sets map[string]bool) (State, error)
-	// Members returns the keys of a set without ranges.
+	// Members returns the distinct keys of a set. A range is its first key, and then its last one if the kernel stores that.
+	// It may run beside writes. If those change this set, the result is inexact.
 	Members(ctx context.Context, set string) ([]string, error)
 	// Count hands over how much each rule of a chain has met; of all chains where it is empty.
 	Count(ctx context.Context, chain string, f func(chain, comment string, packets, bytes uint64)) error

@@ -73,6 +73,7 @@ type Policy struct {
 	kernel Kernel
 	loop   *reconcile.Loop
 	heal   *healer
+	added  chan struct{} // capacity 1; signals a new step to a resync in progress
 
 	mu      sync.Mutex
 	pending []*step        // that are not in the kernel yet, in their order
@@ -115,7 +116,7 @@ func New(cfg Config) (*Policy, error) {
 	}
 	t := newTable()
 	p := &Policy{
-		log: cfg.Log.With("reconciler", "nftables"), kernel: cfg.Kernel, healed: cfg.Healed,
+		log: cfg.Log.With("reconciler", "nftables"), kernel: cfg.Kernel, healed: cfg.Healed, added: make(chan struct{}, 1),
 		table: t, rules: newRuleset(dialect{cfg.Marks, cfg.NFLOG}, t, cfg.Workloads, cfg.Known, cfg.Guarded),
 	}
 	p.rules.masqueradeTunnels = cfg.MasqueradeTunnels
@@ -152,6 +153,10 @@ func (p *Policy) add(s step) *step {
 	defer p.mu.Unlock()
 	p.pending = append(p.pending, &s)
 	p.loop.Poke()
+	select {
+	case p.added <- struct{}{}:
+	default:
+	}
 	return &s
 }
 

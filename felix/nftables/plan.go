@@ -224,6 +224,9 @@ func (t *table) planMembers(p *plan, from State, whole []string) {
 		if want == nil || name == numberSet {
 			continue
 		}
+		if is != nil && maps.Equal(want.members, is.members) {
+			continue // as at most resyncs; writes would wait for the sort below
+		}
 		keys := map[string]bool{}
 		for key := range want.members {
 			keys[key] = true

@@ -16,7 +16,7 @@ const (
 func (t *table) largeSets() (out []string) {
 	total := 0
 	for name, s := range t.actual.sets {
-		if s.flags == 0 && len(s.members) >= minLargeSet {
+		if s.flags&^flagInterval == 0 && len(s.members) >= minLargeSet {
 			out, total = append(out, name), total+len(s.members)
 		}
 	}
@@ -27,37 +27,85 @@ func (t *table) largeSets() (out []string) {
 }
 
 // verifySets compares the large sets with their last known state, and returns the unchanged ones. It writes the pending
-// steps before each set, because a held DNS answer or a CNI ADD must not wait until all members are read.
+// steps meanwhile, because a held DNS answer or a CNI ADD must not wait for the read. The time of a dump grows with the
+// square of a set's size: the kernel walks the set from its start for each datagram.
 //
 // It returns nil after a failure or a change by another process. The whole table must then be read before the next write.
 func (p *Policy) verifySets(ctx context.Context) map[string]bool {
-	trusted := func() bool { return !p.unread && p.err == nil && p.drifts == p.heal.seen() }
 	verified := map[string]bool{}
 	for _, name := range p.table.largeSets() {
-		p.mu.Lock()
-		steps := slices.Clone(p.pending)
-		p.mu.Unlock()
-		if !trusted() || len(steps) > 0 && p.bring(ctx, steps) != nil {
+		p.writePending(ctx)
+		if !p.trustsTable() {
 			return nil
 		}
-		if known := p.table.actual.sets[name]; known != nil {
-			keys, err := p.kernel.Members(ctx, name)
-			if err != nil {
-				return nil
-			}
-			if known.hasExactly(keys) {
-				verified[name] = true
-			}
+		if p.verifySet(ctx, name) {
+			verified[name] = true
 		}
 	}
-	if !trusted() {
+	p.writePending(ctx)
+	if !p.trustsTable() {
 		return nil
 	}
 	return verified
 }
 
+// trustsTable reports whether writes may rely on the last known state.
+func (p *Policy) trustsTable() bool { return !p.unread && p.err == nil && p.drifts == p.heal.seen() }
+
+// writePending writes the pending steps if the table is trusted, and reports whether it did.
+func (p *Policy) writePending(ctx context.Context) bool {
+	p.mu.Lock()
+	steps := slices.Clone(p.pending)
+	p.mu.Unlock()
+	if len(steps) == 0 || !p.trustsTable() {
+		return false
+	}
+	return p.bring(ctx, steps) == nil // p.err has the error
+}
+
+// verifySet reports whether a set has its last known members.
+func (p *Policy) verifySet(ctx context.Context, name string) bool {
+	var keys []string
+	var err error
+	read := func() { keys, err = p.kernel.Members(ctx, name) }
+	matches := func() bool {
+		known := p.table.actual.sets[name]
+		return err == nil && known != nil && known.hasExactly(keys)
+	}
+	wrote := p.writeDuring(ctx, read)
+	if matches() {
+		return true
+	}
+	if !wrote || !p.trustsTable() {
+		return false
+	}
+	read() // the writes may have changed this set, so now they wait
+	return matches()
+}
+
+// writeDuring runs read in another goroutine, and writes new steps until it returns. It reports whether there were any.
+func (p *Policy) writeDuring(ctx context.Context, read func()) (wrote bool) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		read()
+	}()
+	for {
+		select {
+		case <-done:
+			return wrote
+		case <-p.added:
+			wrote = p.writePending(ctx) || wrote
+		}
+	}
+}
+
+// hasExactly compares the members with the result of Kernel.Members.
 func (c *content) hasExactly(keys []string) bool {
 	for _, key := range keys {
+		if c.flags&flagInterval != 0 && len(key) == c.keyLen {
+			key += key // a range of one key
+		}
 		if _, ok := c.members[key]; !ok {
 			return false
 		}

@@ -74,12 +74,62 @@ func TestResyncOfLargeSets(t *testing.T) {
 	k.resync <- struct{}{}
 	sandbox.Until(t, "the first set is read", func() bool { return len(k.reading) == 1 })
 	r.Apply(&add)
-	k.resume <- struct{}{}
-	sandbox.Until(t, "the second set is read", func() bool { return len(k.reading) == 2 })
-	if got := strings.Count(table(n), ".200.0 "); got != 3 || r.Status().Waiting > 0 {
+	sandbox.Until(t, "the members are written", func() bool { return r.Status().Waiting == 0 })
+	if got := strings.Count(table(n), ".200.0 "); got != 3 {
 		t.Errorf("%d of 3 members were added during the resync: %+v", got, r.Status())
 	}
 	r.Apply(&remove)
 	close(k.resume)
 	sandbox.Until(t, "the table is repaired", func() bool { return table(n) == before })
+}
+
+// pausedKernel also reports each read of the table that skips sets.
+type pausedKernel struct {
+	steppedKernel
+	skipped chan struct{}
+}
+
+func (k pausedKernel) ReadExcept(ctx context.Context, sets map[string]bool) (nftables.State, error) {
+	k.skipped <- struct{}{}
+	return k.Host.ReadExcept(ctx, sets)
+}
+
+// TestWritesDuringTheReadOfASet adds addresses, as DNS answers do, while a resync reads a large set.
+func TestWritesDuringTheReadOfASet(t *testing.T) {
+	for name, kind := range map[string]policy.SetKind{"addresses": policy.SetIP, "prefixes": policy.SetNet} {
+		t.Run(name, func(t *testing.T) {
+			host := nftables.NewHost().Within(sandbox.Runner(sandbox.NetNS(t)))
+			k := pausedKernel{steppedKernel{host, make(chan struct{}), make(chan struct{}, 8), make(chan struct{})}, make(chan struct{}, 1)}
+			r := startOn(t, k, nil)
+			small := policy.Set{ID: policy.AddressSetID("small", policy.IPv4), Kind: policy.SetIP, Family: policy.IPv4}
+			large := policy.Set{ID: policy.AddressSetID("large", policy.IPv4), Kind: kind, Family: policy.IPv4}
+			for i := range 5000 {
+				large.Members = append(large.Members, addressMember(0, 2*i))
+			}
+			if kind == policy.SetNet {
+				large.Members = append(large.Members, policy.Member{Prefix: netip.MustParsePrefix("192.0.2.0/24")})
+			}
+			r.Apply(&policy.Delta{NewSets: []policy.Set{small, large}})
+			r.InSync()
+			kerneltest.Must(t, r.Wait(t.Context()))
+			add := func(i int) {
+				change := policy.SetChange{ID: small.ID, Kind: small.Kind, Family: small.Family, Add: []policy.Member{addressMember(1, i)}}
+				r.Apply(&policy.Delta{ChangedSets: []policy.SetChange{change}})
+			}
+
+			k.resync <- struct{}{}
+			sandbox.Until(t, "the large set is read", func() bool { return len(k.reading) == 1 })
+			add(0)
+			sandbox.Until(t, "the address is written", func() bool { return r.Status().Waiting == 0 })
+			close(k.resume)
+			for i := range 200 { // these transactions interrupt the dump
+				add(1 + i)
+				kerneltest.Must(t, r.Wait(t.Context()))
+			}
+			sandbox.Until(t, "the read of the table skips the large set", func() bool { return len(k.skipped) == 1 })
+			if n := len(k.reading); n != 1 {
+				t.Errorf("the large set was read %d times", n)
+			}
+		})
+	}
 }

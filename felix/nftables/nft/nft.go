@@ -11,6 +11,7 @@ package nft
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"maps"
@@ -162,32 +163,32 @@ type Object struct {
 
 // Query sends a get request with string attributes, and returns the replies. flags is 0 or unix.NLM_F_DUMP.
 func (c *Conn) Query(family Family, msg, flags uint16, filter map[uint16]string) ([]Object, error) {
-	return c.query(family, msg, flags, func(e *nlmsg.Encoder) {
+	attrs := func(e *nlmsg.Encoder) {
 		for typ, s := range filter {
 			e.Text(typ, s)
 		}
-	})
+	}
+	return nlmsg.RetryDump(func() ([]Object, error) { return c.query(family, msg, flags, attrs) })
 }
 
-func (c *Conn) query(family Family, msg, flags uint16, attrs func(*nlmsg.Encoder)) ([]Object, error) {
+// query sends one get request. It returns nl.ErrDumpInterrupted only with all replies, and only if nothing else has failed.
+func (c *Conn) query(family Family, msg, flags uint16, attrs func(*nlmsg.Encoder)) (out []Object, failed error) {
 	var e nlmsg.Encoder
 	at := begin(&e, family, msg, flags, 0)
 	attrs(&e)
 	e.End(at)
-	return nlmsg.RetryDump(func() (out []Object, failed error) {
-		err := c.exchange(e.Buf, func(m nlmsg.Message) {
-			if m.Flags&unix.NLM_F_DUMP_INTR != 0 {
-				failed = nl.ErrDumpInterrupted
+	err := c.exchange(e.Buf, func(m nlmsg.Message) {
+		if m.Flags&unix.NLM_F_DUMP_INTR != 0 {
+			failed = nl.ErrDumpInterrupted
+		}
+		switch {
+		case m.Type == unix.NLMSG_ERROR || m.Type == unix.NLMSG_DONE:
+			if m.Errno() != 0 {
+				failed = m.Errno()
 			}
-			switch {
-			case m.Type == unix.NLMSG_ERROR || m.Type == unix.NLMSG_DONE:
-				if m.Errno() != 0 {
-					failed = m.Errno()
-				}
-			case len(m.Body) >= HeaderLen:
-				out = append(out, Object{Family(m.Body[0]), Parse(bytes.Clone(m.Body[HeaderLen:]))})
-			}
-		})
-		return out, errors.Join(failed, err)
+		case len(m.Body) >= HeaderLen:
+			out = append(out, Object{Family(m.Body[0]), Parse(bytes.Clone(m.Body[HeaderLen:]))})
+		}
 	})
+	return out, cmp.Or(err, failed)
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
@@ -175,7 +176,17 @@ type Element struct {
 
 // Elements lists the elements of a set or map.
 func (c *Conn) Elements(t Table, set string) ([]Element, error) {
-	return c.elements(t, set, unix.NLM_F_DUMP, nil)
+	return nlmsg.RetryDump(func() ([]Element, error) { return c.elements(t, set, unix.NLM_F_DUMP, nil) })
+}
+
+// ScanElements is like Elements, but does not start again after a concurrent transaction, which may concern any table.
+// If the set itself changes meanwhile, elements can be missing or repeated.
+func (c *Conn) ScanElements(t Table, set string) ([]Element, error) {
+	out, err := c.elements(t, set, unix.NLM_F_DUMP, nil)
+	if errors.Is(err, nl.ErrDumpInterrupted) {
+		return out, nil
+	}
+	return out, err
 }
 
 // Lookup returns the element with the key, or nil if the table, the set or the element does not exist.
@@ -198,11 +209,11 @@ func (c *Conn) elements(t Table, set string, flags uint16, keys []Element) (out 
 			putElements(e, keys)
 		}
 	})
-	if err != nil {
-		return nil, fmt.Errorf("set %s: %w", set, err)
-	}
 	for _, o := range all {
 		out = append(out, ParseElements(o.Attrs)...)
+	}
+	if err != nil {
+		return out, fmt.Errorf("set %s: %w", set, err)
 	}
 	return out, nil
 }
