@@ -15,7 +15,7 @@ import (
 // held too.
 const captureTimeout = 10 * time.Second
 
-var errLateCapture = fmt.Errorf("the capture for a new rule with names did not start within %s; check the agent's CPU limit", captureTimeout)
+var errLateCapture = fmt.Errorf("the capture for a new rule with names did not start within %s; %s", captureTimeout, cpuRemedy)
 
 // upcoming has the running clients whose first rule with names is held until their answers are read.
 type upcoming struct {

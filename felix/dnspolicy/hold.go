@@ -2,6 +2,7 @@ package dnspolicy
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -15,6 +16,8 @@ const (
 	// much longer than another client's new member of a set.
 	maxWriters = 4
 )
+
+var errSlowWrite = fmt.Errorf("the write to the kernel took more than %s; %s", maxHold, cpuRemedy)
 
 // heldAnswer is a queued packet that waits for a version of its client's sets.
 type heldAnswer struct {
@@ -65,7 +68,7 @@ func (h *holder) add(answers []heldAnswer) {
 	h.unreleased.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	timer := time.AfterFunc(maxHold, func() { h.finish(answers, context.DeadlineExceeded) })
+	timer := time.AfterFunc(maxHold, func() { h.finish(answers, errSlowWrite) })
 	h.waiting = append(h.waiting, batch{answers, timer})
 	signal(h.wake)
 }

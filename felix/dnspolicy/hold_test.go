@@ -117,7 +117,7 @@ func TestStalledBackendDoesNotStopDNS(t *testing.T) {
 		s.holder.close()
 		s.receive(2, true, "a.test")
 		s.wantReleased(t, 1, 2)
-		if w := s.holder.l.Warnings(); len(w) != 1 || !strings.Contains(w[0], "before their addresses were allowed") {
+		if w := s.holder.l.Warnings(); len(w) != 1 || !strings.Contains(w[0], "before their addresses were allowed: the write to the kernel took more than 2s; raise") {
 			t.Errorf("warnings: %q", w)
 		}
 		close(s.resume)
@@ -138,6 +138,23 @@ func TestStopEndsWaitingWriters(t *testing.T) {
 			t.Errorf("%d writers still wait for the backend", n)
 		}
 		s.wantReleased(t, 1)
+	})
+}
+
+// TestStallAfterHeartbeat stalls the reader twice. Only both stalls together exceed the kernel's timeout.
+func TestStallAfterHeartbeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const stall = capture.HeartbeatTimeout * 2 / 3
+		l := newStalled(t).holder.l
+		l.heartbeat(func() error {
+			time.Sleep(stall)
+			return nil
+		})
+		time.Sleep(stall)
+		l.heartbeat(func() error { return nil })
+		if n := l.Status().Overruns; n != 1 {
+			t.Errorf("%d overruns, want 1", n)
+		}
 	})
 }
 

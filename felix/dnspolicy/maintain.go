@@ -66,6 +66,15 @@ func (l *Learner) stalled(now time.Time) bool {
 	return !l.beat.IsZero() && now.Sub(l.beat) > capture.HeartbeatTimeout
 }
 
+// heartbeat sends and records a heartbeat, and returns the time of the next one.
+func (l *Learner) heartbeat(send func() error) (next time.Time) {
+	// The kernel's timeout starts during send. A later time would hide a stall that follows it.
+	began := time.Now()
+	_ = send() // applyTable repairs and reports a missing table
+	l.setBeat(began)
+	return began.Add(heartbeatInterval)
+}
+
 // setBeat records a heartbeat, or with the zero Time the end of the reader.
 func (l *Learner) setBeat(beat time.Time) {
 	l.mu.Lock()

@@ -81,10 +81,9 @@ func (r *reader) run() {
 	for r.err == nil && !r.stopped.Load() {
 		switch err := r.socket.Receive(r.add); {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			r.process()             // also detects the death of the parser
-			_ = capture.Heartbeat() // applyTable repairs and reports a missing table
-			r.l.setBeat(time.Now())
-			r.socket.SetDeadline(time.Now().Add(heartbeatInterval))
+			r.process() // also detects the death of the parser
+			next := r.l.heartbeat(capture.Heartbeat)
+			r.socket.SetDeadline(next)
 		case errors.Is(err, capture.ErrOverrun):
 			r.l.overrun()
 		default:
