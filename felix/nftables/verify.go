@@ -33,24 +33,29 @@ func (t *table) largeSets() (out []string) {
 // It returns nil after a failure or a change by another process. The whole table must then be read before the next write.
 func (p *Policy) verifySets(ctx context.Context) map[string]bool {
 	verified := map[string]bool{}
-	for _, name := range p.table.largeSets() {
+	visited := map[string]bool{}
+	for {
 		p.writePending(ctx)
 		if !p.trustsTable() {
 			return nil
 		}
+		// A write can add a large set, as at the agent's start.
+		remaining := slices.DeleteFunc(p.table.largeSets(), func(name string) bool { return visited[name] })
+		if len(remaining) == 0 {
+			return verified
+		}
+		name := remaining[0]
+		visited[name] = true
 		if p.verifySet(ctx, name) {
 			verified[name] = true
 		}
 	}
-	p.writePending(ctx)
-	if !p.trustsTable() {
-		return nil
-	}
-	return verified
 }
 
 // trustsTable reports whether writes may rely on the last known state.
-func (p *Policy) trustsTable() bool { return !p.unread && p.err == nil && p.drifts == p.heal.seen() }
+func (p *Policy) trustsTable() bool {
+	return p.begun && !p.unread && p.err == nil && p.drifts == p.heal.seen()
+}
 
 // writePending writes the pending steps if the table is trusted, and reports whether it did.
 func (p *Policy) writePending(ctx context.Context) bool {

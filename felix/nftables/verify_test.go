@@ -121,14 +121,18 @@ func TestWritesDuringTheReadOfASet(t *testing.T) {
 			sandbox.Until(t, "the large set is read", func() bool { return len(k.reading) == 1 })
 			add(0)
 			sandbox.Until(t, "the address is written", func() bool { return r.Status().Waiting == 0 })
+			second := large
+			second.ID = policy.AddressSetID("second", policy.IPv4)
+			r.Apply(&policy.Delta{NewSets: []policy.Set{second}})
+			kerneltest.Must(t, r.Wait(t.Context()))
 			close(k.resume)
 			for i := range 200 { // these transactions interrupt the dump
 				add(1 + i)
 				kerneltest.Must(t, r.Wait(t.Context()))
 			}
 			sandbox.Until(t, "the read of the table skips the large set", func() bool { return len(k.skipped) == 1 })
-			if n := len(k.reading); n != 1 {
-				t.Errorf("the large set was read %d times", n)
+			if n := len(k.reading); n != 2 {
+				t.Errorf("%d reads, want one of the large set and one of the set that was added meanwhile", n)
 			}
 		})
 	}
