@@ -109,6 +109,14 @@ func removeNameRule(ctx context.Context, f *fault) error {
 	return errors.Join(err, set(true))
 }
 
+// quietKernelState reads a node's kernel state while its pods resolve no new addresses. Each of those is a transaction,
+// at which nft(8) starts its listing again. With a large set it would never end.
+func (b *testbed) quietKernelState(ctx context.Context, h *host) ([]string, error) {
+	b.probes.visits.quiet.Store(h)
+	defer b.probes.visits.quiet.Store(nil)
+	return h.kernelState(ctx)
+}
+
 // withoutExpiring removes from a kernel state the set members that come and go with time.
 func (b *testbed) withoutExpiring(state []string) []string {
 	return slices.DeleteFunc(slices.Clone(state), func(line string) bool {

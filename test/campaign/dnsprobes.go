@@ -66,6 +66,7 @@ type visitor struct {
 // visits records the queries and packets of all visitors.
 type visits struct {
 	rotation atomic.Uint32
+	quiet    atomic.Pointer[host] // its pods resolve no new addresses; see quietKernelState
 
 	mu      sync.Mutex
 	last    uint64
@@ -181,6 +182,9 @@ func (ps *probes) startVisitors(ctx context.Context, b *testbed) {
 }
 
 func (vs *visits) visit(v *visitor) {
+	if v.packet.role == newAddress && v.packet.from == vs.quiet.Load() {
+		return
+	}
 	began, target := time.Now(), v.packet.Target
 	if v.query != nil {
 		id := vs.begin(v.query, began)
