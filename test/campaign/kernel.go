@@ -29,7 +29,7 @@ func (b *testbed) checkFreshAgent(ctx context.Context, h *host) error {
 	if err := b.awaitSettled(ctx); err != nil {
 		return err
 	}
-	before, err := h.kernelState(ctx)
+	before, err := b.quietKernelState(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (b *testbed) checkFreshAgent(ctx context.Context, h *host) error {
 	ctx, cancel := context.WithTimeout(ctx, lab.Slow(5*resync))
 	defer cancel()
 	return await(ctx, "kernel state of "+h.String(), func() error {
-		after, err := h.kernelState(context.WithoutCancel(ctx)) // the timeout must not hide the difference
+		after, err := b.quietKernelState(context.WithoutCancel(ctx), h) // the timeout must not hide the difference
 		if err != nil {
 			return err
 		}
