@@ -44,6 +44,7 @@ func (r *Reconciler) read(ctx context.Context, t *table) error {
 		return err
 	}
 	t.now = now
+	t.reread = t.read
 	return nil
 }
 

@@ -80,3 +80,31 @@ func TestOutdatedDump(t *testing.T) {
 		}
 	})
 }
+
+// Connections that passed during a flush must be evaluated again, also if the repair shares a round with a change.
+func TestRepairWithAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var repairs atomic.Int64
+		r := fakeRig(iptables.IPv4, iptables.Legacy)
+		r.healed = func() { repairs.Add(1) }
+		rec, _ := r.start(t)
+		rec.Set(iptables.Filter, iptables.TableState{
+			Chains: []iptables.Chain{chain("cali-a", "-j DROP")},
+			Hooks:  []iptables.Hook{hook("FORWARD", "-j cali-a")},
+		})
+		wait(t, rec)
+		rec.PokeResync()
+		synctest.Wait()
+		rec.Update(iptables.Filter, []iptables.Chain{chain("cali-b", "-j DROP")}, nil)
+		wait(t, rec)
+		if repairs.Load() != 0 {
+			t.Fatal("a change alone counts as a repair")
+		}
+		r.must(t, "*filter\n-F FORWARD\n-F cali-a\n-X cali-a\nCOMMIT\n")
+		rec.Update(iptables.Filter, []iptables.Chain{chain("cali-b", "-j cali-a")}, nil)
+		wait(t, rec)
+		if len(r.chain(iptables.Filter, "FORWARD")) == 0 || repairs.Load() == 0 {
+			t.Errorf("FORWARD has %q after %d reported repairs", r.chain(iptables.Filter, "FORWARD"), repairs.Load())
+		}
+	})
+}

@@ -454,6 +454,7 @@ func (r *Reconciler) finish(wanted uint64, b Backend, err error) {
 // bring makes a table what it should be, as far as the kernel lets it. The error is about
 // the table as a whole; refusals stand in t.
 func (r *Reconciler) bring(ctx context.Context, t *table, drift bool) error {
+	t.reread = false
 	fresh, conflicts := false, 0
 	began := time.Now() // what is refused from now on is not tried again here, however long it takes
 	for round := 0; ; round++ {

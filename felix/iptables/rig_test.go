@@ -22,6 +22,7 @@ import (
 
 // rig is one iptables that a scenario runs on.
 type rig struct {
+	healed  func() // optional
 	family  iptables.Family
 	backend iptables.Backend
 	kernel  *spy
@@ -153,7 +154,7 @@ func (s *spy) took() []string {
 // only that heals; else a short resync does.
 func (r *rig) start(t testing.TB) (rec *iptables.Reconciler, stop func()) {
 	t.Helper()
-	cfg := iptables.Config{Family: r.family, Kernel: r.kernel, Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Resync: time.Hour}
+	cfg := iptables.Config{Family: r.family, Kernel: r.kernel, Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Resync: time.Hour, Healed: r.healed}
 	if r.backend == iptables.Legacy {
 		cfg.Resync = 80 * time.Millisecond
 	}

@@ -124,12 +124,13 @@ type table struct {
 	// now is what the kernel holds; nil when it is not known and must be read.
 	now *actual
 	// canon[digest] is how the kernel prints the rule with that digest.
-	canon map[string]string
-	rules int       // how many rules are wanted
-	err   error     // why the table as a whole could not be brought on
-	wrote time.Time // when it last changed
-	read  bool      // it was read before, so what a later reading finds wrong is drift
-	swept bool      // the other backend holds nothing of ours in it
+	canon  map[string]string
+	rules  int       // how many rules are wanted
+	err    error     // why the table as a whole could not be brought on
+	wrote  time.Time // when it last changed
+	read   bool      // it was read before, so what a later reading finds wrong is drift
+	reread bool      // it was read again in this round, so a write may also be a repair
+	swept  bool      // the other backend holds nothing of ours in it
 }
 
 func newTable(name Table) *table {
