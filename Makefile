@@ -48,9 +48,9 @@ prepare-test:
 test: prepare-test
 	deploy/scripts/test
 
-## race: run the unit tests with the race detector
+## race: run the unit tests with the race detector; ARGS=./ipam for some packages
 race: prepare-test
-	deploy/scripts/test --race
+	deploy/scripts/test --race $(ARGS)
 
 ## lint: run gofmt and go vet on all files, and golangci-lint on the files that are newer than the first release
 lint:

@@ -13,8 +13,8 @@ var (
 	statedCarrierLoss   = statement{"bgp.md", "Advertised and accepted routes", "are lost until the router's withdrawal"}
 	statedDrainedStop   = statement{"bgp.md", "When a node leaves", "unreachable until the next agent"}
 	statedBFDAbsence    = statement{"bfd.md", "BFD", "loses packets until BGP is back"}
-	statedFlush         = statement{"policy.md", "Changes and repairs", "forbidden packets can pass and allowed ones can be lost"}
-	statedSetFlush      = statement{"policy.md", "Changes and repairs", "flushed ipsets every 2 s"}
+	statedFlush         = statement{"hosts.md", "Flushed rules", "forbidden packets pass. After a partial flush, allowed packets can also be lost"}
+	statedSetFlush      = statement{"hosts.md", "Flushed rules", "sets match nothing: pods lose traffic"}
 	statedPolicyChange  = statement{"policy.md", "Changes and repairs", "the old verdict applies"}
 	statedLostNames     = statement{"policy.md", "Changes and repairs", "closes the addresses of DNS names"}
 	statedRepair        = statement{"hosts.md", "Other network managers", "Packets can be lost"}

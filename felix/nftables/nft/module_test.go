@@ -18,7 +18,7 @@ func TestFeatures(t *testing.T) {
 			for _, family := range []Family{IP, IP6, INet} {
 				_, err := f.try(c, family)
 				if f == Queue && errors.Is(err, unix.ENOENT) {
-					t.Log("this kernel has no nft_queue; make test-vm checks that probe")
+					sandbox.SkipFeature(t, "nft_queue")
 				} else if err != nil && (f != Dup || family != INet) {
 					t.Errorf("%s in %s: %v", f.module, family, err)
 				}

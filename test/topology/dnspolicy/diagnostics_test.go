@@ -94,8 +94,7 @@ func TestDiagnostics(t *testing.T) {
 			const text = "db.example.com resolves to the Service address 10.96.0.7"
 			b.prints(t, "explain shop/"+c.pod.Name+" db.example.com:443", text)
 			if os.Getenv("CAUSEWAY_TEST_VM") == "" {
-				t.Log("denied is not checked: it needs CONFIG_NETFILTER_NETLINK_GLUE_CT")
-				return
+				t.Skip("the check of denied needs CONFIG_NETFILTER_NETLINK_GLUE_CT; run make test-vm")
 			}
 			b.prints(t, "denied shop/"+c.pod.Name, text)
 		},
