@@ -49,6 +49,8 @@ type Config struct {
 	IPTablesBackend string
 	// IPv4 and IPv6 select how the node's addresses are detected. Optional: the Node object has them.
 	IPv4, IPv6 nodeaddr.Method
+	// FlowOffload enables the flowtable on detected uplinks. Optional: FelixConfiguration decides.
+	FlowOffload bool
 	// ServiceProxy is set if a proxy such as kube-proxy translates the addresses of Services on this node.
 	ServiceProxy bool
 	// Unidentified reports whether a restored endpoint belongs to an unknown pod, whose traffic is dropped. Optional.
@@ -221,7 +223,10 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	}
 	d.limits = limits.New(cfg.Log, cfg.Resync, d.policy.Limits)
 	d.dscp = dscp.New(cfg.Log, cfg.Resync, d.policy.DSCP)
-	d.offload = flowtable.New(flowtable.Config{Log: cfg.Log, Policy: d.policy, Forbidden: marks.Forbidden, Resync: cfg.Resync, ProcSys: cfg.ProcSys})
+	d.offload = flowtable.New(flowtable.Config{
+		Log: cfg.Log, Policy: d.policy, Forbidden: marks.Forbidden, Resync: cfg.Resync, ProcSys: cfg.ProcSys,
+		Steered: egress.ClientMarks, Multipath: d.routes.MultipathLinks, Always: cfg.FlowOffload,
+	})
 	d.peering = peering.New(cfg.Log, cfg.Resync)
 	d.sources = peering.NewSources(cfg.Log, cfg.RunDir.Path("pod-routes"), d.policy.Grant)
 	return nil

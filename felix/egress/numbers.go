@@ -65,6 +65,9 @@ const (
 	slotShift = 23
 )
 
+// ClientMarks are bits of the packet mark. In the forward hook, each packet from or to a steered pod has one of them.
+const ClientMarks = markSlots
+
 // slot is the number of an egress address on this node and in its family. It selects the mark, the routing table, the
 // conntrack zone and the next hop. 0 is no slot; its routing table belongs to the guards.
 type slot int

@@ -39,6 +39,8 @@ func (o *Offload) Explain(ctx context.Context, p trace.Packet) string {
 			return no + end.link + " is excluded: " + st.Excluded[end.link]
 		case isPod(end.link) || isTunnel(end.link):
 			return no + fmt.Sprintf("the flowtable does not have %s on %s", end.addr, end.link)
+		case o.wanted().detect:
+			return no + end.link + " was not detected as an uplink; set nftablesFlowTableDataIfacePattern"
 		default:
 			return no + end.link + " does not match nftablesFlowTableDataIfacePattern"
 		}

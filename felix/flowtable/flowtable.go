@@ -51,6 +51,13 @@ type Config struct {
 	Policy Policy
 	// Forbidden is the conntrack mark of connections that policy forbids (policy.Marks.Forbidden).
 	Forbidden uint32
+	// Steered has the bits of the packet mark that are set for the clients of egress addresses. Optional.
+	Steered uint32
+	// Multipath returns the links among which routes balance, sorted. Optional: none.
+	Multipath func() []string
+	// Always enables the offload regardless of the FelixConfiguration. The uplinks are then detected, unless that has a
+	// pattern. Optional.
+	Always bool
 	// Resync is the interval of full reads of the kernel. Optional.
 	Resync time.Duration
 	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
@@ -63,6 +70,7 @@ type Config struct {
 type settings struct {
 	enabled   bool
 	pattern   string
+	detect    bool // the uplinks are members without a pattern
 	vxlanPort int
 	encrypted bool
 	dnsPorts  []uint16 // sorted
@@ -94,6 +102,8 @@ type Offload struct {
 	pods         *pods  // the last known input; nil before the datastore was read
 	created      string // contents.layout of the table that this process created; empty if there is none
 	synced       bool   // the table matches applied and pods
+	fib          bool   // rules.fib of that table
+	selectors    string // the result of readSelectorRules at its creation
 	unsupported  bool
 	deleted      time.Time
 	watcher      drift.Watcher
@@ -106,13 +116,16 @@ func New(cfg Config) *Offload {
 	if cfg.Within == nil {
 		cfg.Within = func(f func() error) error { return f() }
 	}
+	if cfg.Multipath == nil {
+		cfg.Multipath = func() []string { return nil }
+	}
 	o := &Offload{cfg: cfg, log: cfg.Log.With("reconciler", "flowtable"), flows: conntrack.NewTableIn(cfg.Within)}
 	o.state.Inactive = awaitingPolicy
 	o.settings.dnsPorts = dnsPorts(model.DNSServers{})
 	o.applied = o.settings
 	o.loop = (&reconcile.Loop{Name: "flowtable", Log: cfg.Log, Apply: o.apply, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
 	o.table = owned.New(owned.Flowtable, o.log, o.kernelChanged)
-	o.watcher = drift.Watcher{Log: o.log, Kinds: drift.Link | drift.Qdisc, Concerns: func(drift.Change) bool { return true }, Repair: o.kernelChanged}
+	o.watcher = drift.Watcher{Log: o.log, Kinds: drift.Link | drift.Qdisc | drift.Rule, Concerns: func(drift.Change) bool { return true }, Repair: o.kernelChanged}
 	return o
 }
 
@@ -121,8 +134,9 @@ func (o *Offload) String() string { return "flowtable" }
 // Set applies the FelixConfiguration. It does not block.
 func (o *Offload) Set(f model.Felix) {
 	var s settings
-	if f.FlowOffload {
+	if f.FlowOffload || o.cfg.Always {
 		s = settings{enabled: true, pattern: f.FlowOffloadLinks, vxlanPort: f.VXLANPort, encrypted: f.WireGuard.Enabled()}
+		s.detect = o.cfg.Always && s.pattern == ""
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -289,7 +303,11 @@ func (o *Offload) sync(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	want, excluded, err := selectMembers(o.pods, links, o.applied.pattern)
+	want, excluded, err := selectMembers(o.pods, links, o.applied)
+	if err != nil {
+		return err
+	}
+	selectors, err := readSelectorRules()
 	if err != nil {
 		return err
 	}
@@ -299,19 +317,21 @@ func (o *Offload) sync(ctx context.Context) error {
 		return err
 	case have.layout != "" && have.layout != o.created:
 		return o.remove(ctx, "another program changed the table")
+	case have.layout != "" && selectors != o.selectors:
+		return o.remove(ctx, "a routing rule changed")
 	case have.mustFlush(want, links):
 		return o.remove(ctx, "an interface or address is no longer eligible")
 	}
 	if have.layout == "" {
-		o.created = ""
-		if err := createTable(ctx, o.table, o.cfg.Forbidden, o.applied); err != nil {
+		if err := o.create(ctx); err != nil {
 			return err
 		}
-		if have, err = read(); err != nil {
-			return err
-		}
-		o.created = have.layout
+		o.selectors = selectors
 		o.log.Info("flowtable created", "interfaces", len(want.devices))
+	}
+	want.multipath = o.multipathLinks(want)
+	if have.gainsMultipath(want) {
+		return o.remove(ctx, "an uplink has joined the multipath routes")
 	}
 	if err := errors.Join(o.acceptResets(), update(ctx, o.table, have.members, want)); err != nil {
 		return err
@@ -320,10 +340,32 @@ func (o *Offload) sync(ctx context.Context) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.state = status.FlowOffload{Excluded: excluded, Flushes: o.state.Flushes}
-	setDevices(&o.state, want.devices)
+	setDevices(&o.state, want)
 	o.devices = make(map[int]string, len(want.devices))
 	for name := range want.devices {
 		o.devices[links[name].index] = name
 	}
+	return nil
+}
+
+// create creates the table without members. Older kernels refuse route lookups in the forward hook, and get rules
+// without them.
+func (o *Offload) create(ctx context.Context) error {
+	o.created = ""
+	r := rules{settings: o.applied, forbidden: o.cfg.Forbidden, steered: o.cfg.Steered, fib: true}
+	err := createTable(ctx, o.table, r)
+	if errors.Is(err, errUnsupported) {
+		r.fib = false
+		err = createTable(ctx, o.table, r)
+	}
+	if err != nil {
+		return err
+	}
+	have, err := read()
+	if err != nil {
+		return err
+	}
+	o.created = have.layout
+	o.fib = r.fib
 	return nil
 }

@@ -1,6 +1,7 @@
 package flowtable_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -50,7 +51,7 @@ const hostRules = `table inet host {
 }`
 
 // startOffload runs an Offload on a node with three pods. It returns nil in the parent of the test's own process.
-func startOffload(t *testing.T) (o *flowtable.Offload, pods openPods, remote *host) {
+func startOffload(t *testing.T, change ...func(*flowtable.Config)) (o *flowtable.Offload, pods openPods, remote *host) {
 	if !kerneltest.HasFlowtable() {
 		t.Skip("this kernel has no flowtable; run make test-vm")
 	}
@@ -64,16 +65,26 @@ func startOffload(t *testing.T) (o *flowtable.Offload, pods openPods, remote *ho
 		pods = append(pods, p)
 	}
 	feed(t, self, hostRules, "nft", "-f", "-")
-	o = flowtable.New(flowtable.Config{Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Policy: pods, Forbidden: 1 << 20, Resync: 2 * time.Second})
+	log := slog.New(slog.NewTextHandler(t.Output(), nil))
+	cfg := flowtable.Config{Log: log, Policy: pods, Forbidden: 1 << 20, Resync: 2 * time.Second}
+	for _, f := range change {
+		f(&cfg)
+	}
+	o = flowtable.New(cfg)
 	o.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"})
+	runTask(t, o.Run)
+	return o, pods, remote
+}
+
+// runTask runs a task until the test ends.
+func runTask(t *testing.T, run func(context.Context) error) {
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := o.Run(t.Context()); err != nil {
+		if err := run(t.Context()); err != nil {
 			t.Error(err)
 		}
 	})
 	t.Cleanup(running.Wait)
-	return o, pods, remote
 }
 
 // TestPaths checks that connections are offloaded with NAT and through tunnels, and that they follow route changes.
@@ -94,10 +105,7 @@ func TestPaths(t *testing.T) {
 	}
 
 	// The remote host accepts the pods' packets only on the link that the routes select.
-	only := func(link string) {
-		feed(t, remote.ns, fmt.Sprintf("flush ruleset; table inet only { chain input { type filter hook input priority 0; "+
-			"iifname != %[1]s ip saddr 10.0.0.0/24 drop; iifname != %[1]s ip6 saddr fd00::/64 drop; }; }", link), "nft", "-f", "-")
-	}
+	only := func(link string) { acceptOnly(t, remote, link) }
 	const toRemote, toPods = "route replace 10.9.0.0/24 %s\nroute replace fd09::/64 %s", "route replace 10.0.0.0/24 %s\nroute replace fd00::/64 %s"
 	t.Log("a multipath route loses a next hop, and the replies still use that link")
 	ip(t, self, toRemote, "nexthop via 10.1.1.2 nexthop via 10.1.2.2", "nexthop via fd01:1::2 nexthop via fd01:2::2")

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -29,17 +31,33 @@ func readLinks() (map[string]link, error) {
 		}
 	}
 	bridges := map[int]bool{}
-	for _, l := range all {
-		bridges[l.Attrs().Index] = l.Type() == "bridge"
+	described := make([]nodeaddr.Link, len(all))
+	for i, l := range all {
+		a := l.Attrs()
+		bridges[a.Index] = l.Type() == "bridge"
+		described[i] = nodeaddr.Link{Name: a.Name, Index: a.Index, Kind: l.Type(), Master: a.MasterIndex}
 	}
 	out := make(map[string]link, len(all))
-	for _, l := range all {
+	for i, l := range all {
 		a := l.Attrs()
 		x := link{index: a.Index, up: a.Flags&net.FlagUp != 0, loopback: a.Flags&net.FlagLoopback != 0, bridgePort: bridges[a.MasterIndex], qdisc: shaped[a.Index]}
 		x.bypassed = x.up && a.Name == model.TunnelIPIP.Device() && bypassesIPIP()
+		x.uplink = isUplink(described[i], described)
 		out[a.Name] = x
 	}
 	return out, nil
+}
+
+// uplinkKinds omits tunnels, whose owners may depend on their netfilter rules.
+var uplinkKinds = []string{"device", "bond", "team", "vlan", "bridge", "veth", "macvlan", "ipvlan"}
+
+// isUplink reports whether a link can lead to other hosts. It needs no address: BGP can be unnumbered, and recent
+// kernels offload a VLAN only if its parent is in the flowtable.
+func isUplink(l nodeaddr.Link, all []nodeaddr.Link) bool {
+	if l.Master != 0 || nodeaddr.Ours(l.Name) {
+		return false
+	}
+	return slices.Contains(uplinkKinds, l.Kind) && !nodeaddr.Internal(l, all)
 }
 
 // watch starts the goroutines that only an enabled flowtable needs, unless they run.
@@ -56,6 +74,7 @@ func (o *Offload) watch(ctx context.Context) error {
 	}
 	ctx, o.stopWatchers = context.WithCancel(ctx)
 	o.watchers.Go(func() { o.keepNeighbours(ctx, socket) })
+	o.watchers.Go(func() { o.watchMultipath(ctx) })
 	o.watchers.Go(func() { o.restoreTimeouts(ctx) })
 	return nil
 }

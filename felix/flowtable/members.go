@@ -48,6 +48,7 @@ func readPods(from Policy, encrypted bool) (p *pods, known bool) {
 type link struct {
 	index                    int
 	up, loopback, bridgePort bool
+	uplink                   bool   // see isUplink
 	bypassed                 bool   // it is tunl0, and the kernel bypassesIPIP
 	qdisc                    string // the kind of a qdisc that can limit bandwidth, or ""
 }
@@ -60,13 +61,14 @@ type podAddress struct {
 
 // members are the interfaces and addresses whose connections are offloaded.
 type members struct {
-	devices map[string]bool // of the flowtable
-	others  map[string]bool // the devices that are not pods'
-	pods    map[podAddress]bool
+	devices   map[string]bool // of the flowtable
+	others    map[string]bool // the devices that are not pods'
+	multipath map[string]bool // the others on which incoming packets start the offload
+	pods      map[podAddress]bool
 }
 
 func newMembers() members {
-	return members{devices: map[string]bool{}, others: map[string]bool{}, pods: map[podAddress]bool{}}
+	return members{devices: map[string]bool{}, others: map[string]bool{}, multipath: map[string]bool{}, pods: map[podAddress]bool{}}
 }
 
 func isPod(name string) bool { return strings.HasPrefix(name, model.WorkloadPrefix) }
@@ -80,16 +82,16 @@ func isTunnel(name string) bool {
 	return false
 }
 
-// selectMembers returns the eligible interfaces that are up: those of pods, the tunnels, and those that match pattern.
+// selectMembers returns the eligible interfaces that are up: those of pods, the tunnels, and the uplinks that s selects.
 // excluded has the reason for each of these that is not eligible.
-func selectMembers(p *pods, links map[string]link, pattern string) (m members, excluded map[string]string, err error) {
-	data, err := regexp.Compile(pattern)
+func selectMembers(p *pods, links map[string]link, s settings) (m members, excluded map[string]string, err error) {
+	data, err := regexp.Compile(s.pattern)
 	if err != nil {
 		return m, nil, fmt.Errorf("nftablesFlowTableDataIfacePattern: %w", err)
 	}
 	m, excluded = newMembers(), map[string]string{}
 	for name, l := range links {
-		candidate := isTunnel(name) || pattern != "" && data.MatchString(name)
+		candidate := isTunnel(name) || s.detect && l.uplink || s.pattern != "" && data.MatchString(name)
 		if isPod(name) {
 			candidate = len(p.addresses[name]) > 0
 		}
@@ -164,4 +166,15 @@ func (m members) mustFlush(want members, links map[string]link) bool {
 		}
 	}
 	return absent > maxAbsentDevices
+}
+
+// gainsMultipath reports whether a link has joined the multipath routes. Until now the pods' packets have started the
+// offload there, so the replies of those flows may arrive on another link.
+func (m members) gainsMultipath(want members) bool {
+	for name := range want.multipath {
+		if !m.multipath[name] && len(m.pods) > 0 {
+			return true
+		}
+	}
+	return false
 }

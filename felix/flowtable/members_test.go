@@ -32,7 +32,7 @@ func TestSelectMembers(t *testing.T) {
 	} {
 		p, links := testInput()
 		p.untracked = c.untracked
-		m, excluded, err := selectMembers(p, links, c.pattern)
+		m, excluded, err := selectMembers(p, links, settings{pattern: c.pattern})
 		devices := slices.Sorted(maps.Keys(m.devices))
 		if err != nil || !slices.Equal(devices, c.devices) || !slices.Equal(slices.Sorted(maps.Keys(excluded)), c.excluded) || len(m.pods) != 2 || len(m.others) != len(devices)-2 {
 			t.Errorf("pattern %q, untracked %v: %v, excluded %v, %v", c.pattern, c.untracked, m, excluded, err)
@@ -55,9 +55,9 @@ func TestMustFlush(t *testing.T) {
 		{"a doNotTrack policy", func(p *pods, _ map[string]link) { p.untracked = true }, true},
 	} {
 		p, links := testInput()
-		have, _, _ := selectMembers(p, links, "")
+		have, _, _ := selectMembers(p, links, settings{})
 		c.change(p, links)
-		want, _, _ := selectMembers(p, links, "")
+		want, _, _ := selectMembers(p, links, settings{})
 		if got := have.mustFlush(want, links); got != c.want {
 			t.Errorf("%s: flush %v", c.name, got)
 		}

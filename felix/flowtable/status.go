@@ -14,9 +14,10 @@ import (
 const awaitingPolicy = "waiting for the datastore"
 
 // setDevices fills the fields that describe the flowtable's devices.
-func setDevices(st *status.FlowOffload, devices map[string]bool) {
-	st.Interfaces = slices.DeleteFunc(slices.Sorted(maps.Keys(devices)), isPod)
-	st.Pods = len(devices) - len(st.Interfaces)
+func setDevices(st *status.FlowOffload, m members) {
+	st.Multipath = slices.Sorted(maps.Keys(m.multipath))
+	st.Interfaces = slices.DeleteFunc(slices.Sorted(maps.Keys(m.devices)), isPod)
+	st.Pods = len(m.devices) - len(st.Interfaces)
 }
 
 func (o *Offload) setInactive(reason string) {
@@ -52,7 +53,7 @@ func (o *Offload) ReadStatus(ctx context.Context) *status.FlowOffload {
 	case have.layout == "":
 		return &status.FlowOffload{Inactive: "the table was deleted; it returns at the next resync", Flushes: st.Flushes}
 	}
-	setDevices(st, have.devices)
+	setDevices(st, have.members)
 	if n, err := o.flows.CountOffloaded(ctx); err == nil {
 		st.Connections = &n
 	}

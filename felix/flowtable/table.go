@@ -2,7 +2,6 @@ package flowtable
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
-	"github.com/causeway-net/causeway/internal/model"
 )
 
 var table = owned.Flowtable.Table
@@ -23,6 +21,7 @@ var table = owned.Flowtable.Table
 const (
 	flowtableName = "established"
 	setOthers     = "interfaces"
+	setMultipath  = "multipath"
 	setPods4      = "pods4"
 	setPods6      = "pods6"
 )
@@ -37,42 +36,15 @@ func (s *script) line(command, format string, args ...any) {
 }
 
 // createTable creates the table without members. It returns errUnsupported if the kernel lacks a part of it.
-//
-// Priority 1000 follows the policy of either backend, the host's firewall and IPVS. Only a packet that all of them
-// accept starts an offload. IPVS has replaced the source of its replies by then, so its connections stay out.
-//
-// Only a pod's packet starts an offload. The kernel looks up the route of the other direction with the packet's input
-// interface as a constraint, and assumes that the address is on-link if no route matches. With asymmetric routes, a
-// packet from an uplink would therefore create a flow that loses the pod's packets.
-//
-// The fast path has no source check. It is safe because the key of a flow includes the input interface, and because the
-// sets admit only a pod's own addresses on its interface.
-//
-// Conntrack sets "assured" on UDP after 2 s, so short exchanges cost no flow. VXLAN packets stay out because the
-// encapsulation guard must see each of them. DNS connections stay out because policy by name must see each answer.
-// Their original port counts, because a Service may translate it.
-func createTable(ctx context.Context, to *owned.Reconciler, forbidden uint32, cfg settings) error {
+func createTable(ctx context.Context, to *owned.Reconciler, r rules) error {
 	var s script
 	s.line("add table", `{ comment "established connections of pods (nftablesFlowTableOffload)" ; }`)
 	s.line("add flowtable", "%s { hook ingress priority 0 ; counter ; }", flowtableName)
 	s.line("add set", "%s { type ifname ; }", setOthers)
+	s.line("add set", "%s { type ifname ; }", setMultipath)
 	s.line("add set", "%s { type ifname . ipv4_addr ; }", setPods4)
 	s.line("add set", "%s { type ifname . ipv6_addr ; }", setPods6)
-	s.line("add chain", "forward { type filter hook forward priority 1000 ; }")
-	s.line("add chain", "from-pod")
-	s.line("add chain", "add-flow")
-	s.line("add rule", "forward ct status & assured == 0 return")
-	s.line("add rule", "forward iifname . ip saddr @%s goto from-pod", setPods4)
-	s.line("add rule", "forward iifname . ip6 saddr @%s goto from-pod", setPods6)
-	s.line("add rule", "from-pod oifname @%s goto add-flow", setOthers)
-	s.line("add rule", "from-pod oifname . ip daddr @%s goto add-flow", setPods4)
-	s.line("add rule", "from-pod oifname . ip6 daddr @%s goto add-flow", setPods6)
-	s.line("add rule", "add-flow meta l4proto %d th dport %d return", unix.IPPROTO_UDP, cmp.Or(cfg.vxlanPort, model.DefaultVXLANPort))
-	for _, port := range cfg.dnsPorts {
-		s.line("add rule", "add-flow meta l4proto %d ct original proto-dst %d return", unix.IPPROTO_TCP, port)
-		s.line("add rule", "add-flow meta l4proto %d ct original proto-dst %d return", unix.IPPROTO_UDP, port)
-	}
-	s.line("add rule", "add-flow meta l4proto { %d, %d } ct mark & %#x == 0 flow add @%s", unix.IPPROTO_TCP, unix.IPPROTO_UDP, forbidden, flowtableName)
+	r.write(&s)
 	err := to.Run(ctx, s.String())
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EPROTONOSUPPORT) {
 		return fmt.Errorf("%w: %w", errUnsupported, err)
@@ -108,6 +80,11 @@ func (s *script) elements(command string, m, except members) {
 	for name := range m.others {
 		if !except.others[name] {
 			s.line(command, `%s { "%s" }`, setOthers, name)
+		}
+	}
+	for name := range m.multipath {
+		if !except.multipath[name] {
+			s.line(command, `%s { "%s" }`, setMultipath, name)
 		}
 	}
 	for a := range m.pods {
@@ -162,7 +139,7 @@ func read() (contents, error) {
 }
 
 func (m members) readSets(conn *nft.Conn) error {
-	for _, set := range []string{setOthers, setPods4, setPods6} {
+	for _, set := range []string{setOthers, setMultipath, setPods4, setPods6} {
 		elements, err := conn.Elements(table, set)
 		if err != nil && !errors.Is(err, unix.ENOENT) { // a missing set has changed the rules too
 			return err
@@ -172,6 +149,8 @@ func (m members) readSets(conn *nft.Conn) error {
 			name := string(bytes.TrimRight(padded, "\x00"))
 			if addr, ok := netip.AddrFromSlice(e.Key[len(padded):]); ok {
 				m.pods[podAddress{name, addr}] = true
+			} else if set == setMultipath {
+				m.multipath[name] = true
 			} else {
 				m.others[name] = true
 			}

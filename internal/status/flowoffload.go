@@ -8,10 +8,12 @@ import (
 
 // FlowOffload is the flowtable as the kernel has it.
 type FlowOffload struct {
-	// Inactive is the reason why the kernel has no flowtable of the agent. The next three fields are then empty.
+	// Inactive is the reason why the kernel has no flowtable of the agent. The next four fields are then empty.
 	Inactive   string   `json:"inactive,omitempty"`
 	Pods       int      `json:"pods"`                 // pod interfaces in the flowtable
 	Interfaces []string `json:"interfaces,omitempty"` // its tunnels and data interfaces
+	// Multipath has the interfaces on which a connection sends where it receives, so that both directions are offloaded.
+	Multipath []string `json:"multipath,omitempty"`
 	// Connections counts the offloaded conntrack entries. It is nil if they were not counted.
 	Connections *int `json:"connections,omitempty"`
 	// Excluded maps the interfaces that are kept out of the flowtable to the reason.
