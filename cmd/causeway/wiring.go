@@ -99,7 +99,7 @@ func (a *agent) newDataplane() (err error) {
 	cfg := felix.Config{
 		Log: a.log, Node: a.o.nodeName, RunDir: a.run, StateDir: a.o.stateDir, ProcSys: a.o.procSys, Resync: a.o.resync,
 		ServiceProxy: a.data.clients != nil || a.o.proxyURL() != "", IPAM: a.ipam, Datastore: a.data.Source, Unidentified: veth.Unidentified,
-		Takeover: a.o.takeoverOpen(),
+		Takeover: a.o.takeoverOpen(), FlowOffload: a.o.flowOffload,
 	}
 	if a.o.iptablesBackend != "auto" {
 		cfg.IPTablesBackend = a.o.iptablesBackend

@@ -93,6 +93,9 @@ spec:
             {{- if .Values.agent.allowIPForwarding }}
             - --allow-ip-forwarding
             {{- end }}
+            {{- if .Values.agent.flowOffload }}
+            - --flow-offload
+            {{- end }}
             {{- if .Values.agent.podAnnotations }}
             - --pod-annotations
             {{- end }}
