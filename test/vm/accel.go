@@ -15,12 +15,17 @@ type accel string
 const (
 	kvm accel = "kvm"
 	tcg accel = "tcg" // in software, 5 to 20 times slower
+	// icount is tcg with clocks that count instructions.
+	icount accel = "icount"
 )
 
 // patience is how long a machine may take until its first process says hello.
 func (a accel) patience() time.Duration {
 	if a == kvm {
 		return 20 * time.Second
+	}
+	if a == icount {
+		return 10 * time.Minute
 	}
 	return 2 * time.Minute
 }
@@ -30,7 +35,11 @@ func (a accel) args() []string {
 		return []string{"-accel", "kvm", "-cpu", "host"}
 	}
 	// An old processor: emulated, erms, la57 and AVX are slower than the code that does without them.
-	return []string{"-accel", "tcg,thread=multi", "-cpu", "Nehalem,+rdrand"}
+	const cpu = "Nehalem,+rdrand"
+	if a == icount {
+		return []string{"-accel", "tcg,thread=single", "-cpu", cpu, "-icount", "shift=0"}
+	}
+	return []string{"-accel", "tcg,thread=multi", "-cpu", cpu}
 }
 
 // cmdline is the kernel's command line.
@@ -50,6 +59,14 @@ func (a accel) cmdline() string {
 type acceleration struct{ cache, kernel string }
 
 func (r acceleration) path() string { return filepath.Join(r.cache, r.kernel+".kvm-fails") }
+
+// candidates returns the accelerators for a machine, in the order in which they are tried.
+func (r acceleration) candidates(countInstructions bool) []accel {
+	if countInstructions {
+		return []accel{icount}
+	}
+	return r.worthTrying()
+}
 
 // worthTrying is what to start a machine with, best first, emulation last.
 func (r acceleration) worthTrying() []accel {

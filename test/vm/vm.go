@@ -42,6 +42,8 @@ type Config struct {
 
 	Memory int // MiB; default 2048
 	CPUs   int // default as many as the computer has
+	// CountInstructions emulates one processor whose clocks advance by 1 ns for each instruction. CPUs is ignored.
+	CountInstructions bool
 	// Timeout ends the machine; default 10 minutes, from the start of the machine on.
 	Timeout time.Duration
 
@@ -68,6 +70,9 @@ func (c *Config) fill() error {
 	}
 	if c.Memory < 256 {
 		return fmt.Errorf("memory %d MiB: at least 256 are needed", c.Memory)
+	}
+	if c.CountInstructions {
+		c.CPUs = 1
 	}
 	if c.CPUs == 0 {
 		c.CPUs = runtime.NumCPU()
@@ -133,7 +138,7 @@ func Run(ctx context.Context, c Config) (int, error) {
 	}
 	m := machine{Config: c, kernel: k, initrd: initrd}
 	accel := acceleration{cache: cache, kernel: k.version}
-	for _, a := range accel.worthTrying() {
+	for _, a := range accel.candidates(c.CountInstructions) {
 		code, err := m.run(ctx, a)
 		var mute *neverStarted
 		if a == kvm && ctx.Err() == nil && errors.As(err, &mute) {

@@ -30,6 +30,7 @@ func main() {
 	flag.IntVar(&c.CPUs, "cpus", 0, "of the machine; 0 is as many as this computer has")
 	flag.DurationVar(&c.Timeout, "timeout", 10*time.Minute, "after which the machine is switched off; exit code 124")
 	flag.BoolVar(&c.LoginSession, "login-session", false, "run the command in a cgroup like that of a systemd login session")
+	flag.BoolVar(&c.CountInstructions, "icount", false, "one processor whose clocks count instructions, so that the load of this computer causes no timeouts")
 	flag.StringVar(&c.TAP, "tap", "", "TAP `device` whose other end is the machine's eth0")
 	share := flag.String("share", checkout(), "`directory` that is shared for writing; empty for none")
 	console := flag.Bool("console", false, "show the kernel's messages on standard error")
