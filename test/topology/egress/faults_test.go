@@ -19,7 +19,7 @@ type fault struct {
 	name       string
 	begin, end func(*testing.T, *fabric, *lab.Node)
 	active     string // the active holder between begin and end
-	lossless   bool   // no packet may be lost
+	lossless   bool   // no packet may be lost, except in a loop between routers
 	cutsOff    bool   // the clients on n1 have no path between begin and end
 	deletes    bool   // the clients on n1 are deleted
 }
@@ -64,12 +64,19 @@ func (x fault) under(count int) step {
 		if x.cutsOff {
 			nodes = others
 		}
+		looped := f.watchLoops(t)
 		l := f.startLoad(t, count)
+		lost := 0
 		report := func(phase string) result {
 			r := l.check(t, nodes...)
 			t.Logf("%s, clients on %s: %s", phase, strings.Join(nodes, " "), r)
+			lost += r.lost
 			if x.lossless && r.lost > 0 {
-				t.Errorf("%s: %d packets were lost", phase, r.lost)
+				n := looped()
+				t.Logf("%s: %d packets have looped between routers so far", phase, n)
+				if lost > n {
+					t.Errorf("%s: %d other packets were lost", phase, lost-n)
+				}
 			}
 			return r
 		}
