@@ -330,6 +330,9 @@ func (o *Offload) sync(ctx context.Context) error {
 		o.log.Info("flowtable created", "interfaces", len(want.devices))
 	}
 	want.multipath = o.multipathLinks(want)
+	for name := range want.multipath {
+		want.indexes[links[name].index] = true
+	}
 	if have.gainsMultipath(want) {
 		return o.remove(ctx, "an uplink has joined the multipath routes")
 	}

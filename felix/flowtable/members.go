@@ -64,11 +64,12 @@ type members struct {
 	devices   map[string]bool // of the flowtable
 	others    map[string]bool // the devices that are not pods'
 	multipath map[string]bool // the others on which incoming packets start the offload
+	indexes   map[int]bool    // of the links in multipath
 	pods      map[podAddress]bool
 }
 
 func newMembers() members {
-	return members{devices: map[string]bool{}, others: map[string]bool{}, multipath: map[string]bool{}, pods: map[podAddress]bool{}}
+	return members{devices: map[string]bool{}, others: map[string]bool{}, multipath: map[string]bool{}, indexes: map[int]bool{}, pods: map[podAddress]bool{}}
 }
 
 func isPod(name string) bool { return strings.HasPrefix(name, model.WorkloadPrefix) }

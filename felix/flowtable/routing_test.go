@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -114,6 +115,8 @@ func TestMultipath(t *testing.T) {
 		return
 	}
 	awaitMultipath(t, o, "eth1", "eth2")
+	// Hosts save and load their whole ruleset.
+	feed(t, remote.ns, regexp.MustCompile(`devices = .*`).ReplaceAllString(sandbox.Run(t, "nft", "list", "ruleset"), ""), "nft", "--check", "-f", "-")
 	var conns []*conn
 	for _, link := range []int{2, 1} { // the node's own hash selects only one of them
 		replyThrough(t, remote, link)

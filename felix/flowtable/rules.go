@@ -38,7 +38,7 @@ func (r rules) write(s *script) {
 	s.line("add rule", "forward iifname . ip saddr @%s goto from-pod", setPods4)
 	// A routing rule for the packet's mark must not lead the IPv6 replies away from the pod.
 	if r.fib {
-		s.line("add rule", "forward iifname . ip6 saddr @%[1]s fib saddr . mark oifname . ip6 saddr @%[1]s goto from-pod", setPods6)
+		s.line("add rule", "forward iifname . ip6 saddr @%s fib saddr . mark . iif oif != 0 goto from-pod", setPods6)
 		r.writeMultipath(s)
 	} else {
 		s.line("add rule", "forward iifname . ip6 saddr @%s meta mark 0 goto from-pod", setPods6)
@@ -68,8 +68,8 @@ func (r rules) writeMultipath(s *script) {
 	s.line("add rule", "forward iifname @%s meta mark & %#x == 0 goto to-pod", setMultipath, r.steered)
 	s.line("add rule", "to-pod meta l4proto %d th sport %d return", unix.IPPROTO_UDP, r.tunnelPort())
 	s.line("add rule", "to-pod oifname . ip daddr @%s fib saddr . iif oif != 0 goto add-flow", setPods4)
-	// With "iif", the IPv6 lookup of older kernels compares only one next hop.
-	s.line("add rule", "to-pod oifname . ip6 daddr @%s fib saddr . mark oifname @%s goto add-flow", setPods6, setMultipath)
+	// With "iif", the IPv6 lookup of older kernels compares only one next hop. nft(8) cannot load "oifname @set" here.
+	s.line("add rule", "to-pod oifname . ip6 daddr @%s fib saddr oif @%s goto add-flow", setPods6, setIndexes)
 }
 
 // writeAddFlow appends the rules that start the offload.

@@ -3,6 +3,7 @@ package flowtable
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,6 +23,7 @@ const (
 	flowtableName = "established"
 	setOthers     = "interfaces"
 	setMultipath  = "multipath"
+	setIndexes    = "multipath-indexes"
 	setPods4      = "pods4"
 	setPods6      = "pods6"
 )
@@ -42,6 +44,7 @@ func createTable(ctx context.Context, to *owned.Reconciler, r rules) error {
 	s.line("add flowtable", "%s { hook ingress priority 0 ; counter ; }", flowtableName)
 	s.line("add set", "%s { type ifname ; }", setOthers)
 	s.line("add set", "%s { type ifname ; }", setMultipath)
+	s.line("add set", "%s { type iface_index ; }", setIndexes)
 	s.line("add set", "%s { type ifname . ipv4_addr ; }", setPods4)
 	s.line("add set", "%s { type ifname . ipv6_addr ; }", setPods6)
 	r.write(&s)
@@ -85,6 +88,11 @@ func (s *script) elements(command string, m, except members) {
 	for name := range m.multipath {
 		if !except.multipath[name] {
 			s.line(command, `%s { "%s" }`, setMultipath, name)
+		}
+	}
+	for index := range m.indexes {
+		if !except.indexes[index] {
+			s.line(command, "%s { %d }", setIndexes, index)
 		}
 	}
 	for a := range m.pods {
@@ -139,12 +147,16 @@ func read() (contents, error) {
 }
 
 func (m members) readSets(conn *nft.Conn) error {
-	for _, set := range []string{setOthers, setMultipath, setPods4, setPods6} {
+	for _, set := range []string{setOthers, setMultipath, setIndexes, setPods4, setPods6} {
 		elements, err := conn.Elements(table, set)
 		if err != nil && !errors.Is(err, unix.ENOENT) { // a missing set has changed the rules too
 			return err
 		}
 		for _, e := range elements {
+			if set == setIndexes && len(e.Key) == 4 {
+				m.indexes[int(binary.NativeEndian.Uint32(e.Key))] = true
+				continue
+			}
 			padded := e.Key[:min(len(e.Key), unix.IFNAMSIZ)]
 			name := string(bytes.TrimRight(padded, "\x00"))
 			if addr, ok := netip.AddrFromSlice(e.Key[len(padded):]); ok {

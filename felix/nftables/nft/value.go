@@ -51,7 +51,7 @@ const typeInteger = 4
 
 // setTypes are the types that the key of a named set can have.
 var setTypes = map[string]*datatype{
-	"ipv4_addr": typeIPv4, "ipv6_addr": typeIPv6, "inet_proto": typeProtocol, "inet_service": typePort, "mark": typeMark, "ifname": typeInterface,
+	"ipv4_addr": typeIPv4, "ipv6_addr": typeIPv6, "inet_proto": typeProtocol, "inet_service": typePort, "mark": typeMark, "ifname": typeInterface, "iface_index": typeIndex,
 }
 
 // span is a range of values, both ends included.
