@@ -27,10 +27,10 @@ type connections struct {
 }
 
 // connect opens connections between two pods, and uses them until the test ends.
-func connect(t *testing.T, from, to *lab.Pod) *connections {
+func connect(t *testing.T, from, to *lab.Pod, firstPort int) *connections {
 	all := &connections{}
 	for i := range perNetwork * len(networks) {
-		network, port := networks[i%len(networks)], uint16(7000+i)
+		network, port := networks[i%len(networks)], uint16(firstPort+i)
 		p := &traffic.Probe{
 			Mode: traffic.UDPFlow, From: from, To: to.Name, Target: netip.AddrPortFrom(to.Address(strings.HasSuffix(network, "6")), port),
 			Interval: lab.Slow(40 * time.Millisecond), ReplyWait: lab.Slow(time.Second),

@@ -15,20 +15,15 @@ import (
 	"github.com/causeway-net/causeway/test/topology/uplinks"
 )
 
-// offloadManifests enables the flowtable. The policy admits replies only by their conntrack entry. The BFD intervals
+// offloadManifests has a policy that admits replies only by their conntrack entry. The BFD intervals
 // are parameters, because an emulated machine misses the default ones.
 const offloadManifests = `apiVersion: projectcalico.org/v3
-kind: FelixConfiguration
-metadata: {name: default}
-spec: {nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth}
----
-apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: servers}
 spec:
   ingress:
-    - {action: Allow, protocol: TCP, destination: {ports: ["7000:7099"]}}
-    - {action: Allow, protocol: UDP, destination: {ports: ["7000:7099"]}}
+    - {action: Allow, protocol: TCP, destination: {ports: ["7000:7299"]}}
+    - {action: Allow, protocol: UDP, destination: {ports: ["7000:7299"]}}
     - {action: Allow, protocol: ICMP}
     - {action: Allow, protocol: ICMPv6}
 ---
@@ -41,28 +36,28 @@ spec:
 
 // countForwarded counts the TCP and UDP packets in the forward hook. An offloaded packet bypasses that hook.
 const countForwarded = `table inet watch { counter forwarded {}; chain forward { type filter hook forward priority -10; ` +
-	`iifname "%s*" meta l4proto { tcp, udp } counter name forwarded; }; }`
+	`meta l4proto { tcp, udp } counter name forwarded; }; }`
 
 // TestOffload checks that connections in the flowtable follow drains and a BFD failover.
 func TestOffload(t *testing.T) {
 	if !kerneltest.HasFlowtable() {
 		t.Skip("this kernel has no flowtable; run make test-vm")
 	}
-	f := &offloadFabric{Fabric: &uplinks.Fabric{Fabric: scenario.Up(t, "two-tors"), Peers: peers, BFD: true}}
+	noAgents := func(o *lab.Options) { o.NoAgents = true }
+	f := &offloadFabric{Fabric: &uplinks.Fabric{Fabric: scenario.Up(t, "two-tors", noAgents), Peers: peers, BFD: true}}
 	operator.ManifestsOf(f.Fabric.Fabric).Write(t, "offload.yaml", fmt.Sprintf(offloadManifests, lab.Slow(300*time.Millisecond)))
 	for _, n := range f.Agents() {
+		n.Spec.Env["CAUSEWAY_FLOW_OFFLOAD"] = "true"
+		kerneltest.Must(t, n.Daemon("agent").Start(t.Context()))
 		operator.StartBFD(t, n)
 	}
-	for node, input := range map[string]string{"n1": "cali", "n2": "cali", "tor1": "eth"} {
-		f.exec(t, node, "nft", fmt.Sprintf(countForwarded, input))
+	for _, node := range []string{"n1", "n2", "tor1"} {
+		f.exec(t, node, "nft", countForwarded)
 	}
 	f.AddPods(t, 1)
 	f.AwaitHealthy(t)
 	f.PodsTalk(t, 20*time.Second)
-	f.conns = connect(t, f.Pods[0], f.Pods[1])
-	f.awaitOffloaded(t)
-	f.awaitToR1(t, true)
-	for _, s := range []struct {
+	for i, s := range []struct {
 		name string
 		run  func(*testing.T)
 	}{
@@ -70,14 +65,16 @@ func TestOffload(t *testing.T) {
 		{"02 a node is drained and returns", f.drainNode},
 		{"03 a ToR is dead, its links are not", f.failOver},
 	} {
-		if !t.Run(s.name, s.run) {
+		passed := t.Run(s.name, func(t *testing.T) {
+			// Each scenario has new connections, because old ones need not return to tor1.
+			f.awaitMultipath(t)
+			f.conns = connect(t, f.Pods[0], f.Pods[1], 7000+100*i)
+			f.awaitOffloaded(t)
+			f.awaitToR1(t, true)
+			s.run(t)
+		})
+		if !passed {
 			t.FailNow() // later scenarios depend on this one
-		}
-	}
-	// A deletion of the table would move the connections too, and hide flows that keep an old route.
-	for _, n := range f.Agents() {
-		if st := operator.Status(t, n); st.FlowOffload.Flushes != 0 || st.Policy.Policies == 0 {
-			t.Errorf("%s: %d flushes and %d policies, want no flush and a policy", n, st.FlowOffload.Flushes, st.Policy.Policies)
 		}
 	}
 }
@@ -89,15 +86,49 @@ type offloadFabric struct {
 
 func (f *offloadFabric) drainToR(t *testing.T) {
 	defer f.conns.loseNothing(t)()
-	for _, step := range []struct {
-		command string
-		used    bool
-	}{{"bgp graceful-shutdown", false}, {"no bgp graceful-shutdown", true}} {
-		f.exec(t, "tor1", "vtysh", "-c", "configure terminal", "-c", "router bgp 65001", "-c", step.command)
-		f.awaitToR1(t, step.used)
-		f.awaitOffloaded(t)
+	configure := func(command string) {
+		f.exec(t, "tor1", "vtysh", "-c", "configure terminal", "-c", "router bgp 65001", "-c", command)
 	}
+	checkFlushes := f.flushNothing(t)
+	configure("bgp graceful-shutdown")
+	f.awaitToR1(t, false)
+	f.awaitOffloaded(t)
+	checkFlushes()
+	configure("no bgp graceful-shutdown")
+	f.awaitMultipath(t)
+	f.awaitOffloaded(t)
+}
+
+// flushNothing returns a function that fails the test if a node has deleted its flowtable since this call. That would
+// move the connections too, and hide flows that keep an old route.
+func (f *offloadFabric) flushNothing(t *testing.T) (check func()) {
+	flushes := func() (sum uint64) {
+		for _, n := range f.Agents() {
+			sum += operator.Status(t, n).FlowOffload.Flushes
+		}
+		return sum
+	}
+	before := flushes()
+	return func() {
+		t.Helper()
+		if n := flushes() - before; n > 0 {
+			t.Errorf("%d flushes, want none", n)
+		}
+	}
+}
+
+// awaitMultipath waits until the routes and the flowtables use both uplinks, and the policy applies.
+func (f *offloadFabric) awaitMultipath(t *testing.T) {
+	t.Helper()
 	f.AwaitHealthy(t)
+	for _, n := range f.Agents() {
+		operator.Await(t, time.Minute, n, "offload on both uplinks", func(st status.Status) error {
+			if st.FlowOffload == nil || len(st.FlowOffload.Multipath) != 2 || st.Policy.Policies == 0 {
+				return fmt.Errorf("%d policies, flow offload %+v", st.Policy.Policies, st.FlowOffload)
+			}
+			return nil
+		})
+	}
 }
 
 // drainNode changes only the attributes of routes: the drained node has the only path to its pod.
@@ -121,6 +152,7 @@ func (f *offloadFabric) drainNode(t *testing.T) {
 func (f *offloadFabric) failOver(t *testing.T) {
 	ctx := scenario.Context(t, 2*time.Minute)
 	before := f.conns.losses(t)
+	checkFlushes := f.flushNothing(t)
 	operator.Silence(ctx, t, f.Node("tor1"), "prerouting")
 	for _, n := range f.Agents() {
 		v4, _ := peers(n, false)
@@ -128,18 +160,18 @@ func (f *offloadFabric) failOver(t *testing.T) {
 		operator.Await(t, 30*time.Second, n, "BFD detects the dead ToR", func(st status.Status) error { return operator.BFDDown(st, v4[0], v6[0]) })
 	}
 	f.awaitOffloaded(t)
+	checkFlushes()
 	lost := f.conns.losses(t).since(before)
 	t.Logf("packets lost until the failover: %v", lost)
 	if len(lost) != len(networks) {
 		t.Errorf("the dead ToR carried only %v, want connections of each of %v", lost, networks)
 	}
 	operator.Unsilence(ctx, t, f.Node("tor1"))
-	f.AwaitHealthy(t)
-	f.awaitToR1(t, true)
+	f.awaitMultipath(t)
 	f.awaitOffloaded(t)
 }
 
-// awaitOffloaded waits until all connections work, and no packet of a pod traverses the forward hook of its node.
+// awaitOffloaded waits until all connections work, and none of their packets traverses the forward hook of a node.
 func (f *offloadFabric) awaitOffloaded(t *testing.T) {
 	t.Helper()
 	scenario.Eventually(t, time.Minute, "all connections are offloaded", func() error {
