@@ -164,6 +164,7 @@ func testDataplane(t *testing.T, nftables bool) {
 	client, server, other := a.addPod(t, 1), a.addPod(t, 2), a.addPod(t, 3)
 	forbidden, allowed := dial(t, client, server), dial(t, other, remote)
 	if !kerneltest.HasFlowtable() {
+		sandbox.SkipFeature(t, "flowtable")
 		withoutFlowtable(t, a, server, forbidden, allowed)
 		return
 	}

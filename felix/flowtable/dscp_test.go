@@ -57,6 +57,8 @@ func TestDSCP(t *testing.T) {
 	conns := dial(t, client, remote)
 	if kerneltest.HasFlowtable() {
 		await(t, fastPath, conns...)
+	} else {
+		sandbox.SkipFeature(t, "flowtable")
 	}
 	awaitValue := func(value string) {
 		t.Helper()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
@@ -64,6 +65,7 @@ func (x fault) under(count int) step {
 		if x.cutsOff {
 			nodes = others
 		}
+		began := time.Now()
 		looped := f.watchLoops(t)
 		l := f.startLoad(t, count)
 		lost := 0
@@ -75,7 +77,7 @@ func (x fault) under(count int) step {
 				n := looped()
 				t.Logf("%s: %d packets have looped between routers so far", phase, n)
 				if lost > n {
-					t.Errorf("%s: %d other packets were lost", phase, lost-n)
+					sandbox.Interrupted(t, sandbox.PausedSince(began), "%s: %d other packets were lost", phase, lost-n)
 				}
 			}
 			return r

@@ -18,6 +18,7 @@ var List = []Entry{
 	// What needs IPVS or a flowtable; all else of this package any kernel shows.
 	{Package: "felix/nftables", Run: "TestPolicyScenarios/IPVS|TestOffloadAgainstGoldenModel", Timeout: 10 * time.Minute,
 		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
+	{Package: "felix/nftables/nft", Run: "TestFeatures", Modules: []string{"nft_queue"}},
 	{Package: "felix/nftables/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
 	{Package: "felix/flowtable", Newest: true, Slow: 3, Timeout: 15 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
 	{Package: "felix", OnDemand: true, Run: "TestMissingModules", Slow: 5, Timeout: 30 * time.Minute},
@@ -36,7 +37,7 @@ var List = []Entry{
 		Modules: []string{"wireguard", "nft_flow_offload", "vxlan"}, Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
 	{Package: "test/topology/flows", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 20 * time.Minute,
 		Modules: []string{"nft_flow_offload", "ip_vs", "ipip", "wireguard"}},
-	{Package: "test/topology/dnspolicy", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute,
+	{Package: "test/topology/dnspolicy", Run: "TestLongKernel|TestDiagnostics/Service", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute,
 		Modules: []string{"nft_queue", "nft_flow_offload", "ip_vs", "wireguard"}},
 	// With IPIP there are three times as many changes of modes; all run here.
 	{Package: "test/topology/threeracks", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute, Modules: []string{"ipip", "vxlan"},
