@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab/traffic"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -126,7 +127,7 @@ func offloaded(t *testing.T, f *fabric) {
 		operator.Await(t, time.Minute, n, "an offloaded connection", func(st status.Status) error {
 			switch o := st.FlowOffload; {
 			case o != nil && strings.Contains(o.Inactive, "the kernel has no flowtable"):
-				t.Log(o.Inactive)
+				sandbox.SkipFeature(t, "flowtable")
 			case o == nil || o.Connections == nil || *o.Connections == 0:
 				return fmt.Errorf("%+v", o)
 			default:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -43,6 +44,7 @@ func flowOffload(t *testing.T, f *fabric) {
 		roundTrip()
 		switch o := operator.Status(t, f.Node("n1")).FlowOffload; {
 		case o != nil && strings.Contains(o.Inactive, "the kernel has no flowtable"):
+			sandbox.SkipFeature(t, "flowtable")
 		case o == nil || o.Connections == nil || *o.Connections < len(conns):
 			return fmt.Errorf("%+v", o)
 		default:
