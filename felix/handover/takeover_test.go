@@ -294,5 +294,9 @@ func (a *agent) repairLinks() {
 			a.n.t.Fatalf("repair of %s: %v, %v", ep.HostInterface, found, err)
 		}
 	}
-	a.n.sh("ip -n $CLIENT neighbour flush all; ip -n $SERVER neighbour flush all")
+	// The pods must resolve their gateways again. A flush would itself drop the packets that are using an entry.
+	a.n.sh(`for pod in $CLIENT $SERVER; do
+	ip -n $pod neighbour show nud reachable nud stale nud delay nud probe |
+		while read -r address _ link _; do ip -n $pod neighbour change $address dev $link nud none; done
+done`)
 }
