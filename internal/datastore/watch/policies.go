@@ -39,6 +39,9 @@ type Policies struct {
 	settled bool // pending was set at least once
 	told    bool // pending and behind were published as they are
 
+	// begun counts the calls of WatchStarted. published is its value before the last completed Flush.
+	begun, published uint64
+
 	refs       map[model.PolicyID]references
 	services   map[model.ServiceID]int // policies that name it
 	accounts   int                     // policies that ask for labels of service accounts
@@ -111,9 +114,34 @@ func (p *Policies) Run(ctx context.Context) error {
 func (p *Policies) Flush() {
 	p.publishing.Lock()
 	defer p.publishing.Unlock()
+	p.mu.Lock()
+	begun := p.begun
+	p.mu.Unlock()
 	if u := p.Take(); u != nil {
 		p.publish(u)
 	}
+	p.mu.Lock()
+	p.published = begun
+	p.mu.Unlock()
+}
+
+// WatchStarted records the start of a watch that policies have requested. Call it after SetPending.
+func (p *Policies) WatchStarted() {
+	defer p.lock()()
+	p.begun++
+}
+
+// WatchesPublished reports whether the receiver has an update that is newer than the start of every watch. Such an
+// update has the watch's objects, or lists it as pending. If the result is false, another update follows.
+func (p *Policies) WatchesPublished() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.published == p.begun {
+		return true
+	}
+	p.told = false
+	p.changed()
+	return false
 }
 
 // Take returns what has changed since it was last called, or nil. Flush calls it; tests do

@@ -90,7 +90,8 @@ func (s *Source) Needs(pods bool, service func(model.ServiceID) bool) (known boo
 	if look {
 		s.changed()
 	}
-	return known
+	// A watch can start and complete while the caller still processes an older update.
+	return known && f.policies.WatchesPublished()
 }
 
 // read reports whether the feed is there and was read.
@@ -280,7 +281,9 @@ func (s *Source) watchPolicy(ctx context.Context, running *sync.WaitGroup) {
 	_, accounts := f.policies.Named()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	started := false
 	start := func(d *dynamicFeed) *dynamicFeed {
+		started = true
 		d.s, d.lastWait, d.tried, d.onChange = s, lastWait, make(chan struct{}), s.tellPending
 		ctx, cancel := context.WithCancel(ctx)
 		d.stop = cancel
@@ -308,7 +311,9 @@ func (s *Source) watchPolicy(ctx context.Context, running *sync.WaitGroup) {
 		end(f.accounts)
 		f.accounts = nil
 	}
-	s.nodes.setWantIPs(f.policies.NeedsNodeIPs(f.wantsPods))
+	wantIPs := f.policies.NeedsNodeIPs(f.wantsPods)
+	started = started || wantIPs && !s.nodes.wantIPs
+	s.nodes.setWantIPs(wantIPs)
 	for id, d := range f.services {
 		if !f.wanted[id] {
 			end(d)
@@ -321,6 +326,9 @@ func (s *Source) watchPolicy(ctx context.Context, running *sync.WaitGroup) {
 		}
 	}
 	s.tellPending()
+	if started {
+		f.policies.WatchStarted()
+	}
 }
 
 func stripPolicy(obj any) (any, error) {
