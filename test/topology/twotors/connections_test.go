@@ -65,8 +65,7 @@ func (l losses) since(earlier losses) losses {
 	return l
 }
 
-// losses counts UDP's failed round trips and TCP's retransmissions. A retransmission that the receiver reports as a
-// duplicate (D-SACK) is no loss: a stalled machine causes those.
+// losses counts UDP's failed round trips, and the TCP segments that did not arrive.
 func (all *connections) losses(t *testing.T) losses {
 	t.Helper()
 	end := time.Now()
@@ -77,19 +76,52 @@ func (all *connections) losses(t *testing.T) losses {
 		lost, _ := traffic.Loss(p.Packets(end))
 		out[networks[i%len(networks)]] += int64(lost)
 	}
-	for _, conn := range all.prober.TCPConns() {
-		raw, err := conn.SyscallConn()
-		kerneltest.Must(t, err)
-		var info *unix.TCPInfo
-		kerneltest.Must(t, raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) }))
-		kerneltest.Must(t, err)
+	// A segment in transit is missing in one reading. A lost segment is missing in all of them.
+	lost := all.missingSegments(t)
+	for range 4 {
+		all.awaitRoundTrip(t)
+		for path, n := range all.missingSegments(t) {
+			lost[path] = min(lost[path], n)
+		}
+	}
+	for path, n := range lost {
 		network := "tcp4"
-		if conn.LocalAddr().(*net.TCPAddr).IP.To4() == nil {
+		if netip.MustParseAddrPort(path.from).Addr().Is6() {
 			network = "tcp6"
 		}
-		out[network] += int64(info.Total_retrans) - int64(info.Dsack_dups)
+		out[network] += n
 	}
 	return out
+}
+
+// direction is one direction of a TCP connection.
+type direction struct{ from, to string }
+
+// missingSegments returns the data segments that were sent and not received. Retransmissions are no measure of loss,
+// because a stalled machine causes them too.
+func (all *connections) missingSegments(t *testing.T) map[direction]int64 {
+	t.Helper()
+	senders := map[direction]*net.TCPConn{}
+	for _, conn := range all.prober.TCPConns() {
+		senders[direction{conn.LocalAddr().String(), conn.RemoteAddr().String()}] = conn
+	}
+	missing := map[direction]int64{}
+	for path, sender := range senders {
+		// In the other order, a new segment could hide a lost one.
+		received := tcpInfo(t, senders[direction{path.to, path.from}]).Data_segs_in
+		sent := tcpInfo(t, sender).Data_segs_out
+		missing[path] = int64(sent) - int64(received)
+	}
+	return missing
+}
+
+func tcpInfo(t *testing.T, conn *net.TCPConn) (info *unix.TCPInfo) {
+	t.Helper()
+	raw, err := conn.SyscallConn()
+	kerneltest.Must(t, err)
+	kerneltest.Must(t, raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) }))
+	kerneltest.Must(t, err)
+	return info
 }
 
 // loseNothing returns a function that fails the test if a packet was lost since this call.
