@@ -80,7 +80,7 @@ func (b *bench) compareSlices(ctx context.Context, name string, sides []side, p 
 			if err := errors.Join(err, ctx.Err()); err != nil {
 				return err
 			}
-			turns = append(turns, more...)
+			turns = append(turns, typicalTurn(more))
 		}
 		return nil
 	})
@@ -89,6 +89,21 @@ func (b *bench) compareSlices(ctx context.Context, name string, sides []side, p 
 	}
 	b.compareTurns(name+", "+p.name, p.unit, sides, turns)
 	return nil
+}
+
+// typicalTurn merges turns that share their connections, and so are no independent samples. The result has the median
+// of the first side, and the median of its ratios to each other side.
+func typicalTurn(turns [][]float64) []float64 {
+	typical := make([]float64, len(turns[0]))
+	for k := range typical {
+		var firsts, ratios []float64
+		for _, values := range turns {
+			firsts = append(firsts, values[0])
+			ratios = append(ratios, values[0]/values[k])
+		}
+		typical[k] = median(firsts) / median(ratios)
+	}
+	return typical
 }
 
 // compareTurns reports the first side against each other one. A turn has one value for each side.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -45,16 +46,11 @@ func TestPatternValues(t *testing.T) {
 	}
 }
 
-// Resampling ends at 100 samples. The formula must continue it.
-func TestIntervalOfManySamples(t *testing.T) {
-	xs := make([]float64, 101)
-	for i := range xs {
-		xs[i] = float64(i)
-	}
-	wantLow, wantHigh := medianInterval(xs[:100])
-	low, high := medianInterval(xs)
-	if math.Abs(low-wantLow) > 1.5 || math.Abs(high-wantHigh) > 1.5 {
-		t.Errorf("%v to %v, want about %v to %v", low, high, wantLow, wantHigh)
+// The medians of the two sides are equal here, but the second side has twice the value in most turns.
+func TestTypicalTurnKeepsThePairs(t *testing.T) {
+	got := typicalTurn([][]float64{{1, 2}, {2, 4}, {3, 1}})
+	if want := []float64{2, 4}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

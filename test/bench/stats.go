@@ -31,11 +31,6 @@ func medianInterval(xs []float64) (low, high float64) {
 	if len(xs) == 0 {
 		return math.NaN(), math.NaN()
 	}
-	if n := float64(len(xs)); n > 100 {
-		// Resampling would take seconds. The rank of a resample's median is close to normal, with a deviation of √n/2.
-		spread := 1.96 * 50 / math.Sqrt(n)
-		return percentile(xs, 50-spread), percentile(xs, 50+spread)
-	}
 	r := rand.New(rand.NewPCG(1, 2))
 	medians, sample := make([]float64, resamples), make([]float64, len(xs))
 	for i := range medians {
