@@ -35,7 +35,8 @@ const (
 	queryTimeout = 6 * time.Second
 	// Visits use the ports above the ephemeral range in turn. A random port can match the conntrack entry of an earlier
 	// visit, and masquerading may then drop the packet (docs/reference/hosts.md, "natOutgoing with several uplinks").
-	firstVisitPort, visitPorts = 61000, 4500
+	// The range begins after sharedSourcePorts.
+	firstVisitPort, visitPorts = 61010, 4500
 
 	knownName, rotatingName, serversName = "known.allowed.test", "rotating.allowed.test", "servers.allowed.test"
 	forbiddenName                        = "allowed.test.example.org"
