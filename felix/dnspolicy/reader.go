@@ -74,7 +74,8 @@ func (r *reader) stop() error {
 	return r.err
 }
 
-// run also sends the heartbeats, so they end if the reader blocks for any reason.
+// run also sends the heartbeats, so they end if the reader blocks for any reason. They also end while it is too far
+// behind, because each heartbeat waits for the packets from before the previous one.
 func (r *reader) run() {
 	r.socket.SetDeadline(time.Now().Add(heartbeatInterval))
 	r.l.setBeat(time.Now())
@@ -84,6 +85,7 @@ func (r *reader) run() {
 			r.process() // also detects the death of the parser
 			next := r.l.heartbeat(capture.Heartbeat)
 			r.socket.SetDeadline(next)
+			r.err = cmp.Or(r.err, r.socket.MarkBacklog())
 		case errors.Is(err, capture.ErrOverrun):
 			r.l.overrun()
 		default:

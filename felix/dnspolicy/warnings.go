@@ -130,7 +130,7 @@ func (l *Learner) Warnings() (out []string) {
 	warn(h.tableErr != nil, "addresses are not learned: %v", h.tableErr)
 	warn(!h.serversAwaited.IsZero() && now.Sub(h.serversAwaited) > serversTimeout, "the Services of dnsTrustedServers were not read yet")
 	warn(h.tableErr == nil && h.interruptions.active(now) > 0, "answers passed unread in the last minute: %v", h.interruptions.err)
-	warn(h.overruns.active(now) > 0, "answers passed unread in the last minute, because the agent was too slow; check the pods' query rates, %s", cpuRemedy)
+	warn(h.overruns.active(now) > 0 || l.stalled(now), "answers passed unread in the last minute, because the agent was too slow; check the pods' query rates, %s", cpuRemedy)
 	warn(h.late.active(now) > 0, "answers were released in the last minute before their addresses were allowed: %v", h.late.err)
 	warn(!l.saves.busy.IsZero() && now.Sub(l.saves.busy) > saveRetry, "a write to %s does not end; check the disk", l.file.path)
 	warn(l.saves.err != nil, "cannot save the learned addresses, so a restart of the agent cuts their connections: %v", l.saves.err)

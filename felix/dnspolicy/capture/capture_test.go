@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,31 @@ func (l *loopback) want(when string, kinds ...Kind) {
 	}
 }
 
+// checkBacklog checks that an expired deadline applies after the marked packets, and before most of the later ones.
+func (l *loopback) checkBacklog() {
+	const queries = 4 * MaxBatch
+	send := func() {
+		l.must(Heartbeat())
+		for range queries {
+			_, err := l.client.Write([]byte("query"))
+			l.must(err)
+		}
+	}
+	send()
+	l.must(l.socket.MarkBacklog())
+	send()
+	l.socket.SetDeadline(time.Now())
+	var err error
+	received := 0
+	for err == nil {
+		err = l.socket.Receive(func(Packet) { received++ })
+	}
+	if !errors.Is(err, os.ErrDeadlineExceeded) || received < queries || received > queries+MaxBatch {
+		l.Errorf("%v after %d packets, want the deadline within one batch after %d", err, received, queries)
+	}
+	sandbox.Until(l, "an empty socket", func() bool { return errors.Is(l.socket.ReceiveNow(func(Packet) {}), unix.EAGAIN) })
+}
+
 func TestCapture(t *testing.T) {
 	sandbox.Unshare(t)
 	sandbox.Run(t, "ip", "link", "set", "lo", "up")
@@ -94,6 +120,7 @@ func TestCapture(t *testing.T) {
 	sandbox.Until(t, "the end of the heartbeat", func() bool { return len(l.exchange()) == 0 })
 	l.must(Heartbeat())
 	l.want("after the next heartbeat", Query, Answer)
+	l.checkBacklog()
 	l.must(l.socket.Bypass())
 	l.want("after Bypass")
 }

@@ -46,12 +46,13 @@ const (
 	MaxBatch = 16
 )
 
-// Socket receives the packets. One goroutine may call Receive while others call the remaining methods.
+// Socket receives the packets. One goroutine may call Receive and MarkBacklog while others call the remaining methods.
 type Socket struct {
 	sock    *nlmsg.Socket
 	file    *os.File // the same descriptor, in the runtime's poller
 	raw     syscall.RawConn
 	dropped *resender
+	backlog bool // Receive has not reached the position of MarkBacklog yet
 }
 
 // Open binds the queue and the NFLOG group. Packets arrive after the next Heartbeat.
@@ -120,8 +121,25 @@ var ErrOverrun = errors.New("the socket was full")
 // SetDeadline sets the time at which Receive returns os.ErrDeadlineExceeded.
 func (s *Socket) SetDeadline(t time.Time) { _ = s.file.SetReadDeadline(t) }
 
+// MarkBacklog makes Receive ignore its deadline until it has returned the packets that are in the socket now. The mark is
+// the acknowledgement of an empty request, which the kernel appends to those packets.
+func (s *Socket) MarkBacklog() error {
+	var e nlmsg.Encoder
+	e.End(e.Begin(unix.NLMSG_NOOP, unix.NLM_F_ACK, 0))
+	s.backlog = true
+	_, err := s.file.Write(e.Buf)
+	return err
+}
+
 // Receive waits for packets, and calls each for them. Packet.Data is valid during that call.
 func (s *Socket) Receive(each func(Packet)) error {
+	if s.backlog {
+		err := s.ReceiveNow(each)
+		if !errors.Is(err, unix.EAGAIN) {
+			return err
+		}
+		s.backlog = false // the socket was too full for the mark
+	}
 	var failed error
 	if err := s.raw.Read(func(uintptr) bool {
 		failed = s.ReceiveNow(each)
@@ -135,11 +153,15 @@ func (s *Socket) Receive(each func(Packet)) error {
 // ReceiveNow is Receive, but returns unix.EAGAIN instead of waiting.
 func (s *Socket) ReceiveNow(each func(Packet)) error {
 	err := s.sock.ReceiveMany(maxMessage, func(m nlmsg.Message) error {
-		if p, ok := parse(m); ok {
+		p, isPacket := parse(m)
+		switch {
+		case isPacket:
 			s.dropped.keep(&p)
 			each(p)
-		} else if m.Type == unix.NLMSG_ERROR && m.Errno() == unix.ENOENT {
+		case m.Type == unix.NLMSG_ERROR && m.Errno() == unix.ENOENT:
 			s.dropped.resend(m.Seq)
+		case m.Type == unix.NLMSG_ERROR && m.Errno() == 0:
+			s.backlog = false
 		}
 		return nil
 	})
