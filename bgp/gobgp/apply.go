@@ -57,6 +57,10 @@ func (l *life) apply(ctx context.Context, resync bool) error {
 		// Without its policy a peer could become a transit: sessions wait for that.
 		l.choreo.want = want
 		errs = append(errs, l.advertise(ctx, want), l.advertiseEarly(ctx), l.applyPeers(ctx, want))
+	} else {
+		// A failing policy must not hold back withdrawals. Its error repeats this pass.
+		_, err := l.observeDeferral(ctx)
+		errs = append(errs, err)
 	}
 	if len(l.deferredSessions()) == 0 {
 		errs = append(errs, l.withdraw(ctx, want))
