@@ -48,7 +48,11 @@ func (d *Dataplane) apply() {
 	// BGP has now reported which Service addresses are in use. The routes of the ranges depend on that.
 	d.setServiceRanges(snap)
 	d.offload.SetDNSServers(snap.DNSServers)
-	d.offload.Set(snap.Felix)
+	if snap.FelixUnknown && !snap.Saved {
+		d.offload.SetIncomplete(snap.Felix)
+	} else {
+		d.offload.Set(snap.Felix)
+	}
 	// The first call selects the backend, which can be slow. The backend's first rules need the NAT from above.
 	d.filter.Set(snap)
 }

@@ -132,11 +132,17 @@ func New(cfg Config) *Offload {
 func (o *Offload) String() string { return "flowtable" }
 
 // Set applies the FelixConfiguration. It does not block.
-func (o *Offload) Set(f model.Felix) {
+func (o *Offload) Set(f model.Felix) { o.set(f, o.cfg.Always) }
+
+// SetIncomplete is Set for a configuration that may lack the operator's pattern. It detects no uplinks, because their
+// connections would bypass the host's firewall.
+func (o *Offload) SetIncomplete(f model.Felix) { o.set(f, false) }
+
+func (o *Offload) set(f model.Felix, detect bool) {
 	var s settings
 	if f.FlowOffload || o.cfg.Always {
 		s = settings{enabled: true, pattern: f.FlowOffloadLinks, vxlanPort: f.VXLANPort, encrypted: f.WireGuard.Enabled()}
-		s.detect = o.cfg.Always && s.pattern == ""
+		s.detect = detect && s.pattern == ""
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -43,9 +43,30 @@ func readLinks() (map[string]link, error) {
 		x := link{index: a.Index, up: a.Flags&net.FlagUp != 0, loopback: a.Flags&net.FlagLoopback != 0, bridgePort: bridges[a.MasterIndex], qdisc: shaped[a.Index]}
 		x.bypassed = x.up && a.Name == model.TunnelIPIP.Device() && bypassesIPIP()
 		x.uplink = isUplink(described[i], described)
+		if bridges[a.Index] {
+			x.vlanParents = vlanParents(a.Index, all)
+		}
 		out[a.Name] = x
 	}
 	return out, nil
+}
+
+// vlanParents returns the names of the links below the VLAN ports of a bridge. VLANs can be stacked.
+func vlanParents(bridge int, all []netlink.Link) (names []string) {
+	for _, l := range all {
+		if l.Attrs().MasterIndex != bridge {
+			continue
+		}
+		for l.Type() == "vlan" && l.Attrs().NetNsID < 0 { // otherwise the parent is in another namespace
+			i := slices.IndexFunc(all, func(parent netlink.Link) bool { return parent.Attrs().Index == l.Attrs().ParentIndex })
+			if i < 0 {
+				break
+			}
+			l = all[i]
+			names = append(names, l.Attrs().Name)
+		}
+	}
+	return names
 }
 
 // uplinkKinds omits tunnels, whose owners may depend on their netfilter rules.

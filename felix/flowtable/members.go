@@ -48,9 +48,10 @@ func readPods(from Policy, encrypted bool) (p *pods, known bool) {
 type link struct {
 	index                    int
 	up, loopback, bridgePort bool
-	uplink                   bool   // see isUplink
-	bypassed                 bool   // it is tunl0, and the kernel bypassesIPIP
-	qdisc                    string // the kind of a qdisc that can limit bandwidth, or ""
+	uplink                   bool     // see isUplink
+	bypassed                 bool     // it is tunl0, and the kernel bypassesIPIP
+	qdisc                    string   // the kind of a qdisc that can limit bandwidth, or ""
+	vlanParents              []string // of a bridge: the links below its VLAN ports
 }
 
 // podAddress is an address of a pod with the pod's interface.
@@ -112,7 +113,23 @@ func selectMembers(p *pods, links map[string]link, s settings) (m members, exclu
 			m.pods[podAddress{name, a}] = true
 		}
 	}
+	m.excludeBypassedBridges(links, excluded)
 	return m, excluded, nil
+}
+
+// excludeBypassedBridges removes each bridge that has a member below a VLAN port. The kernel treats that member as a port.
+func (m members) excludeBypassedBridges(links map[string]link, excluded map[string]string) {
+	for name := range m.others {
+		for _, parent := range links[name].vlanParents {
+			if m.others[parent] {
+				excluded[name] = "a port is a VLAN of " + parent + ", which is in the flowtable too"
+			}
+		}
+	}
+	for name := range excluded {
+		delete(m.devices, name)
+		delete(m.others, name)
+	}
 }
 
 // exclusion returns why the connections of an interface must use the normal path, or "".

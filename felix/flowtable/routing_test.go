@@ -201,4 +201,34 @@ func TestDetectedUplinks(t *testing.T) {
 
 	o.Set(model.Felix{FlowOffloadLinks: "^eth1"})
 	awaitInterfaces("eth1")
+	o.SetIncomplete(model.Felix{})
+	awaitInterfaces()
+}
+
+// TestBridgeOverVLAN checks that connections leave such an uplink with their route.
+func TestBridgeOverVLAN(t *testing.T) {
+	o, pods, remote := startOffload(t)
+	if o == nil {
+		return
+	}
+	const addresses = "address add 10.1.7.%[1]d/24 dev fabric\naddress add fd01:7::%[1]d/64 dev fabric"
+	const routes = "route replace 10.9.0.0/24 via 10.1.%[1]d.2\nroute replace fd09::/64 via fd01:%[1]d::2"
+	ip(t, self, "link add fabric up type bridge\nlink add port up link eth2 master fabric type vlan id 7\n"+addresses, 1)
+	ip(t, remote.ns, "link add fabric up link eth2 type vlan id 7\n"+addresses, 2)
+	ip(t, self, routes, 7)
+	replyThrough(t, remote, 7)
+	o.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: "^(eth2|fabric)$"})
+	wait.Until(t, "the pattern applies", func() bool {
+		interfaces := o.Status().Interfaces
+		return slices.Contains(interfaces, "eth2") && !slices.Contains(interfaces, "eth1")
+	})
+	conns := dial(t, pods[0], remote)
+	for range 3 { // the offload begins after the first reply
+		awaitOpen(t, conns...)
+	}
+
+	ip(t, self, routes, 1)
+	replyThrough(t, remote, 1)
+	acceptOnly(t, remote, "eth1")
+	awaitOpen(t, conns...)
 }
