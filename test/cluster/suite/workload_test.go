@@ -175,7 +175,7 @@ func seenAs(ctx context.Context, from traffic.Space, host string, port int) (net
 // eventually asks until the answer is nil; it fails the test after a time.
 func eventually(t *testing.T, within time.Duration, ask func() error) {
 	t.Helper()
-	testsandbox.Wait{Timeout: within, Interval: 50 * time.Millisecond}.Succeeds(t, ask)
+	testsandbox.Wait{Timeout: within, Interval: 50 * time.Millisecond, MaxInterval: 2 * time.Second}.Succeeds(t, ask)
 }
 
 // ends makes pods places for a ping matrix.
