@@ -131,7 +131,25 @@ func (f *fabric) start(t *testing.T) {
 	for _, n := range f.Agents() {
 		f.addClient(t, n)
 	}
+	f.awaitWarmUp(t)
 	f.awaitHealthy(t)
+}
+
+// awaitWarmUp waits until n1 advertises its true rank. A holder ranks last for a second after its boot, so n2 is active
+// for a moment if its second ends first.
+func (f *fabric) awaitWarmUp(t *testing.T) {
+	t.Helper()
+	scenario.Eventually(t, time.Minute, "n1 advertises without padding", func() error {
+		rib, err := operator.RIB(t.Context(), f.Node("n1"), false)
+		if err != nil {
+			return err
+		}
+		paths := rib[netip.PrefixFrom(egressAddress[0], 32)]
+		if !slices.ContainsFunc(paths, func(p operator.Path) bool { return len(p.AS) == 0 }) {
+			return fmt.Errorf("its paths are %+v", paths)
+		}
+		return nil
+	})
 }
 
 // bfd returns the node's BFD process.

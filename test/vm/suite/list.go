@@ -33,7 +33,8 @@ var List = []Entry{
 	{Package: "felix/wireguard", Slow: 5, Setup: "modprobe tun", Modules: []string{"wireguard"}},
 	{Package: "test/topology/encryption", Slow: 5, Memory: 4096, Timeout: 20 * time.Minute, Modules: []string{"wireguard", "nft_flow_offload"},
 		Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
-	{Package: "test/topology/egress", Run: "TestLongFlowtable|TestLongWireGuard", Slow: 10, Memory: 4096, Timeout: 25 * time.Minute,
+	// With more traffic, two tunnels saturate the emulated processors, and the kernel drops packets.
+	{Package: "test/topology/egress", Run: "TestLongFlowtable|TestLongWireGuard", Slow: 20, Memory: 4096, Timeout: 25 * time.Minute,
 		Modules: []string{"wireguard", "nft_flow_offload", "vxlan"}, Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
 	{Package: "test/topology/flows", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 20 * time.Minute,
 		Modules: []string{"nft_flow_offload", "ip_vs", "ipip", "wireguard"}},
