@@ -111,9 +111,11 @@ func (c client) visitNew() error {
 // learns visits fresh addresses after queries over UDP and TCP.
 func (c client) learns(t *testing.T) {
 	t.Helper()
-	must(t, c.visitNew())
+	if err := c.visitNew(); err != nil {
+		t.Fatalf("DNS over UDP: %v; the agent has %+v", err, c.bed.counters(t))
+	}
 	if err := c.overTCP().visitNew(); err != nil {
-		t.Fatal("DNS over TCP: ", err)
+		t.Fatalf("DNS over TCP: %v; the agent has %+v", err, c.bed.counters(t))
 	}
 }
 

@@ -38,7 +38,7 @@ var List = []Entry{
 		Modules: []string{"wireguard", "nft_flow_offload", "vxlan"}, Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
 	{Package: "test/topology/flows", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 20 * time.Minute,
 		Modules: []string{"nft_flow_offload", "ip_vs", "ipip", "wireguard"}},
-	{Package: "test/topology/dnspolicy", Run: "TestLongKernel|TestDiagnostics/Service", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute,
+	{Package: "test/topology/dnspolicy", Run: "TestLongKernel|TestDiagnostics", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute,
 		Modules: []string{"nft_queue", "nft_flow_offload", "ip_vs", "wireguard"}},
 	// With IPIP there are three times as many changes of modes; all run here.
 	{Package: "test/topology/threeracks", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute, Modules: []string{"ipip", "vxlan"},
