@@ -31,6 +31,15 @@ func Adopt(cfg Config) error {
 		s.findDeviceProtocol(k)
 		return slices.DeleteFunc(slices.Clone(k.routes), func(r *kernelRoute) bool { return !s.isCalico(r, peers) })
 	}
+	// All routes get one metric, so a route that is not in use would replace the one that is.
+	for _, r := range shadowed(calico(k)) {
+		if err := deleteRoute(r); err != nil {
+			return fmt.Errorf("delete the second route to %s: %w", r.prefix, err)
+		}
+	}
+	if k, err = readKernel(); err != nil {
+		return err
+	}
 	s.record(calico(k), len(causewayRoutes(k)) > 0)
 	if err := s.save(cfg.StateDir); err != nil {
 		return err
@@ -96,6 +105,18 @@ func Return(cfg Config) error {
 		cfg.Log.Info("returned the routes to Calico", "routes", n)
 	}
 	return errors.Join(err, tunnel.Disown(), wireguard.Return())
+}
+
+// shadowed returns those of the routes whose prefix has another one with a lower metric. BIRD adds such a route when the
+// fabric advertises a new pod's address back to its node.
+func shadowed(routes []*kernelRoute) []*kernelRoute {
+	lowest := map[netip.Prefix]int{}
+	for _, r := range routes {
+		if metric, ok := lowest[r.prefix]; !ok || r.Priority < metric {
+			lowest[r.prefix] = r.Priority
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(routes), func(r *kernelRoute) bool { return r.Priority == lowest[r.prefix] })
 }
 
 func causewayRoutes(k *kernel) []*kernelRoute {

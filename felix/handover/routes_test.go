@@ -23,6 +23,16 @@ func TestRoutes(t *testing.T) {
 			adopted:  "10.1.0.2 dev cali1 proto 82 scope link metric 1024",
 			returned: "10.1.0.2 dev cali1 scope link",
 		},
+		"BIRD has a second route to a new pod": {
+			before:   "10.1.0.2 dev cali1 scope link; unreachable 10.1.0.2 proto bird metric 2147483547",
+			adopted:  "10.1.0.2 dev cali1 proto 82 scope link metric 1024",
+			returned: "10.1.0.2 dev cali1 scope link",
+		},
+		"two routes below Causeway's metric": {
+			before:   "10.1.0.2 dev cali1 scope link; 10.1.0.2 via 192.0.2.2 dev eth0 proto bird metric 512",
+			adopted:  "10.1.0.2 dev cali1 proto 82 scope link metric 1024",
+			returned: "10.1.0.2 dev cali1 scope link",
+		},
 		"interrupted Return": {
 			before:  "10.1.1.0/26 via 192.0.2.2 dev eth0 proto bird",
 			adopted: "10.1.1.0/26 via 192.0.2.2 dev eth0 proto 82 metric 1024",
