@@ -80,6 +80,7 @@ func match(node string, calico takeover.Calico, snap *model.Snapshot, links []li
 			continue
 		}
 		ep.HostInterface, ep.MTU, ep.Key.IfName = l.name, l.mtu, "eth0"
+		m.addOtherFamily(&ep, l, snap)
 		slices.SortFunc(ep.Addresses, netip.Addr.Compare)
 		m.compare(&ep, l, p)
 		m.Endpoints = append(m.Endpoints, ep)
@@ -174,6 +175,25 @@ func (m *matching) fromAnnotations(l link, p *pod, network string, snap *model.S
 		}
 	}
 	return ep, true
+}
+
+// addOtherFamily adds the routed address of a family that an endpoint lacks. Calico allocates the two families in turn, so
+// a saved inventory can have only the first.
+func (m *matching) addOtherFamily(ep *model.Endpoint, l link, snap *model.Snapshot) {
+	for _, addr := range l.addresses {
+		hasFamily := slices.ContainsFunc(ep.Addresses, func(other netip.Addr) bool { return other.Is4() == addr.Is4() })
+		_, allocated := m.Blocks[addr]
+		if hasFamily || allocated {
+			continue
+		}
+		block := blockOf(snap, addr)
+		if !block.IsValid() {
+			continue
+		}
+		ep.Addresses = append(ep.Addresses, addr)
+		m.Blocks[addr] = block
+		m.problemf("address %s of pod %s/%s is not allocated to it in %s; delete the pod", addr, ep.Namespace, ep.Pod, m.source)
+	}
 }
 
 // compare checks an endpoint against its routes and its pod, and sets the pod's UID.

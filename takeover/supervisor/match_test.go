@@ -55,6 +55,8 @@ func TestMatch(t *testing.T) {
 		{"address without IPAM", addrs("198.51.100.1"), inventory{nil, web("c", "198.51.100.1")}, "c uid [198.51.100.1]", "", 0},
 		{"allocation freed by mistake", addrs("10.1.0.2"), inventory{nil, web("new", "10.1.0.2")}, "new uid [10.1.0.2]", "is not allocated", 0},
 		{"annotation without a route", addrs("10.1.0.2"), inventory{nil, web("c", "10.1.0.9")}, "", "has no allocation", 0},
+		{"inventory between the families", addrs("10.1.0.2", "fd00:1::1"), inventory{[]allocation{current}, web("")}, "new  [10.1.0.2 fd00:1::1]", "is not allocated", 0},
+		{"other family of another pod", addrs("10.1.0.2", "fd00:1::1"), inventory{[]allocation{current, allocated("fd00:1::1", "db", "c", "1")}, web("")}, "new  [10.1.0.2]", "has routes to", 1},
 		{"outdated inventory", addrs("10.1.0.2"), inventory{[]allocation{old}, web("old", "10.1.0.1")}, "", "has no allocation", 1},
 	} {
 		m := match("n1", takeover.Calico{CNI: takeover.CNI{Network: "calico.net"}}, testSnapshot(), []link{{veth.PodHostName("ns", "web"), 1450, c.routes}}, c.inv)
