@@ -2,12 +2,15 @@ package capacity
 
 import (
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -45,6 +48,20 @@ func TestKernel(t *testing.T) {
 		if !found {
 			t.Errorf("read %+v, ip ntable shows %+v", table, shown)
 		}
+	}
+}
+
+// The kernel splits the dump of a node with many pods, and repeats the table in each part.
+func TestManyLinks(t *testing.T) {
+	sandbox.Unshare(t)
+	for i := range 125 {
+		pair := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: fmt.Sprint("a", i)}, PeerName: fmt.Sprint("b", i)}
+		if err := netlink.LinkAdd(pair); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if tables, err := readNeighbours(); err != nil || len(tables) != 2 {
+		t.Errorf("tables %+v, %v", tables, err)
 	}
 }
 

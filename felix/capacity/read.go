@@ -59,7 +59,10 @@ func readNeighbours() ([]Table, error) {
 	}
 	var out []Table
 	for _, m := range messages {
-		if t, ok := parseNeighbourTable(m); ok {
+		t, ok := parseNeighbourTable(m)
+		// With many links the dump has several parts. Each part repeats its table (neightbl_dump_info in net/core/neighbour.c).
+		repeated := len(out) > 0 && out[len(out)-1].Name == t.Name
+		if ok && !repeated {
 			out = append(out, t)
 		}
 	}

@@ -67,6 +67,7 @@ func UpFile(t *testing.T, path string, change ...func(*lab.Options)) *Fabric {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), lab.Slow(time.Minute))
 		defer cancel()
+		f.checkMetrics(ctx, t)
 		if t.Failed() {
 			f.report(t)
 		}
