@@ -7,7 +7,7 @@ import "github.com/causeway-net/causeway/cni-plugin/veth"
 type SourceGrants interface {
 	// Granted reports whether the pod on a link has a grant. known is false until the datastore has been read.
 	Granted(link string) (granted, known bool)
-	// Changed receives a value after a grant has changed.
+	// Changed receives a value after a grant has changed, and when the grants become known.
 	Changed() <-chan struct{}
 }
 

@@ -240,6 +240,7 @@ func (e *Enforcer) hand() {
 	if !e.synced {
 		e.synced = true
 		e.backend.InSync()
+		signal(e.pods.grants.changed) // a grant may have ended before this agent read it
 	}
 	e.applied = e.flushed
 	e.poke()

@@ -27,7 +27,7 @@ func (g SourceGrants) Granted(link string) (granted, known bool) {
 	return false, g.e.synced
 }
 
-// Changed receives a value after a grant has changed. It has one receiver.
+// Changed receives a value after a grant has changed, and when the grants become known. It has one receiver.
 func (g SourceGrants) Changed() <-chan struct{} { return g.e.pods.grants.changed }
 
 // All returns the prefixes by pod and link.
