@@ -63,6 +63,9 @@ func (b *bed) restarts(t *testing.T, c victim) {
 	for range 3 {
 		b.stop(t)
 		b.resume(t)
+		if os.Getenv("CAUSEWAY_TEST_VM") != "" {
+			b.settle(t) // under emulation, the agent's first write can exceed the longest delay of an answer
+		}
 		c.learns(t)
 	}
 }
