@@ -144,6 +144,7 @@ func (c *ControlPlane) Set(snap *model.Snapshot) {
 	c.routers.Set(links)
 	c.cfg.Host.SetUnnumberedLinks(links)
 	c.plan.set(snap)
+	c.resumePruning()
 }
 
 func (c *ControlPlane) snapshot() *model.Snapshot { return c.snap.Load() }
@@ -199,9 +200,7 @@ func (c *ControlPlane) startSpeaker(ctx context.Context) (gobgp.Instance, error)
 
 // speakerSynced is called when all peers have sent End-of-RIB or timed out.
 func (c *ControlPlane) speakerSynced() {
-	if c.plan.markSynced() {
-		c.cfg.FIB.InSync(model.OwnerBGP)
-	}
+	c.pruneStaleRoutes()
 	time.AfterFunc(egressWarmUp, c.plan.warmedUp)
 }
 

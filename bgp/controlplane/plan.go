@@ -51,6 +51,7 @@ type plan struct {
 	applied    bool         // parts.apply was called
 	awaited    []string     // unnumbered links on which no router was found yet
 	synced     bool
+	postponed  bool // stale routes stay, because the configuration was incomplete at the sync
 	cold       bool // the node has booted, and may lack the routes that a holder needs
 }
 
@@ -169,19 +170,6 @@ func (p *plan) apply() {
 	s.Adverts = bgp.WithSessionsDown(s.Adverts, p.down.routers)
 	p.adverts = s.Adverts
 	p.parts.apply(&s, p.snap)
-}
-
-// markSynced records that all configured peers have sent their routes. It reports whether the previous agent's other
-// routes are therefore stale. They are not if the configuration is incomplete, because peers may be missing (I4).
-func (p *plan) markSynced() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.synced = true
-	if p.snap != nil && p.snap.BGP.Unknown {
-		p.log.Warn("the BGP configuration or one of its passwords is missing: the previous agent's learned routes stay until the next start")
-		return false
-	}
-	return true
 }
 
 // uncarried returns a warning if no session is configured for a family of the node's pods.
