@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
 // Finder discovers routers on the links passed to Set. It has no ICMPv6 socket while there are no links.
@@ -250,7 +251,9 @@ func (f *Finder) send(l *link, at netlink.LinkAttrs, now time.Time) error {
 	if f.conn == nil || !advertise && !solicit && !l.probeDue(now) {
 		return nil
 	}
-	addrs, err := netlink.AddrList(&netlink.Device{LinkAttrs: at}, netlink.FAMILY_V6)
+	addrs, err := nlmsg.RetryDump(func() ([]netlink.Addr, error) {
+		return netlink.AddrList(&netlink.Device{LinkAttrs: at}, netlink.FAMILY_V6)
+	})
 	if err != nil {
 		return err
 	}
@@ -291,7 +294,7 @@ func (f *Finder) send(l *link, at netlink.LinkAttrs, now time.Time) error {
 // neighbours returns the link-local addresses in the kernel's neighbour table for the link. If some have the router
 // flag, it returns only these. The table survives an agent restart, so the result is available at once.
 func (f *Finder) neighbours(l *link) []netip.Addr {
-	all, err := netlink.NeighList(l.index, netlink.FAMILY_V6)
+	all, err := nlmsg.RetryDump(func() ([]netlink.Neigh, error) { return netlink.NeighList(l.index, netlink.FAMILY_V6) })
 	if err != nil {
 		f.log.Warn("cannot read the link's neighbour table", "link", l.name, "error", err)
 		return nil
