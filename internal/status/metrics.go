@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -83,7 +84,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		if p.Ignored {
 			effect = "ignored"
 		}
-		problems[key{p.Object.Kind, p.Object.Namespace, p.Object.Name, p.Field, effect}]++
+		problems[key{validLabel(p.Object.Kind), validLabel(p.Object.Namespace), validLabel(p.Object.Name), validLabel(p.Field), effect}]++
 	}
 	for k, n := range problems {
 		gauge(descProblems, n, k.kind, k.namespace, k.name, k.field, k.effect)
@@ -133,6 +134,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		collectPackets(ch, c.policy(ctx))
 	}
 }
+
+// validLabel replaces invalid UTF-8, for example in a file's name, which would fail the whole scrape.
+func validLabel(value string) string { return strings.ToValidUTF8(value, "\uFFFD") }
 
 func truth(b bool) float64 {
 	if b {
