@@ -51,7 +51,7 @@ func TestKernel(t *testing.T) {
 	}
 }
 
-// The kernel splits the dump of a node with many pods, and repeats the table in each part.
+// Linux 6.1 splits the dump of a node with many pods, and repeats the table in each part.
 func TestManyLinks(t *testing.T) {
 	sandbox.Unshare(t)
 	for i := range 125 {

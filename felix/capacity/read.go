@@ -60,7 +60,7 @@ func readNeighbours() ([]Table, error) {
 	var out []Table
 	for _, m := range messages {
 		t, ok := parseNeighbourTable(m)
-		// With many links the dump has several parts. Each part repeats its table (neightbl_dump_info in net/core/neighbour.c).
+		// With many links the dump has several parts. Linux 6.1 repeats the table in each (neightbl_dump_info).
 		repeated := len(out) > 0 && out[len(out)-1].Name == t.Name
 		if ok && !repeated {
 			out = append(out, t)

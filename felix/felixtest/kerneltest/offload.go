@@ -158,10 +158,10 @@ func (r *offloadRun) apply() {
 	concern.Poke(r.cutter)
 }
 
-// routed reports whether both directions of the connection still use their links.
+// routed reports whether both directions of the connection still use their links, and are tracked.
 func (r *offloadRun) routed(c *connection) bool {
 	for _, p := range c.packets {
-		if p.In == "" || !r.lab.Possible(p) || !r.trial.World.Possible(p) {
+		if p.In == "" || !r.lab.Possible(p) || !r.trial.World.Possible(p) || r.trial.World.Verdict(p).Untracked {
 			return false
 		}
 	}

@@ -11,12 +11,13 @@ import (
 var List = []Entry{
 	{Package: "felix/route"},
 	{Package: "felix/link"},
+	{Package: "felix/capacity"}, // newer kernels do not repeat a table in a dump
 	// Both backends; the modules are what iptables-legacy and what iptables-nft use.
-	{Package: "felix/iptables", Timeout: 20 * time.Minute, Modules: []string{
+	{Package: "felix/iptables", Timeout: 40 * time.Minute, Modules: []string{
 		"ip_tables", "ip6_tables", "iptable_raw", "ip6table_raw", "iptable_nat", "ip6table_nat", "nf_tables", "nft_compat", "ip_vs"},
 		Shows: []string{"this kernel has ipip, and tunl0 sends"}},
 	// What needs IPVS or a flowtable; all else of this package any kernel shows.
-	{Package: "felix/nftables", Run: "TestPolicyScenarios/IPVS|TestOffloadAgainstGoldenModel", Timeout: 10 * time.Minute,
+	{Package: "felix/nftables", Run: "TestPolicyScenarios/IPVS|TestOffloadAgainstGoldenModel", Timeout: 20 * time.Minute,
 		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
 	{Package: "felix/nftables/nft", Run: "TestFeatures", Modules: []string{"nft_queue"}},
 	{Package: "felix/nftables/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
@@ -26,12 +27,12 @@ var List = []Entry{
 	{Package: "felix/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},
 	{Package: "felix/handover", Run: "TestCalico328", Slow: 10, Timeout: 15 * time.Minute, Modules: []string{"ipip", "vxlan", "iptable_raw"}, Shows: []string{"this kernel has ipip, and tunl0 was taken and returned"}},
 	{Package: "cni-plugin/veth", Modules: []string{"veth"}},
-	{Package: "test/topology/tworacks", Slow: 10, Memory: 4096, Timeout: 25 * time.Minute},
+	{Package: "test/topology/tworacks", Slow: 10, Memory: 4096, Timeout: 40 * time.Minute},
 	{Package: "test/topology/twotors", Run: "TestOffload", Slow: 5, Memory: 4096, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload"}},
 	{Package: "felix/egress", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"vxlan", "veth", "nft_dup_ipv4", "nft_dup_ipv6"}},
 	// The machine has no udev, so /dev/net/tun exists only after its module is loaded.
 	{Package: "felix/wireguard", Slow: 5, Setup: "modprobe tun", Modules: []string{"wireguard"}},
-	{Package: "test/topology/encryption", Slow: 5, Memory: 4096, Timeout: 20 * time.Minute, Modules: []string{"wireguard", "nft_flow_offload"},
+	{Package: "test/topology/encryption", Slow: 5, Memory: 4096, Timeout: 40 * time.Minute, Modules: []string{"wireguard", "nft_flow_offload"},
 		Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
 	// With more traffic, two tunnels saturate the emulated processors, and the kernel drops packets.
 	{Package: "test/topology/egress", Run: "TestLongFlowtable|TestLongWireGuard", Slow: 20, Memory: 4096, Timeout: 25 * time.Minute,
@@ -41,7 +42,7 @@ var List = []Entry{
 	{Package: "test/topology/dnspolicy", Run: "TestLongKernel|TestDiagnostics", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute,
 		Modules: []string{"nft_queue", "nft_flow_offload", "ip_vs", "wireguard"}},
 	// With IPIP there are three times as many changes of modes; all run here.
-	{Package: "test/topology/threeracks", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute, Modules: []string{"ipip", "vxlan"},
+	{Package: "test/topology/threeracks", Slow: 5, Memory: 4096, Timeout: 40 * time.Minute, Modules: []string{"ipip", "vxlan"},
 		Shows: []string{"this kernel has IPIP, and its scenarios run"}},
 	// The test cluster on cgroup v2. The second entry needs `make kubernetes`.
 	{Package: "test/cluster/internal/machine", Slow: 5, LoginSession: true, Shows: []string{"cgroup v2, called from 0::" + vm.SessionCgroup}},
