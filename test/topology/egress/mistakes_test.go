@@ -59,7 +59,7 @@ func invalidSelector(t *testing.T, f *fabric) {
 	allowed := f.kube.temporaryPod(t, f.Node("n3"), clientNamespace, "allowed", selects("second"))
 	refused := f.kube.temporaryPod(t, f.Node("n3"), otherNamespace, "refused", selects("second"))
 	awaitSource(t, allowed, public, second)
-	f.kube.applySecond(t, strings.Replace(valid, "==", "=", 1))
+	f.kube.writeSecond(t, strings.Replace(valid, "==", "=", 1))
 	for _, n := range f.Agents() {
 		upgrade.begin(t, f, n)
 		upgrade.end(t, f, n)

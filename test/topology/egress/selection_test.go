@@ -45,9 +45,15 @@ func (k *kubernetes) awaitAddresses(t *testing.T, name string) (addresses pair) 
 // applySecond creates or changes a gateway whose addresses and holders the controller chooses.
 func (k *kubernetes) applySecond(t *testing.T, clientNamespaces string) pair {
 	t.Helper()
+	k.writeSecond(t, clientNamespaces)
+	return k.awaitAddresses(t, "second")
+}
+
+// writeSecond is applySecond without the wait for the controller.
+func (k *kubernetes) writeSecond(t *testing.T, clientNamespaces string) {
+	t.Helper()
 	k.apply(t, "{apiVersion: causeway-net.github.io/v1, kind: EgressGateway, metadata: {name: second, namespace: default}, "+
 		"spec: {ipPools: [{name: egress-ipv4}, {name: egress-ipv6}], clientNamespaceSelector: %q}}", clientNamespaces)
-	return k.awaitAddresses(t, "second")
 }
 
 // openFlows opens a TCP and a UDP connection of each family to public. The result sends on each.
