@@ -44,7 +44,7 @@ var moduleCases = []moduleCase{
 	{"ifb", "", []string{"egress bandwidth"}},
 	{"sch_tbf", "", []string{"egress bandwidth", "ingress bandwidth"}},
 	{"act_mirred", "", []string{"egress bandwidth"}},
-	{"nft_masq", "", []string{"natOutgoing"}},
+	{"nft_masq", "", []string{"natOutgoing", "egress", "egress relay"}},
 	{"nfnetlink_log", "", nil},
 	{"nft_dup_ipv4", "nft", []string{"egress relay"}}, // as on Talos
 	{"nf_tables", "legacy", []string{"egress", "egress relay", "flow offload", "connection limit", "packet limit"}},
