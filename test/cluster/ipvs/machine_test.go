@@ -55,7 +55,7 @@ func newBed(t *testing.T) *bed {
 		b.connect()
 		return b
 	}
-	if _, err := os.Stat(filepath.Join(apiserver.Bin(), "kube-proxy")); err != nil {
+	if _, err := os.Stat(apiserver.Program("kube-proxy")); err != nil {
 		t.Fatalf("%v; run `make kubernetes-nodes`", err)
 	}
 	server, err := apiserver.Start(t.TempDir(), "--bind-address=0.0.0.0")

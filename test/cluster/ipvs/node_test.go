@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -114,7 +113,7 @@ func (n *node) ctl(args ...string) string {
 // restartProxy starts kube-proxy. Another network namespace than the first cannot set the size of the conntrack table.
 func (n *node) restartProxy(mode string) {
 	n.stopProxy()
-	program := filepath.Join(apiserver.Bin(), "kube-proxy")
+	program := apiserver.Program("kube-proxy")
 	n.stopProxy = n.start(n.ns, program, "--kubeconfig", n.kubeconfig, "--hostname-override", n.name,
 		"--proxy-mode", mode, "--cluster-cidr", "10.244.0.0/16,fd44::/64", "--conntrack-max-per-core", "0")
 }
