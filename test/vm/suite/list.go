@@ -32,7 +32,8 @@ var List = []Entry{
 	{Package: "felix/egress", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"vxlan", "veth", "nft_dup_ipv4", "nft_dup_ipv6"}},
 	// The machine has no udev, so /dev/net/tun exists only after its module is loaded.
 	{Package: "felix/wireguard", Slow: 5, Setup: "modprobe tun", Modules: []string{"wireguard"}},
-	{Package: "test/topology/encryption", Slow: 5, Memory: 4096, Timeout: 40 * time.Minute, Modules: []string{"wireguard", "nft_flow_offload"},
+	// With two labs at a time, packets wait for seconds in the emulated kernel.
+	{Package: "test/topology/encryption", Serial: true, Slow: 5, Memory: 4096, Timeout: 40 * time.Minute, Modules: []string{"wireguard", "nft_flow_offload"},
 		Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
 	// With more traffic, two tunnels saturate the emulated processors, and the kernel drops packets.
 	{Package: "test/topology/egress", Run: "TestLongFlowtable|TestLongWireGuard", Slow: 20, Memory: 4096, Timeout: 25 * time.Minute,

@@ -34,6 +34,8 @@ type Entry struct {
 	Slow float64
 	// Memory of the machine in MiB; default 2048. Written files count.
 	Memory int
+	// Serial runs parallel tests one at a time.
+	Serial bool
 	// Setup is a shell command that runs in the machine before the tests.
 	Setup string
 	// LoginSession is that of vm.Config.
@@ -127,6 +129,9 @@ func (c Config) run(ctx context.Context, e Entry, kernel, binary string) result 
 	out := &judge{result: &r, to: c.Output}
 	m := c.VM
 	m.Args = []string{"/bin/sh", "-c", cmp.Or(e.Setup, "true") + " || exit; " + afterwards, "sh", binary, "-test.v", "-test.timeout=" + e.Timeout.String(), "-test.run=" + e.Run, fmt.Sprint("-test.count=", count)}
+	if e.Serial {
+		m.Args = append(m.Args, "-test.parallel=1")
+	}
 	m.Dir = filepath.Join(c.Root, e.Package)
 	m.Kernel, m.Memory, m.LoginSession = kernel, e.Memory, e.LoginSession
 	m.Timeout = e.Timeout + 2*time.Minute // the tests' own timeout says more
