@@ -83,6 +83,7 @@ func openFlows(t *testing.T, pod *lab.Pod) (send func()) {
 func annotations(t *testing.T, f *fabric) {
 	second := f.kube.applySecond(t, "all()")
 	for _, n := range f.Agents() {
+		sh(t, n, "nft '%s'", markOwnResets)
 		t.Run(n.Name(), func(t *testing.T) {
 			pod, own := f.kube.temporaryPod(t, n, otherNamespace, "changing-"+n.Name(), nil), nodeAddresses(t, n)
 			awaitSource(t, pod, public, own)

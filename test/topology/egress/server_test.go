@@ -30,7 +30,7 @@ const (
 )
 
 // recordSources counts the packets of each source and destination, before conntrack or a socket can drop them. It
-// omits neighbour discovery, and the ICMP errors of routers and nodes.
+// omits neighbour discovery, the ICMP errors of routers and nodes, and the resets of markOwnResets.
 const recordSources = `table inet sources {
 	set v4 { type ipv4_addr . ipv4_addr; flags dynamic; counter; }
 	set v6 { type ipv6_addr . ipv6_addr; flags dynamic; counter; }
@@ -39,8 +39,21 @@ const recordSources = `table inet sources {
 		icmp type { destination-unreachable, time-exceeded } ip saddr != 10.244.0.0/15 accept
 		icmpv6 type { destination-unreachable, packet-too-big, time-exceeded } ip6 saddr != fd00:10:244::/47 accept
 		icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
+		tcp flags rst ip ttl > 64 accept
+		tcp flags rst ip6 hoplimit > 64 accept
 		update @v4 { ip saddr . ip daddr }
 		update @v6 { ip6 saddr . ip6 daddr }
+	}
+}`
+
+// markOwnResets raises the TTL of the resets of a node's own TCP stack. The pods' packets do not pass this hook.
+// A change of the selection can interrupt a masqueraded connection. The server then retransmits to the node's address,
+// and the node replies with a reset.
+const markOwnResets = `table inet resets {
+	chain output {
+		type filter hook output priority -400;
+		tcp dport { 7000, 7001 } tcp flags rst ip ttl set 128
+		tcp dport { 7000, 7001 } tcp flags rst ip6 hoplimit set 128
 	}
 }`
 
