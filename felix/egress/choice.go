@@ -17,8 +17,8 @@ const (
 	// that a stall of the agent changes nothing.
 	silentProbes = 16
 	// handoverProbes is the number of replies from other holders after which the previously active holder deletes its
-	// connections. All clients have left it by then.
-	handoverProbes = 8
+	// connections. One reply counts in each probeInterval, so the clients' agents have about 5 s to leave it.
+	handoverProbes = 20
 )
 
 // choice selects the holder of one address from the results of probes. It does no I/O and has no clock.
@@ -36,6 +36,7 @@ type choice struct {
 	// handovers counts the periods as the active holder that have ended. remaining is the number of replies until the next.
 	handovers uint64
 	remaining int
+	counted   time.Time // the value of sent when a reply last reduced remaining
 
 	sequence, answered uint32    // of the last probe, and of the last one with a reply
 	sent, waiting      time.Time // when the last probe was sent, and the first one since the last reply
@@ -105,10 +106,20 @@ func (c *choice) reply(sequence uint32, holder string) {
 		c.remaining = handoverProbes
 		return
 	}
-	if c.remaining == 1 {
+	c.other = holder
+	c.advanceHandover()
+}
+
+// advanceHandover counts a reply of another holder. Delayed replies arrive in bursts, which must not shorten the handover.
+func (c *choice) advanceHandover() {
+	if c.remaining == 0 || c.sent.Sub(c.counted) < probeInterval {
+		return
+	}
+	c.counted = c.sent
+	c.remaining--
+	if c.remaining == 0 {
 		c.handovers++
 	}
-	c.other, c.remaining = holder, max(c.remaining-1, 0)
 }
 
 // relay returns the holder that most likely has the connections that this holder lacks, or "".

@@ -55,3 +55,27 @@ func TestProbeIntervals(t *testing.T) {
 		t.Errorf("interval after a reply: %s", c.next().Sub(c.sent))
 	}
 }
+
+// TestHandoverTime checks that the previous holder keeps its connections for the same time if replies are delayed.
+// Probes are then more frequent, and their replies arrive in bursts.
+func TestHandoverTime(t *testing.T) {
+	for _, burst := range []int{1, 2, 10} {
+		c := choice{self: "a", holding: true, sent: time.Unix(1, 0)}
+		c.setHolders([]string{"a", "b"})
+		c.reply(c.send(c.next()), "a")
+		moved := c.sent
+		for c.handovers == 0 && c.sent.Sub(moved) < time.Minute {
+			var sequences []uint32
+			for range burst {
+				sequences = append(sequences, c.send(c.next()))
+			}
+			for _, sequence := range sequences {
+				c.reply(sequence, "b")
+			}
+		}
+		const least = handoverProbes * probeInterval
+		if took := c.sent.Sub(moved); took < least || took > 3*least {
+			t.Errorf("bursts of %d replies: the handover took %s, want at least %s and at most %s", burst, took, least, 3*least)
+		}
+	}
+}
