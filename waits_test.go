@@ -12,6 +12,9 @@ import (
 	"testing"
 )
 
+// simulatedClocks lists the tests whose durations are computed. They must not read the real clock.
+var simulatedClocks = []string{"felix/egress/choice_test.go"}
+
 // TestNoWallTime: no test fails since a busy machine took its time. What hangs is given up after a minute at the
 // earliest; a limit that grows with the machine's load (lab.Slow) is none of time.
 func TestNoWallTime(t *testing.T) {
@@ -25,6 +28,9 @@ func TestNoWallTime(t *testing.T) {
 		file, err := parser.ParseFile(set, path, nil, 0)
 		if err != nil {
 			return err
+		}
+		if slices.Contains(simulatedClocks, path) && !mentions(file, "Now", "Since", "Until") {
+			return nil
 		}
 		for _, at := range impatient(file) {
 			t.Errorf("%s: the test fails when this takes long", set.Position(at))
