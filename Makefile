@@ -14,7 +14,7 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 KUBERNETES_PACKAGES := gcc libc6-dev busybox-static runc iproute2 iptables nftables ipset conntrack iputils-ping iputils-arping tcpdump procps frr \
   curl netcat-openbsd socat bind9-dnsutils iperf
 PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntrack ipvsadm iputils-ping tcpdump procps bird2 frr gobgpd graphviz iperf3 prometheus \
-  wireguard-go wireguard-tools dnsmasq-base
+  wireguard-go wireguard-tools dnsmasq-base curl
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
