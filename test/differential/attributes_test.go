@@ -91,8 +91,7 @@ func (s *side) connect(t *testing.T, id netip.Addr) (conn net.Conn) {
 		if err != nil {
 			return err
 		}
-		open := bgpwire.Open(bgpwire.SampleAS, 90, id, bgpwire.IPv4Unicast, bgpwire.FourOctetAS(bgpwire.SampleAS))
-		if err = errors.Join(conn.SetReadDeadline(time.Now().Add(lab.Slow(5*time.Second))), bgpwire.Establish(conn, open), conn.SetReadDeadline(time.Time{})); err != nil {
+		if err = establish(conn, id); err != nil {
 			conn.Close()
 		}
 		return err
@@ -100,4 +99,25 @@ func (s *side) connect(t *testing.T, id netip.Addr) (conn net.Conn) {
 	t.Cleanup(func() { conn.Close() })
 	go func() { _, _ = io.Copy(io.Discard, conn) }()
 	return conn
+}
+
+// establish returns when the node has sent its first UPDATE. FRR 8.4 sometimes closes an accepted session directly
+// after the KEEPALIVE.
+func establish(conn net.Conn, id netip.Addr) error {
+	if err := conn.SetReadDeadline(time.Now().Add(lab.Slow(20 * time.Second))); err != nil {
+		return err
+	}
+	open := bgpwire.Open(bgpwire.SampleAS, 90, id, bgpwire.IPv4Unicast, bgpwire.FourOctetAS(bgpwire.SampleAS))
+	if err := bgpwire.Establish(conn, open); err != nil {
+		return err
+	}
+	for {
+		message, err := bgpwire.Read(conn)
+		if err != nil {
+			return fmt.Errorf("waiting for the first UPDATE: %w", err)
+		}
+		if bgpwire.Kind(message) == bgpwire.TypeUpdate {
+			return conn.SetReadDeadline(time.Time{})
+		}
+	}
 }
