@@ -123,6 +123,9 @@ func (m *machine) run(ctx context.Context, a accel) (int, error) {
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
 	}
+	if errors.Is(err, ErrTimeout) {
+		err = fmt.Errorf("%w%s", err, console.under("the machine's console")) // a frozen kernel reports only there
+	}
 	if errors.Is(err, ErrTimeout) || errors.Is(err, context.Canceled) {
 		return 0, err
 	}

@@ -48,7 +48,7 @@ type Config struct {
 	Timeout time.Duration
 
 	Stdout, Stderr io.Writer    // of the command, as it writes; default discarded
-	Console        io.Writer    // the kernel's messages; default: shown only when the machine dies
+	Console        io.Writer    // the kernel's messages; default: shown only when the machine dies or times out
 	Log            *slog.Logger // default discarded
 }
 
