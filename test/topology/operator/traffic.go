@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-// Streams are 1 kpps each way between two pods, one way IPv4, the other IPv6.
+// Streams are 1 kpps each way between two pods, one way IPv4, the other IPv6. A slow machine sends less.
 type Streams []*traffic.Stream
 
 // StartStreams returns when packets arrive.
@@ -28,8 +28,8 @@ func StartStreams(ctx context.Context, t *testing.T, a, b *lab.Pod) Streams {
 	t.Helper()
 	var out Streams
 	for _, c := range []traffic.Config{
-		{From: a, To: b, Target: b.Address(false), Flows: 8, PPS: 1000},
-		{From: b, To: a, Target: a.Address(true), Flows: 8, PPS: 1000},
+		{From: a, To: b, Target: b.Address(false), Flows: 8, PPS: lab.SlowRate(1000)},
+		{From: b, To: a, Target: a.Address(true), Flows: 8, PPS: lab.SlowRate(1000)},
 	} {
 		out = append(out, scenario.Stream(ctx, t, c))
 	}
