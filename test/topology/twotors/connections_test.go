@@ -76,15 +76,7 @@ func (all *connections) losses(t *testing.T) losses {
 		lost, _ := traffic.Loss(p.Packets(end))
 		out[networks[i%len(networks)]] += int64(lost)
 	}
-	// A segment in transit is missing in one reading. A lost segment is missing in all of them.
-	lost := all.missingSegments(t)
-	for range 4 {
-		all.awaitRoundTrip(t)
-		for path, n := range all.missingSegments(t) {
-			lost[path] = min(lost[path], n)
-		}
-	}
-	for path, n := range lost {
+	for path, n := range all.lostSegments(t) {
 		network := "tcp4"
 		if netip.MustParseAddrPort(path.from).Addr().Is6() {
 			network = "tcp6"
@@ -96,6 +88,27 @@ func (all *connections) losses(t *testing.T) losses {
 
 // direction is one direction of a TCP connection.
 type direction struct{ from, to string }
+
+// lostSegments returns the segments that are missing in all readings. A segment in transit is missing too, and a slow
+// machine has one in transit in many readings.
+func (all *connections) lostSegments(t *testing.T) map[direction]int64 {
+	t.Helper()
+	const readings = 40
+	lost := all.missingSegments(t)
+	for i := 1; i < readings; i++ {
+		maps.DeleteFunc(lost, func(_ direction, n int64) bool { return n == 0 })
+		if len(lost) == 0 {
+			t.Logf("no TCP segment is missing after %d readings", i)
+			break
+		}
+		all.awaitRoundTrip(t)
+		missing := all.missingSegments(t)
+		for path := range lost {
+			lost[path] = min(lost[path], missing[path])
+		}
+	}
+	return lost
+}
 
 // missingSegments returns the data segments that were sent and not received. Retransmissions are no measure of loss,
 // because a stalled machine causes them too.
