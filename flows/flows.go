@@ -90,8 +90,16 @@ func (d Decision) Direction() string {
 	return "ingress"
 }
 
+// Pending reports whether the node blocked all traffic of a pod, because it could not compute the pod's policy yet.
+// Otherwise a pod's default is to allow.
+func (d Decision) Pending() bool {
+	return d.Denied && d.Reason == ByDefault && (d.Place == WorkloadEgress || d.Place == WorkloadIngress)
+}
+
 func (d Decision) String() string {
 	switch {
+	case d.Pending():
+		return "the pod's " + d.Direction() + " policy is pending"
 	case d.Reason == ByRule:
 		return fmt.Sprintf("%s %s rule %d", d.Policy, d.Direction(), d.Rule)
 	case d.Reason == ByTier:

@@ -85,6 +85,9 @@ func denyReason(f *denied.Flow) string {
 		by = fmt.Sprintf("%s: the link belongs to no known pod", f.Point)
 	case trace.ByDefault:
 		by = fmt.Sprintf("%s: no policy allows it", f.Point)
+		if f.Endpoint.Kind == model.EndpointWorkload {
+			by = fmt.Sprintf("%s: the pod's policy is pending", f.Point)
+		}
 	default:
 		by = fmt.Sprintf("%s: %s", f.Point, f.Reason)
 	}

@@ -121,7 +121,9 @@ func (p *printer) row(f *flows.Flow, now time.Time) row {
 	}
 	rule := "-"
 	if len(f.Decisions) > 0 {
-		deciding := slices.DeleteFunc(slices.Clone(f.Decisions), func(d flows.Decision) bool { return d.Reason == flows.ByDefault && d.Tier == "" })
+		deciding := slices.DeleteFunc(slices.Clone(f.Decisions), func(d flows.Decision) bool {
+			return d.Reason == flows.ByDefault && d.Tier == "" && !d.Pending()
+		})
 		rule = cmp.Or(short(deciding, 3), "no policy")
 	}
 	if rule += f.Expiry.Note(); f.Stale && f.Expiry == 0 {

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-net/causeway/flows"
@@ -122,6 +123,10 @@ func checkVerdicts(report *flows.Report, h *host, began, since time.Time) error 
 		policy, denied := choose(r.Reporter == flows.Src, "client", "server"), r.Port.Number == choose[uint16](r.Reporter == flows.Src, portEgressDenied, portDenied)
 		for _, d := range r.Decisions {
 			if d.Reason != flows.ByRule && d.Reason != flows.ByTier && d.Reason != flows.ByDefault {
+				continue
+			}
+			// A new pod is blocked while the pods of other nodes are outdated (docs/reference/scale.md).
+			if d.Pending() && !d.Egress && strings.HasPrefix(r.Dest.Name, "transient-") {
 				continue
 			}
 			// Before the probes began, the servers' policy may have lacked a client's address.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
@@ -30,6 +31,9 @@ func reason(s *trace.Stage) string {
 		}
 		return fmt.Sprintf("%s, and it is isolated by %s", text, plural.List(names, maxPolicies))
 	case trace.ByDefault, trace.ByNothing:
+		if s.Decision == policy.Deny && s.Endpoint.Kind == model.EndpointWorkload {
+			return "the pod's policy is pending"
+		}
 		return "no policy decides"
 	case trace.ByNoEndpoint:
 		return "the interface belongs to no known pod"
@@ -56,6 +60,7 @@ func remedy(s *trace.Stage) string {
 		if s.Endpoint.Kind == model.EndpointHost {
 			return "a HostEndpoint without profiles denies all that no policy allows: add a GlobalNetworkPolicy that selects it and allows the packet"
 		}
+		return "the agent waits for the Pod, its Namespace or the pods of other nodes: run causewayctl problems"
 	}
 	return ""
 }
