@@ -184,6 +184,8 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 		// Priority 90 precedes SNAT, which would give a pod's packet the source of a node.
 		d.chain("postrouting-guard", "filter hook postrouting priority 90",
 			fmt.Sprintf("meta mark & $slots == %#x meta mark set meta mark and %#x", slotDirect.mark(), ^uint32(markSlots)),
+			// Masquerading can select this port. Without DNAT the reply keeps its source, which no tunnel accepts.
+			port+" ct direction reply ct status & dnat == 0 accept",
 			port+" $ip daddr @nodes $ip saddr != @nodes goto drop-not-node",
 		),
 		// Priority 200 follows SNAT.
