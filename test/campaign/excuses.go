@@ -151,6 +151,10 @@ func excuseFor(e event, others []event) (excuse, bool) {
 	return excuse{}, false
 }
 
+// repliesToVXLANPort reports whether a request arrived from VXLAN's port, which masquerading can select. The reply is
+// then excused without a fault (statedTunnelPort).
+func repliesToVXLANPort(p packet) bool { return p.Arrived && p.SourcePort == 4789 }
+
 // pinnedInterfaceTime is how long wireguard-go may keep sending on the interface of a peer's last packet after the route
 // has moved. The kernel's module follows the route (docs/reference/encryption.md, "Limits").
 const pinnedInterfaceTime = 15 * time.Second

@@ -23,5 +23,6 @@ var (
 	statedEgressMove    = statement{"egress.md", "Limits", "can lose packets to such an address of a holder"}
 	statedLostAnswers   = statement{"dns-policy.md", "Failures", "at that instant are lost"}
 	statedUnreadAnswers = statement{"dns-policy.md", "Failures", "allows no new address"}
+	statedTunnelPort    = statement{"ports.md", "Replies to a tunnel's port", "drops a pod's UDP packets to port 4789, also replies"}
 	statedDowngrade     = statement{"downgrade.md", "Downgrade", "can open all pods of a node"}
 )

@@ -209,6 +209,9 @@ func evaluate(packets []packet, windows []window, switches []event) (Totals, []*
 		switch {
 		case excuse >= 0:
 			totals.addExcused(windows[excuse].rule(), Share{1, choose(wrong, 1, 0)})
+		case wrong && allow && repliesToVXLANPort(p):
+			coverage.add(Coverage{Excused: 1})
+			totals.addExcused("vxlan-port", Share{1, 1})
 		case wrong:
 			s := byKey[key{p.probe, allow}]
 			if s == nil {

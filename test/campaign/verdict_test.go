@@ -218,3 +218,13 @@ func TestRestartsExcuseNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheReplyToTheVXLANPortIsExcused(t *testing.T) {
+	for port, want := range map[uint16]int{4789: 0, 4790: 1} {
+		p := packet{probe: allowedProbe(&host{}, &host{}), Packet: traffic.Packet{Arrived: true, SourcePort: port}}
+		p.probe.OneWay = false
+		if _, wrong := evaluate([]packet{p}, nil, nil); len(wrong) != want {
+			t.Errorf("port %d: %d wrong probes, want %d", port, len(wrong), want)
+		}
+	}
+}

@@ -56,9 +56,10 @@ type Packet struct {
 	Arrived, Answered bool
 	// MisdeliveredTo is the probe whose UDP socket has received the reply, if that is another probe.
 	MisdeliveredTo *Probe
-	// Server and Source are set when a UDP packet arrives: the server's name, and the source address at the server.
-	Server string
-	Source netip.Addr
+	// These are set when a UDP packet arrives: the server's name, and the source at the server.
+	Server     string
+	Source     netip.Addr
+	SourcePort uint16
 }
 
 func (p *Probe) String() string {

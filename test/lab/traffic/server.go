@@ -44,13 +44,16 @@ func (r *Prober) ServeUDP(ctx context.Context, s Server) error {
 	server := &receiver{conn: conn, buffer: make([]byte, 1<<16), server: true, handle: func(data []byte, from unix.Sockaddr) unix.Sockaddr {
 		source := addressOf(from)
 		if s.OnPacket != nil {
-			s.OnPacket(source)
+			s.OnPacket(source.Addr())
 		}
 		p, number := r.parse(data)
 		if p == nil {
 			return from
 		}
-		p.update(number, func(k *Packet) { k.Arrived, k.Server, k.Source = true, s.Name, source })
+		p.update(number, func(k *Packet) {
+			k.Arrived, k.Server = true, s.Name
+			k.Source, k.SourcePort = source.Addr(), source.Port()
+		})
 		switch {
 		case p.OneWay:
 			return nil
@@ -166,11 +169,12 @@ func withFD(conn net.Conn, f func(fd int) error) error {
 	return control(raw, f)
 }
 
-func addressOf(a unix.Sockaddr) netip.Addr {
+func addressOf(a unix.Sockaddr) netip.AddrPort {
 	if v4, ok := a.(*unix.SockaddrInet4); ok {
-		return netip.AddrFrom4(v4.Addr)
+		return netip.AddrPortFrom(netip.AddrFrom4(v4.Addr), uint16(v4.Port))
 	}
-	return netip.AddrFrom16(a.(*unix.SockaddrInet6).Addr).Unmap()
+	v6 := a.(*unix.SockaddrInet6)
+	return netip.AddrPortFrom(netip.AddrFrom16(v6.Addr).Unmap(), uint16(v6.Port))
 }
 
 // Netns is the Space of a network namespace of test/sandbox: a name or an absolute path.
