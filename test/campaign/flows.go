@@ -120,7 +120,8 @@ func checkVerdicts(report *flows.Report, h *host, began, since time.Time) error 
 		if r.Node != h.String() || r.Source.Namespace != "client" || r.Dest.Namespace != "server" || r.Port.Number < portAllowed || r.Port.Number >= portSwitched {
 			continue
 		}
-		policy, denied := choose(r.Reporter == flows.Src, "client", "server"), r.Port.Number == choose[uint16](r.Reporter == flows.Src, portEgressDenied, portDenied)
+		// The client's record has the decisions of both ends if a server on its node has just been deleted.
+		consistent := r.Denied == slices.ContainsFunc(r.Decisions, func(d flows.Decision) bool { return d.Denied })
 		for _, d := range r.Decisions {
 			if d.Reason != flows.ByRule && d.Reason != flows.ByTier && d.Reason != flows.ByDefault {
 				continue
@@ -131,8 +132,10 @@ func checkVerdicts(report *flows.Report, h *host, began, since time.Time) error 
 			}
 			// Before the probes began, the servers' policy may have lacked a client's address.
 			early := r.Denied && d.Reason == flows.ByTier && r.Last.Before(began)
-			if r.Denied != denied && !early || d.Policy.Name != policy && d.Reason != flows.ByTier {
-				return fmt.Errorf("%s recorded %s > %s %s at %s with denied = %t: %s", h, r.Source.Title(), r.Dest.Title(), r.Port, r.Last.Format(clock), r.Denied, d)
+			policy := choose(d.Egress, "client", "server")
+			denied := r.Port.Number == choose[uint16](d.Egress, portEgressDenied, portDenied)
+			if !consistent || d.Denied != denied && !early || d.Policy.Name != policy && d.Reason != flows.ByTier {
+				return fmt.Errorf("%s recorded %s > %s %s at %s with denied = %t: %s", h, r.Source.Title(), r.Dest.Title(), r.Port, r.Last.Format(clock), r.Denied, r.Decisions)
 			}
 			recent[r.Denied] = recent[r.Denied] || r.Last.After(since)
 		}
