@@ -25,6 +25,7 @@ type excuse struct {
 	until     level
 	grace     time.Duration
 	quiet     time.Duration // 0: it never ends earlier
+	transit   time.Duration // it also excuses the loss of a packet that left for another node so long before the fault
 }
 
 type scope int
@@ -159,9 +160,13 @@ func repliesToVXLANPort(p packet) bool { return p.Arrived && p.SourcePort == 478
 // has moved. The kernel's module follows the route (docs/reference/encryption.md, "Limits").
 const pinnedInterfaceTime = 15 * time.Second
 
+// userspaceTransit is how long a packet may wait in wireguard-go. The kernel's module forwards it at once.
+const userspaceTransit = 100 * time.Millisecond
+
 // parts divides an excuse that waits for BGP. Policies and the routes of local pods do not need BGP, so their part ends
 // with the level ready. With wireguard-go the other part is longer.
 func (x excuse) parts(wireGuardGo bool) (local, remote excuse) {
+	x.transit = choose(wireGuardGo, userspaceTransit, 0)
 	local, remote = x, x
 	if x.loss && x.until == converged {
 		local.until, local.grace = ready, max(x.grace, repairTime)

@@ -26,7 +26,8 @@ func (w *window) rule() string { return choose(w.fault.silent > 0, secondRestart
 
 // covers reports whether the window excuses a wrong result of a packet, which the policy allows or forbids.
 func (w *window) covers(p packet, allowed bool) bool {
-	if p.Last.Before(w.begin) || p.Sent.After(w.end) || !choose(allowed, w.loss, w.forbidden) {
+	inTransit := p.Last.Add(choose(allowed && !p.probe.local(), w.transit, 0))
+	if inTransit.Before(w.begin) || p.Sent.After(w.end) || !choose(allowed, w.loss, w.forbidden) {
 		return false
 	}
 	h, path := w.fault.host, p.probe
