@@ -259,7 +259,7 @@ func (b *testbed) saveLogs(ctx context.Context) error {
 			errs = append(errs, os.Remove(file))
 		}
 		// A ToR lacks some of these commands; their errors are part of the file.
-		state, _ := n.Exec(ctx, "sh", "-c", "exec 2>&1; causewayctl --json status; ip route show table all; ip rule; ip -6 rule; wg; ip -d link; timeout 10 nft list ruleset; conntrack -L; conntrack -L -f ipv6; ipset save; nstat -as")
+		state, _ := n.Exec(ctx, "sh", "-c", "exec 2>&1; causewayctl --json status; ip route show table all; ip rule; ip -6 rule; wg; ip -d -s link; conntrack -S; timeout 10 nft list ruleset; conntrack -L; conntrack -L -f ipv6; ipset save; nstat -as")
 		errs = append(errs, os.WriteFile(filepath.Join(dir, "state.txt"), []byte(state), 0o644))
 	}
 	fmt.Fprintln(b.Out, "logs are in", b.LogDir)
