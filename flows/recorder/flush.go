@@ -14,8 +14,11 @@ const defaultFlush = time.Minute
 // flush moves the current period to the store's memory, and returns it. s.mu must be held.
 func (s *session) flush() *flows.Segment {
 	s.receive()
+	end := millis()
+	// The check follows the end of the period, so that it covers all of it. checkKernel reports a lasting error.
+	_ = s.repairSysctls()
 	s.publish()
-	segment := s.rotate(millis())
+	segment := s.rotate(end)
 	s.store.Append(segment)
 	return segment
 }

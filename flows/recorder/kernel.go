@@ -35,12 +35,11 @@ func (s *session) checkKernel() {
 	s.checking.Lock()
 	defer s.checking.Unlock()
 	began := time.Now()
-	wereOff, err := setSysctls(&s.cfg)
+	s.mu.Lock()
+	err := s.repairSysctls()
+	s.mu.Unlock()
 	s.kernelFault.set(errors.Join(err, s.leases.readHost(s.cfg.Node, flows.MillisOf(s.checked))))
 	details := status.Messages(s.kernelFault.get(), s.dumpFault.get(), s.cfg.Denials.Err())
-	for _, name := range wereOff {
-		details = append(details, "another program has set "+name+" to 0")
-	}
 	if _, err := netlink.LinkByName("nodelocaldns"); err == nil {
 		details = append(details, "allowed queries to NodeLocal DNSCache bypass conntrack")
 	}
@@ -50,4 +49,17 @@ func (s *session) checkKernel() {
 		s.addGap(flows.Gap{Kind: flows.Degraded, From: s.checked.UTC(), To: time.Now().UTC(), Detail: detail})
 	}
 	s.checked = began
+}
+
+// repairSysctls sets the sysctls, and adds a gap since the last call for each one that was 0. s.mu must be held, so that
+// no period ends between a repair and its gap.
+func (s *session) repairSysctls() error {
+	began := time.Now()
+	wereOff, err := setSysctls(&s.cfg)
+	for _, name := range wereOff {
+		detail := "another program has set " + name + " to 0"
+		s.addGap(flows.Gap{Kind: flows.Degraded, From: s.sysctlsRead.UTC(), To: time.Now().UTC(), Detail: detail})
+	}
+	s.sysctlsRead = began
+	return err
 }

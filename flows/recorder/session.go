@@ -43,12 +43,13 @@ type session struct {
 
 	mu sync.Mutex // guards the fields below
 	*collector
-	err       error // why the session ends; no event is received afterwards
-	received  time.Time
-	lost      [2]uint64 // by conntrack.EventKind
-	cut       uint64    // the last result of Policy.Cut
-	lastLoss  time.Time
-	followers map[chan *flows.Segment]struct{}
+	err         error // why the session ends; no event is received afterwards
+	received    time.Time
+	sysctlsRead time.Time
+	lost        [2]uint64 // by conntrack.EventKind
+	cut         uint64    // the last result of Policy.Cut
+	lastLoss    time.Time
+	followers   map[chan *flows.Segment]struct{}
 }
 
 var (
@@ -66,15 +67,16 @@ func startSession(cfg Config, history *store.Store, settings func() *settings) (
 		return nil, err
 	}
 	s := &session{
-		cfg:       cfg,
-		store:     history,
-		settings:  settings,
-		events:    events,
-		denied:    make(chan trace.Denial, 1024),
-		checked:   subscribed,
-		collector: newCollector(cfg.Node, cfg.Policy, cfg.Names, millis()),
-		received:  subscribed,
-		followers: map[chan *flows.Segment]struct{}{},
+		cfg:         cfg,
+		store:       history,
+		settings:    settings,
+		events:      events,
+		denied:      make(chan trace.Denial, 1024),
+		checked:     subscribed,
+		collector:   newCollector(cfg.Node, cfg.Policy, cfg.Names, millis()),
+		received:    subscribed,
+		sysctlsRead: subscribed,
+		followers:   map[chan *flows.Segment]struct{}{},
 	}
 	s.dumper.wake = make(chan struct{}, 1)
 	s.kernelFault.set(errors.Join(sysctlErr, s.leases.readHost(cfg.Node, millis())))
