@@ -334,6 +334,9 @@ func why(s status.Stage) string {
 	case "end of tier":
 		return fmt.Sprintf("%s: no rule of tier %s matched", s.Decision, s.Tier)
 	case "default":
+		if s.Decision == "deny" && strings.HasPrefix(s.Endpoint, "Pod ") {
+			return "deny: the pod's policy is pending"
+		}
 		return s.Decision + ": no policy decides"
 	case "no policy":
 		return "continues: no policy decides"
