@@ -124,6 +124,8 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 		}
 	}
 	for _, p := range ps.all {
+		// The egress clients of d06be91 keep their ports, and the ranges of upgraded nodes avoid only the ephemeral ones.
+		p.EphemeralPorts = p.steered && b.oldRelease
 		if err := ps.prober.Start(ctx, p.Probe); err != nil {
 			return nil, err
 		}

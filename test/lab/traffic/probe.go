@@ -29,9 +29,11 @@ type Probe struct {
 	Source netip.Addr // default: the kernel selects it
 	// SourcePort is the local port of a UDPFlow. By default the kernel selects it.
 	SourcePort uint16
-	To         string // names the receiver in messages
-	Target     netip.AddrPort
-	Interval   time.Duration
+	// EphemeralPorts lets the kernel select the local ports of NewConnections. It may repeat a recent one.
+	EphemeralPorts bool
+	To             string // names the receiver in messages
+	Target         netip.AddrPort
+	Interval       time.Duration
 	// OneWay makes a UDP server send no reply.
 	OneWay bool
 	// ReplyWait is the longest time by which a missing reply delays the next packet.

@@ -209,8 +209,12 @@ func (r *Prober) send(p *Probe, sourcePort int) {
 // sendOnce sends a message from a new socket.
 func (r *Prober) sendOnce(p *Probe, sourcePort int, message []byte) error {
 	// The previous socket with this port may still be open, also in a child process between fork and exec.
+	reuse := 1
+	if p.EphemeralPorts {
+		sourcePort, reuse = 0, 0
+	}
 	conn, err := dialUDP(p, sourcePort, func(fd int) error {
-		return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
+		return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, reuse)
 	})
 	if err != nil {
 		return err
