@@ -228,3 +228,28 @@ func TestOnlyTheReplyToTheVXLANPortIsExcused(t *testing.T) {
 		}
 	}
 }
+
+func TestTransitExcusesOnlyRecentRemoteLosses(t *testing.T) {
+	n1, n2 := &host{}, &host{}
+	fault := time.Now()
+	for name, c := range map[string]struct {
+		wireGuardGo, allowed bool
+		to                   *host
+		before               time.Duration
+		want                 bool
+	}{
+		"in wireguard-go":      {true, true, n2, 50 * time.Millisecond, true},
+		"earlier":              {true, true, n2, 150 * time.Millisecond, false},
+		"local":                {true, true, n1, 50 * time.Millisecond, false},
+		"forbidden":            {true, false, n2, 50 * time.Millisecond, false},
+		"without wireguard-go": {false, true, n2, 50 * time.Millisecond, false},
+	} {
+		w := window{begin: fault, end: fault.Add(time.Second)}
+		w.excuse, _ = excuse{loss: true, forbidden: true}.parts(c.wireGuardGo)
+		sent := fault.Add(-c.before)
+		p := packet{probe: allowedProbe(n1, c.to), Packet: traffic.Packet{Sent: sent, Last: sent}}
+		if got := w.covers(p, c.allowed); got != c.want {
+			t.Errorf("%s: excused %t, want %t", name, got, c.want)
+		}
+	}
+}
