@@ -61,9 +61,6 @@ func (r *round) startBFD(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.cluster.ToR(remoteRack).NewDaemon("bfdd", "/usr/lib/frr/bfdd", "--log", "stdout", "-A", "127.0.0.1").Start(ctx); err != nil {
-		return err
-	}
 	if _, err := r.cluster.Kubectl(ctx, "apply", "-f", filepath.Join(root, r.product.bfdManifest)); err != nil {
 		return err
 	}
