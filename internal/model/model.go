@@ -243,6 +243,7 @@ type Pool struct {
 	Manual            bool         `json:"Manual"`      // assignmentMode Manual: only on request by name or address
 	AllowedUses       []Use        `json:"AllowedUses"` // empty only when a pool for tunnels alone is being deleted
 	RouteAttributes                // for routes advertised within CIDR
+	Steering                       // for Service addresses within CIDR
 	// Gateway is the first EgressGateway that takes its addresses from the pool, as namespace/name. Pods get none then.
 	Gateway string `json:"Gateway,omitempty"`
 	// UsePodCIDR limits each node to the blocks inside its podCIDR. PodCIDR is that of this node. It is the zero Prefix

@@ -71,6 +71,27 @@ func (a RouteAttributes) Merge(o RouteAttributes) RouteAttributes {
 	return a
 }
 
+// LinkBandwidth is an encoding of the link bandwidth extended community, which carries the weight of a route.
+type LinkBandwidth string
+
+// The values of the annotation link-bandwidth.
+const (
+	BandwidthNone          LinkBandwidth = "none"
+	BandwidthTransitive    LinkBandwidth = "transitive"
+	BandwidthNonTransitive LinkBandwidth = "non-transitive"
+)
+
+// InvalidSelector replaces an AdvertiseFrom that cannot be parsed. It selects no node.
+const InvalidSelector = "<invalid>"
+
+// Steering holds the annotations of a Service or an IPPool that distribute a Service's traffic among nodes.
+type Steering struct {
+	// AdvertiseFrom is a selector for the nodes that may advertise the addresses. Empty selects all nodes.
+	AdvertiseFrom string `json:"AdvertiseFrom,omitempty"`
+	// LinkBandwidth is empty if the annotation is not set.
+	LinkBandwidth LinkBandwidth `json:"LinkBandwidth,omitempty"`
+}
+
 // Service holds the fields of a Kubernetes Service and of its EndpointSlices that determine which nodes advertise its
 // addresses.
 type Service struct {
@@ -85,9 +106,22 @@ type Service struct {
 	// HealthPort is healthCheckNodePort, on which the service proxy reports whether this node has endpoints, or 0.
 	HealthPort uint16
 	RouteAttributes
+	Steering
 	// Ready lists the nodes with a ready endpoint, sorted and indexed by FamilyIndex. If no endpoint is ready, it lists
 	// the nodes with a terminating endpoint that is still serving. An endpoint without a node name is listed as "".
 	Ready [2][]string
+	// Endpoints has the number of those endpoints for each node of Ready, at the same index.
+	Endpoints [2][]uint32
+}
+
+// EndpointsOn returns the number of endpoints of the family for which Ready lists the node.
+func (s *Service) EndpointsOn(node string, v6 bool) uint32 {
+	family := FamilyIndex(v6)
+	i, ok := slices.BinarySearch(s.Ready[family], node)
+	if !ok {
+		return 0
+	}
+	return s.Endpoints[family][i]
 }
 
 // ReadyOn reports whether the node has a ready endpoint of the family.

@@ -116,6 +116,7 @@ func (c *checker) pool(p *v3.IPPool) model.Pool {
 	}
 	c.usePodCIDR(p, &out)
 	out.RouteAttributes = c.routeAttributes(p)
+	out.Steering = c.steering(p)
 	return out
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unique"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -100,6 +99,7 @@ func (c *checker) service(s *corev1.Service) any {
 		Local:           s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
 		InternalLocal:   s.Spec.InternalTrafficPolicy != nil && *s.Spec.InternalTrafficPolicy == corev1.ServiceInternalTrafficPolicyLocal,
 		RouteAttributes: c.routeAttributes(s),
+		Steering:        c.steering(s),
 	}
 	if name, ok := s.Labels[LabelProxyName]; ok {
 		out.ProxyName = &name
@@ -144,12 +144,12 @@ func (c *checker) addresses(field string, in []string) []netip.Addr {
 	return slices.Compact(out)
 }
 
-// endpointSlice lists the nodes that have usable endpoints in one EndpointSlice.
+// endpointSlice lists the usable endpoints of one EndpointSlice.
 type endpointSlice struct {
 	service     model.ServiceID
 	v6          bool
-	ready       []string // nodes with a ready endpoint; sorted, unique
-	terminating []string // nodes with a terminating endpoint that is still serving
+	ready       []endpoint // sorted
+	terminating []endpoint // still serving; sorted
 }
 
 func (c *checker) endpointSlice(s *discoveryv1.EndpointSlice) any {
@@ -162,24 +162,15 @@ func (c *checker) endpointSlice(s *discoveryv1.EndpointSlice) any {
 		return out
 	}
 	for _, e := range s.Endpoints {
-		node := ""
-		if e.NodeName != nil {
-			node = unique.Make(*e.NodeName).Value() // intern the name: thousands of endpoints share a few nodes
-		}
 		// Unset conditions mean ready, serving and not terminating (discoveryv1.EndpointConditions).
 		switch is := e.Conditions; {
 		case is.Ready == nil || *is.Ready:
-			out.ready = append(out.ready, node)
+			out.ready = append(out.ready, newEndpoint(&e))
 		case is.Terminating != nil && *is.Terminating && (is.Serving == nil || *is.Serving):
-			out.terminating = append(out.terminating, node)
+			out.terminating = append(out.terminating, newEndpoint(&e))
 		}
 	}
-	out.ready, out.terminating = sortedSet(out.ready), sortedSet(out.terminating)
+	slices.SortFunc(out.ready, compareEndpoints)
+	slices.SortFunc(out.terminating, compareEndpoints)
 	return out
-}
-
-// sortedSet sorts names in place, and returns a copy without duplicates. The copy does not retain their space.
-func sortedSet(names []string) []string {
-	slices.Sort(names)
-	return slices.Clone(slices.Compact(names))
 }

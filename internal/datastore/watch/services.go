@@ -21,7 +21,7 @@ type Services struct {
 
 // serviceParts holds a Service and its EndpointSlices, which may arrive in any order.
 type serviceParts struct {
-	service   *model.Service // without Ready; nil if the Service object does not exist
+	service   *model.Service // without Ready and Endpoints; nil if the Service object does not exist
 	slices    []namedSlice   // most Services have one or two, for which a map would take 900 bytes
 	published *model.Service
 }
@@ -35,10 +35,10 @@ func (j *serviceParts) removeSlice(name string) {
 	j.slices = slices.DeleteFunc(j.slices, func(x namedSlice) bool { return x.name == name })
 }
 
-// ready returns the nodes with a ready endpoint of one address family. If there are none, it returns the nodes with a
-// terminating endpoint that is still serving, as kube-proxy does (pkg/proxy/topology.go).
-func (j *serviceParts) ready(v6 bool) []string {
-	var ready, ending [][]string
+// ready returns a new list of the ready endpoints of one address family. If there are none, it returns the terminating
+// endpoints that are still serving, as kube-proxy does (pkg/proxy/topology.go).
+func (j *serviceParts) ready(v6 bool) []endpoint {
+	var ready, ending [][]endpoint
 	for _, x := range j.slices {
 		if x.v6 == v6 && len(x.ready) > 0 {
 			ready = append(ready, x.ready)
@@ -49,13 +49,7 @@ func (j *serviceParts) ready(v6 bool) []string {
 	if len(ready) == 0 {
 		ready = ending
 	}
-	switch len(ready) {
-	case 0:
-		return nil
-	case 1:
-		return ready[0] // shared; neither side modifies it
-	}
-	return sortedSet(slices.Concat(ready...))
+	return slices.Concat(ready...)
 }
 
 // NewServices returns an empty Services. publish is called for each new or changed Service, and with nil for a deleted
@@ -142,7 +136,7 @@ func (s *Services) publishIfChanged(id model.ServiceID, j *serviceParts) {
 	if j.service != nil {
 		v := *j.service
 		for i := range v.Ready {
-			v.Ready[i] = j.ready(i == 1)
+			v.Ready[i], v.Endpoints[i] = countByNode(j.ready(i == 1))
 		}
 		now = &v
 	}

@@ -56,8 +56,8 @@ func TestServices(t *testing.T) {
 	says("the Service", "web [10.96.0.9 fd00:96::9] [] [] ready [[n1 n2] []] pref 0 []")
 	set(slice("b", discoveryv1.AddressTypeIPv6, on("n3", &yes)))
 	says("the other family", "web [10.96.0.9 fd00:96::9] [] [] ready [[n1 n2] [n3]] pref 0 []")
-	set(slice("a", discoveryv1.AddressTypeIPv4, on("n1", &yes), on("n2", &yes), on("n2", &yes)))
-	says("one more endpoint where there is one")
+	set(slice("a", discoveryv1.AddressTypeIPv4, on("n1", &yes), on("n1", &yes), on("n2", &yes)))
+	says("the same endpoints in another order")
 	set(service(func(s *corev1.Service) {
 		s.Annotations = map[string]string{AnnotationCommunities: "65000:2, 65000:1,nonsense", AnnotationLocalPref: "200"}
 		s.Spec.ExternalIPs = []string{"203.0.113.7", "0.0.0.0"}

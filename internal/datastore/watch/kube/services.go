@@ -99,7 +99,7 @@ func stripService(obj any) (any, error) {
 		return obj, nil
 	}
 	out := &corev1.Service{ObjectMeta: bare(&x.ObjectMeta), Status: corev1.ServiceStatus{LoadBalancer: x.Status.LoadBalancer}}
-	for _, name := range []string{watch.AnnotationCommunities, watch.AnnotationLocalPref} {
+	for _, name := range []string{watch.AnnotationCommunities, watch.AnnotationLocalPref, watch.AnnotationAdvertiseFrom, watch.AnnotationLinkBandwidth} {
 		if v, ok := x.Annotations[name]; ok {
 			if out.Annotations == nil {
 				out.Annotations = map[string]string{}
@@ -133,7 +133,7 @@ func stripSlice(obj any) (any, error) {
 	}
 	out.Endpoints = slices.Grow(out.Endpoints, len(x.Endpoints))
 	for _, e := range x.Endpoints {
-		out.Endpoints = append(out.Endpoints, discoveryv1.Endpoint{NodeName: e.NodeName, Conditions: e.Conditions})
+		out.Endpoints = append(out.Endpoints, discoveryv1.Endpoint{Addresses: e.Addresses, NodeName: e.NodeName, Conditions: e.Conditions})
 	}
 	return out, nil
 }
