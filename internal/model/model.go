@@ -339,6 +339,7 @@ type BGPConfig struct {
 	WorkloadPeering6 netip.Addr `json:"WorkloadPeering6"`
 	// Services are the ranges whose Services are announced.
 	Services ServiceRanges `json:"Services"`
+	Balancer Balancer      `json:"Balancer,omitzero"`
 	// PriorityAsLocalPref derives the default LOCAL_PREF of own routes from RoutePriority4 and RoutePriority6. It is set
 	// only beside Calico 3.32 or newer.
 	PriorityAsLocalPref bool `json:"PriorityAsLocalPref,omitempty"`

@@ -112,6 +112,8 @@ type Service struct {
 	Ready [2][]string
 	// Endpoints has the number of those endpoints for each node of Ready, at the same index.
 	Endpoints [2][]uint32
+	// Forwarding is nil for a Service without LoadBalancer addresses and external IPs.
+	Forwarding *Forwarding
 }
 
 // EndpointsOn returns the number of endpoints of the family for which Ready lists the node.

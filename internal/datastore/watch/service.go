@@ -126,6 +126,9 @@ func (c *checker) service(s *corev1.Service) any {
 	if s.Spec.Type == corev1.ServiceTypeLoadBalancer {
 		out.LoadBalancerIPs = c.addresses(".status.loadBalancer.ingress", balanced)
 	}
+	if len(out.LoadBalancerIPs)+len(out.ExternalIPs) > 0 {
+		out.Forwarding = c.forwarding(&s.Spec)
+	}
 	return out
 }
 
@@ -144,12 +147,15 @@ func (c *checker) addresses(field string, in []string) []netip.Addr {
 	return slices.Compact(out)
 }
 
-// endpointSlice lists the usable endpoints of one EndpointSlice.
+// endpointSlice lists the endpoints of one EndpointSlice.
 type endpointSlice struct {
 	service     model.ServiceID
 	v6          bool
 	ready       []endpoint // sorted
 	terminating []endpoint // still serving; sorted
+	unready     []endpoint // they can still have connections
+	local       []localEndpoint
+	ports       []model.NamedPortNumber
 }
 
 func (c *checker) endpointSlice(s *discoveryv1.EndpointSlice) any {
@@ -161,13 +167,18 @@ func (c *checker) endpointSlice(s *discoveryv1.EndpointSlice) any {
 	if c.opt.NamespaceLabels && !slices.ContainsFunc(s.Ports, func(p discoveryv1.EndpointPort) bool { return p.Port != nil }) {
 		return out
 	}
+	out.ports = slicePorts(s)
 	for _, e := range s.Endpoints {
 		// Unset conditions mean ready, serving and not terminating (discoveryv1.EndpointConditions).
 		switch is := e.Conditions; {
 		case is.Ready == nil || *is.Ready:
 			out.ready = append(out.ready, newEndpoint(&e))
+			out.addLocal(&e, c.opt.Node, true)
 		case is.Terminating != nil && *is.Terminating && (is.Serving == nil || *is.Serving):
 			out.terminating = append(out.terminating, newEndpoint(&e))
+			out.addLocal(&e, c.opt.Node, false)
+		default:
+			out.unready = append(out.unready, newEndpoint(&e))
 		}
 	}
 	slices.SortFunc(out.ready, compareEndpoints)

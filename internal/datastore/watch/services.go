@@ -138,6 +138,7 @@ func (s *Services) publishIfChanged(id model.ServiceID, j *serviceParts) {
 		for i := range v.Ready {
 			v.Ready[i], v.Endpoints[i] = countByNode(j.ready(i == 1))
 		}
+		v.Forwarding = j.forwarding()
 		now = &v
 	}
 	if j.service == nil && len(j.slices) == 0 {

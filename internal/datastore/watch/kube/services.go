@@ -113,12 +113,11 @@ func stripService(obj any) (any, error) {
 	out.Spec = corev1.ServiceSpec{
 		Type: x.Spec.Type, ClusterIP: x.Spec.ClusterIP, ClusterIPs: x.Spec.ClusterIPs, ExternalIPs: x.Spec.ExternalIPs,
 		ExternalTrafficPolicy: x.Spec.ExternalTrafficPolicy, InternalTrafficPolicy: x.Spec.InternalTrafficPolicy, HealthCheckNodePort: x.Spec.HealthCheckNodePort,
+		Ports: x.Spec.Ports, LoadBalancerSourceRanges: x.Spec.LoadBalancerSourceRanges,
+		SessionAffinity: x.Spec.SessionAffinity, SessionAffinityConfig: x.Spec.SessionAffinityConfig,
 	}
 	return out, nil
 }
-
-// somePort replaces the ports of an EndpointSlice. watch.Check only tests whether there is a port.
-var somePort = []discoveryv1.EndpointPort{{Port: new(int32)}}
 
 // stripSlice reduces an EndpointSlice to the fields that watch.Check reads.
 func stripSlice(obj any) (any, error) {
@@ -126,11 +125,8 @@ func stripSlice(obj any) (any, error) {
 	if !ok {
 		return obj, nil
 	}
-	out := &discoveryv1.EndpointSlice{ObjectMeta: bare(&x.ObjectMeta), AddressType: x.AddressType}
+	out := &discoveryv1.EndpointSlice{ObjectMeta: bare(&x.ObjectMeta), AddressType: x.AddressType, Ports: x.Ports}
 	out.Labels = map[string]string{discoveryv1.LabelServiceName: x.Labels[discoveryv1.LabelServiceName]}
-	if slices.ContainsFunc(x.Ports, func(p discoveryv1.EndpointPort) bool { return p.Port != nil }) {
-		out.Ports = somePort
-	}
 	out.Endpoints = slices.Grow(out.Endpoints, len(x.Endpoints))
 	for _, e := range x.Endpoints {
 		out.Endpoints = append(out.Endpoints, discoveryv1.Endpoint{Addresses: e.Addresses, NodeName: e.NodeName, Conditions: e.Conditions})
