@@ -60,7 +60,7 @@ func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen
 
 // The bits of the packet mark. The mark of a steered connection has its slot in the same bits.
 const (
-	markOwn   = 0x00400000 // the tunnel's outer packets, probes, and the other packets that this package creates
+	markOwn   = model.ExemptMark // the tunnel's outer packets, probes, and the other packets that this package creates
 	markSlots = 0xff800000
 	slotShift = 23
 )

@@ -7,20 +7,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/model"
 )
-
-// checksum returns the Internet checksum (RFC 1071) of an even number of bytes.
-func checksum(b []byte) uint16 {
-	var sum uint32
-	for pair := range slices.Chunk(b, 2) {
-		sum += uint32(binary.BigEndian.Uint16(pair))
-	}
-	for sum>>16 != 0 {
-		sum = sum&0xffff + sum>>16
-	}
-	return ^uint16(sum)
-}
 
 // refreshPacket returns the smallest IP packet from which conntrack picks up a connection: a bare TCP ACK, or an empty
 // UDP datagram. Its sequence numbers are arbitrary, because the holder tracks liberally and discards the packet.
@@ -33,7 +22,7 @@ func refreshPacket(protocol uint8, from, to netip.AddrPort) []byte {
 	} else {
 		l4 = append(l4, 0, 8, 0, 0)
 	}
-	sum := checksum(slices.Concat(pseudoHeader(protocol, from.Addr(), to.Addr(), l4), l4))
+	sum := external.Checksum(slices.Concat(pseudoHeader(protocol, from.Addr(), to.Addr(), l4), l4))
 	if sum == 0 { // RFC 768
 		sum = 0xffff
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/tunnel/external"
 )
 
 // leftInKernel reports whether an agent has created a link or a table. The links come first and go last.
@@ -33,7 +34,7 @@ func Remove(ctx context.Context) (done []string, err error) {
 	if left, err := leftInKernel(); !left {
 		return nil, err
 	}
-	socket, err := openRoutes()
+	socket, err := external.OpenRoutes()
 	if err != nil {
 		return nil, err
 	}

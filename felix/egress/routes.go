@@ -9,21 +9,8 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	fib "github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
-)
-
-// The attributes of a route's outer header, which the netlink library lacks. Both families have the same numbers
-// (LWTUNNEL_IP_* and LWTUNNEL_IP6_* in linux/lwtunnel.h).
-const (
-	attrOuterID    = 1
-	attrOuterDst   = 2
-	attrOuterSrc   = 3
-	attrOuterTTL   = 4
-	attrOuterFlags = 6
-
-	outerChecksum = 0x01 // TUNNEL_CSUM; IPv6 requires it, and GRO needs it
-	outerTTL      = 64
 )
 
 // routeSocket reads and writes the routes of one family.
@@ -33,21 +20,10 @@ type routeSocket struct {
 	links  links
 }
 
-// openRoutes opens the socket of a routeSocket. With strict checking the kernel filters a dump by table.
-func openRoutes() (*nlmsg.Socket, error) {
-	return nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_ROUTE, Send: 1 << 16, Receive: 1 << 20, Read: 1 << 16, Options: []int{unix.NETLINK_GET_STRICT_CHK}})
-}
-
 // request sends a message about the table of a slot, and calls each for the routes in the reply.
 func (s *routeSocket) request(typ, flags uint16, header unix.RtMsg, n slot, attrs func(*nlmsg.Encoder), each func([]byte)) error {
-	var e nlmsg.Encoder
-	at := e.Begin(typ, flags, 0)
-	e.Buf = append(e.Buf, byte(s.family.number()), header.Dst_len, 0, 0, unix.RT_TABLE_UNSPEC, fib.DefaultProtocol, header.Scope, header.Type)
-	e.Buf = binary.NativeEndian.AppendUint32(e.Buf, header.Flags)
-	e.Uint32(unix.RTA_TABLE, uint32(n.table()))
-	attrs(&e)
-	e.End(at)
-	return s.Request(e.Buf, func(m nlmsg.Message) { each(m.Body) })
+	header.Family = uint8(s.family.number())
+	return external.RouteRequest(s.Socket, external.RouteMessage{Type: typ, Flags: flags, Header: header, Table: n.table()}, attrs, each)
 }
 
 // list returns the routes in the tables of all slots.
@@ -85,26 +61,14 @@ func (s *routeSocket) parse(b []byte, n slot) (r route, ok bool) {
 		case unix.RTA_OIF:
 			r.device = s.links.name(int(binary.NativeEndian.Uint32(v)))
 		case unix.RTA_ENCAP:
-			r.parseOuter(v)
+			outer := external.ParseOuter(v)
+			r.local, r.remote, r.vni = outer.Local, outer.Remote, outer.VNI
 		}
 	}
 	if r.blackhole = header.Type == unix.RTN_BLACKHOLE; header.Type != unix.RTN_THROW && !r.blackhole && r.device == "" {
 		r.device = "another device"
 	}
 	return r, ok
-}
-
-func (r *route) parseOuter(attrs []byte) {
-	for typ, v := range nlmsg.Attributes(attrs) {
-		switch addr, _ := netip.AddrFromSlice(v); {
-		case typ == attrOuterID && len(v) == 8:
-			r.vni = int(binary.BigEndian.Uint64(v))
-		case typ == attrOuterDst:
-			r.remote = addr
-		case typ == attrOuterSrc:
-			r.local = addr
-		}
-	}
 }
 
 func (s *routeSocket) replace(r route) error {
@@ -121,14 +85,7 @@ func (s *routeSocket) replace(r route) error {
 			e.Bytes(unix.RTA_GATEWAY, r.gateway.AsSlice()...)
 		}
 		if r.remote.IsValid() {
-			e.Bytes(unix.RTA_ENCAP_TYPE, binary.NativeEndian.AppendUint16(nil, pick[uint16](s.family, unix.LWTUNNEL_ENCAP_IP, unix.LWTUNNEL_ENCAP_IP6))...)
-			outer := e.BeginAttr(unix.RTA_ENCAP | nlmsg.Nested)
-			e.Bytes(attrOuterID, binary.BigEndian.AppendUint64(nil, uint64(r.vni))...)
-			e.Bytes(attrOuterDst, r.remote.AsSlice()...)
-			e.Bytes(attrOuterSrc, r.local.AsSlice()...)
-			e.Bytes(attrOuterTTL, outerTTL)
-			e.Big16(attrOuterFlags, outerChecksum)
-			e.EndAttr(outer)
+			external.Outer{Local: r.local, Remote: r.remote, VNI: r.vni}.Encode(e)
 		}
 	}, nil)
 	if r.remote.IsValid() && errors.Is(err, unix.EOPNOTSUPP) {

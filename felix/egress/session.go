@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
@@ -37,12 +38,12 @@ type session struct {
 func startSession(ctx context.Context, e *Egress) (*session, error) {
 	s := &session{Egress: e, flows: newFlows(&e.cfg, e.staleFlows)}
 	for _, f := range families {
-		if f == ipv4 || hasIPv6(e.cfg.sysctls()) {
+		if f == ipv4 || external.HasIPv6(e.cfg.sysctls()) {
 			s.stacks = append(s.stacks, newStack(f, e.cfg.Node, e.cfg.Log, e.loop.Poke))
 		}
 	}
 	var err error
-	if s.socket, err = openRoutes(); err != nil {
+	if s.socket, err = external.OpenRoutes(); err != nil {
 		return nil, err
 	}
 	s.watcher = drift.Watcher{Log: e.cfg.Log, Kinds: watched, Concerns: s.concerns, Repair: e.loop.PokeResync}

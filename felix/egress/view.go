@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -104,11 +105,11 @@ func (v *view) addDestinations(snap *model.Snapshot) {
 	slices.SortFunc(v.internal, dataplane.ComparePrefix)
 }
 
-// addNodes chooses the tunnels. A tunnel between WireGuard addresses is encrypted whenever the traffic between the pods
-// of its nodes is, because those addresses belong to the nodes' blocks.
+// addNodes chooses the tunnels.
 func (v *view) addNodes(snap *model.Snapshot) {
 	wg := &snap.Felix.WireGuard
-	own := snap.Node(v.self).WireGuard[v.family].Addr
+	self := snap.Node(v.self)
+	own := self.WireGuard[v.family].Addr
 	v.endpoints = slices.DeleteFunc([]netip.Addr{v.addr, own}, func(a netip.Addr) bool { return !a.IsValid() })
 	v.nodes, v.tunnels = make(map[netip.Addr]bool, len(snap.Nodes)), make(map[string]tunnel, len(snap.Nodes))
 	v.remotes = make(map[netip.Addr]string, len(snap.Nodes))
@@ -121,13 +122,11 @@ func (v *view) addNodes(snap *model.Snapshot) {
 		}
 		plain, encrypted := n.Address(v.family == ipv6), n.WireGuard[v.family].Addr
 		v.remotes[plain], v.remotes[encrypted] = n.Name, n.Name
-		switch {
+		switch outer, inside := external.Between(wg, self, n, v.family == ipv6); {
 		case n.Name == v.self:
 			v.tunnels[n.Name] = tunnel{}
-		case wg.Devices[v.family].Enabled && own.IsValid() && encrypted.IsValid():
-			v.tunnels[n.Name] = tunnel{own, encrypted, true}
-		case !wg.Required && v.addr.IsValid() && plain.IsValid():
-			v.tunnels[n.Name] = tunnel{local: v.addr, remote: plain}
+		case outer.IsValid():
+			v.tunnels[n.Name] = tunnel{outer.Local, outer.Remote, inside}
 		}
 	}
 	delete(v.remotes, netip.Addr{})
@@ -155,12 +154,8 @@ func tunnelMTU(snap *model.Snapshot, self string, uplink int) int {
 	}
 	mtu := dataplane.PodMTU(snap, uplink)
 	for _, f := range families {
-		outer := uplink
-		if wg := &snap.Felix.WireGuard; wg.Devices[f].Enabled {
-			outer = wg.MTU(int(f), uplink)
-		}
 		if snap.Node(self).Address(f == ipv6).IsValid() {
-			mtu = min(mtu, outer-pick(f, model.TunnelVXLAN4, model.TunnelVXLAN6).Overhead())
+			mtu = min(mtu, external.MTU(&snap.Felix.WireGuard, uplink, f == ipv6))
 		}
 	}
 	return max(mtu, minMTU)
