@@ -71,6 +71,8 @@ var fields = map[string]*field{
 	"fib saddr . mark . iif oif": {typ: typeIndex, expr: "fib", key: unix.NFTA_FIB_F_SADDR | unix.NFTA_FIB_F_MARK | unix.NFTA_FIB_F_IIF},
 	"fib saddr oif":              {typ: typeIndex, expr: "fib", key: unix.NFTA_FIB_F_SADDR},
 	"ether daddr":                {typ: typeMAC, expr: "payload", key: unix.NFT_PAYLOAD_LL_HEADER},
+	"ether saddr":                {typ: typeMAC, expr: "payload", key: unix.NFT_PAYLOAD_LL_HEADER, offset: 6},
+	"ip frag-off":                networkField(typeFragment, 6, IP),
 	"ip ttl":                     networkField(typeTTL, 8, IP),
 	"ip6 hoplimit":               networkField(typeTTL, 7, IP6),
 	"ip protocol":                networkField(typeProtocol, 9, IP),
@@ -231,12 +233,18 @@ func (r *rule) operator() uint32 {
 	return unix.NFT_CMP_EQ
 }
 
-// match compiles a statement that begins with a field.
-func (r *rule) match() {
+// key parses a field, or a concatenation of fields.
+func (r *rule) key() []*field {
 	key := []*field{r.field()}
 	for r.accept(".") {
 		key = append(key, r.field())
 	}
+	return key
+}
+
+// match compiles a statement that begins with a field.
+func (r *rule) match() {
+	key := r.key()
 	f, plain := key[0], len(key) == 1
 	switch {
 	case r.accept("vmap"):

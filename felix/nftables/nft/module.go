@@ -31,6 +31,8 @@ type Feature struct {
 var (
 	Dup         = Feature{" dup to ", "nft_dup_$family", "dup to $loopback"}
 	Zones       = Feature{" ct zone ", "CONFIG_NF_CONNTRACK_ZONES", "ct zone set 1"}
+	Hash        = Feature{" jhash ", "nft_hash", "jhash $ip saddr mod 2 seed 0x1 < 1"}
+	NAT         = Feature{" snat ip", "nft_nat", "snat $ip to $loopback"}
 	ConnLimit   = Feature{" ct count ", "nft_connlimit", "ct count over 1"}
 	Limit       = Feature{" limit rate ", "nft_limit", "limit rate 1/second burst 1 packets"}
 	Reject      = Feature{" reject ", "nft_reject_$family", "reject with tcp reset"}
@@ -44,10 +46,10 @@ var features = []Feature{
 	{" fib ", "nft_fib_$family", "fib daddr type local"},
 	{" type nat ", "nft_chain_nat", "type nat hook postrouting priority 0"},
 	{" masquerade", "nft_masq", "masquerade"},
-	{" snat ip", "nft_nat", "snat $ip to $loopback"},
+	NAT,
 	{" log ", "nft_log or nfnetlink_log", "log group 1"},
 	{" level notice", "nf_log_syslog", "log level notice"},
-	Dup, Zones, ConnLimit, Limit, Reject, Queue, CompatQueue,
+	Dup, Hash, Zones, ConnLimit, Limit, Reject, Queue, CompatQueue,
 }
 
 // Check returns a *ModuleError if the kernel lacks the feature in a family. It returns nil if the kernel has it or does

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -117,9 +118,30 @@ func (c *Conn) Rules(t Table, chain string, each func(Rule)) error {
 
 // Set is a set or map without its elements.
 type Set struct {
-	Flags   uint32 // unix.NFT_SET_*
-	KeyLen  int
-	KeyType string // the name in nft(8); empty for a concatenation and for a type that Run lacks
+	Flags    uint32 // unix.NFT_SET_*
+	KeyLen   int
+	KeyType  string // the name in nft(8); empty for a type that Run lacks
+	DataType string // the same for the values of a map
+}
+
+// typeName returns the name of a type or concatenation in nft(8), or "".
+func typeName(ids uint32) string {
+	if ids == dataTypeVerdict {
+		return "verdict"
+	}
+	var names []string
+	for ; ids != 0; ids >>= typeBits {
+		names = slices.Insert(names, 0, "")
+		for name, typ := range setTypes {
+			if typ.id == ids%(1<<typeBits) {
+				names[0] = name
+			}
+		}
+	}
+	if slices.Contains(names, "") {
+		return ""
+	}
+	return strings.Join(names, " . ")
 }
 
 // Sets lists the sets and maps of a table by name, anonymous ones included.
@@ -128,11 +150,8 @@ func (c *Conn) Sets(t Table) (map[string]Set, error) {
 	out := map[string]Set{}
 	for _, o := range all {
 		s := Set{Flags: o.U32(unix.NFTA_SET_FLAGS), KeyLen: int(o.U32(unix.NFTA_SET_KEY_LEN))}
-		for name, typ := range setTypes {
-			if typ.id == o.U32(unix.NFTA_SET_KEY_TYPE) {
-				s.KeyType = name
-			}
-		}
+		s.KeyType = typeName(o.U32(unix.NFTA_SET_KEY_TYPE))
+		s.DataType = typeName(o.U32(unix.NFTA_SET_DATA_TYPE))
 		out[o.Text(unix.NFTA_SET_NAME)] = s
 	}
 	return out, err

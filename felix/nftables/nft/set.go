@@ -22,11 +22,12 @@ const (
 // typeBits is the width of each field's id in the key type of a concatenation (TYPE_BITS in nftables).
 const typeBits = 6
 
-// set is the definition of a set or verdict map.
+// set is the definition of a set or map.
 type set struct {
 	name      string
 	id        uint32 // identifies an anonymous set within its batch
 	key       []*datatype
+	data      *datatype // of a map whose values are no verdicts
 	flags     uint32
 	size      uint32
 	timeout   time.Duration
@@ -50,6 +51,9 @@ func (b *batch) setDefinition(name string) *set {
 			}
 			if b.accept(": verdict") {
 				x.flags |= unix.NFT_SET_MAP
+			} else if b.accept(":") {
+				x.flags |= unix.NFT_SET_MAP
+				x.data = choose(&b.scanner, map[string]*datatype{"ipv4_addr": typeIPv4, "ipv6_addr": typeIPv6}, b.next())
 			}
 		case "flags":
 			for more := true; more; more = b.accept(",") {
@@ -101,7 +105,11 @@ func (b *batch) addSet(x *set) {
 		e.Big32(unix.NFTA_SET_KEY_TYPE, keyType)
 		e.Big32(unix.NFTA_SET_KEY_LEN, keyLen)
 		udata := appendNumber(nil, udataSetKeyByteOrder, byteOrder)
-		if x.flags&unix.NFT_SET_MAP != 0 {
+		if x.data != nil {
+			e.Big32(unix.NFTA_SET_DATA_TYPE, x.data.id)
+			e.Big32(unix.NFTA_SET_DATA_LEN, uint32(x.data.size))
+			udata = appendNumber(udata, udataSetDataByteOrder, 2)
+		} else if x.flags&unix.NFT_SET_MAP != 0 {
 			e.Big32(unix.NFTA_SET_DATA_TYPE, dataTypeVerdict)
 			udata = appendNumber(udata, udataSetDataByteOrder, 0)
 		}

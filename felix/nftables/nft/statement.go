@@ -3,6 +3,7 @@ package nft
 import (
 	"bytes"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -32,7 +33,13 @@ func (r *rule) statement() {
 	case r.accept("log"):
 		r.expr("log", r.log)
 	case r.accept("update"):
-		r.update()
+		r.update(unix.NFT_DYNSET_OP_UPDATE)
+	case r.accept("add"):
+		r.update(unix.NFT_DYNSET_OP_ADD)
+	case r.accept("jhash"):
+		r.matchHash()
+	case r.accept("dnat to"):
+		r.dnat()
 	case r.accept("queue"):
 		r.expr("queue", r.queue)
 	case r.accept("xt target NFQUEUE"):
@@ -88,9 +95,12 @@ const ipv4ChecksumOffset = 10
 func (r *rule) assign(f *field) {
 	switch {
 	case f.typ == typeMark || f.typ == typeZone || f.typ == typePacket:
-		if f.typ == typeMark && r.accept(f.expr+" mark") {
+		switch {
+		case f.typ == typeMark && r.accept(f.expr+" mark"):
 			r.changeBits(f)
-		} else {
+		case f.typ == typeMark && r.accept("jhash"):
+			r.jhash()
+		default:
 			r.immediate(register, Data{Value: r.value(f.typ, r.next())})
 		}
 		r.expr(f.expr, func(e *nlmsg.Encoder) {
@@ -111,8 +121,15 @@ func (r *rule) assign(f *field) {
 			}
 			e.Big32(unix.NFTA_PAYLOAD_CSUM_FLAGS, unix.NFT_PAYLOAD_L4CSUM_PSEUDOHDR)
 		})
+	case f.typ == typeTTL && f.family == IP: // the checksum is updated in units of 16 bits, so the protocol is rewritten too
+		r.load(f, register, 2)
+		r.bitwise([]byte{0, 0xff}, append(r.value(f.typ, r.next()), 0))
+		r.storeHeader(IP, f.offset, 2)
+	case f.typ == typeTTL || f.typ == typeFragment:
+		r.immediate(register, Data{Value: r.value(f.typ, r.next())})
+		r.storeHeader(f.family, f.offset, uint32(f.typ.size))
 	default:
-		r.fail("only marks, the zone, the packet type and IP addresses can be set")
+		r.fail("only marks, the zone, the packet type, the TTL, frag-off and IP addresses can be set")
 	}
 }
 
@@ -130,10 +147,15 @@ func (r *rule) setDSCP(family Family) {
 	}
 	r.load(networkField(&datatype{id: typeInteger, size: size}, 0, family), register, size)
 	r.bitwise([]byte{byte(mask >> 8), byte(mask)}, []byte{byte(value >> 8), byte(value)})
+	r.storeHeader(family, 0, size)
+}
+
+// storeHeader appends the expression that writes the register to the IP header.
+func (r *rule) storeHeader(family Family, offset, size uint32) {
 	r.expr("payload", func(e *nlmsg.Encoder) {
 		e.Big32(unix.NFTA_PAYLOAD_SREG, register)
 		e.Big32(unix.NFTA_PAYLOAD_BASE, unix.NFT_PAYLOAD_NETWORK_HEADER)
-		e.Big32(unix.NFTA_PAYLOAD_OFFSET, 0)
+		e.Big32(unix.NFTA_PAYLOAD_OFFSET, offset)
 		e.Big32(unix.NFTA_PAYLOAD_LEN, size)
 		if family == IP {
 			e.Big32(unix.NFTA_PAYLOAD_CSUM_TYPE, unix.NFT_PAYLOAD_CSUM_INET)
@@ -177,16 +199,6 @@ func (r *rule) clampMSS() {
 	})
 }
 
-// dup compiles the rest of "dup to", which only the families ip and ip6 have.
-func (r *rule) dup() {
-	t := typeIPv4
-	if r.table.Family == IP6 {
-		t = typeIPv6
-	}
-	r.immediate(register, Data{Value: r.value(t, r.next())})
-	r.expr("dup", func(e *nlmsg.Encoder) { e.Big32(unix.NFTA_DUP_SREG_ADDR, register) })
-}
-
 var secondsPer = map[string]uint64{"second": 1, "minute": 60, "hour": 3600, "day": 86400}
 
 // limit compiles the rest of "limit rate". The kernel replaces a burst of 0 by 5.
@@ -218,17 +230,30 @@ func (r *rule) log(e *nlmsg.Encoder) {
 	}
 }
 
-// update compiles the rest of "update @set { field [timeout …] [limit rate …] }".
-func (r *rule) update() {
+// update compiles the rest of "update @set { KEY [timeout …] [limit rate …] }", and of "add". For a map, ": ADDRESS"
+// follows the timeout.
+func (r *rule) update(op uint32) {
+	const dataRegister = unix.NFT_REG_4 // the last one, which follows a key of up to 48 bytes
 	name := r.setReference()
 	r.expect("{")
-	r.loadKey([]*field{r.field()})
+	r.loadKey(r.key())
+	var timeout time.Duration
+	if r.accept("timeout") {
+		timeout = r.duration()
+	}
+	isMap := r.accept(":")
+	if isMap {
+		r.immediate(dataRegister, Data{Value: r.value(r.addressType(), r.next())})
+	}
 	r.expr("dynset", func(e *nlmsg.Encoder) {
 		e.Text(unix.NFTA_DYNSET_SET_NAME, name)
-		e.Big32(unix.NFTA_DYNSET_OP, unix.NFT_DYNSET_OP_UPDATE)
+		e.Big32(unix.NFTA_DYNSET_OP, op)
 		e.Big32(unix.NFTA_DYNSET_SREG_KEY, register)
-		if r.accept("timeout") {
-			put64(e, unix.NFTA_DYNSET_TIMEOUT, uint64(r.duration().Milliseconds()))
+		if isMap {
+			e.Big32(unix.NFTA_DYNSET_SREG_DATA, dataRegister)
+		}
+		if timeout > 0 {
+			put64(e, unix.NFTA_DYNSET_TIMEOUT, uint64(timeout.Milliseconds()))
 		}
 		if r.accept("limit rate") {
 			nest(e, unix.NFTA_DYNSET_EXPR, func() { putExpr(e, "limit", r.limit) })

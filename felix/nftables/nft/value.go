@@ -28,6 +28,7 @@ var (
 	typeMAC        = &datatype{id: 9, size: 6}
 	typeLink       = &datatype{id: 22, size: 2, hostOrder: true, names: map[string]uint64{"ether": unix.ARPHRD_ETHER}}
 	typeTTL        = &datatype{id: typeInteger, size: 1}
+	typeFragment   = &datatype{id: typeInteger, size: 2}
 	typeZone       = &datatype{id: typeInteger, size: 2, hostOrder: true}
 	typePacket     = &datatype{id: 31, size: 1, names: map[string]uint64{"host": unix.PACKET_HOST}}
 	typeProtocol   = &datatype{id: 12, size: 1, hostOrder: true, names: map[string]uint64{"tcp": unix.IPPROTO_TCP}}

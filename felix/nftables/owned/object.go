@@ -31,6 +31,8 @@ type Object struct {
 	Key
 	// definition is a table's flags, a set's type and flags, a base chain's hook, or an element's verdict.
 	definition string
+	// limits are the size and timeout with which a set is created. They are not read, so new limits need a new name.
+	limits string
 
 	rules   string // one on each line; empty in a chain that was read
 	digest  string // the comment of each rule, which ends with their number; empty without rules
@@ -97,8 +99,16 @@ func Set(name, typ string, flags ...string) Object {
 	return Object{Key: Key{Kind: KindSet, Name: name}, definition: typ}
 }
 
-// Element returns an element of a set. member is an address or a quoted interface name. verdict is empty unless the set
-// is a map.
+// WithPort follows an address type in the type of a set whose members come from PortMember.
+const WithPort = " . inet_proto . inet_service"
+
+// PortMember returns the member for an address with a protocol and a port.
+func PortMember(addr netip.Addr, protocol uint8, port uint16) string {
+	return fmt.Sprintf("%s . %d . %d", addr, protocol, port)
+}
+
+// Element returns an element of a set. member is an address, a PortMember or a quoted interface name. verdict is empty
+// unless the set is a map.
 func Element(set, member, verdict string) Object {
 	return Object{Key: Key{KindElement, set, member}, definition: verdict}
 }

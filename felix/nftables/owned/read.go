@@ -2,6 +2,7 @@ package owned
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -98,15 +99,15 @@ func (t Table) readSets(conn *nft.Conn, to Contents) error {
 			continue
 		}
 		elements, err := conn.Elements(t.Table, name)
-		isAddr, interval := strings.HasSuffix(s.KeyType, "_addr"), s.Flags&unix.NFT_SET_INTERVAL != 0
+		isAddr, interval := s.KeyType == "ipv4_addr" || s.KeyType == "ipv6_addr", s.Flags&unix.NFT_SET_INTERVAL != 0
 		switch {
 		case err != nil && !errors.Is(err, unix.ENOENT):
 			return err
 		case isAddr && s.Flags == unix.NFT_SET_INTERVAL:
 			to.add(describeRanges(name, elements)...)
-		case !interval && (isAddr || s.KeyType == "ifname"):
+		case !interval && (isAddr || s.KeyType == "ifname" || strings.HasSuffix(s.KeyType, "_addr"+WithPort)):
 			for _, e := range elements {
-				to.add(describeElement(name, isAddr, e))
+				to.add(describeElement(name, s.KeyType, e))
 			}
 		}
 	}
@@ -123,16 +124,22 @@ func describeSet(name string, s nft.Set) Object {
 		}
 	}
 	if s.Flags&unix.NFT_SET_MAP != 0 {
-		return Set(name, s.KeyType+" : verdict", flags...)
+		return Set(name, s.KeyType+" : "+s.DataType, flags...)
 	}
 	return Set(name, s.KeyType, flags...)
 }
 
 var verdictNames = map[int32]string{nft.Accept: "accept", nft.Drop: "drop", unix.NFT_JUMP: "jump", unix.NFT_GOTO: "goto", unix.NFT_RETURN: "return"}
 
-func describeElement(set string, isAddr bool, e nft.Element) Object {
+func describeElement(set, keyType string, e nft.Element) Object {
 	member, verdict := keyAddr(e).String(), ""
-	if !isAddr {
+	if strings.HasSuffix(keyType, WithPort) { // the protocol and the port are padded to 4 bytes each
+		end := len(e.Key) - 8
+		addr, _ := netip.AddrFromSlice(e.Key[:max(end, 0)])
+		if addr.IsValid() {
+			member = PortMember(addr, e.Key[end], binary.BigEndian.Uint16(e.Key[end+4:]))
+		}
+	} else if keyType == "ifname" {
 		member = strconv.Quote(string(bytes.TrimRight(e.Key, "\x00")))
 	}
 	if v := e.Verdict; v != nil {

@@ -12,12 +12,22 @@ import (
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
 
-// flagTimeout is the flag of a RecentSet, and recentLimits are its further options.
-const flagTimeout, recentLimits = "timeout", " ; timeout 10s ; size 4096"
+const flagTimeout = "timeout"
+
+// ExpiringSet returns a set or map that rules fill with at most size elements. Each rule must have a timeout.
+func ExpiringSet(name, typ string, size int) Object {
+	set := Set(name, typ, Dynamic, flagTimeout)
+	set.limits = fmt.Sprintf(" ; size %d", size)
+	return set
+}
 
 // RecentSet returns a set of addresses that rules fill with "update". An address stays for 10 s after its last packet.
 // A full set ends the rule, so that rule must have no verdict.
-func RecentSet(name, typ string) Object { return Set(name, typ, Dynamic, flagTimeout) }
+func RecentSet(name, typ string) Object {
+	set := ExpiringSet(name, typ, 4096)
+	set.limits = " ; timeout 10s" + set.limits
+	return set
+}
 
 // Recent returns the addresses in a RecentSet, sorted. A missing set has none.
 func (t Table) Recent(set string) (out []netip.Addr, err error) {

@@ -21,7 +21,7 @@ const (
 
 // setOptions adds the options that follow from a set's last flag. nft(8) needs auto-merge to add overlapping prefixes,
 // which release 0035af7 does after a downgrade.
-var setOptions = strings.NewReplacer(Interval, Interval+" ; auto-merge", flagTimeout, flagTimeout+recentLimits)
+var setOptions = strings.NewReplacer(Interval, Interval+" ; auto-merge")
 
 // script returns the transaction that applies changes. A chain that keeps its hook is flushed and not replaced, so each
 // packet meets the old rules or the new ones.
@@ -47,7 +47,7 @@ func (t Table) script(changes []Change) string {
 		case KindTable:
 			line(addTable, "add table", "%s", optional("{ comment %q ; }", t.comment))
 		case KindSet:
-			line(addTargets, "add set", "%s { type %s ; }", next.Name, setOptions.Replace(next.definition))
+			line(addTargets, "add set", "%s { type %s ; }", next.Name, setOptions.Replace(next.definition)+next.limits)
 		case KindChain:
 			if !stays {
 				line(addTargets, "add chain", "%s%s", next.Name, optional(" { type %s ; }", next.definition))

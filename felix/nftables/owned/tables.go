@@ -29,6 +29,7 @@ var (
 	DSCP       = register(nft.INet, "causeway-dscp", "code points of endpoints (qos.projectcalico.org/dscp)")
 	DNS        = register(nft.INet, "causeway-dns", "DNS packets of endpoints whose policies have DNS names")
 	Egress     = [2]Table{register(nft.IP, "causeway-egress", ""), register(nft.IP6, "causeway-egress", "")}
+	Balancer   = [2]Table{register(nft.IP, "causeway-balancer", ""), register(nft.IP6, "causeway-balancer", "")}
 	WireGuard  = [2]Table{register(nft.IP, "causeway-wireguard", ""), register(nft.IP6, "causeway-wireguard", "")}
 	IPIPSource = register(nft.IP, "causeway-ipip", "outer source of Causeway's IPIP")
 	IPVS       = register(nft.INet, "causeway-ipvs", "packets to the host that policy in iptables denies after IPVS")
