@@ -39,6 +39,7 @@ func (d *Dataplane) apply() {
 	d.workloads.Set(snap)
 	d.wireguard.Set(snap)
 	d.egress.Set(snap)
+	d.balancer.Set(snap)
 	d.overlay.Set(snap)
 	d.dscp.Set(snap)
 	d.names.Set(snap)
@@ -47,6 +48,7 @@ func (d *Dataplane) apply() {
 	}
 	// BGP has now reported which Service addresses are in use. The routes of the ranges depend on that.
 	d.setServiceRanges(snap)
+	d.offload.SetBalanced(snap.BGP.Balancer.Ranges)
 	d.offload.SetDNSServers(snap.DNSServers)
 	if snap.FelixUnknown && !snap.Saved {
 		d.offload.SetIncomplete(snap.Felix)
@@ -79,7 +81,10 @@ func (d *Dataplane) setServiceRanges(snap *model.Snapshot) {
 func (d *Dataplane) Snapshot() *model.Snapshot { return d.applied.Load() }
 
 // SetPolicy applies an update of policies, pods and sets.
-func (d *Dataplane) SetPolicy(u *watch.PolicyUpdate) { d.policy.Publish(u) }
+func (d *Dataplane) SetPolicy(u *watch.PolicyUpdate) {
+	d.policy.Publish(u)
+	d.balancer.Changed()
+}
 
 // ReferencesRead reports whether the objects that the policies select were read.
 func (d *Dataplane) ReferencesRead() bool { return d.policy.ReferencesRead() }
@@ -144,6 +149,7 @@ func (d *Dataplane) setMTU(uplink int) {
 	d.overlay.SetMTU(uplink)
 	d.wireguard.SetMTU(uplink)
 	d.egress.SetMTU(uplink)
+	d.balancer.SetMTU(uplink)
 }
 
 // RotateKeys replaces this node's private WireGuard keys.

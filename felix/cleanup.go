@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/iptables"
@@ -42,6 +43,8 @@ func Cleanup(ctx context.Context, log *slog.Logger, procSys string) (done []stri
 		}
 	}
 	lines, err := egress.Remove(ctx)
+	done, errs = append(done, lines...), append(errs, err)
+	lines, err = balancer.Remove(ctx)
 	done, errs = append(done, lines...), append(errs, err)
 	lines, err = wireguard.Remove(ctx)
 	done, errs = append(done, lines...), append(errs, err)

@@ -20,10 +20,7 @@ func (d *Dataplane) buildEgress() {
 			}
 			return d.to.Unadvertised(addr)
 		},
-		Exempt: func(mark uint32) {
-			d.filter.SetExemptMark(mark)
-			d.policy.SetExemptMark(mark)
-		},
+		Exempt: func(mark uint32) { d.setExemption(&d.exemptions.egress, mark != 0) },
 	})
 }
 

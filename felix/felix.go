@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag"
 	"github.com/causeway-net/causeway/felix/dnspolicy"
@@ -95,6 +96,12 @@ type BGP interface {
 	BestPeers(context.Context, netip.Prefix) []netip.Addr
 }
 
+// Services advertises the addresses of Services.
+type Services interface {
+	SetService(model.ServiceID, *model.Service)
+	ServicesInSync()
+}
+
 // NodeAnnotations publishes this node's addresses to the other nodes.
 type NodeAnnotations interface {
 	SetAddresses(v4, v6 netip.Prefix)
@@ -104,6 +111,8 @@ type NodeAnnotations interface {
 // Consumers are the parts of the agent that receive the dataplane's output.
 type Consumers struct {
 	BGP BGP // required
+	// Services is required if the dataplane receives Services.
+	Services Services
 	// Snapshots are called in order with each snapshot, after the dataplane has completed it with the node's detected
 	// addresses and subnets and has programmed the routes of its blocks.
 	Snapshots []func(*model.Snapshot)
@@ -133,6 +142,7 @@ type Dataplane struct {
 	overlay   *overlay.Overlay
 	wireguard *wireguard.Encryption
 	egress    *egress.Egress
+	balancer  *balancer.Balancer
 	filter    *packetfilter.Filter
 	policy    *enforce.Enforcer
 	names     *dnspolicy.Learner
@@ -146,6 +156,8 @@ type Dataplane struct {
 	tables    *capacity.Monitor
 	diag      *diag.Diagnostics
 	firewall  hostFirewall
+
+	exemptions exemptions
 
 	applying sync.Mutex                     // held while a snapshot is applied; guards received
 	received *model.Snapshot                // as the datastore delivered it
@@ -177,6 +189,7 @@ func New(cfg Config) (*Dataplane, error) {
 		return nil, err
 	}
 	d.buildEgress()
+	d.buildBalancer()
 	d.workloads = newWorkloads(workloadsConfig{
 		Node: cfg.Node, Routes: d.routes, Rules: []ruleset{d.filter, d.wireguard}, Policy: podRules{d.policy, d.egress}, NAT: d.filter.SetNAT,
 		Outside: func(addrs []netip.Addr) {
@@ -264,5 +277,5 @@ func (d *Dataplane) DNSPolicy() task.Task { return d.names }
 
 // Tasks returns the dataplane's other long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
-	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.dscp, d.offload, d.guard, d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
+	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.dscp, d.offload, d.balancer.Beside(d.guard), d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
 }

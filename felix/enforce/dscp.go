@@ -17,8 +17,10 @@ func (e *Enforcer) DSCP() (values map[netip.Addr]uint8, known bool) {
 			values[a] = max(values[a], dscp.Value)
 		}
 	}
-	for _, host := range e.pods.dscpHosts {
-		add(host.Addresses, host.Limits.DSCP)
+	for _, host := range e.pods.hosts {
+		if host.Limits.DSCP.Set {
+			add(host.Addresses, host.Limits.DSCP)
+		}
 	}
 	for _, x := range e.pods.byID {
 		for i := range x.attached {
@@ -33,12 +35,4 @@ func (e *Enforcer) DSCP() (values map[netip.Addr]uint8, known bool) {
 // annotationsKnown reports whether the endpoints come from the datastore, and are complete. e.mu must be held.
 func (e *Enforcer) annotationsKnown() bool {
 	return e.gate.inputs.policies && !e.pods.recalled && !e.gate.inputs.recovering
-}
-
-func (p *pods) setHostDSCP(host model.PolicyEndpoint) {
-	if host.Interface != "" && host.Limits.DSCP.Set {
-		p.dscpHosts[host.ID.Object()] = host
-	} else {
-		delete(p.dscpHosts, host.ID.Object())
-	}
 }

@@ -27,8 +27,8 @@ type pods struct {
 	// granted holds, by interface, the extra source prefixes that a pod may use because they are routed through it.
 	granted map[string][]netip.Prefix
 	grants  sourceGrants
-	// dscpHosts are this node's host endpoints that have a DSCP.
-	dscpHosts map[model.Object]model.PolicyEndpoint
+	// hosts are this node's host endpoints.
+	hosts map[model.Object]model.PolicyEndpoint
 	// unidentified is Config.Unidentified.
 	unidentified func(model.Endpoint) bool
 	observer     func(model.PolicyEndpointID, []model.PolicyEndpoint) // see ObservePods
@@ -50,7 +50,7 @@ type localPod struct {
 func newPods(to watch.PolicySink, objects bool) *pods {
 	return &pods{
 		to: to, objects: objects, byID: map[model.PolicyEndpointID]*localPod{}, attached: map[model.AttachmentKey]model.PolicyEndpointID{},
-		namespaces: map[string]int{}, granted: map[string][]netip.Prefix{}, dscpHosts: map[model.Object]model.PolicyEndpoint{},
+		namespaces: map[string]int{}, granted: map[string][]netip.Prefix{}, hosts: map[model.Object]model.PolicyEndpoint{},
 		grants: newSourceGrants(),
 	}
 }
@@ -62,7 +62,7 @@ func (p *pods) Set(t model.PolicyInput) error {
 		return p.to.Set(t)
 	}
 	if ep.ID.Kind != model.EndpointWorkload {
-		p.setHostDSCP(ep)
+		p.setHost(ep)
 		return p.to.Set(t)
 	}
 	x := p.byID[ep.ID]
@@ -88,7 +88,7 @@ func (p *pods) Remove(key model.Object) {
 	id := model.PolicyEndpointID{Namespace: key.Namespace, Name: key.Name}
 	x := p.byID[id]
 	if key != id.Object() || x == nil {
-		delete(p.dscpHosts, key)
+		delete(p.hosts, key)
 		p.to.Remove(key)
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -74,6 +75,7 @@ type settings struct {
 	vxlanPort int
 	encrypted bool
 	dnsPorts  []uint16 // sorted
+	balanced  []netip.Prefix
 }
 
 func (s settings) equal(other settings) bool { return reflect.DeepEqual(s, other) }
@@ -146,6 +148,7 @@ func (o *Offload) set(f model.Felix, detect bool) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	s.balanced = o.settings.balanced
 	if s.dnsPorts = o.settings.dnsPorts; !s.equal(o.settings) {
 		o.settings = s
 		o.loop.Poke()

@@ -143,6 +143,8 @@ func exclusion(p *pods, name string, l link) string {
 		return "the pod's interface has the qdisc " + l.qdisc
 	case strings.HasPrefix(name, model.EgressDevice):
 		return "an offloaded packet would bypass the rules of egress addresses"
+	case name == model.BalancerDevice:
+		return "an offloaded packet would bypass the rules of the balancer"
 	case !isPod(name) && p.encrypted:
 		return "WireGuard is enabled, and an offloaded packet would bypass it"
 	case !isPod(name) && p.untracked:

@@ -78,6 +78,7 @@ func (r rules) writeMultipath(s *script) {
 // by name must see each answer. Their original port counts, because a Service may translate it.
 func (r rules) writeAddFlow(s *script) {
 	s.line("add rule", "add-flow meta l4proto %d th dport %d return", unix.IPPROTO_UDP, r.tunnelPort())
+	r.writeBalanced(s)
 	for _, port := range r.dnsPorts {
 		s.line("add rule", "add-flow meta l4proto %d ct original proto-dst %d return", unix.IPPROTO_TCP, port)
 		s.line("add rule", "add-flow meta l4proto %d ct original proto-dst %d return", unix.IPPROTO_UDP, port)

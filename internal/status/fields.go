@@ -77,6 +77,7 @@ var Fields = []Field{
 	{Name: "Encryption", InStatus: true, OnPage: true, Format: formatEncryption},
 	{Name: "Egress", InStatus: true, OnPage: true, Format: formatEgress},
 	{InStatus: true, Fault: Warned, Format: formatEgressFaults},
+	{Name: "Balancer", InStatus: true, OnPage: true, Format: formatBalancer},
 	{Name: "DNS policy", InStatus: true, OnPage: true, Format: formatDNSPolicy},
 	{InStatus: true, Format: formatDNSCounters},
 	{Name: "Flow offload", InStatus: true, Format: formatFlowOffload},

@@ -56,7 +56,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descTableEntries, descTableLimit, descTableFull} {
 		ch <- d
 	}
-	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs, flowDescs, dnsDescs) {
+	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs, balancerDescs, flowDescs, dnsDescs) {
 		ch <- d
 	}
 }
@@ -127,6 +127,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collectWireGuard(ch, st.Node, st.WireGuard)
 	collectFlowRecords(ch, st.FlowRecords)
 	collectDNSPolicy(ch, st.DNSPolicy)
+	collectBalancer(ch, st.Balancer)
 	collectEgress(ch, st.Node, st.Egress)
 	if c.policy != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), counting)

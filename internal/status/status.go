@@ -52,6 +52,7 @@ type Status struct {
 	DNSPolicy   *DNSPolicy   `json:"dnsPolicy,omitempty"`
 	FlowRecords *FlowRecords `json:"flowRecords,omitempty"` // nil: disabled
 	WireGuard   *WireGuard   `json:"wireGuard,omitempty"`   // nil: disabled
+	Balancer    *Balancer    `json:"balancer,omitempty"`    // nil: disabled
 	Egress      *Egress      `json:"egress,omitempty"`      // nil: disabled
 
 	Takeover *takeover.NodeStatus `json:"takeover,omitempty"` // nil: no takeover from Calico is in progress

@@ -50,7 +50,7 @@ type View struct {
 }
 
 // ours are the links of pods and of our own tunnels, which lead to no node.
-var ours = regexp.MustCompile(`^(cali|tunl|vxlan\.calico|vxlan-v6\.calico|wireguard\.cali|wg-v6\.cali|egress\.cali)`)
+var ours = regexp.MustCompile(`^(cali|tunl|vxlan\.calico|vxlan-v6\.calico|wireguard\.cali|wg-v6\.cali|balance\.cali|egress\.cali)`)
 
 // Ours reports whether a link of that name is a pod's or one of our own tunnels: it never
 // carries the node's address.

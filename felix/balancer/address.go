@@ -1,0 +1,123 @@
+package balancer
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// address is a balanced address with the ports of all its Services.
+type address struct {
+	addr      netip.Addr
+	frontends []frontend
+	// members are the nodes with an endpoint in any state, sorted. They can include this node.
+	members []string
+	// omitted has the reason for each Service that stays with kube-proxy, wholly or with some ports.
+	omitted map[model.ServiceID]string
+}
+
+// frontend is one port of an address.
+type frontend struct {
+	service  model.ServiceID
+	protocol uint8
+	port     uint16
+	sources  []netip.Prefix // empty: all
+	affinity time.Duration
+	model.Backends
+}
+
+// newAddress joins the Services that have an address. Any Service can list it in externalIPs, so the namespace to which
+// it is allocated takes precedence.
+func newAddress(v *view, addr netip.Addr, services []*model.Service) *address {
+	a := &address{addr: addr, omitted: map[model.ServiceID]string{}}
+	var owners, guests []*model.Service
+	for _, s := range slices.SortedFunc(slices.Values(services), compareServices) {
+		if slices.Contains(s.LoadBalancerIPs, addr) {
+			owners = append(owners, s)
+		} else {
+			guests = append(guests, s)
+		}
+	}
+	for _, s := range slices.Concat(owners, guests) {
+		sameNamespace := func(owner *model.Service) bool { return owner.ID.Namespace == s.ID.Namespace }
+		switch {
+		case len(owners) > 0 && !slices.ContainsFunc(owners, sameNamespace):
+			a.omitted[s.ID] = "the address belongs to " + owners[0].ID.String()
+		case s.ProxyName != nil:
+			a.omitted[s.ID] = "it has the label service.kubernetes.io/service-proxy-name"
+		case s.Forwarding == nil:
+			a.omitted[s.ID] = ".spec.loadBalancerSourceRanges is invalid"
+		case v.nodes[addr]:
+			a.omitted[s.ID] = "the address belongs to a node"
+		default:
+			a.addService(v, s)
+		}
+	}
+	members := map[string]bool{}
+	for _, f := range a.frontends {
+		for _, n := range f.Nodes {
+			members[n.Name] = true
+		}
+	}
+	a.members = slices.Sorted(maps.Keys(members))
+	return a
+}
+
+func compareServices(a, b *model.Service) int {
+	return cmp.Or(cmp.Compare(a.ID.Namespace, b.ID.Namespace), cmp.Compare(a.ID.Name, b.ID.Name))
+}
+
+func (a *address) addService(v *view, s *model.Service) {
+	var sources []netip.Prefix
+	for _, p := range s.Forwarding.SourceRanges {
+		if v.has(p.Addr()) && slices.Contains(s.LoadBalancerIPs, a.addr) {
+			sources = append(sources, p)
+		}
+	}
+	for _, port := range s.Forwarding.Ports {
+		backends := port.Backends[v.family]
+		switch taken := a.frontend(port.Protocol, port.Number); {
+		case taken != nil:
+			a.omitted[s.ID] = taken.service.String() + " has the same address and port"
+		case len(backends.Nodes) > 0 && backends.Nodes[0].Name == "":
+			a.omitted[s.ID] = "an endpoint has no nodeName"
+		default:
+			a.frontends = append(a.frontends, frontend{s.ID, port.Protocol, port.Number, sources, s.Forwarding.Affinity, backends})
+		}
+	}
+}
+
+// frontend returns a port of the address, or nil.
+func (a *address) frontend(protocol uint8, port uint16) *frontend {
+	for i := range a.frontends {
+		if f := &a.frontends[i]; f.protocol == protocol && f.port == port {
+			return f
+		}
+	}
+	return nil
+}
+
+// owners returns the nodes that receive new connections. Terminating endpoints count only if none is ready.
+//
+// A late node keeps its share of UDP, because another owner would take its flows for new ones.
+func (f *frontend) owners(reach map[string]reachability) []share {
+	var ready, terminating []share
+	for _, n := range f.Nodes {
+		usable := reach[n.Name] == reachable || reach[n.Name] == late && f.protocol == model.ProtocolUDP
+		switch {
+		case !usable:
+		case n.Ready > 0:
+			ready = append(ready, share{name: n.Name, weight: n.Ready})
+		case n.Terminating > 0:
+			terminating = append(terminating, share{name: n.Name, weight: n.Terminating})
+		}
+	}
+	if len(ready) == 0 {
+		return terminating
+	}
+	return ready
+}

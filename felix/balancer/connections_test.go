@@ -1,0 +1,156 @@
+package balancer
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/test/sandbox"
+)
+
+// TestWalk changes the states of endpoints at random. The nodes read each change one by one.
+func TestWalk(t *testing.T) {
+	e := endpoints{"r", "u", "u", "u"}
+	l := newLab(t, e)
+	seed := sandbox.Seed()
+	t.Log("seed", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	var busy, idle []*connection
+	for range 8 {
+		busy = append(busy, l.open(10, "tcp", "udp")...)
+		idle = append(idle, l.open(10, "tcp")...)
+		for range 2 {
+			e[random.IntN(nodeCount)] = []string{"r", "rr", "trrrr", "t", "u"}[random.IntN(5)]
+		}
+		e[random.IntN(nodeCount)] = "ur"
+		for _, i := range random.Perm(nodeCount) {
+			l.set(e, i)
+			l.route(random.IntN(nodeCount))
+			l.use(busy)
+		}
+		if random.IntN(2) == 0 {
+			l.endWindows()
+		}
+	}
+	l.endWindows()
+	l.useEverywhere(slices.Concat(busy, idle))
+}
+
+// TestSearchOnce checks that only the first packet of a moved connection needs a search, and no packet of a new one.
+func TestSearchOnce(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "", ""})
+	moved := l.open(20, "tcp", "udp")
+	l.set(endpoints{"", "t", "r", "r"})
+	l.use(moved)
+	l.endWindows()
+	before := l.count("searched")
+	l.useEverywhere(append(moved, l.open(20, "tcp", "udp")...))
+	if after := l.count("searched"); before < uint64(len(moved)) || after != before {
+		t.Errorf("%d searches for %d moved connections, and then %d more", before, len(moved), after-before)
+	}
+	if entries := l.sh(l.nodes[0].ns, "cat /proc/net/nf_conntrack"); strings.Contains(entries, "dport=80") || strings.Contains(entries, "dport=7180") {
+		t.Errorf("the node without endpoints tracks:\n%s", entries)
+	}
+}
+
+// TestSearchEnds checks that a search after all windows visits each member once.
+func TestSearchEnds(t *testing.T) {
+	l := newLab(t, endpoints{"", "", "", "r"})
+	idle := l.open(5, "tcp")
+	l.set(endpoints{"r", "u", "u", "u"})
+	l.endWindows()
+	l.use(idle)
+	if searched, found := l.count("searched"), l.count("found"); searched == 0 || searched != found {
+		t.Errorf("%d searches have found %d connections", searched, found)
+	}
+}
+
+// TestFlowBypassesOwner moves UDP flows that have arrived on their pod's node during the whole udpWindow.
+func TestFlowBypassesOwner(t *testing.T) {
+	l := newLab(t, endpoints{"r", "", "", ""})
+	flows := l.open(20, "udp")
+	l.set(endpoints{"t", "r", "r", ""})
+	l.use(flows)
+	l.endWindows()
+	l.useEverywhere(flows)
+}
+
+func TestEqualShares(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "rrr", "rrrrrrrr"})
+	const pods, mean = 12, 100
+	counts := map[string]int{}
+	for _, c := range l.open(pods*mean, "udp") {
+		counts[c.pod]++
+	}
+	for pod, n := range counts {
+		if len(counts) != 2*pods || n < mean/2 || n > mean*16/10 { // over five standard deviations
+			t.Errorf("%s is one of %d pods and has %d flows, want about %d", pod, len(counts), n, mean)
+		}
+	}
+}
+
+func TestAffinity(t *testing.T) {
+	l := newLab(t, endpoints{})
+	l.forwarding.Affinity = time.Hour
+	l.set(endpoints{"", "rr", "", ""})
+	first := l.open(clientAddrs, "tcp", "udp")
+	l.set(endpoints{"rr", "rrrr", "rr", "rr"})
+	l.endWindows()
+	for i := range l.nodes {
+		l.route(i)
+		for k, c := range l.open(clientAddrs, "tcp", "udp") {
+			if c.pod != first[k].pod {
+				t.Fatalf("%s has moved from %s to %s", c.LocalAddr(), first[k].pod, c.pod)
+			}
+		}
+	}
+	l.set(endpoints{"rr", "tt", "rr", "rr"})
+	if slices.ContainsFunc(l.open(clientAddrs, "tcp"), func(c *connection) bool { return c.on(l.nodes[1]) }) {
+		t.Error("a client has kept its terminating pod")
+	}
+	l.useEverywhere(first)
+}
+
+// TestLostNode cuts off a node whose endpoints stay ready.
+func TestLostNode(t *testing.T) {
+	l := newLab(t, endpoints{"", "", "", "r"})
+	moved := l.open(10, "tcp", "udp")
+	l.set(endpoints{"", "r", "r", "r"})
+	all := l.open(20, "tcp")
+	onLost := func(c *connection) bool { return c.on(l.nodes[1]) }
+	lost := all[slices.IndexFunc(all, onLost)]
+	const cut = `nft 'add table inet cut; add chain inet cut c { type filter hook forward priority 0; }; add rule inet cut c oifname "n1" drop'`
+
+	l.sh(l.router, cut)
+	l.settle("n1")
+	l.use(slices.Concat(moved, slices.DeleteFunc(slices.Clone(all), onLost), l.open(10, "tcp", "udp")))
+	if warnings := l.nodes[0].Warnings(); len(warnings) != 1 || !strings.Contains(warnings[0], "n1 does not reply") {
+		t.Errorf("warnings: %q", warnings)
+	}
+	if err := lost.exchange(0, silenceTimeout); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("within resetDelay: %v", err)
+	}
+	l.sh(l.router, "nft delete table inet cut")
+	l.settle()
+	l.use(all)
+
+	l.set(endpoints{"", "", "r", "r"})
+	l.endWindows()
+	if err := lost.exchange(0, replyTimeout()); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the connection of a deleted endpoint: %v", err)
+	}
+}
+
+// TestLostProbes checks that connections survive on a node that only ignores the probes.
+func TestLostProbes(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "r", ""})
+	connections := l.open(20, "tcp")
+	l.sh(l.nodes[1].ns, "sysctl -qw net.ipv4.icmp_echo_ignore_all=1 net.ipv6.icmp.echo_ignore_all=1")
+	l.settle("n1")
+	l.use(connections)
+}

@@ -1,0 +1,116 @@
+package balancer
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
+)
+
+// state lists the node's objects. With "-a" it has the handles of the rules, which change with each write.
+func (n *node) state(option string) string {
+	return n.lab.sh(n.ns, `{ nft -s -t %s list ruleset; ip -o link | cut -d' ' -f2-5
+for f in -4 -6; do ip $f rule; ip $f route show table all | grep 7180 || true; ip $f neigh show nud permanent; done; } | sort`, option)
+}
+
+func TestRestart(t *testing.T) {
+	l := newLab(t, endpoints{"r", "r", "", ""})
+	connections := l.open(10, "tcp", "udp")
+	l.set(endpoints{"r", "t", "r", ""})
+	n := l.nodes[0]
+	before := n.state("-a")
+	n.stop()
+	l.useEverywhere(connections)
+
+	n.start()
+	for _, snap := range []*model.Snapshot{{}, {Nodes: l.snap.Nodes, Saved: true}, {Nodes: l.snap.Nodes, BGP: model.BGPConfig{Unknown: true}}, l.snap} {
+		n.Set(snap)
+		if err := n.applied(); !errors.Is(err, errWaiting) || len(n.Warnings()) != 1 {
+			t.Errorf("without the Services: %v, %q", err, n.Warnings())
+		}
+	}
+	n.stop()
+	n.run()
+	must(t, n.apply(t.Context(), true))
+	if after := n.state("-a"); after != before {
+		t.Errorf("the restart has changed\n%s\nto\n%s", before, after)
+	}
+	l.useEverywhere(connections)
+}
+
+func TestRepair(t *testing.T) {
+	l := newLab(t, endpoints{"r", "r", "", ""})
+	connections := l.open(10, "tcp")
+	n := l.nodes[0]
+	want := n.state("")
+	for _, damage := range []string{
+		"nft delete table ip causeway-balancer", "nft flush chain ip6 causeway-balancer balance",
+		"ip link delete balance.cali", "ip link set balance.cali down", "ip route flush table 7180", "ip -6 route flush table 7180",
+		"ip rule delete table 7180", "ip neigh flush dev balance.cali nud permanent",
+		"(echo flush ruleset; nft list ruleset) | nft -f -",
+	} {
+		l.sh(n.ns, "%s", damage)
+		sandbox.Eventually(t, func() string {
+			got := n.state("")
+			return when(got != want, "after %s:\n%s", damage, got)
+		})
+		l.settle()
+		l.use(connections)
+	}
+	l.sh(n.ns, "nft flush map ip causeway-balancer owners")
+	sandbox.Until(t, "the owners", func() bool { return strings.Contains(l.sh(n.ns, "nft list map ip causeway-balancer owners"), "jump") })
+}
+
+func (n *node) removed() bool {
+	state := n.state("")
+	return !strings.Contains(state, "balance") && !strings.Contains(state, "7180")
+}
+
+func TestObstacles(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "", ""})
+	n := l.nodes[0]
+	refuses := func(remedy string) {
+		t.Helper()
+		sandbox.Until(t, remedy, func() bool { return strings.Contains(strings.Join(n.Warnings(), "\n"), remedy) && n.removed() })
+	}
+	n.hostEndpoints.Store(&[]string{"*", "eth0"})
+	n.Changed()
+	refuses("add one with interfaceName balance.cali")
+	n.hostEndpoints.Store(&[]string{"*", "balance.cali", "eth0"})
+	l.settle()
+	l.open(1, "tcp")
+
+	l.sh(n.ns, "ip link add kube-ipvs0 type bridge")
+	refuses("delete the link kube-ipvs0")
+	l.sh(n.ns, "ip link delete kube-ipvs0")
+	l.settle()
+	l.open(1, "tcp")
+}
+
+func TestOtherPort(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "", ""})
+	connections := l.open(2, "tcp", "udp")
+	snap := *l.snap
+	snap.BGP.Balancer.Port = 7200
+	for _, n := range l.nodes {
+		n.Set(&snap)
+	}
+	l.settle()
+	l.use(connections)
+	if out := l.sh(l.nodes[0].ns, "ss -Hlun"); !strings.Contains(out, ":7200") || strings.Contains(out, ":7180") {
+		t.Errorf("sockets:\n%s", out)
+	}
+}
+
+func TestDisable(t *testing.T) {
+	l := newLab(t, endpoints{"r", "r", "", ""})
+	l.snap = &model.Snapshot{Nodes: l.snap.Nodes}
+	l.nodes[0].Set(l.snap)
+	l.nodes[1].stop()
+	l.nodes[1].run()
+	for _, n := range l.nodes[:2] {
+		sandbox.Until(t, "the removal", func() bool { return n.removed() && n.Status(true) == nil })
+	}
+}

@@ -1,0 +1,97 @@
+package balancer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// deviceMTU admits any packet of an uplink. IPv4 fragments an outer packet that is too large. IPv6 cannot, so its routes
+// have the tunnel's MTU.
+const deviceMTU = 65000
+
+// ipvsDevice exists while kube-proxy runs in IPVS mode.
+const ipvsDevice = "kube-ipvs0"
+
+// tunnelLink has the interface indexes that the rules need.
+type tunnelLink struct {
+	index  int
+	strict []int // the host's links with a strict rp_filter
+}
+
+func linkExists(name string) bool {
+	_, err := netlink.LinkByName(name)
+	return err == nil
+}
+
+// ensureLink creates and configures the tunnel device. A new device stays down until the rules guard its port.
+func ensureLink(sys sysctl.Dir, node string, port int) (netlink.Link, error) {
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name = model.BalancerDevice
+	attrs.HardwareAddr = senderMAC(node)
+	link, err := external.EnsureLink(&netlink.Vxlan{LinkAttrs: attrs, FlowBased: true, Port: port})
+	if err != nil {
+		return nil, linkError(err, port)
+	}
+	if !bytes.Equal(link.Attrs().HardwareAddr, attrs.HardwareAddr) {
+		err = netlink.LinkSetHardwareAddr(link, attrs.HardwareAddr)
+	}
+	return link, linkError(errors.Join(err, external.Configure(sys, link, deviceMTU)), port)
+}
+
+func linkError(err error, port int) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, unix.EADDRINUSE), errors.Is(err, unix.EEXIST):
+		err = fmt.Errorf("%w; if UDP port %d has another use, set the annotation causeway-net.github.io/balance-port", err, port)
+	case errors.Is(err, unix.EOPNOTSUPP):
+		err = fmt.Errorf("the kernel lacks vxlan: %w", err)
+	}
+	return fmt.Errorf("link %s: %w", model.BalancerDevice, err)
+}
+
+func strictLinks(sys sysctl.Dir) (out []int, err error) {
+	links, err := nlmsg.RetryDump(netlink.LinkList)
+	for _, l := range links {
+		if name := l.Attrs().Name; !strings.HasPrefix(name, model.WorkloadPrefix) && sys.StrictReversePath(name) {
+			out = append(out, l.Attrs().Index)
+		}
+	}
+	slices.Sort(out)
+	return out, err
+}
+
+// capTimestamps gives the tunnel device a qdisc that replaces timestamps, if the host uses the qdisc fq.
+//
+// While any socket requests receive timestamps, each packet has one from the wall clock, and "dup" keeps it. fq reads it
+// as a departure time in the far future, and drops the packet.
+func capTimestamps(device int) error {
+	const handle = 0xca11 << 16
+	qdiscs, err := nlmsg.RetryDump(func() ([]netlink.Qdisc, error) { return netlink.QdiscList(nil) })
+	if err != nil {
+		return fmt.Errorf("list qdiscs: %w", err)
+	}
+	qdiscs = slices.DeleteFunc(qdiscs, func(q netlink.Qdisc) bool { return q.Type() != "fq" })
+	own := func(q netlink.Qdisc) bool { return q.Attrs().LinkIndex == device && q.Attrs().Handle == handle }
+	if len(qdiscs) == 0 || slices.ContainsFunc(qdiscs, own) {
+		return nil
+	}
+	fq := netlink.NewFq(netlink.QdiscAttrs{LinkIndex: device, Parent: netlink.HANDLE_ROOT, Handle: handle})
+	fq.Horizon = 1 // in microseconds
+	fq.HorizonDropPolicy = netlink.HORIZON_DROP_POLICY_CAP
+	if err := netlink.QdiscReplace(fq); err != nil {
+		return fmt.Errorf("add the qdisc fq to %s: %w", model.BalancerDevice, err)
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package balancer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// errWaiting is the result of a pass that lacks an input. The rules of the previous agent stay (I3, I4).
+var errWaiting = errors.New("the rules wait for the Services, the policies or the first probes")
+
+// apply is one pass.
+func (b *Balancer) apply(ctx context.Context, resync bool) error {
+	b.mu.Lock()
+	in := b.in
+	b.mu.Unlock()
+
+	b.passing.Lock()
+	err := b.cfg.within(func() error { return b.pass(ctx, in, resync) })
+	b.passing.Unlock()
+
+	b.mu.Lock()
+	b.err = err
+	b.mu.Unlock()
+	if errors.Is(err, errWaiting) {
+		return nil
+	}
+	b.release()
+	return err
+}
+
+func (b *Balancer) pass(ctx context.Context, in input, resync bool) (err error) {
+	if in.snap == nil {
+		return errWaiting
+	}
+	if !in.enabled() {
+		return b.disable(ctx)
+	}
+	interfaces, known := b.cfg.HostEndpoints()
+	if b.session == nil && (!in.synced || !known) {
+		return errWaiting
+	}
+	if obstacle := b.obstacle(interfaces, in.snap, resync || b.session == nil); obstacle != nil {
+		return errors.Join(fmt.Errorf("this node does not balance, and resets the connections that move to it: %w", obstacle), b.disable(ctx))
+	}
+	if b.session == nil {
+		b.setInKernel(true)
+		b.session, err = startSession(b.cfg, b.loop, b.takeServices)
+		if err != nil {
+			return err
+		}
+	}
+	return b.session.pass(ctx, in, resync)
+}
+
+// obstacle returns why this node must not balance, or nil. It queries the kernel only if thorough is set.
+func (b *Balancer) obstacle(hostEndpoints []string, snap *model.Snapshot, thorough bool) error {
+	named := slices.IndexFunc(hostEndpoints, func(name string) bool { return name != "*" })
+	switch {
+	case b.cfg.Takeover:
+		return errors.New("the takeover from Calico is open; finish it")
+	case named >= 0 && !slices.Contains(hostEndpoints, model.BalancerDevice):
+		return fmt.Errorf("packets from the tunnel would bypass the HostEndpoint of %s; add one with interfaceName %s", hostEndpoints[named], model.BalancerDevice)
+	case thorough && linkExists(ipvsDevice):
+		return errors.New("IPVS would take the tunnel's packets; use kube-proxy's mode iptables or nftables, and delete the link " + ipvsDevice)
+	case b.session == nil:
+		return missingModule(owned.Balancer[model.FamilyIndex(snap.BGP.Balancer.Ranges[0].Addr().Is6())].Family)
+	}
+	return nil
+}
+
+// missingModule finds the modules that only the rules of a Service need. The node must not reply to probes without them.
+func missingModule(f nft.Family) error {
+	for _, feature := range []nft.Feature{nft.Dup, nft.Hash, nft.NAT, nft.Limit} {
+		if err := feature.Check(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Balancer) takeServices(all bool) map[netip.Addr][]*model.Service {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.services.take(all)
+}
+
+func (b *Balancer) setInKernel(present bool) {
+	b.mu.Lock()
+	b.inKernel = present
+	b.services.changed = nil
+	b.mu.Unlock()
+	b.cfg.Exempt(present)
+}
+
+func (b *Balancer) disable(ctx context.Context) error {
+	if !b.inKernel { // only the loop writes it
+		return nil
+	}
+	b.endSession()
+	if _, err := Remove(ctx); err != nil {
+		return err
+	}
+	b.cfg.Log.Info("balancer removed")
+	b.setInKernel(false)
+	return nil
+}
+
+func (b *Balancer) endSession() {
+	if b.session != nil {
+		b.session.stop()
+		b.session = nil
+	}
+}

@@ -1,0 +1,219 @@
+package balancer
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// reachability is the result of a member's probes.
+type reachability uint8
+
+const (
+	unknown     reachability = iota // the first probes are outstanding, or no tunnel is possible
+	reachable                       // it replies
+	late                            // lateAfter probes in a row had no reply
+	unreachable                     // unreachableAfter had none, or it has never replied
+)
+
+const (
+	probeInterval    = 100 * time.Millisecond
+	lateAfter        = 3
+	unreachableAfter = 30
+	// A node sends at most probesPerInterval probes in each interval. Every node probes each member, so the interval
+	// grows by intervalPerNode in a large cluster.
+	probesPerInterval = 50
+	intervalPerNode   = 200 * time.Microsecond
+)
+
+// prober sends ICMP echo requests through the tunnel. A member's kernel replies, also while its agent is down. Results
+// depend on the number of unanswered probes and not on time, so a stalled agent loses no member.
+type prober struct {
+	family  family
+	changed func()
+	request []byte
+	stop    func() // nil without a socket; it belongs to the caller of listen
+	bound   probeSource
+
+	mu       sync.Mutex // guards the fields below
+	targets  map[netip.Addr]*target
+	queue    []netip.Addr // the rest of this round
+	interval time.Duration
+}
+
+// probeSource is the node's address and the index of the tunnel device.
+type probeSource struct {
+	addr   netip.Addr
+	device int
+}
+
+type target struct {
+	state  reachability
+	missed int
+}
+
+// echoHeader is the size of the type, the code and the checksum.
+const echoHeader = 4
+
+func newProber(f family, changed func()) *prober {
+	request := []byte{pick[byte](f, 8, 128), 0, 0, 0, probeID >> 8, probeID & 0xff, 0, 0}
+	request = binary.BigEndian.AppendUint32(request, probeMagic)
+	request = append(request, rand.Text()[:16]...)
+	if f == ipv4 { // the kernel computes the checksum of ICMPv6
+		binary.BigEndian.PutUint16(request[2:], external.Checksum(request))
+	}
+	return &prober{family: f, changed: changed, request: request}
+}
+
+// set replaces the members, and returns their results. nodes is the size of the cluster.
+func (p *prober) set(members map[string]netip.Addr, nodes int) map[string]reachability {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	targets := make(map[netip.Addr]*target, len(members))
+	out := make(map[string]reachability, len(members)+1)
+	for name, addr := range members {
+		t := p.targets[addr]
+		if t == nil {
+			t = &target{}
+			p.queue = append(p.queue, addr)
+		}
+		targets[addr] = t
+		out[name] = t.state
+	}
+	p.targets = targets
+	p.interval = max(probeInterval, time.Duration(nodes)*intervalPerNode)
+	return out
+}
+
+// listen starts the probes from a source, or ends them for a source without an address.
+func (p *prober) listen(ctx context.Context, source probeSource) error {
+	if source == p.bound {
+		return nil
+	}
+	p.close()
+	if !source.addr.IsValid() {
+		return nil
+	}
+	config := net.ListenConfig{Control: configureProbeSocket}
+	socket, err := config.ListenPacket(ctx, pick(p.family, "ip4:1", "ip6:58"), source.addr.String())
+	if err != nil {
+		return fmt.Errorf("open the socket for probes: %w", err)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { p.send(ctx, socket.(*net.IPConn), source) })
+	running.Go(func() { p.receive(socket.(*net.IPConn)) })
+	p.bound = source
+	p.stop = func() {
+		cancel()
+		socket.Close()
+		running.Wait()
+	}
+	return nil
+}
+
+// configureProbeSocket enlarges the send buffer, because the probes of a dead node wait there for its neighbour entry.
+func configureProbeSocket(_, _ string, c syscall.RawConn) error {
+	var errs []error
+	err := c.Control(func(fd uintptr) {
+		for option, value := range map[int]int{unix.SO_MARK: model.ExemptMark, unix.SO_SNDBUFFORCE: 4 << 20, unix.SO_RCVBUFFORCE: 1 << 20} {
+			errs = append(errs, unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, value))
+		}
+	})
+	return errors.Join(err, errors.Join(errs...))
+}
+
+func (p *prober) close() {
+	if p.stop != nil {
+		p.stop()
+	}
+	p.stop = nil
+	p.bound = probeSource{}
+}
+
+func (p *prober) send(ctx context.Context, socket *net.IPConn, source probeSource) {
+	control := unix.PktInfo6(&unix.Inet6Pktinfo{Ifindex: uint32(source.device)})
+	if p.family == ipv4 {
+		control = unix.PktInfo4(&unix.Inet4Pktinfo{Ifindex: int32(source.device), Spec_dst: source.addr.As4()})
+	}
+	for {
+		due, interval := p.takeDue()
+		for _, addr := range due {
+			_, _, _ = socket.WriteMsgIP(p.request, control, &net.IPAddr{IP: addr.AsSlice()}) // a failure is a missed reply
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(interval):
+		}
+	}
+}
+
+// takeDue returns the next members to probe, and counts a missed reply for each.
+func (p *prober) takeDue() (due []netip.Addr, interval time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.queue) == 0 {
+		p.queue = slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare)
+	}
+	rest := max(len(p.queue)-probesPerInterval, 0)
+	for _, addr := range p.queue[rest:] {
+		t := p.targets[addr]
+		switch {
+		case t == nil:
+			continue
+		case t.missed >= unreachableAfter, t.missed >= lateAfter && t.state == unknown:
+			p.setState(t, unreachable)
+		case t.missed >= lateAfter && t.state == reachable:
+			p.setState(t, late)
+		}
+		t.missed++
+		due = append(due, addr)
+	}
+	p.queue = p.queue[:rest]
+	return due, p.interval
+}
+
+// setState is called with mu held.
+func (p *prober) setState(t *target, state reachability) {
+	if t.state != state {
+		t.state = state
+		p.changed()
+	}
+}
+
+// receive reads replies until the socket is closed.
+func (p *prober) receive(socket *net.IPConn) {
+	buf := make([]byte, 128)
+	for {
+		n, from, err := socket.ReadFromIP(buf)
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil || n != len(p.request) || !bytes.Equal(buf[echoHeader:n], p.request[echoHeader:]) {
+			continue
+		}
+		addr, _ := netip.AddrFromSlice(from.IP)
+		p.mu.Lock()
+		if t := p.targets[addr.Unmap()]; t != nil {
+			t.missed = 0
+			p.setState(t, reachable)
+		}
+		p.mu.Unlock()
+	}
+}

@@ -1,0 +1,62 @@
+package balancer
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"net"
+)
+
+// All nodes must agree on the values in this file, also across releases.
+
+// vni is the VXLAN network identifier.
+const vni = 0xca11b
+
+// phase is the step at which a packet is, as the TTL with which it arrives from the tunnel.
+type phase int
+
+const (
+	phaseOwner        phase = 64 + 2*iota // to the owner
+	phaseOwnerChanged                     // the same, from a node whose shares have changed within udpWindow
+	phaseDirect                           // to the member that has reported the connection
+	phaseSearch                           // to the next member
+	phaseSearchUnsure                     // the same, after a node whose members have changed within resetDelay
+	phaseSilent                           // a copy for a member that replies to no probes, where it ends
+	phaseFinal                            // back to the owner, because no member has the connection
+	phaseFinalUnsure                      // the same, but the search may have missed a member
+	phaseAffinity                         // a new connection, to the next member that may have its client
+	phaseOpen                             // back to the owner, because no member has the client
+	phaseFound                            // a copy for the owner, from the member that has the connection
+)
+
+// set returns the statement that sets the phase. It must precede each "dup", which decrements the TTL.
+func (p phase) set() string { return fmt.Sprintf("$ttl set %d ", p+1) }
+
+// is returns the match of the phase, whether it was set on this node or on the sender.
+func (p phase) is() string { return p.through(p) }
+
+// through returns the match of a range of phases.
+func (p phase) through(last phase) string { return fmt.Sprintf("$ttl %d-%d ", p, last+1) }
+
+// A probe is an ICMP echo request with this identifier, whose data begins with probeMagic.
+const (
+	probeID    = 7180
+	probeMagic = 0x63776c62
+)
+
+// senderMAC returns the address of a node's tunnel device, which identifies the sender of a packet.
+func senderMAC(node string) net.HardwareAddr {
+	sum := sha256.Sum256([]byte(node))
+	return append(net.HardwareAddr{0x02}, sum[:5]...)
+}
+
+// receiverMAC returns the destination of all packets. It is a group address, so every device receives it.
+func receiverMAC(cookie [5]byte) net.HardwareAddr {
+	return append(net.HardwareAddr{0x03}, cookie[:]...)
+}
+
+// seedOf returns the seed of the hash for one choice. The kernel replaces the seed 0 by a random one.
+func seedOf(name string) uint32 {
+	sum := sha256.Sum256([]byte(name))
+	return binary.BigEndian.Uint32(sum[:]) | 1<<31
+}

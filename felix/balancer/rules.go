@@ -1,0 +1,259 @@
+package balancer
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+)
+
+const (
+	// udpWindow is the time after a change in which an owner searches for each unknown UDP flow. Conntrack forgets a
+	// flow that is silent for longer.
+	udpWindow = 180 * time.Second
+	// resetDelay is the time after a change in which a TCP packet without a connection is dropped, because another node
+	// may not have read the change yet. Later such a packet reaches an endpoint, which resets the connection.
+	resetDelay = 30 * time.Second
+	// locationTimeout is the time for which an owner forwards a moved connection without a new search.
+	locationTimeout = 30 * time.Second
+	// maxMoved limits the elements of mapLocations and of setMovedFlows.
+	maxMoved = 1 << 18
+)
+
+// The sets and maps. A frontend is an address with a protocol and a port.
+const (
+	setNodes      = "nodes"
+	setPods       = "pods"
+	setAddresses  = "addresses"
+	setChanged    = "changed"    // the addresses within their udpWindow
+	setUnsure     = "unsure"     // the addresses within their resetDelay
+	setIncomplete = "incomplete" // the addresses with a member whose replies are late
+	mapSearches   = "searches"   // an address: the chain that starts a search
+	mapNext       = "next"       // an address: the chain of the member after this node
+	setFrontends  = "frontends"
+	setServed     = "served"    // the frontends with an endpoint on this node
+	mapSources    = "sources"   // a frontend: the chain with its source ranges
+	mapOwners     = "owners"    // a frontend: the chain that sends to the owner, or returns on the owner
+	mapAffinity   = "affinity"  // a frontend: the chain that finds the member with the client
+	mapEndpoints  = "endpoints" // a frontend: the chain that translates
+
+	// Rules fill these two. The key of a location is a hash, because nft 1.0.6 cannot load a map with a longer one.
+	// A collision costs only a search.
+	mapLocations  = "locations"   // a moved connection: its member
+	setMovedFlows = "moved-flows" // the UDP flows that are on another member
+)
+
+var setTypes = map[string][]string{
+	"$addr":                                 {setNodes, setAddresses, setChanged, setUnsure, setIncomplete},
+	"$addr : verdict":                       {mapSearches, mapNext},
+	"$addr" + owned.WithPort:                {setFrontends, setServed},
+	"$addr" + owned.WithPort + " : verdict": {mapSources, mapOwners, mapAffinity, mapEndpoints},
+}
+
+// dropReasons name the chains that count and drop packets, after the prefix "drop-".
+var dropReasons = []string{
+	"not-node",      // a tunnel packet that no node has sent
+	"not-balanced",  // a packet from the tunnel for an unknown frontend, or with a source inside the cluster
+	"source",        // loadBalancerSourceRanges or a strict rp_filter excludes the source
+	"no-connection", // no member has the packet's connection
+	"no-endpoint",   // a new connection has reached an owner without an endpoint
+}
+
+// events name the chains that count packets and return, after the prefix "count-".
+var events = []string{"sent", "received", "searched", "found", "search-limited"}
+
+// setLocationKey stores the key of mapLocations in the packet's mark.
+const setLocationKey = "meta mark set jhash $flow . meta l4proto mod 4294967295 seed 0x1"
+
+var refreshMovedFlow = fmt.Sprintf("update @moved-flows { $flow timeout %s }", udpWindow)
+
+// fixedObjects returns the objects that depend on no Service. strict has the indexes of the links with a strict rp_filter.
+func (d dialect) fixedObjects(v *view, strict []int) []owned.Object {
+	out := d.chains(slices.Concat(tunnelChains(v), entryChains(strict), searchChains())...)
+	for _, reason := range dropReasons {
+		out = append(out, owned.Chain("drop-"+reason, "", "counter drop"))
+	}
+	for _, event := range events {
+		out = append(out, owned.Chain("count-"+event, "", "counter"))
+	}
+	for typ, names := range setTypes {
+		for _, name := range names {
+			out = append(out, owned.Set(name, d.Replace(typ)))
+		}
+	}
+	for addr := range v.nodes {
+		out = append(out, owned.Element(setNodes, addr.String(), ""))
+	}
+	return slices.Concat(out, owned.Ranges(setPods, v.pods), []owned.Object{
+		owned.Set(setPods, d.Replace("$addr"), owned.Interval),
+		owned.ExpiringSet(mapLocations, d.Replace("mark : $addr"), maxMoved),
+		owned.ExpiringSet(setMovedFlows, d.Replace("$addr . inet_service . $addr . inet_service"), maxMoved),
+	})
+}
+
+// tunnelChains returns the chains that guard the tunnel, and that exempt its packets from conntrack and host policy.
+func tunnelChains(v *view) []chain {
+	port := fmt.Sprintf("$udp th dport %d ", v.config.Port)
+	outer := fmt.Sprintf("%s@th,96,24 %#x ", port, vni)
+	encrypted := when(v.requiredLink != "", "iifname %q ", v.requiredLink)
+	return []chain{
+		// Priority -320 precedes conntrack and the untracked policies.
+		base("prerouting-raw", "filter hook prerouting priority -320",
+			"iifname $pod accept",
+			"iifname $tunnel goto from-tunnel",
+			when(len(v.ends) > 0, "%s$ip daddr %s $ip saddr @nodes goto own", outer+encrypted, list(v.ends)),
+			"$reply $ip saddr @nodes fib daddr type local goto own",
+		),
+		regular("own", "meta mark set meta mark or $own notrack"),
+		regular("from-tunnel",
+			fmt.Sprintf("ether daddr != %s goto drop-not-node", receiverMAC(v.config.Cookie)),
+			"meta mark set 0 meta pkttype set host",
+			"$ip saddr @nodes goto from-node",
+			"$ip saddr @pods goto drop-not-balanced",
+			phaseFound.is()+"goto found",
+			"$frontend @frontends goto count-received",
+			"$error $ip daddr @addresses goto count-received",
+			"goto drop-not-balanced",
+		),
+		regular("from-node",
+			"fib daddr type != local goto drop-not-balanced",
+			"$probe goto own",
+			"$reply goto own", // IPv6 replies through the link of the request
+			"goto drop-not-balanced",
+		),
+		base("input", "filter hook input priority -10", port+"meta mark & $own == 0 goto drop-not-node"),
+		base("output-raw", "filter hook output priority -320",
+			"oifname $tunnel goto to-tunnel",
+			"meta mark & $own != 0 notrack accept", // the outer packet inherits the mark
+			"$reply $ip daddr @nodes goto own",
+		),
+		regular("to-tunnel",
+			"meta mark set $own notrack",
+			// "dup" sets Don't Fragment, and the pod's MTU may be smaller than the datagram.
+			when(v.family == ipv4, "$udp ip frag-off set 0"),
+			"$ip daddr @addresses goto count-sent",
+		),
+		// Host endpoints drop invalid packets, such as the Packet Too Big for an untracked packet.
+		base("output", "filter hook output priority -190",
+			when(v.family == ipv6, "icmpv6 type 2 ct state invalid meta mark set meta mark or $own"),
+		),
+		// Priority 90 precedes SNAT, which would give a pod's packet the source of a node.
+		base("postrouting-guard", "filter hook postrouting priority 90",
+			outer+"$ip saddr != @nodes goto drop-not-node",
+			outer+"meta mark & $own == 0 fib saddr type local goto drop-not-node",
+		),
+		// Priority 200 follows the reversal of DNAT. Every connection may enter the tunnel later.
+		base("postrouting", "filter hook postrouting priority 200",
+			fmt.Sprintf("tcp flags 0x2 $ip saddr @addresses tcp option maxseg size set %d", v.mtu-pick(v.family, 40, 60)),
+		),
+	}
+}
+
+// entryChains returns the chains that select the balanced packets, and that translate new connections.
+func entryChains(strict []int) []chain {
+	return []chain{
+		// Priority -190 follows conntrack, and precedes the preDNAT policies, which drop invalid packets. A FIN or an ICMP
+		// error is invalid on each node without its connection.
+		base("prerouting-invalid", "filter hook prerouting priority -190",
+			"ct state invalid,untracked $ip daddr @addresses goto invalid",
+		),
+		regular("invalid", "jump internal", "$error goto icmp-error", "$frontend @frontends notrack"),
+		// Priority -105 follows the preDNAT policies, and precedes DNAT.
+		base("prerouting", "filter hook prerouting priority -105", "$frontend @frontends goto balance"),
+		// Clients inside the cluster stay with kube-proxy, which translates on their own node.
+		regular("internal", "iifname $pod accept", `iifname "lo" accept`, "$ip saddr @pods accept", "$ip saddr @nodes accept"),
+		regular("from-router",
+			"jump internal",
+			// "dup" precedes the kernel's own check.
+			when(len(strict) > 0, "iif %s fib saddr . iif oif 0 goto drop-source", list(strict)),
+			"$frontend vmap @sources",
+			phaseOwner.set(),
+			"$udp $ip daddr @changed "+phaseOwnerChanged.set(),
+			"$frontend vmap @owners",
+		),
+		// Without a reachable endpoint, kube-proxy rejects a new connection or forwards it.
+		regular("no-owner", "iifname $tunnel return", "$syn accept", "$udp accept"),
+		regular("sent", phaseFound.is()+"accept", "drop"),
+		// Priority -110 precedes kube-proxy, and the first NAT of a connection is its only one.
+		base("nat", "nat hook prerouting priority -110", "$ip daddr != @addresses accept", "jump internal", "$frontend vmap @endpoints"),
+	}
+}
+
+// searchChains returns the chains that lead a packet through its phases. A jump returns if this node is the target.
+func searchChains() []chain {
+	return []chain{
+		regular("balance",
+			"ct status confirmed goto known",
+			"iifname != $tunnel jump from-router",
+			phaseSilent.is()+"drop",
+			phaseAffinity.is()+"$frontend vmap @affinity",
+			phaseAffinity.through(phaseOpen)+"goto open",
+			phaseOwner.through(phaseOwnerChanged)+"jump owner",
+			phaseFinal.through(phaseFinalUnsure)+"goto final",
+			"jump search",
+			phaseSearch.is()+phaseFinal.set(),
+			phaseDirect.through(phaseSearchUnsure)+phaseFinalUnsure.set(),
+			"$frontend vmap @owners",
+			"goto final",
+		),
+		// It returns on the last member, and if the search exceeds its limit.
+		regular("search",
+			phaseDirect.is()+"$ip daddr vmap @searches",
+			"jump search-phase",
+			phaseSearch.through(phaseSearchUnsure)+"$ip daddr vmap @next",
+		),
+		regular("search-phase",
+			phaseSearch.is()+"$ip daddr != @unsure "+phaseSearch.set()+"return",
+			phaseSearch.through(phaseSearchUnsure)+phaseSearchUnsure.set(),
+		),
+		regular("known",
+			"ct status snat accept",
+			"iifname != $tunnel $tcp accept",
+			"iifname $tunnel "+phaseOwner.through(phaseDirect)+"accept",
+			// The owner must also learn of a UDP flow that bypasses it. It could not distinguish it from a new flow later.
+			"jump internal",
+			phaseFound.set()+"$frontend vmap @owners",
+		),
+		regular("owner",
+			"$midstream goto moved",
+			"$udp $flow @moved-flows "+refreshMovedFlow+" goto moved",
+			"$udp $ip daddr @changed "+phaseOwnerChanged.set(),
+			phaseOwner.is()+"$frontend @served goto final",
+			phaseDirect.set(),
+		),
+		regular("moved",
+			phaseDirect.set()+setLocationKey,
+			"dup to meta mark map @locations $device drop",
+			"meta mark set 0",
+		),
+		regular("final",
+			"ct state untracked goto drop-no-connection",
+			"$midstream goto stray",
+			"$udp $ip daddr @incomplete $flow @moved-flows goto drop-no-connection",
+			"$frontend vmap @affinity",
+			"goto open",
+		),
+		regular("stray", phaseFinalUnsure.is()+"goto drop-no-connection", "$ip daddr @unsure goto drop-no-connection", "goto open"),
+		regular("open", "iifname $tunnel $frontend != @served goto drop-no-endpoint", "accept"),
+		// The hash cannot use the ports that an ICMP error quotes, so each error is a search.
+		regular("icmp-error",
+			"iifname != $tunnel "+phaseDirect.set(),
+			"jump search",
+			"goto drop-no-connection",
+		),
+	}
+}
+
+// peerChains returns the chains that send a search to each member, and the chain that records their reports.
+func peerChains(v *view, names []string) []chain {
+	var out []chain
+	found := regular("found", "jump count-found", "$udp "+refreshMovedFlow, setLocationKey)
+	for _, name := range names {
+		addr := v.peers[name]
+		out = append(out, regular(objectName("to", addr), fmt.Sprintf("dup to %s $device drop", addr)))
+		found.rules = append(found.rules, fmt.Sprintf("ether saddr %s add @locations { meta mark timeout %s : %s } drop", senderMAC(name), locationTimeout, addr))
+	}
+	found.rules = append(found.rules, "drop")
+	return append(out, found)
+}

@@ -1,0 +1,212 @@
+package balancer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/drift"
+	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
+)
+
+// session has the sockets and the state of the time in which the node balances.
+type session struct {
+	cfg      Config
+	services func(all bool) map[netip.Addr][]*model.Service
+	socket   *nlmsg.Socket
+	watcher  drift.Watcher
+	stacks   []*stack
+
+	in     input        // of the last pass
+	device netlink.Link // nil if it must be read, and its routes written
+	link   tunnelLink
+	// inherited is set while the rules of the previous agent stay, because the first probes are outstanding.
+	inherited bool
+}
+
+// stack is the state of one family. The device receives both families, so each needs its guard.
+type stack struct {
+	*plan
+	family family
+	table  *owned.Reconciler
+	groups *owned.Groups
+	prober *prober
+	timer  *time.Timer // for the end of the next window
+}
+
+func startSession(cfg Config, loop *reconcile.Loop, services func(bool) map[netip.Addr][]*model.Service) (*session, error) {
+	socket, err := external.OpenRoutes()
+	if err != nil {
+		return nil, err
+	}
+	s := &session{cfg: cfg, services: services, socket: socket}
+	s.inherited, _ = owned.Balancer[ipv4].Exists() // the first write reports the error
+	for _, f := range []family{ipv4, ipv6} {
+		if f == ipv6 && !external.HasIPv6(s.sysctls()) {
+			continue
+		}
+		table := owned.New(owned.Balancer[f], cfg.Log, loop.Poke)
+		groups := owned.NewGroups(table)
+		s.stacks = append(s.stacks, &stack{newPlan(groups.Set), f, table, groups, newProber(f, loop.Poke), time.AfterFunc(udpWindow, loop.Poke)})
+	}
+	kinds := drift.Link | drift.Address | drift.Sysctl | drift.Route | drift.Rule | drift.Neighbour | drift.Qdisc
+	s.watcher = drift.Watcher{Log: cfg.Log, Kinds: kinds, Concerns: s.concerns, Repair: loop.PokeResync}
+	return s, nil
+}
+
+func (s *session) sysctls() sysctl.Dir { return sysctl.Dir{Root: s.cfg.ProcSys} }
+
+// concerns reports whether a change needs a read of the kernel.
+func (s *session) concerns(c drift.Change) bool {
+	switch c.Kind {
+	case drift.Route:
+		return c.Table == routeTable && c.Port != s.socket.Port
+	case drift.Rule:
+		return c.Table == routeTable && c.Deleted
+	case drift.Sysctl, drift.Qdisc:
+		return c.Link != "" && !c.OfPod()
+	}
+	return c.Kind == drift.Lost || c.Link == model.BalancerDevice || c.Link == ipvsDevice
+}
+
+// stop closes the sockets. The kernel keeps its state.
+func (s *session) stop() {
+	s.watcher.Stop()
+	s.socket.Close()
+	for _, x := range s.stacks {
+		x.timer.Stop()
+		x.prober.close()
+		x.table.Close()
+	}
+}
+
+func (s *session) pass(ctx context.Context, in input, resync bool) error {
+	port := in.snap.BGP.Balancer.Port
+	reread := resync || s.device == nil || port != s.in.snap.BGP.Balancer.Port
+	if reread {
+		if err := s.readLinks(port); err != nil {
+			return err
+		}
+	}
+	changed := (reread || in != s.in) && s.setViews(in)
+	for addr, services := range s.services(changed) {
+		for _, x := range s.stacks {
+			x.setAddress(addr, services)
+		}
+	}
+	probed := true
+	var errs []error
+	for _, x := range s.stacks {
+		errs = append(errs, x.readProbes(ctx))
+		probed = probed && x.probed()
+	}
+	wasUp := s.device.Attrs().Flags&net.FlagUp != 0
+	s.inherited = s.inherited && wasUp && !probed
+	if !s.inherited {
+		errs = append(errs, s.writeRules(ctx, resync))
+	}
+	err := errors.Join(errs...)
+	if wasUp || err == nil {
+		err = errors.Join(err, s.connect(ctx, reread || changed))
+	}
+	switch {
+	case err != nil:
+		s.device = nil
+		s.inherited = false
+	case !probed:
+		return errWaiting
+	}
+	return err
+}
+
+func (s *session) readLinks(port int) error {
+	s.device = nil
+	if err := s.watcher.Start(); err != nil {
+		return err
+	}
+	device, err := ensureLink(s.sysctls(), s.cfg.Node, port)
+	if err != nil {
+		return err
+	}
+	strict, err := strictLinks(s.sysctls())
+	if err != nil {
+		return fmt.Errorf("list links: %w", err)
+	}
+	s.device = device
+	s.link = tunnelLink{device.Attrs().Index, strict}
+	return nil
+}
+
+// setViews reports whether a view has changed.
+func (s *session) setViews(in input) (changed bool) {
+	const defaultMTU = 1500
+	s.in = in
+	for _, x := range s.stacks {
+		v := newView(in.snap, s.cfg.Node, cmp.Or(in.uplinkMTU, defaultMTU), x.family)
+		changed = x.setView(v, s.link) || changed
+	}
+	return changed
+}
+
+// readProbes sets the members to probe, and applies their results.
+func (x *stack) readProbes(ctx context.Context) error {
+	if lost := x.setReach(x.prober.set(x.targets(), len(x.view.peers))); !lost {
+		return nil
+	}
+	// The UDP flows of the lost member need another endpoint.
+	table := owned.Balancer[x.family]
+	return x.table.Run(ctx, fmt.Sprintf("flush map %s %s %s", table.Family, table.Name, mapLocations))
+}
+
+// probed reports whether each member has a result.
+func (x *stack) probed() bool {
+	for _, state := range x.reach {
+		if state == unknown {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *session) writeRules(ctx context.Context, resync bool) (err error) {
+	now := s.cfg.now()
+	for _, x := range s.stacks {
+		if next := x.update(now); !next.IsZero() {
+			x.timer.Reset(next.Sub(now))
+		}
+		err = errors.Join(err, x.groups.Sync(ctx, resync))
+	}
+	return err
+}
+
+// connect starts the probes. With routes it first sets the device up, and writes its routes.
+func (s *session) connect(ctx context.Context, routes bool) (err error) {
+	if routes {
+		if err := external.SetUp(s.device); err != nil {
+			return linkError(err, s.in.snap.BGP.Balancer.Port)
+		}
+		err = capTimestamps(s.link.index)
+	}
+	for _, x := range s.stacks {
+		if routes && x.view.addr.IsValid() {
+			err = errors.Join(err, routeSocket{s.socket, x.family}.sync(x.view, s.link.index))
+		}
+		var source probeSource
+		if len(x.reach) > 1 { // this node has an entry too
+			source = probeSource{x.view.addr, s.link.index}
+		}
+		err = errors.Join(err, x.prober.listen(ctx, source))
+	}
+	return err
+}

@@ -1,0 +1,128 @@
+package balancer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+// Status returns nil if balancing is disabled. Only a detailed status has the kernel's counters.
+func (b *Balancer) Status(detailed bool) *status.Balancer {
+	b.mu.Lock()
+	used, err := b.in.enabled() || b.inKernel, b.err
+	b.mu.Unlock()
+	if !used {
+		return nil
+	}
+	out := &status.Balancer{}
+	b.passing.Lock()
+	defer b.passing.Unlock()
+	if b.session == nil {
+		return out
+	}
+	out.Active = !b.session.inherited && (err == nil || errors.Is(err, errWaiting))
+	for _, x := range b.session.stacks {
+		x.addStatus(out)
+	}
+	out.Members = sortedSet(out.Members)
+	out.Unreachable = sortedSet(out.Unreachable)
+	if detailed {
+		_ = b.cfg.within(func() error { // counters that cannot be read are omitted
+			out.Dropped = readCounters("drop-", dropReasons)
+			out.Packets = readCounters("count-", events)
+			return nil
+		})
+	}
+	return out
+}
+
+func sortedSet(names []string) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (p *plan) addStatus(out *status.Balancer) {
+	for _, a := range p.addresses {
+		if len(a.frontends) > 0 {
+			out.Addresses++
+		}
+	}
+	for name := range p.members {
+		_, isPeer := p.view.peers[name]
+		switch state := p.reach[name]; {
+		case state == reachable:
+			out.Members = append(out.Members, name)
+		case state == unreachable || !isPeer:
+			out.Unreachable = append(out.Unreachable, name)
+		}
+	}
+}
+
+// readCounters returns the packets of both families, by the name of the chain without its prefix.
+func readCounters(prefix string, names []string) map[string]uint64 {
+	const attrPackets = 2 // NFTA_COUNTER_PACKETS
+	out := map[string]uint64{}
+	add := func(r nft.Rule) {
+		for e := range r.Exprs() {
+			if e.Name == "counter" {
+				out[strings.TrimPrefix(r.Chain, prefix)] += e.Attrs().U64(attrPackets)
+			}
+		}
+	}
+	_ = nft.With(func(c *nft.Conn) (err error) {
+		for _, table := range owned.Balancer {
+			for _, name := range names {
+				err = errors.Join(err, c.Rules(table.Table, prefix+name, add))
+			}
+		}
+		return err
+	})
+	return out
+}
+
+// maxListed limits the nodes and the Services that the warnings name.
+const maxListed = 10
+
+// Warnings returns the faults that need an operator.
+func (b *Balancer) Warnings() (out []string) {
+	st := b.Status(false)
+	if st == nil {
+		return nil
+	}
+	b.mu.Lock()
+	err, snap := b.err, b.in.snap
+	b.mu.Unlock()
+	if err != nil && !st.Active {
+		out = append(out, "balancer: "+err.Error())
+	}
+	for _, name := range st.Unreachable[:min(len(st.Unreachable), maxListed)] {
+		out = append(out, fmt.Sprintf("balancer: %s does not reply through %s, so its endpoints get no new connections from this node; "+
+			"check its problems, its version and its addresses, and allow UDP port %d and ICMP echo replies between the nodes",
+			name, model.BalancerDevice, snap.BGP.Balancer.Port))
+	}
+	omitted := b.omitted()
+	return append(out, omitted[:min(len(omitted), maxListed)]...)
+}
+
+// omitted describes the Services in a balanced range that stay with kube-proxy.
+func (b *Balancer) omitted() (out []string) {
+	b.passing.Lock()
+	defer b.passing.Unlock()
+	if b.session == nil {
+		return nil
+	}
+	for _, x := range b.session.stacks {
+		for _, a := range x.addresses {
+			for id, reason := range a.omitted {
+				out = append(out, fmt.Sprintf("balancer: %s is not balanced at %s, because %s; change that, or use an address outside the balanced ranges", id, a.addr, reason))
+			}
+		}
+	}
+	return sortedSet(out)
+}
