@@ -10,17 +10,27 @@ type Advert struct {
 	Prefix      netip.Prefix
 	Communities []string // "aa:nn" (RFC 1997) or "aa:bb:cc" (RFC 8092); sorted, unique
 	LocalPref   uint32   // LOCAL_PREF sent to iBGP peers; 0 means the default
-	// LocalOnly is set if only this node serves the prefix and other nodes drop its traffic. A node that re-advertises the
-	// route to a router must not set itself as the next hop.
+	// LocalOnly is set if only this node serves the prefix and other nodes drop its traffic, or if only selected nodes
+	// may attract it. A node that re-advertises the route to a router must not set itself as the next hop.
 	LocalOnly bool `json:"Here"` // the key is part of services.json
 	// Padding is how often PaddingAS occurs in the AS path. It ranks the holders of an egress address.
-	Padding int `json:"-"`
+	Padding int    `json:"-"`
+	Weight  Weight `json:"Weight,omitzero"`
 }
+
+// Weight is a node's share of the traffic to a prefix. It is sent as the link bandwidth extended community.
+type Weight struct {
+	Endpoints     uint32 `json:"Endpoints"` // at most MaxWeight; 0 sends no community
+	NonTransitive bool   `json:"NonTransitive,omitempty"`
+}
+
+// MaxWeight keeps a node's bandwidth within the 32 bits in which FRR 8 stores it.
+const MaxWeight = 10_000
 
 // Equal reports whether a and o have the same prefix and attributes.
 func (a Advert) Equal(o Advert) bool {
 	return a.Prefix == o.Prefix && slices.Equal(a.Communities, o.Communities) && a.LocalPref == o.LocalPref && a.LocalOnly == o.LocalOnly &&
-		a.Padding == o.Padding
+		a.Padding == o.Padding && a.Weight == o.Weight
 }
 
 // The functions below take and return adverts that are sorted by Prefix and have no duplicates. A node may advertise

@@ -370,6 +370,9 @@ func (l *life) tellPaths(ctx context.Context, changes []bgp.Change) error {
 		if err != nil {
 			return err
 		}
+		if err := addWeight(path, c.Weight, l.choreo.global.ASN); err != nil {
+			return err
+		}
 		path.IsWithdraw = c.Gone
 		if s.Send(&api.AddPathStreamRequest{TableType: api.TableType_GLOBAL, Paths: []*api.Path{path}}) != nil {
 			break // the answer says why

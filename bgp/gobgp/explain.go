@@ -327,8 +327,9 @@ func (r *Reconciler) Explain(ctx context.Context, prefixes []netip.Prefix, peer 
 		return nil, err
 	}
 	for prefix, to := range out {
-		if slices.ContainsFunc(table[prefix], func(p *path) bool { return p.neighbor == "" }) {
+		if i := slices.IndexFunc(table[prefix], func(p *path) bool { return p.neighbor == "" }); i >= 0 {
 			to.Origin = "this node"
+			to.Weight = table[prefix][i].weight()
 		}
 		to.Advertised = q.advertised(targets, table[prefix], sent[prefix])
 	}

@@ -222,7 +222,7 @@ func parseCommunities(in []string) (plain []uint32, large []*api.LargeCommunity,
 
 // advertOf is the inverse: what a path of our own says, as an Advert has it.
 func advertOf(prefix netip.Prefix, p *api.Path) bgp.Advert {
-	out := bgp.Advert{Prefix: prefix, Communities: communitiesOf(p), Padding: paddingOf(p)}
+	out := bgp.Advert{Prefix: prefix, Communities: communitiesOf(p), Padding: paddingOf(p), Weight: weightOf(p)}
 	if i := slices.Index(out.Communities, localOnlyMark); i >= 0 {
 		out.Communities, out.LocalOnly = slices.Delete(out.Communities, i, i+1), true
 	}

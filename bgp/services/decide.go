@@ -45,13 +45,15 @@ func Decide(r *model.ServiceRanges, s *model.Service, node string) []Decision {
 			}
 			d := k.decide(s, a, node)
 			if k.localPolicy == "" && !k.single && len(s.Ready[family(a)]) == 0 {
-				d.Why += "; connections fail because no node has a ready endpoint"
+				d.Why += noEndpoints
 			}
 			out = append(out, d)
 		}
 	}
 	return out
 }
+
+const noEndpoints = "; connections fail because no node has a ready endpoint"
 
 const otherProxy = "kube-proxy ignores the Service because of its label service.kubernetes.io/service-proxy-name=%s; " +
 	"if that proxy runs on the nodes, add it to the annotation causeway-net.github.io/service-proxy-names of the BGPConfiguration"

@@ -12,7 +12,9 @@ import (
 
 // Status summarizes the state of the Announcer.
 type Status struct {
-	Routes int // number of advertised ranges and host routes
+	Routes   int // number of advertised ranges and host routes
+	Weighted int // those with a weight
+	Selected int // those that only selected nodes advertise
 	// Warnings describe the addresses that this node should advertise and does not, and those that lose connections.
 	Warnings []string
 }
@@ -24,6 +26,14 @@ func (a *Announcer) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	st := Status{Routes: len(a.adverts), Warnings: append(a.conflicts(), a.guests()...)}
+	for _, x := range a.adverts {
+		if x.Weight.Endpoints > 0 {
+			st.Weighted++
+		}
+		if a.poolOf(x.Prefix).nodes != nil || x.Prefix.IsSingleIP() && a.selections[x.Prefix.Addr()] != nil {
+			st.Selected++
+		}
+	}
 	if a.ranges.Empty() || a.excluded || len(a.restored) > 0 || a.snap.Revision == 0 {
 		return st
 	}
@@ -95,8 +105,9 @@ func (a *Announcer) explain(id model.ServiceID) (routes []model.ServiceRoute, ra
 	for i := range a.snap.Nodes {
 		n := &a.snap.Nodes[i]
 		here := n.Name == a.cfg.Node
-		for _, d := range Decide(&a.ranges, &s.Service, n.Name) {
+		for _, d := range a.decide(s, n.Name) {
 			d = a.withOtherRange(s, a.withSharers(s, d, n.Name))
+			d = a.withSelection(d, n)
 			switch {
 			case excluded(n):
 				d.Announced, d.ByRange, d.Why = false, false, "the node has the label "+excludeLabel+"=true"
@@ -110,8 +121,11 @@ func (a *Announcer) explain(id model.ServiceID) (routes []model.ServiceRoute, ra
 			if d.ByRange {
 				r.Range = d.Range
 			}
+			if d.Announced {
+				r.Weight = a.weight(d.Addr, n.Name).Endpoints
+			}
 			j := slices.IndexFunc(routes, func(x model.ServiceRoute) bool {
-				return x.Address == r.Address && x.Announced == r.Announced && x.Why == r.Why && x.Expected == r.Expected
+				return x.Address == r.Address && x.Announced == r.Announced && x.Why == r.Why && x.Expected == r.Expected && x.Weight == r.Weight
 			})
 			if j < 0 {
 				j, routes = len(routes), append(routes, r)
@@ -152,7 +166,7 @@ func (a *Announcer) withSharers(s *service, d Decision, node string) Decision {
 		return d
 	}
 	for _, other := range a.sharers(d.Addr) {
-		for _, x := range Decide(&a.ranges, &other.Service, node) {
+		for _, x := range a.decide(other, node) {
 			if x.Addr != d.Addr || !x.Announced {
 				continue
 			}

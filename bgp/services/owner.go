@@ -29,6 +29,24 @@ func (a *Announcer) ownerAbove(s *service, addr netip.Addr) (owner *service) {
 	return owner
 }
 
+// withoutGuests returns the Services of addr that are not its guests, sorted by ID. mu is held.
+func (a *Announcer) withoutGuests(addr netip.Addr) []*service {
+	users := a.users[addr]
+	if len(users) < 2 {
+		return users
+	}
+	owners := map[string]bool{}
+	for _, s := range users {
+		if s.owns(addr) {
+			owners[s.ID.Namespace] = true
+		}
+	}
+	if len(owners) == 0 {
+		return users
+	}
+	return slices.DeleteFunc(slices.Clone(users), func(s *service) bool { return !owners[s.ID.Namespace] })
+}
+
 // overruledBy returns the owner of addr if s is a guest without effect on the route, and otherwise nil. mu is held.
 func (a *Announcer) overruledBy(s *service, addr netip.Addr) *service {
 	owner := a.ownerAbove(s, addr)

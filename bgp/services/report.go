@@ -32,6 +32,10 @@ func (a *Announcer) Report(id model.ServiceID, lookup func([]netip.Prefix) (map[
 		aggregate, byRange := ranges[r.Address]
 		r.Range = netip.Prefix{} // until the speaker confirms it
 		peers, outcome := sentTo(speaker[single(r.Address)])
+		r.Weight = 0
+		if len(peers) > 0 {
+			r.Weight = speaker[single(r.Address)].Weight
+		}
 		switch {
 		case err != nil && (r.Announced || byRange):
 			r.Announced, r.Why = false, fmt.Sprintf("cannot query the BGP speaker: %v (%s)", err, r.Why)

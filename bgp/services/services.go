@@ -62,10 +62,14 @@ type Announcer struct {
 	aggregates []netip.Prefix // ranges.Aggregates()
 	families   [2]bool        // whether ranges has IPv4 and IPv6 prefixes
 	excluded   bool
+	self       *model.Node // this node; the last known version while its object is missing (I4)
 	services   map[model.ServiceID]*service
 	users      map[netip.Addr][]*service    // Services of each address in ranges, sorted by ID
 	shared     map[netip.Addr]struct{}      // addresses of more than one Service
 	waiting    map[model.ServiceID]struct{} // Services whose local endpoint the proxy has not confirmed yet
+	invalid    map[model.ServiceID]struct{} // Services that have Problems
+	pools      []pool
+	selections map[netip.Addr]*selection // addresses that only selected nodes advertise
 	synced     bool
 	// restored are the routes of the previous agent. They stay advertised until the configuration, the Services and the
 	// proxy's health are known (I3, I4).
@@ -79,8 +83,9 @@ type Announcer struct {
 // service is a Service with this node's decisions for its addresses.
 type service struct {
 	model.Service
-	decisions []Decision // for this node
-	confirmed bool       // the proxy serves the local endpoint, or needs no probe
+	nodes     *nodeSelector // parsed AdvertiseFrom
+	decisions []Decision    // for this node
+	confirmed bool          // the proxy serves the local endpoint, or needs no probe
 }
 
 // waitsFor reports whether the proxy has yet to confirm an endpoint that addr needs on this node.
@@ -97,6 +102,7 @@ func New(cfg Config) (*Announcer, error) {
 		cfg: cfg, log: cfg.Log.With("component", "services"), proxy: newProxy(cfg.Health), dirty: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		snap: &model.Snapshot{}, services: map[model.ServiceID]*service{}, users: map[netip.Addr][]*service{}, shared: map[netip.Addr]struct{}{},
 		waiting: map[model.ServiceID]struct{}{}, touched: map[netip.Prefix]struct{}{}, stateFile: stateFile{path: cfg.File},
+		invalid: map[model.ServiceID]struct{}{}, selections: map[netip.Addr]*selection{},
 	}
 	data, err := os.ReadFile(cfg.File)
 	switch {
@@ -129,10 +135,16 @@ func (a *Announcer) Adverts() []bgp.Advert {
 func (a *Announcer) SetSnapshot(snap *model.Snapshot) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	old := a.snap
 	a.snap = snap
+	a.relabel(old)
 	n := snap.Node(a.cfg.Node)
 	a.excluded = n != nil && excluded(n)
-	if !reflect.DeepEqual(a.ranges, snap.BGP.Services) {
+	if n != nil {
+		a.self = n
+	}
+	poolsChanged := a.setPools(snap.Pools)
+	if poolsChanged || !reflect.DeepEqual(a.ranges, snap.BGP.Services) {
 		a.touch(a.aggregates...)
 		a.ranges = snap.BGP.Services
 		a.aggregates, a.families = a.ranges.Aggregates(), [2]bool{}
@@ -159,6 +171,7 @@ func (a *Announcer) Set(id model.ServiceID, now *model.Service) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.services[id]
+	delete(a.invalid, id)
 	switch {
 	case now != nil:
 		if s == nil {
@@ -166,6 +179,10 @@ func (a *Announcer) Set(id model.ServiceID, now *model.Service) {
 			a.services[id] = s
 		}
 		s.Service = *now
+		s.nodes = newNodeSelector(s.object(), s.AdvertiseFrom)
+		if len(s.Problems) > 0 {
+			a.invalid[id] = struct{}{}
+		}
 		a.evaluate(s)
 	case s != nil:
 		a.index(s, nil)
@@ -184,7 +201,7 @@ func (a *Announcer) InSync() {
 
 // evaluate decides which addresses of s this node advertises, and whether the proxy must confirm s first. mu is held.
 func (a *Announcer) evaluate(s *service) {
-	a.index(s, Decide(&a.ranges, &s.Service, a.cfg.Node))
+	a.index(s, a.decide(s, a.cfg.Node))
 	local := slices.ContainsFunc(s.decisions, func(d Decision) bool { return d.Announced && d.Local })
 	s.confirmed = local && (s.confirmed || !a.proxy.confirms(s.HealthPort))
 	delete(a.waiting, s.ID)
@@ -218,6 +235,9 @@ func (a *Announcer) touchAll() {
 func (a *Announcer) recompute() bool {
 	if len(a.restored) > 0 {
 		if a.snap.Revision == 0 || a.snap.BGP.Unknown && a.ranges.Empty() || !a.ranges.Empty() && !(a.synced && a.proxy.known(a.families)) {
+			return false
+		}
+		if a.self == nil && len(a.selections) > 0 { // the node's labels are unknown
 			return false
 		}
 		a.restored = nil
@@ -260,10 +280,14 @@ func (a *Announcer) advert(p netip.Prefix, advertised bool) (out bgp.Advert, wan
 	case on == servesNothing:
 		return out, false
 	case !p.IsSingleIP() || len(a.users[addr]) == 0:
-		return out, on == servesAll && slices.Contains(a.aggregates, p)
-	case a.blockedBy(addr, a.cfg.Node) != nil:
+		nodes := a.poolOf(p).nodes
+		out.LocalOnly = nodes != nil
+		return out, on == servesAll && slices.Contains(a.aggregates, p) && nodes.selects(a.self)
+	case !a.selections[addr].selects(a.self), a.blockedBy(addr, a.cfg.Node) != nil:
 		return out, false
 	}
+	out.LocalOnly = a.selections[addr] != nil
+	out.Weight = a.weight(addr, a.cfg.Node)
 	var attributes model.RouteAttributes
 	for _, s := range a.sharers(addr) {
 		// Only a new route waits for the proxy. Withdrawing an advertised one would break existing connections.

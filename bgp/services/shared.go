@@ -18,18 +18,22 @@ import (
 // advertise. mu is held.
 func (a *Announcer) localServices(addr netip.Addr) (out []*service) {
 	for _, s := range a.sharers(addr) {
-		local := slices.ContainsFunc(s.decisions, func(d Decision) bool { return d.Addr == addr && d.Local && d.Range.IsValid() })
-		if local && slices.ContainsFunc(s.Ready[family(addr)], a.mayAdvertise) {
+		if s.localAt(addr) && a.hasAdvertiser(s, addr) {
 			out = append(out, s)
 		}
 	}
 	return out
 }
 
-// mayAdvertise reports whether the node of an endpoint may advertise Services. mu is held.
-func (a *Announcer) mayAdvertise(node string) bool {
+// hasAdvertiser reports whether s has a ready endpoint on a node that may advertise addr. mu is held.
+func (a *Announcer) hasAdvertiser(s *service, addr netip.Addr) bool {
+	return slices.ContainsFunc(s.Ready[family(addr)], func(node string) bool { return a.mayAdvertise(addr, node) })
+}
+
+// mayAdvertise reports whether the node of an endpoint may advertise addr. mu is held.
+func (a *Announcer) mayAdvertise(addr netip.Addr, node string) bool {
 	n := a.snap.Node(node)
-	return node != "" && (n == nil || !excluded(n))
+	return node != "" && (n == nil || !excluded(n)) && a.selections[addr].selects(n)
 }
 
 // unservedOn returns the first of the Services that has no ready endpoint on node, or nil.
@@ -45,7 +49,7 @@ func unservedOn(services []*service, addr netip.Addr, node string) *service {
 // commonNode reports whether some node serves all the Services. services must not be empty. mu is held.
 func (a *Announcer) commonNode(services []*service, addr netip.Addr) bool {
 	return slices.ContainsFunc(services[0].Ready[family(addr)], func(node string) bool {
-		return a.mayAdvertise(node) && unservedOn(services, addr, node) == nil
+		return a.mayAdvertise(addr, node) && unservedOn(services, addr, node) == nil
 	})
 }
 
@@ -87,7 +91,8 @@ func compareID(s *service, id model.ServiceID) int {
 func (a *Announcer) index(s *service, decisions []Decision) {
 	old := s.decisions
 	s.decisions = decisions
-	for _, d := range slices.Concat(old, decisions) {
+	affected := slices.Concat(old, decisions)
+	for _, d := range affected {
 		if !d.Range.IsValid() {
 			continue
 		}
@@ -112,5 +117,8 @@ func (a *Announcer) index(s *service, decisions []Decision) {
 		if before == 0 || len(users) == 0 {
 			a.cfg.InUse(d.Addr, len(users) > 0)
 		}
+	}
+	for _, d := range affected {
+		a.updateSelection(d.Addr)
 	}
 }

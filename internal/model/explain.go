@@ -29,6 +29,10 @@ type RouteReasons struct {
 	Received   []ReceivedRoute   `json:"received,omitempty"`
 	Advertised []AdvertisedRoute `json:"advertised,omitempty"`
 	Kernel     *KernelRoute      `json:"kernel,omitempty"` // nil if there is neither a kernel route nor a candidate
+	// Weight is the number of endpoints in the link bandwidth of the route that this node originates, or 0.
+	Weight uint32 `json:"weight,omitempty"`
+	// Unselected is set for a queried Service address whose annotations advertise-from leave no node that serves it.
+	Unselected string `json:"unselected,omitempty"`
 }
 
 // ReceivedRoute is a route received from a BGP peer.

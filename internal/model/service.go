@@ -107,6 +107,8 @@ type Service struct {
 	HealthPort uint16
 	RouteAttributes
 	Steering
+	// Problems are those of the annotations of Steering. A snapshot from Kubernetes has no problems of Services.
+	Problems []Problem
 	// Ready lists the nodes with a ready endpoint, sorted and indexed by FamilyIndex. If no endpoint is ready, it lists
 	// the nodes with a terminating endpoint that is still serving. An endpoint without a node name is listed as "".
 	Ready [2][]string
@@ -150,6 +152,8 @@ type ServiceRoute struct {
 	Range netip.Prefix `json:"range,omitzero"`
 	// Peers are the BGP peers to which the route was sent. They are known only for the reporting node.
 	Peers []netip.Addr `json:"peers,omitempty"`
+	// Weight is the number of endpoints in the route's link bandwidth, or 0.
+	Weight uint32 `json:"weight,omitempty"`
 	// Expected marks a result for other nodes. It follows from the datastore and was not observed.
 	Expected bool `json:"expected,omitempty"`
 }

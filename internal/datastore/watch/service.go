@@ -99,8 +99,8 @@ func (c *checker) service(s *corev1.Service) any {
 		Local:           s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
 		InternalLocal:   s.Spec.InternalTrafficPolicy != nil && *s.Spec.InternalTrafficPolicy == corev1.ServiceInternalTrafficPolicyLocal,
 		RouteAttributes: c.routeAttributes(s),
-		Steering:        c.steering(s),
 	}
+	c.serviceSteering(s, &out)
 	if name, ok := s.Labels[LabelProxyName]; ok {
 		out.ProxyName = &name
 	}

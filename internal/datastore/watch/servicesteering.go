@@ -31,19 +31,33 @@ func (c *checker) steering(o metav1.Object) model.Steering {
 	return out
 }
 
+// serviceSteering sets Steering and Problems of a Service whose traffic policies are already set.
+func (c *checker) serviceSteering(o metav1.Object, s *model.Service) {
+	before := len(c.o.Problems)
+	s.Steering = c.steering(o)
+	weighted := s.LinkBandwidth != "" && s.LinkBandwidth != model.BandwidthNone
+	if weighted && !s.Local && !s.InternalLocal {
+		c.ignored(annotation(AnnotationLinkBandwidth), "has no effect with the traffic policy Cluster; set externalTrafficPolicy: Local, or remove it")
+	}
+	for _, p := range c.o.Problems[before:] {
+		p.Object = c.o.Key
+		s.Problems = append(s.Problems, p)
+	}
+}
+
 func (c *checker) advertiseFrom(o metav1.Object) string {
-	const invalid = "is invalid, so no node advertises the Service addresses: "
+	const invalid = "is invalid, so it selects no node: "
 	text := strings.TrimSpace(o.GetAnnotations()[AnnotationAdvertiseFrom])
 	if text == "" {
 		return ""
 	}
 	if len(text) > maxAdvertiseFrom {
-		c.ignored(annotation(AnnotationAdvertiseFrom), invalid+"it has %d characters; at most %d are allowed", len(text), maxAdvertiseFrom)
+		c.tolerated(annotation(AnnotationAdvertiseFrom), invalid+"it has %d characters; at most %d are allowed", len(text), maxAdvertiseFrom)
 		return model.InvalidSelector
 	}
 	parsed, err := selector.Parse(text)
 	if err != nil {
-		c.ignored(annotation(AnnotationAdvertiseFrom), invalid+"%v; write a selector such as role == 'edge'", err)
+		c.tolerated(annotation(AnnotationAdvertiseFrom), invalid+"%v; write a selector such as role == 'edge'", err)
 		return model.InvalidSelector
 	}
 	return parsed.String()

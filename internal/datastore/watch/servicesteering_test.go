@@ -53,11 +53,12 @@ func TestSteering(t *testing.T) {
 		{AnnotationAdvertiseFrom, "has( edge )\n", model.Steering{AdvertiseFrom: "has(edge)"}, 0},
 		{AnnotationAdvertiseFrom, "role=edge", model.Steering{AdvertiseFrom: model.InvalidSelector}, 1},
 		{AnnotationAdvertiseFrom, strings.Repeat("has(a) || ", 200) + "all()", model.Steering{AdvertiseFrom: model.InvalidSelector}, 1},
-		{AnnotationLinkBandwidth, "transitive", model.Steering{LinkBandwidth: model.BandwidthTransitive}, 0},
+		{AnnotationLinkBandwidth, "transitive", model.Steering{LinkBandwidth: model.BandwidthTransitive}, 1}, // the traffic policy is Cluster
+		{AnnotationLinkBandwidth, "none", model.Steering{LinkBandwidth: model.BandwidthNone}, 0},
 		{AnnotationLinkBandwidth, "10G", model.Steering{}, 1},
 	} {
 		o := Check(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Annotations: map[string]string{c.key: c.value}}}, Options{})
-		if s, ok := o.value.(model.Service); !ok || s.Steering != c.want || len(o.Problems) != c.problems {
+		if s, ok := o.value.(model.Service); !ok || s.Steering != c.want || len(s.Problems) != c.problems {
 			t.Errorf("%s: %.20q: %+v, %v", c.key, c.value, o.value, o.Problems)
 		}
 	}
