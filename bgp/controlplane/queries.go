@@ -22,6 +22,13 @@ func (c *ControlPlane) ExplainRoutes(ctx context.Context, q model.RouteQuery, mo
 		return out, err
 	}
 	prefixes = slices.Concat(prefixes, more)
+	unselected := ""
+	if q.Prefix.IsSingleIP() {
+		unselected = c.services.SelectionProblem(q.Prefix.Addr())
+	}
+	if unselected != "" {
+		prefixes = append(prefixes, q.Prefix)
+	}
 	slices.SortFunc(prefixes, bgp.ComparePrefix)
 	if prefixes = slices.Compact(prefixes); len(prefixes) > status.MaxRoutes {
 		out.More, prefixes = len(prefixes)-status.MaxRoutes, prefixes[:status.MaxRoutes]
@@ -41,6 +48,9 @@ func (c *ControlPlane) ExplainRoutes(ctx context.Context, q model.RouteQuery, mo
 		}
 		if r.Origin != "" {
 			r.Origin = cmp.Or(origins[p], "a path that was added through the gobgp API, or is about to be withdrawn")
+		}
+		if p == q.Prefix {
+			r.Unselected = unselected
 		}
 		out.Routes = append(out.Routes, r)
 	}

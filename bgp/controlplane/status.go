@@ -26,7 +26,10 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 	st.AddProblems(plan.problems)
 	st.Problems = append(st.Problems, rejectedPeers(speaker)...)
 	st.Warnings = slices.Concat(st.Warnings, plan.warnings, sessionWarnings(speaker, time.Now()))
-	st.Adverts, st.ServiceRoutes = plan.adverts, max(0, c.services.Status().Routes-len(plan.withheld))
+	services := c.services.Status()
+	st.Adverts, st.ServiceRoutes = plan.adverts, max(0, services.Routes-len(plan.withheld))
+	st.WeightedRoutes, st.SelectedRoutes = services.Weighted, services.Selected
+	st.AddProblems(c.services.Problems())
 	st.Speaker, st.Peers = speakerStatus(speaker)
 	c.addBFDStatus(st.Peers)
 	if reasons, since := c.cfg.Drain.Reasons(); len(reasons) > 0 {

@@ -79,6 +79,12 @@ func routeLines(r model.RouteReasons) (out []string) {
 	if r.Origin != "" {
 		out = append(out, "this node\toriginated\t"+r.Origin)
 	}
+	if r.Weight > 0 {
+		out = append(out, fmt.Sprintf("this node\tweight %d\tlink bandwidth of 1 Mbit/s for each endpoint on the node", r.Weight))
+	}
+	if r.Unselected != "" {
+		out = append(out, "all nodes\tnot selected\t"+r.Unselected)
+	}
 	for _, x := range r.Received {
 		verdict := "rejected"
 		switch {

@@ -56,6 +56,8 @@ func printService(w io.Writer, routes []model.ServiceRoute) {
 
 func advertisedCell(r model.ServiceRoute) string {
 	switch {
+	case r.Announced && r.Weight > 0:
+		return fmt.Sprintf("yes, weight %d", r.Weight)
 	case r.Announced:
 		return "yes"
 	case r.Range.IsValid():

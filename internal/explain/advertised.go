@@ -86,6 +86,18 @@ func (ads *Advertisements) withheld() map[string]string {
 	return out
 }
 
+// unselected returns why the node selectors of the address leave no node that serves it, or "".
+func (ads *Advertisements) unselected() string {
+	for _, node := range slices.Sorted(maps.Keys(ads.Routes)) {
+		for _, r := range ads.Routes[node] {
+			if r.Unselected != "" {
+				return r.Unselected
+			}
+		}
+	}
+	return ""
+}
+
 // addUnreachable appends the nodes that could not be queried to a path. They may advertise the address too.
 func (ads *Advertisements) addUnreachable(p *Path) {
 	if nodes := slices.Sorted(maps.Keys(ads.Unreachable)); len(nodes) > 0 {
@@ -138,6 +150,12 @@ func followAdvertised(ctx context.Context, f Fabric, p Packet) (*Answer, error) 
 		h.Warn("BGP", "add a BGPPeer for the client's router", "%s is advertised only to other nodes, so the client needs a static route to it", prefix)
 		first.Legs, first.Verdict = slices.Insert(first.Legs, 0, Leg{Hop: h}), worst(first.Verdict, Unknown)
 	}
+	if why := ads.unselected(); why != "" {
+		h := &Hop{}
+		h.Warn("BGP", "see kubectl causeway problems", "%s", why)
+		first.Legs = slices.Insert(first.Legs, 0, Leg{Hop: h})
+		first.Verdict = worst(first.Verdict, Unknown)
+	}
 	ads.addUnreachable(first)
 	out.Verdict = ofBackends(out.Trips)
 	return out, nil
@@ -151,7 +169,7 @@ func nothingToTrace(p Packet) error {
 // the cluster.
 func notAdvertised(ctx context.Context, f Fabric, p Packet, ads *Advertisements, service string, reasons map[string]string) (*Answer, error) {
 	why := ads.withheld()
-	if service == "" && len(why) == 0 && !hasServiceRules(ctx, f, ads, p) {
+	if service == "" && len(why) == 0 && ads.unselected() == "" && !hasServiceRules(ctx, f, ads, p) {
 		return nil, nothingToTrace(p)
 	}
 	maps.Copy(why, reasons)
@@ -159,6 +177,7 @@ func notAdvertised(ctx context.Context, f Fabric, p Packet, ads *Advertisements,
 	if len(why) > 0 {
 		reason = byReason(why)
 	}
+	reason = cmp.Or(ads.unselected(), reason)
 	remedy := fmt.Sprintf("see kubectl causeway service %s. If another system routes the address, explain a node's address and the node port instead", cmp.Or(service, "NAMESPACE/NAME"))
 	h := &Hop{}
 	if len(ads.Unreachable) == 0 {

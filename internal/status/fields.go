@@ -74,6 +74,12 @@ var Fields = []Field{
 	{Name: "Blocks", InStatus: true, Format: func(st *Status) []string { return row("%d", len(st.Blocks)) }},
 	{Name: "Routes", InStatus: true, Column: 5, Format: formatRoutes, Cell: routesCell},
 	{Name: "Services", InStatus: true, Format: func(st *Status) []string { return countIfSet("%s advertised", st.ServiceRoutes, "route", "routes") }},
+	{Name: "Weighted", InStatus: true, Format: func(st *Status) []string {
+		return countIfSet("%s", st.WeightedRoutes, "Service route", "Service routes")
+	}},
+	{Name: "Selected for", InStatus: true, Format: func(st *Status) []string {
+		return countIfSet("%s", st.SelectedRoutes, "Service route", "Service routes")
+	}},
 	{Name: "Encryption", InStatus: true, OnPage: true, Format: formatEncryption},
 	{Name: "Egress", InStatus: true, OnPage: true, Format: formatEgress},
 	{InStatus: true, Fault: Warned, Format: formatEgressFaults},

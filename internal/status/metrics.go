@@ -43,6 +43,8 @@ var (
 	descTunnelErrs = desc("tunnel_errors", "Number of errors in configuring the encapsulation device.", "device")
 	descStrangers  = desc("encapsulated_dropped_total", "Incoming encapsulated packets dropped because their source is not a node's address.")
 	descServices   = desc("service_routes", "Service routes that this node advertises, both ranges and single addresses.")
+	descWeighted   = desc("service_routes_weighted", "Service routes of this node that have a link bandwidth.")
+	descSelected   = desc("service_routes_selected", "Service routes of this node that only selected nodes advertise.")
 	descDrained    = desc("node_drained", "1 while the node is drained (BGP graceful shutdown).")
 	descPeerRoutes = desc("bgp_peer_routes", "Routes received from, accepted from and advertised to the peer.", "peer", "direction")
 )
@@ -50,6 +52,7 @@ var (
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descReady, descWarnings, descProblems, descEndpoints, descBlocks, descAddresses, descRoutes,
 		descUnresolved, descConflicts, descLeftOut, descRouteErrs, descRestarts, descSourceUp, descNetwork, descMoved, descDropped, descPeerUp, descPeerHeld, descTunnelUp, descTunnelGone, descTunnelErrs, descStrangers, descServices, descDrained, descPeerRoutes,
+		descWeighted, descSelected,
 		descBFDUp, descBFDLosses, descBFDDetection} {
 		ch <- d
 	}
@@ -122,6 +125,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		gauge(descPeerRoutes, float64(p.Advertised), addr, "advertised")
 	}
 	gauge(descServices, float64(st.ServiceRoutes))
+	gauge(descWeighted, float64(st.WeightedRoutes))
+	gauge(descSelected, float64(st.SelectedRoutes))
 	collectTables(ch, st.KernelTables)
 	collectPolicy(ch, st.Policy)
 	collectWireGuard(ch, st.Node, st.WireGuard)

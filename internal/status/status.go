@@ -41,8 +41,12 @@ type Status struct {
 	Peers         []Peer           `json:"peers,omitempty"`
 	Adverts       []netip.Prefix   `json:"adverts,omitempty"`
 	ServiceRoutes int              `json:"serviceRoutes,omitempty"` // of Adverts, those to Services
-	Routes        Routes           `json:"routes"`
-	KernelTables  []KernelTable    `json:"kernelTables,omitempty"`
+
+	WeightedRoutes int `json:"weightedRoutes,omitempty"` // Service routes with a link bandwidth
+	SelectedRoutes int `json:"selectedRoutes,omitempty"` // Service routes that only selected nodes advertise
+
+	Routes       Routes        `json:"routes"`
+	KernelTables []KernelTable `json:"kernelTables,omitempty"`
 
 	Encapsulation Encapsulation `json:"encapsulation,omitzero"`
 	Policy        Policy        `json:"policy,omitzero"`
