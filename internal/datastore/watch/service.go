@@ -183,5 +183,6 @@ func (c *checker) endpointSlice(s *discoveryv1.EndpointSlice) any {
 	}
 	slices.SortFunc(out.ready, compareEndpoints)
 	slices.SortFunc(out.terminating, compareEndpoints)
+	out.ready = slices.Clone(out.ready) // without spare capacity
 	return out
 }

@@ -52,5 +52,5 @@ func countByNode(endpoints []endpoint) (nodes []string, counts []uint32) {
 		}
 		last = e
 	}
-	return nodes, counts
+	return slices.Clone(nodes), slices.Clone(counts) // without spare capacity
 }
