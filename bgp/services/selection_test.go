@@ -62,6 +62,8 @@ func TestSteering(t *testing.T) {
 	plain := steered(24, model.Steering{})
 	weighted := steered(24, model.Steering{LinkBandwidth: on})
 	from := func(bits int, text string) *model.Snapshot { return steered(bits, model.Steering{AdvertiseFrom: text}) }
+	hostRoutes := steered(24, model.Steering{})
+	hostRoutes.BGP.Services = model.ServiceRanges{LoadBalancerIPs: prefixes("192.0.2.0/24"), Single: true}
 	web := func(nodes, text string) *model.Service { return serviceOn("shop/web", nodes, text, "") }
 	for _, c := range []struct {
 		name          string
@@ -78,6 +80,7 @@ func TestSteering(t *testing.T) {
 		{"disjoint from the pool", from(24, "has(a)"), list{web("", "has(b)")}, "a", "", "IPPool public selects no node"},
 		{"invalid pool", from(24, model.InvalidSelector), list{web("a", "")}, "", "", "selects no node"},
 		{"invalid Service", plain, list{web("a", model.InvalidSelector)}, "abc", "", "any node that advertises 192.0.2.0/24"},
+		{"invalid without aggregation", hostRoutes, list{web("a", model.InvalidSelector)}, "", "", "selects no node"},
 		{"endpoint elsewhere", from(24, "has(a)"), list{web("b", "")}, "a", "", "no node with a ready endpoint"},
 		{"shared", plain, list{web("", "!has(a)"), serviceOn("shop/mail", "", "!has(b)", "")}, "abc", "c", ""},
 		{"common node is not selected", plain, list{web("ac", "!has(c)"), serviceOn("shop/mail", "bc", "", "")}, "abc", "ab", ""},

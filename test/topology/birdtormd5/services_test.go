@@ -17,7 +17,7 @@ import (
 func service(policy string, nodes ...string) string {
 	text := `apiVersion: v1
 kind: Service
-metadata: {name: web, namespace: shop, annotations: {causeway-net.github.io/communities: "65000:7"}}
+metadata: {name: web, namespace: shop, annotations: {causeway-net.github.io/communities: "65000:7", causeway-net.github.io/link-bandwidth: transitive}}
 spec: {type: LoadBalancer, externalTrafficPolicy: ` + policy + `, externalIPs: ["2001:db8:7::7"]}
 status: {loadBalancer: {ingress: [{ip: 192.0.2.7}]}}
 `
@@ -97,6 +97,10 @@ func services(t *testing.T, f *scenario.Fabric) {
 	if out := birdc(t, ctx, f, "show", "route", "192.0.2.7/32", "all"); !strings.Contains(out, "(65000,7)") {
 		t.Errorf("the Service's community is missing:\n%s", out)
 	}
+	// BIRD 2.0 has no name for the link bandwidth. This is AS 64512 and 125,000 bytes per second.
+	if out := birdc(t, ctx, f, "show", "route", "192.0.2.7/32", "all"); !strings.Contains(out, "0x4, 64512, 1207182336)") {
+		t.Errorf("the Service's link bandwidth is missing:\n%s", out)
+	}
 	m.Write(t, "service.yaml", service("Local", "n2"))
 	for i, p := range []string{"192.0.2.7/32", "2001:db8:7::7/128"} {
 		by("ready on n2", p, "n2")
@@ -108,7 +112,7 @@ func services(t *testing.T, f *scenario.Fabric) {
 	if err != nil {
 		t.Error(err)
 	}
-	for _, line := range []string{"192.0.2.7 yes n2 externalTrafficPolicy is Local, and the node has a ready endpoint", "192.0.2.7 no n1 externalTrafficPolicy is Local, and the node has no ready endpoint"} {
+	for _, line := range []string{"192.0.2.7 yes, weight 1 n2 externalTrafficPolicy is Local, and the node has a ready endpoint", "192.0.2.7 no n1 externalTrafficPolicy is Local, and the node has no ready endpoint"} {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), line) {
 			t.Errorf("output of causewayctl service lacks %q:\n%s", line, out)
 		}
