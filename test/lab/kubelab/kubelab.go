@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	typeddiscoveryv1 "k8s.io/client-go/kubernetes/typed/discovery/v1"
 
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/lab"
@@ -31,13 +32,17 @@ type Cluster struct {
 	Core    typedcorev1.CoreV1Interface
 	Dynamic dynamic.Interface
 
-	proxy *proxy
+	discovery typeddiscoveryv1.DiscoveryV1Interface
+	proxy     *proxy
 }
 
 // Install applies the manifests in deploy, which is the repository's directory of that name, to an empty API server.
 func Install(ctx context.Context, server *apiserver.Server, deploy string) (c *Cluster, err error) {
-	c = &Cluster{Server: server, proxy: newProxy()}
+	c = &Cluster{Server: server, proxy: newProxy(server.Config.Dial)}
 	if c.Core, err = typedcorev1.NewForConfig(server.Config); err != nil {
+		return nil, err
+	}
+	if c.discovery, err = typeddiscoveryv1.NewForConfig(server.Config); err != nil {
 		return nil, err
 	}
 	if c.Dynamic, err = dynamic.NewForConfig(server.Config); err != nil {

@@ -14,12 +14,22 @@ const apiAddress = "127.0.0.1:6443"
 
 // proxy forwards the agents' connections to the API server, so that the lab needs no management network.
 type proxy struct {
+	dial dialFunc
+
 	mu     sync.Mutex
 	closed bool
 	conns  map[net.Conn]bool
 }
 
-func newProxy() *proxy { return &proxy{conns: map[net.Conn]bool{}} }
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// newProxy needs dial only if the API server is in another network namespace than this process.
+func newProxy(dial dialFunc) *proxy {
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	return &proxy{dial: dial, conns: map[net.Conn]bool{}}
+}
 
 // listen accepts connections inside the node until ctx is canceled.
 func (p *proxy) listen(ctx context.Context, node *lab.Node) error {
@@ -41,13 +51,13 @@ func (p *proxy) listen(ctx context.Context, node *lab.Node) error {
 			if err != nil {
 				return
 			}
-			go p.forward(conn)
+			go p.forward(ctx, conn)
 		}
 	}()
 	return nil
 }
 
-func (p *proxy) forward(agent net.Conn) {
+func (p *proxy) forward(ctx context.Context, agent net.Conn) {
 	defer agent.Close()
 	p.mu.Lock()
 	closed := p.closed
@@ -61,7 +71,7 @@ func (p *proxy) forward(agent net.Conn) {
 	if closed {
 		return
 	}
-	server, err := net.Dial("tcp", apiAddress)
+	server, err := p.dial(ctx, "tcp", apiAddress)
 	if err != nil {
 		return
 	}
