@@ -11,7 +11,7 @@ import (
 )
 
 // Kind is a type of kernel object, or a set of them.
-type Kind uint8
+type Kind uint16
 
 // The kinds. Each covers both IP families.
 const (
@@ -22,6 +22,7 @@ const (
 	Rule
 	Neighbour
 	Qdisc // and its filters
+	Nexthop
 	// Lost means that the socket has overflowed, so that anything may have changed. It needs no subscription.
 	Lost
 )
@@ -35,6 +36,7 @@ func (k Kind) groups() (out []uint) {
 		Rule:      {unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE},
 		Neighbour: {unix.RTNLGRP_NEIGH},
 		Qdisc:     {unix.RTNLGRP_TC},
+		Nexthop:   {unix.RTNLGRP_NEXTHOP},
 	} {
 		if k&kind != 0 {
 			out = append(out, groups...)
@@ -88,12 +90,17 @@ var messageTypes = map[uint16]struct {
 	unix.RTM_NEWNEIGH: {Neighbour, false, unix.SizeofNdMsg}, unix.RTM_DELNEIGH: {Neighbour, true, unix.SizeofNdMsg},
 	unix.RTM_NEWQDISC: {Qdisc, false, sizeofTcMsg}, unix.RTM_DELQDISC: {Qdisc, true, sizeofTcMsg},
 	unix.RTM_NEWTFILTER: {Qdisc, false, sizeofTcMsg}, unix.RTM_DELTFILTER: {Qdisc, true, sizeofTcMsg},
+	unix.RTM_NEWNEXTHOP: {Nexthop, false, sizeofNhmsg}, unix.RTM_DELNEXTHOP: {Nexthop, true, sizeofNhmsg},
 }
 
-const sizeofTcMsg = 20
+const (
+	sizeofTcMsg = 20
+	sizeofNhmsg = 8
+)
 
 // The offsets in struct rtmsg, and that of the link's index in the other headers.
 const (
+	offsetDstLen   = 1
 	offsetTable    = 4
 	offsetProtocol = 5
 	offsetIndex    = 4
@@ -148,8 +155,9 @@ func (c *Change) setAttribute(typ uint16, v []byte) {
 	}
 }
 
-// mainTableFilter returns a socket filter that drops the routes of the main table, except those of one protocol.
-func mainTableFilter(protocol uint8) []unix.SockFilter {
+// mainTableFilter returns a socket filter that drops the routes of the main table, except those whose struct rtmsg has
+// the value at the offset.
+func mainTableFilter(offset uint32, value uint8) []unix.SockFilter {
 	const (
 		loadByte   = unix.BPF_LD | unix.BPF_B | unix.BPF_ABS
 		loadShort  = unix.BPF_LD | unix.BPF_H | unix.BPF_ABS
@@ -166,8 +174,8 @@ func mainTableFilter(protocol uint8) []unix.SockFilter {
 		{Code: equal, K: loaded(unix.RTM_DELROUTE), Jf: 5},
 		{Code: loadByte, K: nlmsg.HeaderLen + offsetTable},
 		{Code: equal, K: unix.RT_TABLE_MAIN, Jf: 3},
-		{Code: loadByte, K: nlmsg.HeaderLen + offsetProtocol},
-		{Code: equal, K: uint32(protocol), Jt: 1},
+		{Code: loadByte, K: nlmsg.HeaderLen + offset},
+		{Code: equal, K: uint32(value), Jt: 1},
 		{Code: ret},
 		{Code: ret, K: 1<<32 - 1},
 	}

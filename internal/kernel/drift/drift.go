@@ -29,6 +29,8 @@ type Watcher struct {
 	Kinds Kind         // required
 	// MainProtocol selects the routes of the main table that are reported, which may have a full BGP feed. Optional: none.
 	MainProtocol uint8
+	// MainDefaults selects the default routes of the main table instead, with any protocol. Optional.
+	MainDefaults bool
 	// Concerns reports whether a change needs a repair. It also gets the changes of this process, and Lost. Required.
 	Concerns func(Change) bool
 	// Repair is called after such a change: at once, but at most every minInterval. It must not block. Required.
@@ -47,8 +49,11 @@ func (w *Watcher) Start() error {
 	if err != nil {
 		return fmt.Errorf("subscribe to changes of the kernel: %w", err)
 	}
-	if w.Kinds&Route != 0 {
-		err = socket.Filter(mainTableFilter(w.MainProtocol))
+	switch {
+	case w.MainDefaults:
+		err = socket.Filter(mainTableFilter(offsetDstLen, 0))
+	case w.Kinds&Route != 0:
+		err = socket.Filter(mainTableFilter(offsetProtocol, w.MainProtocol))
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("filter the notifications of routes: %w", err), socket.Close())
