@@ -39,6 +39,9 @@ func (f FIB) NextHops(p netip.Prefix) map[model.NextHop]bool { return f.d.routes
 // Avoid removes the next hops through the given neighbours from all routes.
 func (f FIB) Avoid(neighbours []netip.Addr) { f.d.routes.Avoid(neighbours) }
 
+// GuardGateways sets the default gateways, whose addresses no learned route may divert.
+func (f FIB) GuardGateways(addrs []netip.Addr) { f.d.routes.GuardGateways(addrs) }
+
 // SetServiceAddress sets whether a Service uses an address of an advertised range.
 func (f FIB) SetServiceAddress(addr netip.Addr, inUse bool) {
 	f.d.routes.ServeAddress(addr, inUse && f.d.cfg.ServiceProxy)

@@ -54,6 +54,8 @@ type Table struct {
 	inMu  sync.Mutex
 	inbox []request
 
+	guarded guardInputs
+
 	mu   sync.Mutex // guards core
 	core *core
 
@@ -151,7 +153,11 @@ func (t *Table) SetMetric(owner model.Owner, v4, v6 int) {
 // which are learned from nobody, and those of other nodes and of peers, which are not
 // learned while the kernel has them on a connected subnet. It does not wait.
 func (t *Table) Guard(own, others []netip.Addr) {
-	t.ask(request{kind: reqGuard, own: slices.Clone(own), others: slices.Clone(others)})
+	t.guarded.Lock()
+	defer t.guarded.Unlock()
+	t.guarded.own = slices.Clone(own)
+	t.guarded.others = slices.Clone(others)
+	t.ask(t.guarded.request())
 }
 
 // InSync says that all of an owner's candidates have been handed in once. When every owner
