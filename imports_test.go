@@ -34,7 +34,7 @@ var rules = []rule{
 	{"internal", []string{"bgp", "ipam", "felix", "cni-plugin", "cmd", "test"}, nil, "imports point down"},
 	{"api", []string{"bgp", "ipam", "felix", "cni-plugin", "cmd", "test", "internal"}, nil, "imports point down"},
 	{"cmd/causeway", []string{"felix/*"}, nil, "package felix is the dataplane's front"},
-	{"cmd/causeway", []string{"bgp/gobgp", "bgp/services", "bgp/unnumbered", "bgp/watchdog"}, nil, "bgp/controlplane is the front of BGP"},
+	{"cmd/causeway", []string{"bgp/gateway", "bgp/gobgp", "bgp/services", "bgp/unnumbered", "bgp/watchdog"}, nil, "bgp/controlplane is the front of BGP"},
 	{"cmd/causeway", []string{"internal/datastore/watch"}, []string{"internal/datastore/watch/source"}, "internal/datastore/watch/source is the datastore's front"},
 	{"bgp/controlplane", []string{"internal/datastore/watch", "internal/datastore/node"}, nil, "BGP works from the snapshot"},
 	{"felix", []string{"internal/datastore/watch/*", "internal/datastore/node"}, nil, "the dataplane works from snapshots and policy updates"},

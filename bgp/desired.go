@@ -26,6 +26,8 @@ type Input struct {
 	Addresses map[string][]netip.Addr
 	// Routers are those found on the links that Uplinks returns, by link (bgp/unnumbered).
 	Routers map[string]Router
+	// Gateways are those of the node's default routes, oldest first (bgp/gateway).
+	Gateways []Gateway
 	// Workloads are PeeringWorkloads.
 	Workloads []model.Workload
 	// Egress are the egress addresses for which this node translates.
@@ -70,6 +72,7 @@ func Desired(in Input) (*Speaker, []model.Problem) {
 	// one ends no session that works; then the first by name.
 	b.peers = slices.SortedStableFunc(slices.Values(in.Snapshot.Peers), func(x, y model.BGPPeer) int { return x.Created.Compare(y.Created) })
 	b.resources()
+	b.defaultGateways()
 	b.reverse()
 	b.mesh()
 	b.reverseByAddress()
@@ -184,6 +187,9 @@ func (b *builder) resources() {
 		if !r.AppliesTo(b.self) {
 			b.forNobody(r)
 			continue
+		}
+		if r.DefaultGateway != "" {
+			continue // see defaultGateways
 		}
 		if r.PeerInterface != "" {
 			b.toRouter(r)

@@ -43,7 +43,7 @@ func (b *builder) peeringWith(router netip.Addr) func(*model.Node) bool {
 			resources = append(resources, r)
 		}
 	}
-	elsewhere := map[string]bool{}
+	elsewhere := b.peeringWithGateways(router)
 	for _, s := range b.Snapshot.BGP.Elsewhere {
 		if s.Router == router {
 			elsewhere[s.Node] = true

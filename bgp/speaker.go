@@ -40,7 +40,7 @@ type Speaker struct {
 	// the unspecified address, or the node's own with bindMode NodeIP.
 	ListenAddrs []netip.Addr
 	Peers       []Peer   // by Addr, which is unique
-	Awaited     []string // links on which a router is to be a peer, and none was found yet; sorted
+	Awaited     []string // links and default routes on which a router is to be a peer, and none was found yet; sorted
 	Adverts     []Advert // by Prefix, which is unique
 	// Egress are the prefixes of the Adverts that are egress addresses, sorted. The kernel gets their learned routes.
 	Egress []netip.Prefix

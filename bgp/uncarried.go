@@ -73,6 +73,8 @@ func whyNoSession(snap *model.Snapshot, self *model.Node, v6 bool) string {
 		switch {
 		case !applies:
 			others = append(others, describeScope(r))
+		case r.DefaultGateway != "" && !r.DefaultGateway.Selects(self, v6):
+			return fmt.Sprintf("BGPPeer %s has peerDefaultGateway: %s; set it to DualStack", r.Name, r.DefaultGateway)
 		case !otherFamily(r.PeerIP, v6):
 			unusable = append(unusable, r.Name)
 		}

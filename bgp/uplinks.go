@@ -38,12 +38,17 @@ func (b *builder) toRouter(r *model.BGPPeer) {
 		b.problems[len(b.problems)-1].Ignored = found.Addr.IsValid()
 	}
 	if !found.Addr.IsValid() {
-		if i, exists := slices.BinarySearch(b.awaited, r.PeerInterface); !exists {
-			b.awaited = slices.Insert(b.awaited, i, r.PeerInterface)
-		}
+		b.await(r.PeerInterface)
 		return
 	}
 	b.session(r, found.Addr, cmp.Or(r.PeerPort, DefaultPort), r.ASN, nil)
+}
+
+// await records a link or default route on which no router was found.
+func (b *builder) await(where string) {
+	if i, exists := slices.BinarySearch(b.awaited, where); !exists {
+		b.awaited = slices.Insert(b.awaited, i, where)
+	}
 }
 
 // linkAddresses returns a host route for each address on the interfaces that the annotation announce-interfaces

@@ -63,10 +63,21 @@ const (
 	ReversePeeringManual ReversePeering = "Manual"
 )
 
+// GatewayFamilies specifies the address families of the default routes whose gateways are peers.
+// +kubebuilder:validation:Enum=IPv4;IPv6;DualStack
+type GatewayFamilies string
+
+// The values of .spec.peerDefaultGateway.
+const (
+	GatewayFamiliesIPv4      GatewayFamilies = "IPv4"
+	GatewayFamiliesIPv6      GatewayFamilies = "IPv6"
+	GatewayFamiliesDualStack GatewayFamilies = "DualStack"
+)
+
 // BGPPeerSpec is the desired state of a BGPPeer.
 //
 // +kubebuilder:validation:XValidation:rule="!(has(self.node) && size(self.node) > 0) || !(has(self.nodeSelector) && size(self.nodeSelector) > 0)",message="node and nodeSelector are both set; remove one of them"
-// +kubebuilder:validation:XValidation:rule="(has(self.peerIP) && size(self.peerIP) > 0) || (has(self.peerSelector) && size(self.peerSelector) > 0) || (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0) || has(self.peerInterface)",message="peerIP is missing; set it to the peer's address, or set peerInterface or peerSelector"
+// +kubebuilder:validation:XValidation:rule="(has(self.peerIP) && size(self.peerIP) > 0) || (has(self.peerSelector) && size(self.peerSelector) > 0) || (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0) || has(self.peerInterface) || has(self.peerDefaultGateway)",message="peerIP is missing; set it to the peer's address, or set peerDefaultGateway, peerInterface or peerSelector"
 // +kubebuilder:validation:XValidation:rule="!((has(self.peerIP) && size(self.peerIP) > 0) && (has(self.peerSelector) && size(self.peerSelector) > 0) || (has(self.peerIP) && size(self.peerIP) > 0) && (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0) || (has(self.peerSelector) && size(self.peerSelector) > 0) && (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0))",message="only one of peerIP, peerSelector and localWorkloadSelector can be set"
 // +kubebuilder:validation:XValidation:rule="!has(self.peerInterface) || !(has(self.peerIP) && size(self.peerIP) > 0) && !(has(self.peerSelector) && size(self.peerSelector) > 0) && !(has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0)",message="peerInterface is set together with peerIP, peerSelector or localWorkloadSelector; set only one of them"
 // +kubebuilder:validation:XValidation:rule="!((has(self.peerIP) && size(self.peerIP) > 0) || (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0)) || has(self.asNumber) && self.asNumber != 0",message="asNumber is missing; must be the AS number of the peer, 1 to 4294967295"
@@ -76,6 +87,7 @@ const (
 // +kubebuilder:validation:XValidation:rule="!(has(self.reachableBy) && size(self.reachableBy) > 0) || (has(self.peerIP) && size(self.peerIP) > 0)",message="reachableBy is set without peerIP; remove it"
 // +kubebuilder:validation:XValidation:rule="!(has(self.reachableBy) && size(self.reachableBy) > 0) || isIP(self.reachableBy) && (!(has(self.peerIP) && size(self.peerIP) > 0) || (ip(self.reachableBy).family() == 6) == (self.peerIP.matches('^[[]|^[^.:]*:[^:]*:')))",message="reachableBy must be the address of the gateway to the peer, of the same family as peerIP"
 // +kubebuilder:validation:XValidation:rule="!(has(self.keepOriginalNextHop) && self.keepOriginalNextHop && has(self.nextHopMode))",message="keepOriginalNextHop and nextHopMode are both set; remove keepOriginalNextHop"
+// +kubebuilder:validation:XValidation:rule="!has(self.peerDefaultGateway) || !has(self.peerInterface) && !(has(self.peerIP) && size(self.peerIP) > 0) && !(has(self.peerSelector) && size(self.peerSelector) > 0) && !(has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0)",message="peerDefaultGateway is set together with peerIP, peerInterface, peerSelector or localWorkloadSelector; set only one of them"
 type BGPPeerSpec struct {
 	// Node is the name of the node that has this peer. It cannot be combined with NodeSelector. If both are empty, all
 	// nodes have the peer.
@@ -96,8 +108,12 @@ type BGPPeerSpec struct {
 	// +kubebuilder:validation:MaxLength=15
 	// +kubebuilder:validation:Pattern=`^[^/%:\s]+$`
 	PeerInterface string `json:"peerInterface,omitempty"`
+	// PeerDefaultGateway peers each node with the gateways of its IPv4 or IPv6 default route. DualStack means each family
+	// in which the node has an address. It cannot be combined with PeerIP, PeerInterface or PeerSelector. Calico does not
+	// have this field.
+	PeerDefaultGateway GatewayFamilies `json:"peerDefaultGateway,omitempty"`
 	// ASNumber is the AS number of the peer, from 1 to 4294967295 (RFC 6793). It is required with PeerIP. With
-	// PeerInterface it is optional; the router may then be in any AS except the node's.
+	// PeerInterface or PeerDefaultGateway it is optional; the router may then be in any AS except the node's.
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295

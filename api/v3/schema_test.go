@@ -50,7 +50,7 @@ var deliberate = []struct {
 
 // enterprise are the fields that Calico Enterprise has and Calico has not, and our own.
 var enterprise = re(`^(BFDConfiguration|EgressGatewayPolicy)( |$)|^FelixConfiguration .spec.(egressIP|dns|flowLogs(FileEnabled|DestDomainsByClient)$)|` +
-	`^BGPPeer .spec.(failureDetectionMode|peerInterface)$|\.(domains|allowedEgressDomains)(\[\])?$`)
+	`^BGPPeer .spec.(failureDetectionMode|peerInterface|peerDefaultGateway)$|\.(domains|allowedEgressDomains)(\[\])?$`)
 
 func re(s string) *regexp.Regexp { return regexp.MustCompile(s) }
 

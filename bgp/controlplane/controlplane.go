@@ -1,5 +1,5 @@
 // Package controlplane is the front of the node's BGP. It builds and owns the speaker, the advertisement of Services,
-// the discovery of unnumbered peers and BFD. It reaches the kernel only through the interfaces FIB and Host.
+// the discovery of peers and BFD. It changes the kernel only through the interfaces FIB and Host.
 package controlplane
 
 import (
@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 	"github.com/causeway-net/causeway/bgp/child"
+	"github.com/causeway-net/causeway/bgp/gateway"
 	"github.com/causeway-net/causeway/bgp/gobgp"
 	"github.com/causeway-net/causeway/bgp/services"
 	"github.com/causeway-net/causeway/bgp/unnumbered"
@@ -37,6 +38,8 @@ type FIB interface {
 	NextHops(netip.Prefix) map[model.NextHop]bool
 	// Avoid removes the next hops through the given neighbours from all routes.
 	Avoid([]netip.Addr)
+	// GuardGateways sets the default gateways, whose addresses no learned route may divert.
+	GuardGateways([]netip.Addr)
 	// SetServiceAddress sets whether a Service uses an address of an advertised range.
 	SetServiceAddress(addr netip.Addr, inUse bool)
 }
@@ -64,6 +67,8 @@ type Config struct {
 	RunDir *rundir.Dir
 	FIB    FIB
 	Host   Host
+	// RouteProtocol is the protocol number of the FIB's routes.
+	RouteProtocol uint8
 	// Drain holds the reasons to drain the node. Call Recompute when they change.
 	Drain *drain.Drain
 	// Speaker configures the speaker's process. New sets its Log, RunDir and Ports.
@@ -96,6 +101,7 @@ type ControlPlane struct {
 	speaker  *gobgp.Reconciler
 	services *services.Announcer
 	routers  *unnumbered.Finder
+	gateways *gateway.Finder
 	watchdog *watchdog.Watchdog
 
 	snap     atomic.Pointer[model.Snapshot]
@@ -110,6 +116,7 @@ func New(cfg Config) (*ControlPlane, error) {
 	c.plan = newPlan(cfg.Log, cfg.Node, cfg.RunDir, cfg.Host, planParts{c})
 	c.plan.cold = !cfg.RunDir.Restarted()
 	c.routers = unnumbered.New(cfg.Log, c.plan.recompute)
+	c.gateways = gateway.New(gateway.Config{Log: cfg.Log, File: cfg.RunDir.Path("gateways.json"), Protocol: cfg.RouteProtocol, Changed: c.plan.recompute})
 	c.speaker = gobgp.New(gobgp.Config{
 		Log: cfg.Log, Restarting: cfg.RunDir.Restarted(), AbsentFile: cfg.RunDir.Path("absent-peers"),
 		Start: c.startSpeaker, Synced: c.speakerSynced, Changed: func() { c.watchdog.Poke() },
@@ -143,6 +150,7 @@ func (c *ControlPlane) Set(snap *model.Snapshot) {
 	links := bgp.Uplinks(snap, c.cfg.Node)
 	c.routers.Set(links)
 	c.cfg.Host.SetUnnumberedLinks(links)
+	c.followGateways(snap)
 	c.plan.set(snap)
 	c.resumePruning()
 }
@@ -170,7 +178,7 @@ func (c *ControlPlane) Speaker() task.Task { return task.Func(c.speaker.String()
 // Tasks returns the control plane's other tasks.
 func (c *ControlPlane) Tasks() []task.Task {
 	return []task.Task{
-		c.routers, c.services, c.watchdog, task.Func("labels", c.expireLabelsWait),
+		c.routers, c.gateways, c.services, c.watchdog, task.Func("labels", c.expireLabelsWait),
 		task.Func("sessions", func(ctx context.Context) error { return c.plan.watchSessions(ctx, c.speaker.Established) }),
 	}
 }
@@ -240,6 +248,7 @@ func (p planParts) discovering() bool {
 
 func (p planParts) apply(s *bgp.Speaker, snap *model.Snapshot) {
 	p.cfg.Host.SetPeeringPods(s.Pods(), s.PeeringAddresses()) // a pod needs the peering address before its session
+	p.guardGateways()
 	p.speaker.Set(s)
 	p.configureBFD(s, snap)
 }

@@ -17,6 +17,8 @@ import (
 type parts interface {
 	// discovered returns the routers that were found on unnumbered links, by link name.
 	discovered() map[string]bgp.Router
+	// defaultGateways returns the gateways of the node's default routes, if a BGPPeer needs them.
+	defaultGateways() []bgp.Gateway
 	// discovering reports whether more peers may be found soon, on unnumbered links or among the pods.
 	discovering() bool
 	// serviceRoutes returns the Service routes to advertise, sorted by prefix.
@@ -49,7 +51,7 @@ type plan struct {
 	speaker    *bgp.Speaker // the desired state without Service routes; nil if the snapshot lacks this node
 	adverts    []bgp.Advert // the applied routes, with Service routes
 	applied    bool         // parts.apply was called
-	awaited    []string     // unnumbered links on which no router was found yet
+	awaited    []string     // unnumbered links and default routes on which no router was found yet
 	synced     bool
 	postponed  bool // stale routes stay, because the configuration was incomplete at the sync
 	cold       bool // the node has booted, and may lack the routes that a holder needs
@@ -144,6 +146,7 @@ func (p *plan) update() {
 	speaker, problems := bgp.Desired(bgp.Input{
 		Snapshot: p.snap, Node: p.node, Local: p.hostRoutes, Known: p.pools.known, Links: p.links,
 		Routers: p.parts.discovered(), Addresses: p.host.Addresses(), Workloads: p.peering, Egress: p.egress,
+		Gateways: p.parts.defaultGateways(),
 	})
 	for _, problem := range problems {
 		if !slices.Contains(p.problems, problem) {
@@ -188,7 +191,7 @@ type planStatus struct {
 	adverts  []netip.Prefix
 	egress   []netip.Prefix // the adverts that are egress addresses
 	withheld []netip.Prefix // the Service routes that are not advertised because of their size
-	awaited  []string       // unnumbered links on which no router was found yet
+	awaited  []string       // unnumbered links and default routes on which no router was found yet
 	synced   bool           // the speaker has been in sync with its peers once
 }
 

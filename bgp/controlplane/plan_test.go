@@ -41,6 +41,7 @@ type rig struct {
 }
 
 func (r *rig) discovered() map[string]bgp.Router       { return nil }
+func (r *rig) defaultGateways() []bgp.Gateway          { return nil }
 func (r *rig) discovering() bool                       { return r.searching }
 func (r *rig) serviceRoutes() []bgp.Advert             { return r.routes }
 func (r *rig) drained() bool                           { return r.draining }

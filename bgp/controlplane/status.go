@@ -42,7 +42,7 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 
 // Warnings returns the faults of Service advertisement and of BFD, and the families that no session carries.
 func (c *ControlPlane) Warnings() []string {
-	out := slices.Concat(c.services.Status().Warnings, status.Messages(c.watchdog.Err()))
+	out := slices.Concat(c.services.Status().Warnings, status.Messages(c.watchdog.Err()), status.Messages(c.gateways.Err()))
 	if time.Since(c.started) > addressesTimeout {
 		out = append(c.plan.uncarried(), out...)
 	}

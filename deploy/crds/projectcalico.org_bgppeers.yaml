@@ -42,6 +42,10 @@ spec:
           name: Interface
           priority: 1
           type: string
+        - jsonPath: .spec.peerDefaultGateway
+          name: Gateway
+          priority: 1
+          type: string
         - jsonPath: .spec.filters
           name: Filters
           priority: 1
@@ -78,7 +82,7 @@ spec:
                 asNumber:
                   description: |-
                     ASNumber is the AS number of the peer, from 1 to 4294967295 (RFC 6793). It is required with PeerIP. With
-                    PeerInterface it is optional; the router may then be in any AS except the node's.
+                    PeerInterface or PeerDefaultGateway it is optional; the router may then be in any AS except the node's.
                   format: int64
                   maximum: 4294967295
                   minimum: 0
@@ -176,6 +180,16 @@ spec:
                   x-kubernetes-validations:
                     - message: secretKeyRef must name the Secret and the key that hold the password
                       rule: has(self.secretKeyRef) && has(self.secretKeyRef.name) && size(self.secretKeyRef.name) > 0 && size(self.secretKeyRef.key) > 0
+                peerDefaultGateway:
+                  description: |-
+                    PeerDefaultGateway peers each node with the gateways of its IPv4 or IPv6 default route. DualStack means each family
+                    in which the node has an address. It cannot be combined with PeerIP, PeerInterface or PeerSelector. Calico does not
+                    have this field.
+                  enum:
+                    - IPv4
+                    - IPv6
+                    - DualStack
+                  type: string
                 peerIP:
                   description: |-
                     PeerIP is the address of the peer, "1.2.3.4", "1.2.3.4:179", "fd00::1" or
@@ -220,8 +234,8 @@ spec:
               x-kubernetes-validations:
                 - message: node and nodeSelector are both set; remove one of them
                   rule: '!(has(self.node) && size(self.node) > 0) || !(has(self.nodeSelector) && size(self.nodeSelector) > 0)'
-                - message: peerIP is missing; set it to the peer's address, or set peerInterface or peerSelector
-                  rule: (has(self.peerIP) && size(self.peerIP) > 0) || (has(self.peerSelector) && size(self.peerSelector) > 0) || (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0) || has(self.peerInterface)
+                - message: peerIP is missing; set it to the peer's address, or set peerDefaultGateway, peerInterface or peerSelector
+                  rule: (has(self.peerIP) && size(self.peerIP) > 0) || (has(self.peerSelector) && size(self.peerSelector) > 0) || (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0) || has(self.peerInterface) || has(self.peerDefaultGateway)
                 - message: only one of peerIP, peerSelector and localWorkloadSelector can be set
                   rule: '!((has(self.peerIP) && size(self.peerIP) > 0) && (has(self.peerSelector) && size(self.peerSelector) > 0) || (has(self.peerIP) && size(self.peerIP) > 0) && (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0) || (has(self.peerSelector) && size(self.peerSelector) > 0) && (has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0))'
                 - message: peerInterface is set together with peerIP, peerSelector or localWorkloadSelector; set only one of them
@@ -240,6 +254,8 @@ spec:
                   rule: '!(has(self.reachableBy) && size(self.reachableBy) > 0) || isIP(self.reachableBy) && (!(has(self.peerIP) && size(self.peerIP) > 0) || (ip(self.reachableBy).family() == 6) == (self.peerIP.matches(''^[[]|^[^.:]*:[^:]*:'')))'
                 - message: keepOriginalNextHop and nextHopMode are both set; remove keepOriginalNextHop
                   rule: '!(has(self.keepOriginalNextHop) && self.keepOriginalNextHop && has(self.nextHopMode))'
+                - message: peerDefaultGateway is set together with peerIP, peerInterface, peerSelector or localWorkloadSelector; set only one of them
+                  rule: '!has(self.peerDefaultGateway) || !has(self.peerInterface) && !(has(self.peerIP) && size(self.peerIP) > 0) && !(has(self.peerSelector) && size(self.peerSelector) > 0) && !(has(self.localWorkloadSelector) && size(self.localWorkloadSelector) > 0)'
           required:
             - spec
           type: object

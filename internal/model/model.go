@@ -345,7 +345,7 @@ type BGPConfig struct {
 	PriorityAsLocalPref bool `json:"PriorityAsLocalPref,omitempty"`
 }
 
-// RouterSession is the session of a node with the peerIP of a BGPPeer.
+// RouterSession is the session of a node with the peerIP of a BGPPeer, or with AnyGateway.
 type RouterSession struct {
 	Node   string     `json:"Node"`
 	Router netip.Addr `json:"Router"`
@@ -373,6 +373,8 @@ type BGPPeer struct {
 	PeerInterface string     `json:"PeerInterface"`
 	ReachableBy   netip.Addr `json:"ReachableBy"` // the gateway to PeerIP; if zero, the kernel's routes are used
 	PeerSelector  Selector   `json:"PeerSelector"`
+	// DefaultGateway makes the node's default gateways the remote end. ASN is as with PeerInterface.
+	DefaultGateway GatewayFamilies `json:"DefaultGateway,omitempty"`
 	// WorkloadSelector selects pods of the node; ASN is theirs.
 	WorkloadSelector Selector `json:"WorkloadSelector"`
 	ASN              uint32   `json:"ASN"`

@@ -81,7 +81,7 @@ func outcome(t *testing.T, kind string, object map[string]any) (out []any, probl
 		all := objects(t, kind, object, opt)
 		snap := watch.Build(watch.Input{Objects: all}, opt)
 		out = append(out, policyOf(all, opt))
-		speaker, more := bgp.Desired(bgp.Input{
+		speaker, more := bgp.Desired(bgp.Input{Gateways: gateways,
 			Snapshot: snap, Node: node, Addresses: map[string][]netip.Addr{"dummy0": {netip.MustParseAddr("198.51.100.7")}},
 			Routers: map[string]bgp.Router{"eth0": {Addr: netip.MustParseAddr("fe80::1%eth0")}, "eth1": {Addr: netip.MustParseAddr("fe80::1%eth1")}},
 			Workloads: bgp.PeeringWorkloads(snap, node, func() []model.Workload {
@@ -223,4 +223,10 @@ func blocks(t *testing.T, object map[string]any) []any {
 		out = append(out, c)
 	}
 	return out
+}
+
+// gateways are the sample node's default gateways.
+var gateways = []bgp.Gateway{
+	{Addr: netip.MustParseAddr("192.0.2.254"), NodeLink: true},
+	{Addr: netip.MustParseAddr("fe80::1%eth0"), NodeLink: true, IPv6: true},
 }

@@ -122,6 +122,7 @@ var samples = map[string]map[string]sample{
 		".spec.keepaliveTime":                  {set: `{spec: {keepaliveTime: 10s}}`},
 		".spec.numAllowedLocalASNumbers":       {set: `{spec: {numAllowedLocalASNumbers: 1}}`},
 		".spec.ttlSecurity":                    {set: `{spec: {ttlSecurity: 1}}`},
+		".spec.peerDefaultGateway":             {given: `{spec: {peerIP: null, asNumber: null, peerDefaultGateway: IPv4}}`, set: `{spec: {peerDefaultGateway: DualStack}}`},
 		".spec.peerInterface":                  {given: `{spec: {peerIP: null, asNumber: null, peerInterface: eth0}}`, set: `{spec: {peerInterface: eth1}}`},
 		".spec.failureDetectionMode":           {set: `{spec: {failureDetectionMode: BFDIfDirectlyConnected}}`},
 		".spec.reachableBy":                    {set: `{spec: {reachableBy: 192.0.2.254}}`},

@@ -55,7 +55,7 @@ var columns = map[string][]column{
 		wide(text("ExportV4", ".spec.exportV4")), wide(text("ImportV4", ".spec.importV4")),
 		wide(text("ExportV6", ".spec.exportV6")), wide(text("ImportV6", ".spec.importV6")),
 	},
-	"BGPPeer":       {age, wide(text("Interface", ".spec.peerInterface")), wide(text("Filters", ".spec.filters")), wide(text("BFD", ".spec.failureDetectionMode"))},
+	"BGPPeer":       {age, wide(text("Interface", ".spec.peerInterface")), wide(text("Gateway", ".spec.peerDefaultGateway")), wide(text("Filters", ".spec.filters")), wide(text("BFD", ".spec.failureDetectionMode"))},
 	"BlockAffinity": {text("State", ".spec.state"), age},
 	"CalicoNodeStatus": {
 		integer("Up V4", ".status.bgp.numberEstablishedV4"), integer("Down V4", ".status.bgp.numberNotEstablishedV4"),

@@ -417,9 +417,13 @@ func (c *checker) maxPrefixes(p *v3.BGPPeer) int {
 	return int(n)
 }
 
-// remote checks who the peer is: exactly one of peerIP, peerInterface, peerSelector and
+// remote checks who the peer is: exactly one of peerIP, peerInterface, peerDefaultGateway, peerSelector and
 // localWorkloadSelector.
 func (c *checker) remote(s *v3.BGPPeerSpec, out *model.BGPPeer) {
+	if s.PeerDefaultGateway != "" {
+		c.defaultGateway(s, out)
+		return
+	}
 	if s.PeerInterface != "" {
 		switch {
 		case s.PeerIP != "" || s.PeerSelector != "" || s.LocalWorkloadSelector != "":
@@ -468,7 +472,7 @@ func (c *checker) remote(s *v3.BGPPeerSpec, out *model.BGPPeer) {
 			c.bad(".spec.asNumber", "is set together with peerSelector; remove it, nodes have their own AS numbers")
 		}
 	default:
-		c.bad(".spec.peerIP", "is missing; set it to the peer's address, or set peerInterface or peerSelector")
+		c.bad(".spec.peerIP", "is missing; set it to the peer's address, or set peerDefaultGateway, peerInterface or peerSelector")
 	}
 }
 

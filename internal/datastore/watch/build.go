@@ -483,6 +483,9 @@ func (b *builder) peers() {
 // leaveOut remembers whom a peer that is not in force on this node stands for: others tell of
 // routes through it.
 func (b *builder) leaveOut(p bgpPeer) {
+	if p.DefaultGateway != "" {
+		b.leaveOutGateways(p)
+	}
 	if !p.PeerIP.IsValid() {
 		return
 	}

@@ -66,6 +66,7 @@ var refusals = []struct{ was, manifest, words string }{
 	{"", object("BGPConfiguration", "default", `spec: {localWorkloadPeeringIPV6: 10.0.0.1}`), "localWorkloadPeeringIPV6 must be an IPv6 address"},
 
 	{"", peer("peerIP: 192.0.2.1, asNumber: 1, node: a, nodeSelector: all()"), "node and nodeSelector are both set"},
+	{"", peer("peerDefaultGateway: IPv4, peerInterface: eth1"), "peerDefaultGateway is set together with"},
 	{"", peer("asNumber: 1"), "peerIP is missing"},
 	{"", peer("peerIP: 192.0.2.1, asNumber: 1, peerSelector: all()"), "only one of peerIP, peerSelector and localWorkloadSelector"},
 	{"", peer("peerIP: 192.0.2.1"), "asNumber is missing"},

@@ -22,10 +22,11 @@ import (
 var without = map[string][][]string{
 	"IPPool": {{".spec.vxlanMode"}, {".spec.ipipMode"}},
 	"BGPPeer": {
-		{".spec.nodeSelector", ".spec.peerSelector", ".spec.peerInterface", ".spec.localWorkloadSelector", ".spec.nextHopMode"},
-		{".spec.node", ".spec.peerIP", ".spec.peerInterface", ".spec.reachableBy", ".spec.asNumber", ".spec.localWorkloadSelector", ".spec.keepOriginalNextHop"},
-		{".spec.node", ".spec.peerIP", ".spec.peerInterface", ".spec.reachableBy", ".spec.peerSelector", ".spec.keepOriginalNextHop"},
-		{".spec.node", ".spec.peerIP", ".spec.reachableBy", ".spec.peerSelector", ".spec.localWorkloadSelector", ".spec.keepOriginalNextHop"},
+		{".spec.nodeSelector", ".spec.peerSelector", ".spec.peerInterface", ".spec.peerDefaultGateway", ".spec.localWorkloadSelector", ".spec.nextHopMode"},
+		{".spec.node", ".spec.peerIP", ".spec.peerInterface", ".spec.peerDefaultGateway", ".spec.reachableBy", ".spec.asNumber", ".spec.localWorkloadSelector", ".spec.keepOriginalNextHop"},
+		{".spec.node", ".spec.peerIP", ".spec.peerInterface", ".spec.peerDefaultGateway", ".spec.reachableBy", ".spec.peerSelector", ".spec.keepOriginalNextHop"},
+		{".spec.node", ".spec.peerIP", ".spec.peerDefaultGateway", ".spec.reachableBy", ".spec.peerSelector", ".spec.localWorkloadSelector", ".spec.keepOriginalNextHop"},
+		{".spec.node", ".spec.peerIP", ".spec.peerInterface", ".spec.reachableBy", ".spec.peerSelector", ".spec.localWorkloadSelector", ".spec.keepOriginalNextHop"},
 	},
 	"FelixConfiguration":            {{".spec.routeTableRange"}, {".spec.routeTableRanges"}},
 	"NetworkPolicy":                 rulesWithout(),

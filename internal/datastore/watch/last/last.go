@@ -84,6 +84,9 @@ func encode(node string, snap *model.Snapshot) ([]byte, error) {
 	for _, p := range snap.Peers {
 		if p.Password != "" {
 			f.BGP.Unknown = true
+			if p.PeerIP.IsValid() { // so that peerDefaultGateway does not open this session without the password
+				f.BGP.Routers = append(slices.Clip(f.BGP.Routers), p.PeerIP)
+			}
 			continue
 		}
 		f.Peers = append(f.Peers, peer{p, text{p.NodeSelector}, text{p.PeerSelector}, text{p.WorkloadSelector}})

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -154,6 +155,9 @@ func TestNoSecret(t *testing.T) {
 	}
 	if len(got.Peers) != 1 || got.Peers[0].Name != "pods" || got.BGP.Mesh || !got.BGP.Unknown {
 		t.Errorf("peers %v, mesh %v, unknown %v: want pods, false, true", got.Peers, got.BGP.Mesh, got.BGP.Unknown)
+	}
+	if !slices.Contains(got.BGP.Routers, snap.Peers[0].PeerIP) {
+		t.Errorf("routers %v lack the omitted peer %s", got.BGP.Routers, snap.Peers[0].PeerIP)
 	}
 	if snap.Peers[0].Password == "" || snap.BGP.MeshPassword == "" {
 		t.Error("the snapshot itself was changed")
