@@ -18,7 +18,7 @@ func TestObjects(t *testing.T) {
 	}{
 		"the guide": {
 			[]string{"-f", filepath.Join(root, "deploy/examples/gitops/values.yaml")},
-			[]string{"IPPool /pods-ipv6", "BGPPeer /rack2-ipv4", "BGPConfiguration /default", "FelixConfiguration /default"},
+			[]string{"IPPool /pods-ipv6", "BGPPeer /tor", "BGPConfiguration /default", "FelixConfiguration /default"},
 			"--no-default-pools --no-default-configurations=BGPConfiguration,FelixConfiguration",
 		},
 		"no pool for pods": {
