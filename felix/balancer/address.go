@@ -14,8 +14,11 @@ import (
 type address struct {
 	addr      netip.Addr
 	frontends []frontend
-	// members are the nodes with an endpoint in any state, sorted. They can include this node.
+	services  []*model.Service
+	// members are the nodes with an endpoint in any state and the former ones, sorted. They can include this node.
 	members []string
+	// former has the time at which each former member lost its last endpoint.
+	former map[string]time.Time
 	// omitted has the reason for each Service that stays with kube-proxy, wholly or with some ports.
 	omitted map[model.ServiceID]string
 }
@@ -33,7 +36,7 @@ type frontend struct {
 // newAddress joins the Services that have an address. Any Service can list it in externalIPs, so the namespace to which
 // it is allocated takes precedence.
 func newAddress(v *view, addr netip.Addr, services []*model.Service) *address {
-	a := &address{addr: addr, omitted: map[model.ServiceID]string{}}
+	a := &address{addr: addr, services: services, omitted: map[model.ServiceID]string{}}
 	var owners, guests []*model.Service
 	for _, s := range slices.SortedFunc(slices.Values(services), compareServices) {
 		if slices.Contains(s.LoadBalancerIPs, addr) {
@@ -66,6 +69,22 @@ func newAddress(v *view, addr netip.Addr, services []*model.Service) *address {
 	a.members = slices.Sorted(maps.Keys(members))
 	return a
 }
+
+// keepMembers adds the members of the previous version for udpWindow. A pod that has lost its label leaves the
+// EndpointSlice at once, but still has connections.
+func (a *address) keepMembers(previous *address, v *view, now time.Time) {
+	a.former = map[string]time.Time{}
+	for _, name := range previous.members {
+		since := cmp.Or(previous.former[name], now)
+		i, current := slices.BinarySearch(a.members, name)
+		if !current && v.peers[name].IsValid() && now.Sub(since) < udpWindow {
+			a.former[name] = since
+			a.members = slices.Insert(a.members, i, name)
+		}
+	}
+}
+
+func (a *address) isFormer(member string) bool { return !a.former[member].IsZero() }
 
 func compareServices(a, b *model.Service) int {
 	return cmp.Or(cmp.Compare(a.ID.Namespace, b.ID.Namespace), cmp.Compare(a.ID.Name, b.ID.Name))

@@ -68,11 +68,13 @@ func (r *addressRules) addSearch() {
 		default: // the member may have lost only probes
 			silent = append(silent, fmt.Sprintf("%sdup to %s $device", phaseSilent.set(), addr))
 		}
+		if !r.isFormer(name) {
+			r.layout = fmt.Append(r.layout, name, r.reach[name] == reachable)
+		}
 		if r.reach[name] == late {
 			r.element(setIncomplete, r.addr.String(), "")
 		}
 	}
-	r.layout = fmt.Append(r.layout, ring)
 	r.searchLimit = fmt.Sprintf("%d/second burst %d packets", searchRate/(len(ring)+1), searchBurst)
 	limit := "limit rate over " + r.searchLimit + " goto count-search-limited"
 	rules := slices.Concat([]string{limit, "jump count-searched"}, silent, []string{phaseSearch.set() + "jump search-phase"})

@@ -140,7 +140,11 @@ func TestLostNode(t *testing.T) {
 	l.use(all)
 
 	l.set(endpoints{"", "", "r", "r"})
+	l.use(all) // a pod that leaves the Service keeps its connections for a while
 	l.endWindows()
+	for _, n := range l.nodes { // the kernel has its own clock
+		l.sh(n.ns, "nft flush map ip causeway-balancer locations; nft flush map ip6 causeway-balancer locations")
+	}
 	if err := lost.exchange(0, replyTimeout()); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the connection of a deleted endpoint: %v", err)
 	}

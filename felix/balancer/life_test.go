@@ -6,12 +6,11 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // state lists the node's objects. With "-a" it has the handles of the rules, which change with each write.
 func (n *node) state(option string) string {
-	return n.lab.sh(n.ns, `{ nft -s -t %s list ruleset; ip -o link | cut -d' ' -f2-5
+	return n.lab.sh(n.ns, `{ nft -s -t %s list ruleset | sed 's/comment "[^"]*"//'; ip -o link | cut -d' ' -f2-5
 for f in -4 -6; do ip $f rule; ip $f route show table all | grep 7180 || true; ip $f neigh show nud permanent; done; } | sort`, option)
 }
 
@@ -49,18 +48,18 @@ func TestRepair(t *testing.T) {
 		"nft delete table ip causeway-balancer", "nft flush chain ip6 causeway-balancer balance",
 		"ip link delete balance.cali", "ip link set balance.cali down", "ip route flush table 7180", "ip -6 route flush table 7180",
 		"ip rule delete table 7180", "ip neigh flush dev balance.cali nud permanent",
-		"(echo flush ruleset; nft list ruleset) | nft -f -",
+		"(echo flush ruleset; nft list ruleset) | nft -f -", // it also shows that nft(8) can load the rules
 	} {
 		l.sh(n.ns, "%s", damage)
-		sandbox.Eventually(t, func() string {
+		wait.Eventually(t, func() string {
 			got := n.state("")
-			return when(got != want, "after %s:\n%s", damage, got)
+			return when(got != want, "after %s:\n%s\nwant:\n%s", damage, got, want)
 		})
 		l.settle()
 		l.use(connections)
 	}
 	l.sh(n.ns, "nft flush map ip causeway-balancer owners")
-	sandbox.Until(t, "the owners", func() bool { return strings.Contains(l.sh(n.ns, "nft list map ip causeway-balancer owners"), "jump") })
+	wait.Until(t, "the owners", func() bool { return strings.Contains(l.sh(n.ns, "nft list map ip causeway-balancer owners"), "jump") })
 }
 
 func (n *node) removed() bool {
@@ -73,7 +72,7 @@ func TestObstacles(t *testing.T) {
 	n := l.nodes[0]
 	refuses := func(remedy string) {
 		t.Helper()
-		sandbox.Until(t, remedy, func() bool { return strings.Contains(strings.Join(n.Warnings(), "\n"), remedy) && n.removed() })
+		wait.Until(t, remedy, func() bool { return strings.Contains(strings.Join(n.Warnings(), "\n"), remedy) && n.removed() })
 	}
 	n.hostEndpoints.Store(&[]string{"*", "eth0"})
 	n.Changed()
@@ -111,6 +110,6 @@ func TestDisable(t *testing.T) {
 	l.nodes[1].stop()
 	l.nodes[1].run()
 	for _, n := range l.nodes[:2] {
-		sandbox.Until(t, "the removal", func() bool { return n.removed() && n.Status(true) == nil })
+		wait.Until(t, "the removal", func() bool { return n.removed() && n.Status(true) == nil })
 	}
 }

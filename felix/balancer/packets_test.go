@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -31,7 +32,7 @@ func TestLargePackets(t *testing.T) {
 	for _, size := range []int{1471, 5000} {
 		must(t, flows[ipv4].exchange(size, replyTimeout()))
 		// The first datagram of IPv6 is lost to path MTU discovery.
-		sandbox.Until(t, "a large datagram of IPv6", func() bool { return flows[ipv6].exchange(size-20, silenceTimeout) == nil })
+		wait.Until(t, "a large datagram of IPv6", func() bool { return flows[ipv6].exchange(size-20, silenceTimeout) == nil })
 	}
 }
 
@@ -70,6 +71,54 @@ func TestStrictReversePath(t *testing.T) {
 	l.sh(l.nodes[0].ns, "ip route add %s dev cali1", clientAddr(0)[ipv4])
 	if _, err := l.dial("udp", clientAddr(0)[ipv4], silenceTimeout); !errors.Is(err, os.ErrDeadlineExceeded) || l.count("source") != 1 {
 		t.Errorf("a source that is routed to another link: %v", err)
+	}
+}
+
+// TestLoop has an endpoint with the Service's own address, as a tenant can write it.
+func TestLoop(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "", ""})
+	n := l.nodes[1]
+	service := n.service()
+	for _, f := range families {
+		service.Forwarding.Ports[1].Backends[f].Local = []netip.AddrPort{netip.AddrPortFrom(serviceAddr[f], servicePort)}
+	}
+	n.SetService(serviceID, service)
+	l.settle()
+	for _, from := range clientAddr(0) {
+		_, _ = l.dial("udp", from, silenceTimeout)
+	}
+	wait.Until(t, "both packets are dropped", func() bool { return l.count("no-endpoint") == 2 })
+	if sent := l.count("sent"); sent != 2 {
+		t.Errorf("2 packets have entered the tunnel %d times", sent)
+	}
+}
+
+// TestManyEndpoints has more endpoints on a node than one chain takes.
+func TestManyEndpoints(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "", ""})
+	n := l.nodes[1]
+	service := n.service()
+	const count, mean = 40, 60
+	backends := &service.Forwarding.Ports[1].Backends[ipv4]
+	backends.Local = nil
+	l.sh(n.pods, "ip route add local 10.1.1.128/25 dev lo")
+	for i := range count {
+		at := netip.AddrPortFrom(numbered(1, 1, 128+i)[ipv4], podPort)
+		serve(t, n.pods, at)
+		backends.Local = append(backends.Local, at)
+	}
+	n.SetService(serviceID, service)
+	l.settle()
+	flows := map[string]int{}
+	for range count * mean {
+		c, err := l.dial("udp", clientAddr(0)[ipv4], time.Minute)
+		must(t, err)
+		flows[c.pod]++
+	}
+	for pod, got := range flows {
+		if len(flows) != count || got < mean/3 || got > mean*2 {
+			t.Errorf("%s is one of %d pods and has %d flows, want about %d", pod, len(flows), got, mean)
+		}
 	}
 }
 
@@ -112,7 +161,7 @@ func TestInjection(t *testing.T) {
 				_, _ = conn.Write(c.packet) // a local drop is an error
 				return conn.Close()
 			}))
-			sandbox.Until(t, c.name+" counts as "+c.counter, func() bool { return l.count(c.counter) > before })
+			wait.Until(t, c.name+" counts as "+c.counter, func() bool { return l.count(c.counter) > before })
 		}
 		delivered := strings.Contains(l.sh(target.ns, "cat /proc/net/nf_conntrack"), "sport=8080")
 		if delivered != (c.counter == "received") {
@@ -163,7 +212,7 @@ func TestTimestamps(t *testing.T) {
 	must(t, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMP, 1))
 	n := l.nodes[0]
 	l.sh(n.ns, "tc qdisc add dev eth0 root fq")
-	sandbox.Until(t, "the tunnel's qdisc", func() bool { return strings.Contains(l.sh(n.ns, "tc qdisc show dev balance.cali"), "fq") })
+	wait.Until(t, "the tunnel's qdisc", func() bool { return strings.Contains(l.sh(n.ns, "tc qdisc show dev balance.cali"), "fq") })
 	connections := l.open(5, "udp", "tcp")
 	n.stop()
 	l.sh(n.ns, "tc qdisc del dev balance.cali root")

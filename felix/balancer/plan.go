@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"reflect"
@@ -66,18 +67,19 @@ func (p *plan) setView(v *view, link tunnelLink) bool {
 }
 
 // setAddress sets the Services of an address. It ignores an address of the other family.
-func (p *plan) setAddress(addr netip.Addr, services []*model.Service) {
+func (p *plan) setAddress(addr netip.Addr, services []*model.Service, now time.Time) {
 	if !p.view.has(addr) {
 		return
 	}
-	var before, after []string
-	if old := p.addresses[addr]; old != nil {
-		before = old.members
-	}
+	previous := cmp.Or(p.addresses[addr], &address{})
+	before := previous.members
+	var after []string
 	delete(p.addresses, addr)
 	if len(services) > 0 && p.view.config.Contains(addr) {
-		p.addresses[addr] = newAddress(p.view, addr, services)
-		after = p.addresses[addr].members
+		a := newAddress(p.view, addr, services)
+		a.keepMembers(previous, p.view, now)
+		p.addresses[addr] = a
+		after = a.members
 	}
 	p.dirty[addr] = true
 	for _, name := range before {
@@ -94,6 +96,15 @@ func (p *plan) setAddress(addr netip.Addr, services []*model.Service) {
 		if len(p.members[name]) == 0 {
 			delete(p.members, name)
 			p.peersDirty = true
+		}
+	}
+}
+
+// expireMembers removes the former members of the addresses whose windows have ended.
+func (p *plan) expireMembers(now time.Time) {
+	for addr, c := range p.changes {
+		if now.Sub(c.at) >= udpWindow && p.addresses[addr] != nil {
+			p.setAddress(addr, p.addresses[addr].services, now)
 		}
 	}
 }

@@ -22,6 +22,8 @@ func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
 
 var families = []family{ipv4, ipv6}
 
+var wait = sandbox.Wait{Interval: 20 * time.Millisecond}
+
 // numbered returns 10.a.b.c and fd00:a:b::c.
 func numbered(a, b, c int) [2]netip.Addr {
 	return [2]netip.Addr{netip.MustParseAddr(fmt.Sprintf("10.%d.%d.%d", a, b, c)), netip.MustParseAddr(fmt.Sprintf("fd00:%d:%d::%d", a, b, c))}
@@ -216,7 +218,7 @@ func (l *lab) settle(except ...string) {
 		if slices.Contains(except, n.name) {
 			continue
 		}
-		sandbox.Eventually(l.t, func() string {
+		wait.Eventually(l.t, func() string {
 			err, st := n.applied(), n.Status(false)
 			return when(err != nil || n.hasLateMember() || !slices.Equal(st.Unreachable, except), "%s: %v, %+v", n.name, err, st)
 		})

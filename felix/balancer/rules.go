@@ -57,7 +57,7 @@ var dropReasons = []string{
 	"not-balanced",  // a packet from the tunnel for an unknown frontend, or with a source inside the cluster
 	"source",        // loadBalancerSourceRanges or a strict rp_filter excludes the source
 	"no-connection", // no member has the packet's connection
-	"no-endpoint",   // a new connection has reached an owner without an endpoint
+	"no-endpoint",   // a new connection has reached an owner without a usable endpoint
 }
 
 // events name the chains that count packets and return, after the prefix "count-".
@@ -146,6 +146,8 @@ func tunnelChains(v *view) []chain {
 		// Priority 200 follows the reversal of DNAT. Every connection may enter the tunnel later.
 		base("postrouting", "filter hook postrouting priority 200",
 			fmt.Sprintf("tcp flags 0x2 $ip saddr @addresses tcp option maxseg size set %d", v.mtu-pick(v.family, 40, 60)),
+			// The routers would return the packet, and it would get a new TTL each time.
+			"$frontend @frontends oifname != $tunnel $ip saddr != @nodes $ip saddr != @pods goto drop-no-endpoint",
 		),
 	}
 }
@@ -208,7 +210,6 @@ func searchChains() []chain {
 			phaseSearch.through(phaseSearchUnsure)+phaseSearchUnsure.set(),
 		),
 		regular("known",
-			"ct status snat accept",
 			"iifname != $tunnel $tcp accept",
 			"iifname $tunnel "+phaseOwner.through(phaseDirect)+"accept",
 			// The owner must also learn of a UDP flow that bypasses it. It could not distinguish it from a new flow later.

@@ -99,22 +99,24 @@ func (s *session) pass(ctx context.Context, in input, resync bool) error {
 			return err
 		}
 	}
+	now := s.cfg.now()
 	changed := (reread || in != s.in) && s.setViews(in)
 	for addr, services := range s.services(changed) {
 		for _, x := range s.stacks {
-			x.setAddress(addr, services)
+			x.setAddress(addr, services, now)
 		}
 	}
 	probed := true
 	var errs []error
 	for _, x := range s.stacks {
+		x.expireMembers(now)
 		errs = append(errs, x.readProbes(ctx))
 		probed = probed && x.probed()
 	}
 	wasUp := s.device.Attrs().Flags&net.FlagUp != 0
 	s.inherited = s.inherited && wasUp && !probed
 	if !s.inherited {
-		errs = append(errs, s.writeRules(ctx, resync))
+		errs = append(errs, s.writeRules(ctx, now, resync))
 	}
 	err := errors.Join(errs...)
 	if wasUp || err == nil {
@@ -179,8 +181,7 @@ func (x *stack) probed() bool {
 	return true
 }
 
-func (s *session) writeRules(ctx context.Context, resync bool) (err error) {
-	now := s.cfg.now()
+func (s *session) writeRules(ctx context.Context, now time.Time, resync bool) (err error) {
 	for _, x := range s.stacks {
 		if next := x.update(now); !next.IsZero() {
 			x.timer.Reset(next.Sub(now))
