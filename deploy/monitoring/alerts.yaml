@@ -206,6 +206,20 @@ groups:
         annotations:
           summary: "{{ $value }} pods on {{ $labels.instance }} have no usable egress gateway."
           description: "Their outgoing packets are dropped. kubectl causeway egress shows the reasons."
+      - alert: CausewayBalancerInactive
+        expr: "causeway_balancer_active == 0"
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks the current rules of the balancer."
+          description: "Connections that move to it can break. kubectl causeway problems shows the reason."
+      - alert: CausewayBalancerNodesUnreachable
+        expr: "max(causeway_balancer_unreachable_nodes) > 0"
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes with endpoints do not reply through the balancer's tunnel."
+          description: "Their pods get no new connections from other nodes. kubectl causeway problems names them."
       - alert: CausewayDNSNotLearning
         expr: "causeway_dns_learning == 0"
         for: 1m

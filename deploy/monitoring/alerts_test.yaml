@@ -42,6 +42,8 @@ tests:
       - {series: 'causeway_egress_address_active{instance="n2",address="203.0.113.1",gateway="a/red"}', values: '0x305 1x55'}
       - {series: 'causeway_egress_holder_changes_total{instance="n1",address="203.0.113.1",gateway="a/red"}', values: '0x305 1x55'}
       - {series: 'causeway_egress_blocked_pods{instance="n1"}', values: '0x360'}
+      - {series: 'causeway_balancer_active{instance="n1"}', values: '1x360'}
+      - {series: 'causeway_balancer_unreachable_nodes{instance="n1"}', values: '0x360'}
       - {series: 'causeway_dns_learning{instance="n1"}', values: '1x360'}
       - {series: 'causeway_dns_answers_late_total{instance="n1"}', values: '7x360'}
       - {series: 'causeway_dns_overruns_total{instance="n1"}', values: '7x360'}
@@ -109,6 +111,8 @@ tests:
       - {series: 'causeway_egress_address_active{instance="n2",address="203.0.113.1",gateway="a/red"}', values: '1x360'}
       - {series: 'causeway_egress_holder_changes_total{instance="n1",address="203.0.113.1",gateway="a/red"}', values: '0+1x360'}
       - {series: 'causeway_egress_blocked_pods{instance="n1"}', values: '1x360'}
+      - {series: 'causeway_balancer_active{instance="n1"}', values: '0x360'}
+      - {series: 'causeway_balancer_unreachable_nodes{instance="n1"}', values: '1x360'}
       - {series: 'causeway_dns_learning{instance="n1"}', values: '0x360'}
       - {series: 'causeway_dns_answers_late_total{instance="n1"}', values: '0x305 9x60'}
       - {series: 'causeway_dns_overruns_total{instance="n1"}', values: '0x305 9x60'}
@@ -165,6 +169,8 @@ tests:
           - {labels: '{alertname="CausewayEgressSeveralActive"}', value: 1}
           - {labels: '{alertname="CausewayEgressUnsteady"}', value: 1}
           - {labels: '{alertname="CausewayEgressPodsBlocked"}', value: 1}
+          - {labels: '{alertname="CausewayBalancerInactive"}', value: 1}
+          - {labels: '{alertname="CausewayBalancerNodesUnreachable"}', value: 1}
           - {labels: '{alertname="CausewayDNSNotLearning"}', value: 1}
           - {labels: '{alertname="CausewayDNSAnswersLate"}', value: 1}
           - {labels: '{alertname="CausewayDNSOverruns"}', value: 1}

@@ -128,14 +128,18 @@ func (r *addressRules) ownersChain(f *frontend, owners []share) string {
 	if len(owners) == 0 {
 		return "no-owner"
 	}
+	for i, s := range owners {
+		switch {
+		case s.name == r.view.self:
+			owners[i].action = "return"
+		case r.reach[s.name] == late:
+			owners[i].action = "goto late-owner"
+		default:
+			owners[i].action = fmt.Sprintf("dup to %s $device goto sent", r.view.peers[s.name])
+		}
+	}
 	content := fmt.Sprint(f.hashKey(), owners)
 	if r.shared[content] == "" {
-		for i, s := range owners {
-			owners[i].action = "return"
-			if s.name != r.view.self {
-				owners[i].action = fmt.Sprintf("dup to %s $device goto sent", r.view.peers[s.name])
-			}
-		}
 		r.shared[content] = r.chainName("owners", f)
 		r.add(shareChains(r.shared[content], f.hashKey(), owners, 0)...)
 		r.layout = append(r.layout, content...)

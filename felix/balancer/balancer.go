@@ -34,7 +34,7 @@ type Config struct {
 	now    func() time.Time
 }
 
-// startTimeout limits how long a starting node waits for its rules before it advertises Services.
+// startTimeout limits how long a starting node waits for its rules and members before it advertises Services.
 const startTimeout = 10 * time.Second
 
 // Balancer reconciles the node's tunnel and rules. Its loop starts when balancing is first enabled.

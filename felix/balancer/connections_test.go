@@ -128,6 +128,8 @@ func TestLostNode(t *testing.T) {
 
 	l.sh(l.router, cut)
 	l.settle("n1")
+	wait.Until(t, "n1 reports the others", func() bool { return len(l.nodes[1].Warnings()) == 2 })
+	l.nodes[1].stop() // its rules at the moment of its return must be right
 	l.use(slices.Concat(moved, slices.DeleteFunc(slices.Clone(all), onLost), l.open(10, "tcp", "udp")))
 	if warnings := l.nodes[0].Warnings(); len(warnings) != 1 || !strings.Contains(warnings[0], "n1 does not reply") {
 		t.Errorf("warnings: %q", warnings)
@@ -136,6 +138,10 @@ func TestLostNode(t *testing.T) {
 		t.Fatalf("within resetDelay: %v", err)
 	}
 	l.sh(l.router, "nft delete table inet cut")
+	l.route(1)
+	l.use(moved)
+	l.route(0)
+	l.nodes[1].run()
 	l.settle()
 	l.use(all)
 
@@ -148,6 +154,30 @@ func TestLostNode(t *testing.T) {
 	if err := lost.exchange(0, replyTimeout()); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the connection of a deleted endpoint: %v", err)
 	}
+}
+
+// TestLostOnlyPeer checks that a node with traffic does not take the loss of all other members for its own isolation.
+func TestLostOnlyPeer(t *testing.T) {
+	l := newLab(t, endpoints{"r", "rrrrrrrr", "", ""})
+	l.sh(l.router, "ip route add blackhole %s; ip route add blackhole %s", l.nodes[1].addr[ipv4], l.nodes[1].addr[ipv6])
+	l.open(10, "tcp")
+}
+
+// TestLateOwner uses moved UDP flows while their owner misses probes.
+func TestLateOwner(t *testing.T) {
+	l := newLab(t, endpoints{"", "", "r", ""})
+	flows := l.open(10, "udp")
+	l.set(endpoints{"", "r", "t", ""})
+	n := l.nodes[0]
+	l.sh(l.router, "ip route add blackhole %s; ip route add blackhole %s", l.nodes[1].addr[ipv4], l.nodes[1].addr[ipv6])
+	wait.Until(t, "n1 is no owner", func() bool {
+		return !strings.Contains(l.sh(n.ns, "nft list ruleset"), `1::2 device "balance.cali" goto sent`)
+	})
+	wait.Until(t, "the same in IPv4", func() bool {
+		return !strings.Contains(l.sh(n.ns, "nft list ruleset"), `1.2 device "balance.cali" goto sent`)
+	})
+	n.stop()
+	l.use(flows)
 }
 
 // TestLostProbes checks that connections survive on a node that only ignores the probes.

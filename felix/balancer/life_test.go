@@ -10,7 +10,7 @@ import (
 
 // state lists the node's objects. With "-a" it has the handles of the rules, which change with each write.
 func (n *node) state(option string) string {
-	return n.lab.sh(n.ns, `{ nft -s -t %s list ruleset | sed 's/comment "[^"]*"//'; ip -o link | cut -d' ' -f2-5
+	return n.lab.sh(n.ns, `{ nft -s -t %s list ruleset | sed 's/comment "[^"]*"//; s/{ //; s/ }//'; ip -o link | cut -d' ' -f2-5
 for f in -4 -6; do ip $f rule; ip $f route show table all | grep 7180 || true; ip $f neigh show nud permanent; done; } | sort`, option)
 }
 

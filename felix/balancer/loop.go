@@ -23,6 +23,8 @@ func (b *Balancer) apply(ctx context.Context, resync bool) error {
 
 	b.passing.Lock()
 	err := b.cfg.within(func() error { return b.pass(ctx, in, resync) })
+	// After a boot the members are unreachable until BGP has their routes.
+	incomplete := b.session != nil && b.session.hasMember(unreachable)
 	b.passing.Unlock()
 
 	b.mu.Lock()
@@ -31,7 +33,9 @@ func (b *Balancer) apply(ctx context.Context, resync bool) error {
 	if errors.Is(err, errWaiting) {
 		return nil
 	}
-	b.release()
+	if !incomplete {
+		b.release()
+	}
 	return err
 }
 

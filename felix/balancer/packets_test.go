@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestLargePackets sends full segments, full datagrams and fragments through a search.
+// TestLargePackets sends full segments, full datagrams and fragments through a search, also to a pod with a small MTU.
 func TestLargePackets(t *testing.T) {
 	l := newLab(t, endpoints{"", "", "", "r"})
 	streams, flows := l.open(1, "tcp"), l.open(1, "udp")
@@ -29,6 +29,8 @@ func TestLargePackets(t *testing.T) {
 	if out := l.sh(l.nodes[0].ns, "nstat -as IpFragOKs Icmp6OutPktTooBigs IcmpOutDestUnreachs"); strings.TrimSpace(out) != "#kernel" {
 		t.Errorf("TCP segments exceed the tunnel's MTU:\n%s", out)
 	}
+	l.sh(l.nodes[3].ns, "ip link set cali1 mtu 1300")
+	l.sh(l.nodes[3].pods, "ip link set eth0 mtu 1300")
 	for _, size := range []int{1471, 5000} {
 		must(t, flows[ipv4].exchange(size, replyTimeout()))
 		// The first datagram of IPv6 is lost to path MTU discovery.
@@ -202,7 +204,7 @@ func TestFlood(t *testing.T) {
 
 // TestTimestamps has the qdisc fq on an uplink, and a socket with receive timestamps, as an NTP server has.
 func TestTimestamps(t *testing.T) {
-	if out, err := sandbox.Output("unshare", "-n", "tc", "qdisc", "add", "dev", "lo", "root", "fq"); err != nil {
+	if out, err := sandbox.Output("tc", "-n", sandbox.NetNS(t), "qdisc", "add", "dev", "lo", "root", "fq"); err != nil {
 		t.Skipf("the kernel lacks sch_fq; make test-vm runs this test: %s %v", out, err)
 	}
 	l := newLab(t, endpoints{"", "r", "", ""})

@@ -50,10 +50,11 @@ type prober struct {
 	stop    func() // nil without a socket; it belongs to the caller of listen
 	bound   probeSource
 
-	mu       sync.Mutex // guards the fields below
-	targets  map[netip.Addr]*target
-	queue    []netip.Addr // the rest of this round
-	interval time.Duration
+	mu        sync.Mutex // guards the fields below
+	targets   map[netip.Addr]*target
+	queue     []netip.Addr // the rest of this round
+	interval  time.Duration
+	isolation isolation
 }
 
 // probeSource is the node's address and the index of the tunnel device.
@@ -63,21 +64,22 @@ type probeSource struct {
 }
 
 type target struct {
-	state  reachability
-	missed int
+	state reachability
+	// unanswered counts the probes since the last reply. missed omits those during this node's isolation.
+	unanswered, missed int
 }
 
 // echoHeader is the size of the type, the code and the checksum.
 const echoHeader = 4
 
-func newProber(f family, changed func()) *prober {
+func newProber(f family, changed func(), sent func() uint64) *prober {
 	request := []byte{pick[byte](f, 8, 128), 0, 0, 0, probeID >> 8, probeID & 0xff, 0, 0}
 	request = binary.BigEndian.AppendUint32(request, probeMagic)
 	request = append(request, rand.Text()[:16]...)
 	if f == ipv4 { // the kernel computes the checksum of ICMPv6
 		binary.BigEndian.PutUint16(request[2:], external.Checksum(request))
 	}
-	return &prober{family: f, changed: changed, request: request}
+	return &prober{family: f, changed: changed, request: request, isolation: isolation{sent: sent}}
 }
 
 // set replaces the members, and returns their results. nodes is the size of the cluster.
@@ -98,6 +100,14 @@ func (p *prober) set(members map[string]netip.Addr, nodes int) map[string]reacha
 	p.targets = targets
 	p.interval = max(probeInterval, time.Duration(nodes)*intervalPerNode)
 	return out
+}
+
+// silent reports whether a member has not replied for unreachableAfter probes, for whatever reason.
+func (p *prober) silent(addr netip.Addr) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t := p.targets[addr]
+	return t != nil && t.unanswered > unreachableAfter
 }
 
 // listen starts the probes from a source, or ends them for a source without an address.
@@ -171,6 +181,7 @@ func (p *prober) takeDue() (due []netip.Addr, interval time.Duration) {
 	if len(p.queue) == 0 {
 		p.queue = slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare)
 	}
+	isolated := p.isolation.tick()
 	rest := max(len(p.queue)-probesPerInterval, 0)
 	for _, addr := range p.queue[rest:] {
 		t := p.targets[addr]
@@ -182,7 +193,10 @@ func (p *prober) takeDue() (due []netip.Addr, interval time.Duration) {
 		case t.missed >= lateAfter && t.state == reachable:
 			p.setState(t, late)
 		}
-		t.missed++
+		t.unanswered++
+		if !isolated || t.state == unknown {
+			t.missed++
+		}
 		due = append(due, addr)
 	}
 	p.queue = p.queue[:rest]
@@ -211,7 +225,9 @@ func (p *prober) receive(socket *net.IPConn) {
 		addr, _ := netip.AddrFromSlice(from.IP)
 		p.mu.Lock()
 		if t := p.targets[addr.Unmap()]; t != nil {
+			t.unanswered = 0
 			t.missed = 0
+			p.isolation.replied()
 			p.setState(t, reachable)
 		}
 		p.mu.Unlock()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -111,10 +110,9 @@ func newLab(t *testing.T, e endpoints) *lab {
 		l.addNode(i)
 	}
 	for _, n := range l.nodes {
-		n.endpoints = e
 		n.run()
 	}
-	l.settle()
+	l.set(e)
 	l.route(0)
 	t.Cleanup(func() {
 		for _, n := range l.nodes {
@@ -208,7 +206,7 @@ func (n *node) applied() error {
 func (n *node) hasLateMember() bool {
 	n.passing.Lock()
 	defer n.passing.Unlock()
-	return slices.ContainsFunc(n.session.stacks, func(x *stack) bool { return slices.Contains(slices.Collect(maps.Values(x.reach)), late) })
+	return n.session.hasMember(late)
 }
 
 // settle waits until each node has its rules, and reaches all members except the given ones.

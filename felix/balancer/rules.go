@@ -176,6 +176,8 @@ func entryChains(strict []int) []chain {
 		),
 		// Without a reachable endpoint, kube-proxy rejects a new connection or forwards it.
 		regular("no-owner", "iifname $tunnel return", "$syn accept", "$udp accept"),
+		// The UDP flows of a late owner can be on other members. No other node opens a new one.
+		regular("late-owner", phaseOwner.through(phaseOwnerChanged)+phaseDirect.set()+"return", phaseFound.is()+"accept", "goto drop-no-connection"),
 		regular("sent", phaseFound.is()+"accept", "drop"),
 		// Priority -110 precedes kube-proxy, and the first NAT of a connection is its only one.
 		base("nat", "nat hook prerouting priority -110", "$ip daddr != @addresses accept", "jump internal", "$frontend vmap @endpoints"),

@@ -58,7 +58,7 @@ func startSession(cfg Config, loop *reconcile.Loop, services func(bool) map[neti
 		}
 		table := owned.New(owned.Balancer[f], cfg.Log, loop.Poke)
 		groups := owned.NewGroups(table)
-		s.stacks = append(s.stacks, &stack{newPlan(groups.Set), f, table, groups, newProber(f, loop.Poke), time.AfterFunc(udpWindow, loop.Poke)})
+		s.stacks = append(s.stacks, &stack{newPlan(groups.Set), f, table, groups, newProber(f, loop.Poke, s.sentPackets), time.AfterFunc(udpWindow, loop.Poke)})
 	}
 	kinds := drift.Link | drift.Address | drift.Sysctl | drift.Route | drift.Rule | drift.Neighbour | drift.Qdisc
 	s.watcher = drift.Watcher{Log: cfg.Log, Kinds: kinds, Concerns: s.concerns, Repair: loop.PokeResync}
@@ -106,13 +106,12 @@ func (s *session) pass(ctx context.Context, in input, resync bool) error {
 			x.setAddress(addr, services, now)
 		}
 	}
-	probed := true
 	var errs []error
 	for _, x := range s.stacks {
 		x.expireMembers(now)
 		errs = append(errs, x.readProbes(ctx))
-		probed = probed && x.probed()
 	}
+	probed := !s.hasMember(unknown)
 	wasUp := s.device.Attrs().Flags&net.FlagUp != 0
 	s.inherited = s.inherited && wasUp && !probed
 	if !s.inherited {
@@ -171,14 +170,16 @@ func (x *stack) readProbes(ctx context.Context) error {
 	return x.table.Run(ctx, fmt.Sprintf("flush map %s %s %s", table.Family, table.Name, mapLocations))
 }
 
-// probed reports whether each member has a result.
-func (x *stack) probed() bool {
-	for _, state := range x.reach {
-		if state == unknown {
-			return false
+// hasMember reports whether the probes of some member have a result.
+func (s *session) hasMember(result reachability) bool {
+	for _, x := range s.stacks {
+		for _, state := range x.reach {
+			if state == result {
+				return true
+			}
 		}
 	}
-	return true
+	return false
 }
 
 func (s *session) writeRules(ctx context.Context, now time.Time, resync bool) (err error) {

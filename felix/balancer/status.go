@@ -47,21 +47,32 @@ func sortedSet(names []string) []string {
 	return slices.Compact(names)
 }
 
-func (p *plan) addStatus(out *status.Balancer) {
-	for _, a := range p.addresses {
+func (x *stack) addStatus(out *status.Balancer) {
+	for _, a := range x.addresses {
 		if len(a.frontends) > 0 {
 			out.Addresses++
 		}
 	}
-	for name := range p.members {
-		_, isPeer := p.view.peers[name]
-		switch state := p.reach[name]; {
+	for name := range x.members {
+		addr, isPeer := x.view.peers[name]
+		switch state := x.reach[name]; {
+		case name == x.view.self:
+			out.Members = append(out.Members, name)
+		case !isPeer, state == unreachable, x.prober.silent(addr):
+			out.Unreachable = append(out.Unreachable, name)
 		case state == reachable:
 			out.Members = append(out.Members, name)
-		case state == unreachable || !isPeer:
-			out.Unreachable = append(out.Unreachable, name)
 		}
 	}
+}
+
+// sentPackets returns the number of clients' packets that have entered the tunnel, or 0 if it cannot be read.
+func (s *session) sentPackets() (packets uint64) {
+	_ = s.cfg.within(func() error {
+		packets = readCounters("count-", []string{"sent"})["sent"]
+		return nil
+	})
+	return packets
 }
 
 // readCounters returns the packets of both families, by the name of the chain without its prefix.
@@ -102,7 +113,7 @@ func (b *Balancer) Warnings() (out []string) {
 		out = append(out, "balancer: "+err.Error())
 	}
 	for _, name := range st.Unreachable[:min(len(st.Unreachable), maxListed)] {
-		out = append(out, fmt.Sprintf("balancer: %s does not reply through %s, so its endpoints get no new connections from this node; "+
+		out = append(out, fmt.Sprintf("balancer: %s does not reply through %s, so its endpoints get no connections from this node; "+
 			"check its problems, its version and its addresses, and allow UDP port %d and ICMP echo replies between the nodes",
 			name, model.BalancerDevice, snap.BGP.Balancer.Port))
 	}

@@ -9,7 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/utils/ptr"
+	pointer "k8s.io/utils/ptr"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -48,14 +48,14 @@ func affinityTimeout(spec *corev1.ServiceSpec) time.Duration {
 	}
 	seconds := corev1.DefaultClientIPServiceAffinitySeconds
 	if config := spec.SessionAffinityConfig; config != nil && config.ClientIP != nil {
-		seconds = ptr.Deref(config.ClientIP.TimeoutSeconds, seconds)
+		seconds = pointer.Deref(config.ClientIP.TimeoutSeconds, seconds)
 	}
 	return time.Duration(max(seconds, 1)) * time.Second
 }
 
 func slicePorts(s *discoveryv1.EndpointSlice) (out []model.NamedPortNumber) {
 	for _, p := range s.Ports {
-		if port, ok := forwardedPort(ptr.Deref(p.Name, ""), ptr.Deref(p.Protocol, ""), ptr.Deref(p.Port, 0)); ok {
+		if port, ok := forwardedPort(pointer.Deref(p.Name, ""), pointer.Deref(p.Protocol, ""), pointer.Deref(p.Port, 0)); ok {
 			out = append(out, port)
 		}
 	}
