@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 const (
@@ -27,6 +28,7 @@ type addressRules struct {
 	// first and next are the chains that send to the first member, and to the member after this node. They can be empty.
 	first, next string
 	searchLimit string
+	incomplete  bool // a member is late
 
 	objects []owned.Object
 	// shared has the name of each chain by its content, because the ports of a Service mostly have the same owners.
@@ -72,6 +74,7 @@ func (r *addressRules) addSearch() {
 			r.layout = fmt.Append(r.layout, name, r.reach[name] == reachable)
 		}
 		if r.reach[name] == late {
+			r.incomplete = true
 			r.element(setIncomplete, r.addr.String(), "")
 		}
 	}
@@ -128,12 +131,14 @@ func (r *addressRules) ownersChain(f *frontend, owners []share) string {
 	if len(owners) == 0 {
 		return "no-owner"
 	}
+	// A node whose members are all late cannot distinguish their flows from new ones.
+	blind := f.protocol == model.ProtocolUDP && r.incomplete && r.first == ""
 	for i, s := range owners {
 		switch {
+		case blind || r.reach[s.name] == late:
+			owners[i].action = "goto late-owner"
 		case s.name == r.view.self:
 			owners[i].action = "return"
-		case r.reach[s.name] == late:
-			owners[i].action = "goto late-owner"
 		default:
 			owners[i].action = fmt.Sprintf("dup to %s $device goto sent", r.view.peers[s.name])
 		}

@@ -62,6 +62,9 @@ func newDialect(f family, device int) dialect {
 func (d dialect) chains(chains ...chain) (out []owned.Object) {
 	for _, c := range chains {
 		rules := slices.DeleteFunc(slices.Clone(c.rules), func(rule string) bool { return rule == "" })
+		if c.hook != "" && len(rules) == 0 { // even an empty base chain costs each packet a call
+			continue
+		}
 		for i := range rules {
 			rules[i] = d.Replace(rules[i])
 		}

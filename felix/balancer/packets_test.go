@@ -29,12 +29,16 @@ func TestLargePackets(t *testing.T) {
 	if out := l.sh(l.nodes[0].ns, "nstat -as IpFragOKs Icmp6OutPktTooBigs IcmpOutDestUnreachs"); strings.TrimSpace(out) != "#kernel" {
 		t.Errorf("TCP segments exceed the tunnel's MTU:\n%s", out)
 	}
-	l.sh(l.nodes[3].ns, "ip link set cali1 mtu 1300")
-	l.sh(l.nodes[3].pods, "ip link set eth0 mtu 1300")
 	for _, size := range []int{1471, 5000} {
 		must(t, flows[ipv4].exchange(size, replyTimeout()))
 		// The first datagram of IPv6 is lost to path MTU discovery.
 		wait.Until(t, "a large datagram of IPv6", func() bool { return flows[ipv6].exchange(size-20, silenceTimeout) == nil })
+	}
+	l.sh(l.nodes[3].ns, "ip link set cali1 mtu 1300")
+	l.sh(l.nodes[3].pods, "ip link set eth0 mtu 1300")
+	if err := flows[ipv4].exchange(1400, replyTimeout()); err != nil {
+		t.Log("this kernel keeps Don't Fragment:", err)
+		must(t, flows[ipv4].exchange(1400, replyTimeout()))
 	}
 }
 

@@ -38,6 +38,9 @@ func (p phase) is() string { return p.through(p) }
 // through returns the match of a range of phases.
 func (p phase) through(last phase) string { return fmt.Sprintf("$ttl %d-%d ", p, last+1) }
 
+// notThrough returns the opposite match.
+func (p phase) notThrough(last phase) string { return fmt.Sprintf("$ttl != %d-%d ", p, last+1) }
+
 // A probe is an ICMP echo request with this identifier, whose data begins with probeMagic.
 const (
 	probeID    = 7180

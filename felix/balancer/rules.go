@@ -102,6 +102,7 @@ func tunnelChains(v *view) []chain {
 		base("prerouting-raw", "filter hook prerouting priority -320",
 			"iifname $pod accept",
 			"iifname $tunnel goto from-tunnel",
+			"$tcp accept",
 			when(len(v.ends) > 0, "%s$ip daddr %s $ip saddr @nodes goto own", outer+encrypted, list(v.ends)),
 			"$reply $ip saddr @nodes fib daddr type local goto own",
 		),
@@ -130,7 +131,7 @@ func tunnelChains(v *view) []chain {
 		),
 		regular("to-tunnel",
 			"meta mark set $own notrack",
-			// "dup" sets Don't Fragment, and the pod's MTU may be smaller than the datagram.
+			// "dup" sets Don't Fragment, and the pod's MTU may be smaller than the datagram. Linux 7.3 ignores the rule.
 			when(v.family == ipv4, "$udp ip frag-off set 0"),
 			"$ip daddr @addresses goto count-sent",
 		),
@@ -139,16 +140,17 @@ func tunnelChains(v *view) []chain {
 			when(v.family == ipv6, "icmpv6 type 2 ct state invalid meta mark set meta mark or $own"),
 		),
 		// Priority 90 precedes SNAT, which would give a pod's packet the source of a node.
-		base("postrouting-guard", "filter hook postrouting priority 90",
+		base("postrouting", "filter hook postrouting priority 90",
+			"tcp flags & 0x2 == 0 ct state established accept",
 			outer+"$ip saddr != @nodes goto drop-not-node",
-			outer+"meta mark & $own == 0 fib saddr type local goto drop-not-node",
+			"meta mark & $own != 0 accept",
+			outer+"fib saddr type local goto drop-not-node",
+			// Every connection may enter the tunnel later.
+			fmt.Sprintf("tcp flags & 0x12 == 0x12 ct original $ip daddr @addresses tcp option maxseg size set %d", v.mtu-pick(v.family, 40, 60)),
+			"oifname != $pod $frontend @frontends goto untranslated",
 		),
-		// Priority 200 follows the reversal of DNAT. Every connection may enter the tunnel later.
-		base("postrouting", "filter hook postrouting priority 200",
-			fmt.Sprintf("tcp flags 0x2 $ip saddr @addresses tcp option maxseg size set %d", v.mtu-pick(v.family, 40, 60)),
-			// The routers would return the packet, and it would get a new TTL each time.
-			"$frontend @frontends oifname != $tunnel $ip saddr != @nodes $ip saddr != @pods goto drop-no-endpoint",
-		),
+		// The routers would return the packet, and it would get a new TTL each time. 0x4000 requests kube-proxy's masquerading.
+		regular("untranslated", "jump internal", "meta mark & 0x4000 == 0 goto drop-no-endpoint"),
 	}
 }
 
@@ -162,7 +164,11 @@ func entryChains(strict []int) []chain {
 		),
 		regular("invalid", "jump internal", "$error goto icmp-error", "$frontend @frontends notrack"),
 		// Priority -105 follows the preDNAT policies, and precedes DNAT.
-		base("prerouting", "filter hook prerouting priority -105", "$frontend @frontends goto balance"),
+		base("prerouting", "filter hook prerouting priority -105",
+			"iifname $pod accept",
+			"ct state established $tcp "+phaseSearch.notThrough(phaseOpen)+"accept",
+			"$frontend @frontends goto balance",
+		),
 		// Clients inside the cluster stay with kube-proxy, which translates on their own node.
 		regular("internal", "iifname $pod accept", `iifname "lo" accept`, "$ip saddr @pods accept", "$ip saddr @nodes accept"),
 		regular("from-router",

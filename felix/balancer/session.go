@@ -185,7 +185,7 @@ func (s *session) hasMember(result reachability) bool {
 func (s *session) writeRules(ctx context.Context, now time.Time, resync bool) (err error) {
 	for _, x := range s.stacks {
 		if next := x.update(now); !next.IsZero() {
-			x.timer.Reset(next.Sub(now))
+			x.timer.Reset(max(next.Sub(now), time.Second)) // one transaction ends the windows of many addresses
 		}
 		err = errors.Join(err, x.groups.Sync(ctx, resync))
 	}
