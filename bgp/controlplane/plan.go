@@ -185,6 +185,12 @@ func (p *plan) uncarried() []string {
 	return bgp.Uncarried(p.snap, p.node, p.speaker)
 }
 
+func (p *plan) reachesRouter() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.speaker == nil || bgp.ReachesRouter(p.snap, p.node, p.speaker)
+}
+
 type planStatus struct {
 	problems []model.Problem
 	warnings []string

@@ -46,6 +46,10 @@ func (c *ControlPlane) Warnings() []string {
 	if time.Since(c.started) > addressesTimeout {
 		out = append(c.plan.uncarried(), out...)
 	}
+	if !c.plan.reachesRouter() && c.services.Status().Selected > 0 {
+		out = append(out, "advertise-from selects this node, but it has no session with a router, and other nodes re-advertise those routes "+
+			"only with an unchanged next hop; add a BGPPeer for this node, or select other nodes")
+	}
 	if c.watchdog.NoRealtime() {
 		out = append(out, "`causeway bfd` has no real-time priority, so BFD sessions may go down while all CPUs are busy; its log has the cause")
 	}
