@@ -45,7 +45,8 @@ func TestRepair(t *testing.T) {
 	n := l.nodes[0]
 	want := n.state("")
 	for _, damage := range []string{
-		"nft delete table ip causeway-balancer", "nft flush chain ip6 causeway-balancer balance",
+		"nft delete table ip causeway-balancer", "(echo flush ruleset; nft list table inet host) | nft -f -",
+		"nft flush chain ip6 causeway-balancer balance",
 		"ip link delete balance.cali", "ip link set balance.cali down", "ip route flush table 7180", "ip -6 route flush table 7180",
 		"ip rule delete table 7180", "ip neigh flush dev balance.cali nud permanent",
 		"(echo flush ruleset; nft list ruleset) | nft -f -", // it also shows that nft(8) can load the rules

@@ -70,7 +70,7 @@ func (b *Balancer) obstacle(hostEndpoints []string, snap *model.Snapshot, thorou
 	case b.cfg.Takeover:
 		return errors.New("the takeover from Calico is open; finish it")
 	case named >= 0 && !slices.Contains(hostEndpoints, model.BalancerDevice):
-		return fmt.Errorf("packets from the tunnel would bypass the HostEndpoint of %s; add one with interfaceName %s", hostEndpoints[named], model.BalancerDevice)
+		return fmt.Errorf("packets from the tunnel would bypass the HostEndpoint of %s; add one with interfaceName %s and the uplink's labels", hostEndpoints[named], model.BalancerDevice)
 	case thorough && linkExists(ipvsDevice):
 		return errors.New("IPVS would take the tunnel's packets; use kube-proxy's mode iptables or nftables, and delete the link " + ipvsDevice)
 	case b.session == nil:

@@ -193,6 +193,9 @@ func TestFlood(t *testing.T) {
 		binary.BigEndian.PutUint16(ack[16:], external.Checksum(slices.Concat(from, to, []byte{0, model.ProtocolTCP, 0, 20}, ack)))
 		_, err := raw.Write(ack)
 		must(t, err)
+		if port%20 == 0 { // it also keeps the queues from overflowing
+			l.use(connections[:1])
+		}
 	}
 	l.use(connections)
 	if dropped := l.count("no-connection"); dropped < packets/2 {

@@ -3,7 +3,9 @@ package nft
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
+	"math"
 
 	"golang.org/x/sys/unix"
 
@@ -59,6 +61,18 @@ func Subscribe(bufferBytes int) (*Subscription, error) {
 		return nil, fmt.Errorf("nf_tables events: %w", err)
 	}
 	return &Subscription{w}, nil
+}
+
+// OnlyTables makes the kernel drop the notifications of the tables whose names do not begin with four bytes. It checks
+// only the first notification of a datagram, so it can hide a small change in a transaction on several tables.
+func (s *Subscription) OnlyTables(prefix [4]byte) error {
+	const offsetName = nlmsg.HeaderLen + HeaderLen + unix.SizeofNlAttr
+	return s.watcher.Filter([]unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offsetName},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: binary.BigEndian.Uint32(prefix[:]), Jt: 1},
+		{Code: unix.BPF_RET | unix.BPF_K},
+		{Code: unix.BPF_RET | unix.BPF_K, K: math.MaxUint32},
+	})
 }
 
 // Run calls each for every notification, also for those of the caller's own transactions. It calls lost after the kernel

@@ -18,6 +18,7 @@ type Groups struct {
 
 // NewGroups returns the declaration of an empty table.
 func NewGroups(table *Reconciler) *Groups {
+	table.large = true
 	return &Groups{table: table, groups: map[string][]Key{}, want: Contents{Active().Key: Active()}, dirty: map[Key]bool{}}
 }
 

@@ -22,6 +22,8 @@ type Reconciler struct {
 	log     *slog.Logger
 	changed func()
 	stale   atomic.Bool
+	// large is set if a read is expensive. kube-proxy's transactions must then not overflow the subscription.
+	large bool
 
 	// conn is nil while the table is unused. Its port identifies the notifications of this Reconciler's transactions.
 	conn    *nft.Writer

@@ -14,6 +14,9 @@ func (r *Reconciler) watch(own uint32) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.large {
+		_ = subscription.OnlyTables([4]byte([]byte(r.table.Name))) // without the filter there are only more reads
+	}
 	changed := func() {
 		r.stale.Store(true)
 		r.changed()

@@ -29,6 +29,9 @@ func (c *checker) balancer(b *v3.BGPConfiguration, services *model.ServiceRanges
 	}
 	port := c.balancerPort(b.Annotations[AnnotationBalancePort])
 	out.Ranges = c.balancedRanges(b.Annotations[AnnotationBalance], slices.Concat(services.LoadBalancerIPs, services.ExternalIPs))
+	if out.Enabled() && b.UID == "" {
+		c.tolerated(".metadata.uid", "is missing, so a host that forges a node's address can send through the balancer's tunnel; set it to a random text, the same on all nodes")
+	}
 	if out.Enabled() {
 		sum := sha256.Sum256([]byte(b.UID))
 		copy(out.Cookie[:], sum[:])
