@@ -1,7 +1,10 @@
 package felix
 
 import (
+	"slices"
+
 	"github.com/causeway-net/causeway/felix/balancer"
+	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -12,6 +15,22 @@ func (d *Dataplane) buildBalancer() {
 		HostEndpoints: d.policy.HostInterfaces,
 		Exempt:        func(on bool) { d.setExemption(&d.exemptions.balancer, on) },
 	})
+}
+
+// balancerWarnings adds a warning if this node has forward policies, which do not see the packets that it passes on. A
+// HostEndpoint for the tunnel shows that the operator has considered them.
+func (d *Dataplane) balancerWarnings() []string {
+	out := d.balancer.Warnings()
+	if !d.Snapshot().BGP.Balancer.Enabled() {
+		return out
+	}
+	interfaces, _ := d.policy.HostInterfaces()
+	filters := func(ep policy.Endpoint) bool { return ep.Interface == "*" && len(ep.ForwardIngress.Tiers) > 0 }
+	if !slices.Contains(interfaces, model.BalancerDevice) && slices.ContainsFunc(d.policy.Endpoints(), filters) {
+		out = append(out, "balancer: this node's applyOnForward policies do not filter the clients of other nodes' pods; use preDNAT, "+
+			"or apply them on all nodes, each with a HostEndpoint for "+model.BalancerDevice)
+	}
+	return out
 }
 
 // SetService sets a Service, or deletes it if svc is nil.

@@ -89,7 +89,7 @@ func (d *Dataplane) Warnings() []string {
 		status.Messages(d.PolicyErr(), d.connectionsErr(), nflogErr, named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
 		union(d.diag.Warnings(), d.firewall.warnings(d.Snapshot(), d.cfg.Node, d.links.Names(), d.filter.Guards())),
 		status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
-		d.egress.Warnings(), d.balancer.Warnings(), d.names.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
+		d.egress.Warnings(), d.balancerWarnings(), d.names.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
 	)
 }
 
