@@ -16,6 +16,9 @@ var secrets = []struct {
 	{regexp.MustCompile(`\beyJ[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*`), removed}, // a JSON Web Token
 	{regexp.MustCompile(`(?i)((?:password|passwd|passphrase|secret|token|api[_-]?key|private[_-]?key)\\?["']?\s*[:=]\s*)(\\?"(?:[^"\\]|\\[^"])*\\?"|'[^']*'|[^\s,;}\]"']+)`), "${1}" + removed},
 	{regexp.MustCompile(`://[^/\s:@]+:[^/\s@]+@`), "://" + removed + "@"},
+	// The balancer's cookie is a group address, in a neighbour entry and in a rule. nft may print the rule's as a number.
+	{regexp.MustCompile(`(dev balance\.cali lladdr |ether daddr != )03(:[0-9a-f]{2}){5}`), "${1}" + removed},
+	{regexp.MustCompile(`(@ll,0,48 != )\w+`), "${1}" + removed},
 }
 
 // Scrub redacts passwords, tokens and keys.
