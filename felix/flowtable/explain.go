@@ -1,6 +1,7 @@
 package flowtable
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -25,6 +26,8 @@ func (o *Offload) Explain(ctx context.Context, p trace.Packet) string {
 		return no + st.Inactive
 	case p.Protocol != model.ProtocolTCP && p.Protocol != model.ProtocolUDP:
 		return no + "the flowtable takes only TCP and UDP"
+	case slices.ContainsFunc(o.wanted().balanced, func(n netip.Prefix) bool { return n.Contains(cmp.Or(p.FirstDst, p.Dst)) }):
+		return no + "the address is in a balanced range, and the balancer must see each packet"
 	case slices.Contains(o.wanted().dnsPorts, p.DstPort):
 		return no + "DNS uses this port, and policy by name must see its answers"
 	}
