@@ -154,6 +154,8 @@ type ServiceRoute struct {
 	Peers []netip.Addr `json:"peers,omitempty"`
 	// Weight is the number of endpoints in the route's link bandwidth, or 0.
 	Weight uint32 `json:"weight,omitempty"`
+	// Balancing describes how the reporting node balances the address. It is empty outside the balanced ranges.
+	Balancing string `json:"balancing,omitempty"`
 	// Expected marks a result for other nodes. It follows from the datastore and was not observed.
 	Expected bool `json:"expected,omitempty"`
 }
