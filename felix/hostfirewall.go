@@ -24,7 +24,8 @@ type firewallProbe struct {
 	trace.Packet
 	what       string
 	returnLink string // of the route to the source; empty if unknown
-	egressMark bool   // it is an outer packet of the egress tunnel
+	exempt     bool   // it has model.ExemptMark
+	noTrack    string // names the rules that exempt it from conntrack
 }
 
 // firewallView is the input of the probes of one family.
@@ -90,7 +91,7 @@ func (v firewallView) featureProbes() (out []firewallProbe) {
 	}
 	if port := v.snap.Felix.Egress.Defaulted().Port; !wg.Enabled { // otherwise it arrives inside WireGuard
 		for _, p := range v.fromNode(model.ProtocolUDP, port, fmt.Sprintf("the egress tunnel (UDP port %d)", port)) {
-			p.egressMark = true
+			p.exempt = true
 			out = append(out, p)
 		}
 	}
@@ -110,8 +111,37 @@ func (v firewallView) featureProbes() (out []firewallProbe) {
 	return out
 }
 
+// balancerProbes returns the probes of the balancer's tunnel, and of a connection that arrives through it.
+func (v firewallView) balancerProbes() (out []firewallProbe) {
+	config := &v.snap.BGP.Balancer
+	i := slices.IndexFunc(config.Ranges, func(p netip.Prefix) bool { return model.FamilyIndex(p.Addr().Is6()) == v.family })
+	if i < 0 {
+		return nil
+	}
+	if !v.snap.Felix.WireGuard.Device(v.family).Enabled { // otherwise it arrives inside WireGuard
+		for _, p := range v.fromNode(model.ProtocolUDP, config.Port, fmt.Sprintf("the balancer's tunnel (UDP port %d)", config.Port)) {
+			p.exempt = true
+			p.noTrack = "the balancer"
+			out = append(out, p)
+		}
+	}
+	pod := v.podAddress(true)
+	if !pod.IsValid() {
+		return out
+	}
+	anywhere := [2]netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}[v.family]
+	return append(out, firewallProbe{
+		Packet: trace.Packet{
+			Src: anywhere, Dst: pod, In: model.BalancerDevice, Out: model.WorkloadPrefix + "0", Protocol: model.ProtocolTCP, DstPort: samplePort,
+			FirstDst: config.Ranges[i].Addr(), FirstDstPort: samplePort,
+		},
+		what:       "balanced connections; allow forwarding from " + model.BalancerDevice + ", without a reverse path check (firewalld: IPv6_rpfilter=no)",
+		returnLink: v.uplink,
+	})
+}
+
 // hostFirewall finds the rules of the host's firewall that drop a probe. It reads no rules unless the host has firewalld,
-// or WireGuard or egress addresses are enabled.
+// or WireGuard, egress addresses or the balancer are enabled.
 type hostFirewall struct{ cache firewall.Cache[[]string] }
 
 var firewalldTable = nft.Table{Family: nft.INet, Name: "firewalld"}
@@ -121,7 +151,7 @@ func (f *hostFirewall) warnings(snap *model.Snapshot, self string, uplinks []str
 		firewalld, _ := firewalldTable.Exists() // felix/diag reports rules that cannot be read
 		for family, guard := range guards {
 			v := firewallView{snap, self, append(slices.Clip(uplinks), "*")[0], family, guard}
-			probes := v.featureProbes()
+			probes := append(v.featureProbes(), v.balancerProbes()...)
 			if firewalld {
 				probes = append(v.podProbes(), probes...)
 			}
@@ -152,7 +182,8 @@ func droppedProbes(probes []firewallProbe, v6 bool) (out []string) {
 		return []string{"the host's firewall: cannot read its rules: " + err.Error()}
 	}
 	for _, p := range probes {
-		rules.ReturnInterface, rules.EgressTunnel = p.returnLink, p.egressMark
+		rules.ReturnInterface, rules.Exempt = p.returnLink, p.exempt
+		rules.NoTrack = p.noTrack
 		for _, found := range rules.Evaluate(p.Packet) {
 			if found.Drops {
 				out = union(out, []string{"the host's firewall: " + found.Where + " drops " + p.what})

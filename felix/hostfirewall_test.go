@@ -48,4 +48,13 @@ func TestHostFirewall(t *testing.T) {
 	want("IPv6_rpfilter=no")
 	snap.Egress[0].Holders = []string{"b"}
 	want()
+
+	snap.Blocks = append(snap.Blocks, model.Block{CIDR: netip.MustParsePrefix("fd00::40/122"), Node: "a"})
+	snap.BGP.Balancer = model.Balancer{Port: 7181, Ranges: []netip.Prefix{netip.MustParsePrefix("fd03::/64")}}
+	sandbox.Run(t, "nft", `flush chain inet firewalld through; table inet firewalld { chain through { iifname "cali*" accept; iifname eth0 accept; reject; }; }`)
+	want("chain in drops the balancer's tunnel (UDP port 7181)", "chain pre drops balanced", "chain through drops balanced")
+	sandbox.Run(t, "nft", "insert rule inet firewalld in udp dport 7181 ct state new accept; insert rule inet firewalld through ct status dnat accept")
+	want("chain in drops the balancer's tunnel", "IPv6_rpfilter=no") // the tunnel is untracked
+	sandbox.Run(t, "nft", "insert rule inet firewalld in udp dport 7181 accept; flush chain inet firewalld pre")
+	want()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/enforce"
@@ -12,8 +13,23 @@ import (
 	"github.com/causeway-net/causeway/internal/status"
 )
 
-// AddHandlers sets the status server's handlers of the dataplane's diagnostic queries.
-func (d *Dataplane) AddHandlers(to *status.Config) { d.diag.AddHandlers(to) }
+// AddHandlers sets the status server's handlers of the dataplane's diagnostic queries, and extends that of /service.
+func (d *Dataplane) AddHandlers(to *status.Config) {
+	d.diag.AddHandlers(to)
+	if routes := to.Service; routes != nil {
+		to.Service = func(id model.ServiceID) []model.ServiceRoute { return d.addBalancing(id, routes(id)) }
+	}
+}
+
+// addBalancing adds the balancer's state to this node's rows.
+func (d *Dataplane) addBalancing(id model.ServiceID, routes []model.ServiceRoute) []model.ServiceRoute {
+	for i, r := range routes {
+		if !r.Expected {
+			routes[i].Balancing = d.balancer.ExplainService(id, r.Address)
+		}
+	}
+	return routes
+}
 
 // FlowSources returns the applied policy and the denied packets, for flow records.
 func (d *Dataplane) FlowSources() (*enforce.Enforcer, *denied.Listener) {
@@ -40,6 +56,10 @@ func (h diagHost) Guards() [2]model.EncapGuard { return h.filter.Guards() }
 
 func (h diagHost) ExplainOffload(ctx context.Context, p trace.Packet) string {
 	return h.offload.Explain(ctx, p)
+}
+
+func (h diagHost) ExplainBalancer(client netip.Addr, protocol uint8, to netip.AddrPort) balancer.Path {
+	return h.balancer.Explain(client, protocol, to)
 }
 
 func (h diagHost) BestPeers(ctx context.Context, p netip.Prefix) []netip.Addr {

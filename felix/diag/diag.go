@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 
+	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/diag/dnscause"
@@ -31,6 +32,8 @@ type Host interface {
 	Guards() [2]model.EncapGuard
 	// ExplainOffload returns whether the flowtable forwards connections like the packet's, or "" if it does not apply.
 	ExplainOffload(context.Context, trace.Packet) string
+	// ExplainBalancer returns how the balancer handles a new connection.
+	ExplainBalancer(client netip.Addr, protocol uint8, to netip.AddrPort) balancer.Path
 	// BestPeers returns the BGP peers whose paths to a prefix are in use.
 	BestPeers(context.Context, netip.Prefix) []netip.Addr
 }
@@ -83,7 +86,7 @@ func (d *Diagnostics) AddHandlers(to *status.Config) {
 	node := hop.New(hop.Config{
 		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables, Offload: host.ExplainOffload,
 		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables, Attached: host.Endpoints,
-		Egress: host, Marks: d.cfg.Marks, Label: d.cfg.Policy.Label, DNS: d.cfg.DNS,
+		Egress: host, Marks: d.cfg.Marks, Label: d.cfg.Policy.Label, DNS: d.cfg.DNS, Balancer: host.ExplainBalancer,
 	})
 	to.Policy, to.Explain, to.Denied, to.Hop, to.Find = d.Policies, d.Trace, d.Denied, node.Evaluate, node.Find
 	to.DNSNames = d.DNSNames

@@ -135,7 +135,7 @@ func followAdvertised(ctx context.Context, f Fabric, p Packet) (*Answer, error) 
 		for j := before; j < len(out.Trips); j++ {
 			t := &out.Trips[j]
 			t.Entry = node
-			if h := t.Request.firstHop(); h != nil && h.Next != nil && t.Request.To == p.To && h.Verdict() == Passes {
+			if h := t.Request.firstHop(); h != nil && t.Owner == "" && h.Next != nil && t.Request.To == p.To && h.Verdict() == Passes {
 				t.untranslated(node, "the Service at "+netip.AddrPortFrom(p.To, p.Port).String())
 				continue
 			}
@@ -197,7 +197,7 @@ func hasServiceRules(ctx context.Context, f Fabric, ads *Advertisements, p Packe
 		return false
 	}
 	h, err := f.Hop(ctx, nodes[0], HopRequest{Packet: p})
-	return err == nil && (len(h.Backends) > 0 || slices.ContainsFunc(h.Steps, func(s Step) bool { return s.Place == PlaceService && s.Verdict == Stops }))
+	return err == nil && (len(h.Backends) > 0 || len(h.Owners) > 0 || slices.ContainsFunc(h.Steps, func(s Step) bool { return s.Place == PlaceService && s.Verdict == Stops }))
 }
 
 // byReason lists the distinct reasons, each with its nodes.

@@ -140,6 +140,7 @@ func (a *Answer) checkService(node string, service Place) {
 		t := &a.Trips[i]
 		at, first := cmp.Or(t.Entry, node), t.Request.firstHop()
 		switch {
+		case t.Owner != "": // kube-proxy has no part in it
 		case t.Request.To != a.To:
 			t.Request.flagStaleBackend(at, service)
 		case first != nil && first.Untracked: // the node answers at the address, as for NodeLocal DNSCache, or reports the cause

@@ -62,6 +62,8 @@ type HopRequest struct {
 	Service netip.Addr
 	// Conntrack is Hop.Conntrack of the request, for its reply on the same node. Older agents return and get none.
 	Conntrack Conntrack
+	// Owner is one of the node's Hop.Owners. Older agents return and get none.
+	Owner string
 }
 
 // Conntrack is a node's state of a connection after the request.
@@ -101,6 +103,9 @@ type Hop struct {
 	// Backends are the pods that the node may select for a Service address. If it is set, evaluation stopped there, and
 	// the caller repeats the request for each backend.
 	Backends []netip.AddrPort `json:"backends,omitempty"`
+	// Owners are the nodes to which this node balances the destination. If it is set, evaluation stopped there, and the
+	// caller repeats the request for each owner.
+	Owners []Owner `json:"owners,omitempty"`
 	// Source is the source address after SNAT. It is invalid without SNAT.
 	Source netip.Addr `json:"source,omitzero"`
 	// Egress is the egress address that the connection uses, on the client's node and on the holder.

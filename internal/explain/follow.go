@@ -38,6 +38,8 @@ type Trip struct {
 	Reply   *Path `json:"back,omitempty"`
 	// Entry is the node of Answer.Entries at which the trip starts, or empty.
 	Entry string `json:"entry,omitempty"`
+	// Owner is the node to which the connection is balanced, or empty.
+	Owner string `json:"owner,omitempty"`
 	// Egress is the source address that the destination sees, if that is an egress address.
 	Egress netip.Addr `json:"egress,omitzero"`
 }
@@ -114,7 +116,7 @@ func (a *Answer) follow(ctx context.Context, f Fabric, s start) {
 		w := newWalk(f)
 		w.outside, w.known, w.pick = s.outside, known, s.offset+i
 		a.Trips = append(a.Trips, throughAmbientMesh(ctx, f, s, w.trip(ctx, s.node, q)))
-		if left := w.service.backends - (i + 1); left <= 0 || i+1 == s.limit {
+		if left := cmp.Or(w.balancing.backends, w.service.backends) - (i + 1); left <= 0 || i+1 == s.limit {
 			a.More = max(a.More, left)
 			break
 		}
@@ -146,6 +148,7 @@ type walk struct {
 	untracked map[string]bool      // nodes on which the connection bypasses conntrack
 	conntrack map[string]Conntrack // by node
 	egress    egressState
+	balancing balancing
 }
 
 type nodeRequest struct {
@@ -196,7 +199,7 @@ func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, erro
 	if err != nil {
 		return nil, err
 	}
-	if len(h.Backends) > 0 {
+	if len(h.Backends) > 0 || len(h.Owners) > 0 {
 		w.known[nodeRequest{node, q}] = h
 	}
 	if !reply {
@@ -217,8 +220,9 @@ func (w *walk) query(ctx context.Context, node string, q HopRequest) (*Hop, erro
 // trip traces the packet and, unless it is dropped, the reply.
 func (w *walk) trip(ctx context.Context, node string, q HopRequest) Trip {
 	there, end := w.tracePath(ctx, node, q)
-	t := Trip{Request: there, Egress: w.egress.addr}
-	if there.Verdict == Stops || end.node == "" {
+	t := Trip{Request: there, Egress: w.egress.addr, Owner: w.balancing.owner}
+	unknownBackend := t.Owner != "" && w.service.node == ""
+	if there.Verdict == Stops || end.node == "" || unknownBackend {
 		return t
 	}
 	back := HopRequest{Reply: true, Packet: Packet{
@@ -288,6 +292,10 @@ func (w *walk) tracePath(ctx context.Context, node string, q HopRequest) (*Path,
 			}
 			continue
 		}
+		if len(h.Owners) > 0 {
+			q.Owner = w.selectOwner(h.Owners)
+			continue
+		}
 		if len(h.Backends) > 0 {
 			q = w.selectBackend(out, node, q, h.Backends)
 			continue
@@ -330,6 +338,7 @@ func (w *Path) addUnreachable(node, why string) {
 // next returns the next node and the request for it. The node is empty if the trace cannot continue.
 func (w *walk) next(ctx context.Context, out *Path, size *pathMTU, h *Hop, q HopRequest) (string, HopRequest) {
 	q.First, q.At, q.Tunnel, q.Egress = netip.AddrPort{}, h.Next.Addr, "", netip.Addr{}
+	q.Owner = ""
 	if t := w.egress.tunnel(h, q.Reply); t != nil {
 		if t.Outer.To.IsValid() {
 			outer, _ := newWalk(w.f).tracePath(ctx, h.Node, HopRequest{Packet: t.Outer})
@@ -356,6 +365,7 @@ func (w *walk) next(ctx context.Context, out *Path, size *pathMTU, h *Hop, q Hop
 // skipToDestination continues at the destination's node after a segment that cannot be checked.
 func (w *walk) skipToDestination(ctx context.Context, from string, q HopRequest) (string, HopRequest) {
 	q.At, q.Tunnel, q.Egress = netip.Addr{}, "", netip.Addr{}
+	q.Owner = ""
 	for s := range w.sources { // Find does not know every address that a node masquerades to
 		if q.Reply && s.addr == q.To && s.node != from {
 			return s.node, q

@@ -22,6 +22,7 @@ func (q HopRequest) Values() url.Values {
 	set("first", q.First.IsValid(), q.First.String())
 	set("egress", q.Egress.IsValid(), q.Egress.String())
 	set("service", q.Service.IsValid(), q.Service.String())
+	set("owner", q.Owner != "", q.Owner)
 	set("reply", q.Reply, "true")
 	set("untracked", q.Conntrack.Untracked, "true")
 	set("connmark", q.Conntrack.Mark != 0, fmt.Sprint(q.Conntrack.Mark))
@@ -39,7 +40,7 @@ func ParseHopRequest(v url.Values) (q HopRequest, err error) {
 	}
 	for name := range v {
 		switch name {
-		case "from", "to", "protocol", "port", "from-port", "at", "tunnel", "first", "reply", "egress", "service", "untracked", "connmark", "connmark-unknown":
+		case "from", "to", "protocol", "port", "from-port", "at", "tunnel", "first", "reply", "egress", "service", "untracked", "connmark", "connmark-unknown", "owner":
 		default:
 			return q, fmt.Errorf("%s: unknown parameter", name)
 		}
@@ -78,6 +79,7 @@ func ParseHopRequest(v url.Values) (q HopRequest, err error) {
 			return HopRequest{}, invalid("first", "an address and a port, such as 10.96.0.1:443")
 		}
 	}
+	q.Owner = v.Get("owner")
 	if q.Tunnel = v.Get("tunnel"); len(q.Tunnel) > maxInterfaceName {
 		return HopRequest{}, invalid("tunnel", "the name of an interface")
 	}

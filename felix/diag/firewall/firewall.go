@@ -60,8 +60,8 @@ type Rules struct {
 	SkipOwn bool
 	// Masqueraded is set if the packet has kube-proxy's masquerade mark.
 	Masqueraded bool
-	// EgressTunnel is set for an outer packet of the egress tunnel, which has egress.OwnMark.
-	EgressTunnel bool
+	// Exempt is set for a packet with model.ExemptMark, such as those of the egress tunnel and of the balancer.
+	Exempt bool
 	// ReturnInterface is the interface of the route to the packet's source, or empty if unknown.
 	ReturnInterface string
 }

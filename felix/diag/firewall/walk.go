@@ -104,7 +104,7 @@ func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bo
 			case "mark":
 				sure = w.matchMark(c, arg)
 			case "egress mark":
-				sure = truthOf(w.rules.EgressTunnel)
+				sure = truthOf(w.rules.Exempt)
 			case "choice":
 				random = true
 			case "vmap":

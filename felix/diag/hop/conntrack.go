@@ -54,6 +54,9 @@ func (p *packet) track(context.Context) error {
 	p.rules.Established, p.rules.OwnMarks = p.q.Reply, p.cfg.Marks.Accept|p.cfg.Marks.Pass
 	p.rules.ConnMark = firewall.Mark{Value: p.q.Conntrack.Mark, Unknown: p.q.Conntrack.UnknownMark}
 	p.rules.NoHostEndpoints = !slices.ContainsFunc(p.endpoints, func(ep policy.Endpoint) bool { return ep.ID.Kind == model.EndpointHost })
+	if p.isBalancerTunnel() {
+		p.rules.NoTrack = noTrackBalancer
+	}
 	t, err := p.unrouted()
 	if err != nil {
 		return err

@@ -184,7 +184,7 @@ func (p *packet) policy(context.Context) error {
 		p.Pass("policy", "a reply on an established connection")
 		return nil
 	}
-	if is, _ := p.encapsulated(); is || p.isEgressTunnel() {
+	if is, _ := p.encapsulated(); is || p.isExempt() {
 		p.Pass("policy", "tunnel traffic between nodes is always allowed")
 		return nil
 	}
@@ -194,6 +194,9 @@ func (p *packet) policy(context.Context) error {
 	}
 	for i := range result.Stages {
 		s := &result.Stages[i]
+		if p.balancing == relaysToOwner && s.Point > trace.PreDNAT {
+			break
+		}
 		p.rules.Returned = p.rules.Returned || s.Point == trace.ToHost && s.Decision == 0
 		subject := s.Interface
 		if s.Endpoint.Name != "" {
@@ -220,20 +223,27 @@ func (p *packet) policy(context.Context) error {
 
 // findings returns the chains that drop or may drop a packet.
 func (p *packet) findings(t trace.Packet) []firewall.Finding {
-	p.rules.Invalid, p.rules.Masqueraded, p.rules.EgressTunnel = p.invalid(), p.masquerade, p.isEgressTunnel()
+	p.rules.Invalid, p.rules.Masqueraded, p.rules.Exempt = p.invalid(), p.masquerade, p.isExempt()
 	if back, err := p.kernel.Route(netip.Addr{}, p.q.From, ""); err == nil && back.NextHops == 1 {
 		p.rules.ReturnInterface = back.Name
 	}
 	return p.rules.Evaluate(t)
 }
 
-// firewall evaluates the host's firewall.
-func (p *packet) firewall(context.Context) error {
-	var findings []firewall.Finding
+// allFindings returns the findings of each pass of the packet through the host's firewall.
+func (p *packet) allFindings() (findings []firewall.Finding) {
+	if p.balancing == relaysToOwner {
+		return p.relayFindings()
+	}
 	for _, t := range p.firewallPasses() {
 		findings = append(findings, p.findings(t)...)
 	}
-	for _, f := range findings {
+	return findings
+}
+
+// firewall evaluates the host's firewall.
+func (p *packet) firewall(context.Context) error {
+	for _, f := range p.allFindings() {
 		if f.Refusal != 0 {
 			p.refuse(f.Refusal)
 			return nil
@@ -265,7 +275,7 @@ func (p *packet) accept() string {
 	}
 	t := p.traced()
 	text += " from " + t.Src.String()
-	if p.In != "" {
+	if p.In != "" && p.balancing != relaysToOwner { // the copy for the owner has no input interface
 		text += " arriving on " + p.In
 	}
 	text += " to " + t.Dst.String()

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
@@ -53,6 +54,8 @@ type Config struct {
 	Attached func() []model.Endpoint
 	// Egress is the state of the egress addresses. Optional.
 	Egress Egress
+	// Balancer returns how the balancer handles a new connection. Optional.
+	Balancer func(client netip.Addr, protocol uint8, to netip.AddrPort) balancer.Path
 	// DNS has the learned names. Optional.
 	DNS dnscause.Learner
 	// Marks are the mark bits of policy. Optional.
@@ -79,6 +82,7 @@ type packet struct {
 	fib        lookup.Result
 	masquerade bool // kube-proxy masquerades the packet
 	nat        firewall.Translation
+	balancing  balancerRole
 	role       egressRole
 	egress     egress.Path // for the role clientRequest
 	noTrack    string      // the foreign chain that exempts the packet from conntrack
@@ -102,18 +106,24 @@ func (n *Node) Evaluate(ctx context.Context, q explain.HopRequest) (*explain.Hop
 	if p.rules, err = firewall.ReadAllHooks(ctx, q.To.Is6(), n.cfg.IgnoredTables...); err != nil {
 		return nil, fmt.Errorf("read the host's firewall: %w", err)
 	}
-	for _, step := range []func(context.Context) error{
-		p.withinPod, p.enter, p.mesh, p.decrypt, p.track, p.routeToService, p.service, p.steer, p.route, p.guard, p.checkBothDirections, p.policy, p.fullTables,
-		p.firewall, p.saveConntrack, p.offload, p.leave, p.socket,
-	} {
-		if err := step(ctx); err != nil {
-			return nil, err
-		}
-		if p.stopped {
-			break
-		}
+	err = p.run(ctx,
+		p.withinPod, p.skipUntracedReply, p.enter, p.mesh, p.decrypt, p.track, p.routeToService, p.balance, p.service, p.steer, p.route,
+		p.guard, p.checkBothDirections, p.policy, p.fullTables, p.firewall, p.saveConntrack, p.offload, p.leave, p.socket,
+	)
+	if err != nil {
+		return nil, err
 	}
 	return p.Hop, nil
+}
+
+// run evaluates steps until one ends the evaluation.
+func (p *packet) run(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil || p.stopped {
+			return err
+		}
+	}
+	return nil
 }
 
 // pod returns the local pod that has an address, or nil.

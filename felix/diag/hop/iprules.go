@@ -14,7 +14,7 @@ import (
 // flow returns the packet for a route lookup, without a mark. The owner of the sending socket is known only for a reply.
 func (p *packet) flow() (f lookup.Flow, unknown lookup.Unknown) {
 	f = lookup.Flow{From: p.q.From, To: p.q.To, In: p.In, Protocol: p.q.Protocol, FromPort: p.q.FromPort, Port: p.q.Port}
-	if tunnel, _ := p.encapsulated(); p.In != "" || tunnel || p.isEgressTunnel() || p.isReply() && p.q.Port == 0 {
+	if tunnel, _ := p.encapsulated(); p.In != "" || tunnel || p.isExempt() || p.isReply() && p.q.Port == 0 {
 		return f, unknown
 	}
 	if p.isReply() {

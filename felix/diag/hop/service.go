@@ -36,7 +36,7 @@ func (p *packet) routeToService(context.Context) error {
 // service evaluates the DNAT rules. For a Service address it returns the backends, and the caller repeats the request
 // for each. For such a repeated request it checks that the backend is still current.
 func (p *packet) service(ctx context.Context) error {
-	if p.isReply() || !trace.HasPorts(p.q.Protocol) || !p.q.First.IsValid() && p.inPool(p.q.To) {
+	if p.isReply() || p.balancing != notBalanced || !trace.HasPorts(p.q.Protocol) || !p.q.First.IsValid() && p.inPool(p.q.To) {
 		return nil
 	}
 	original := p.traced()

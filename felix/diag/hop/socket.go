@@ -18,7 +18,7 @@ import (
 
 // socket checks that the recipient of a request listens on the port.
 func (p *packet) socket(ctx context.Context) error {
-	if tunnel, _ := p.encapsulated(); tunnel || p.isEgressTunnel() || p.End == "" || p.isReply() || p.q.Port == 0 {
+	if tunnel, _ := p.encapsulated(); tunnel || p.isExempt() || p.End == "" || p.isReply() || p.q.Port == 0 {
 		return nil
 	}
 	protocol, known := map[uint8]string{model.ProtocolTCP: "TCP", model.ProtocolUDP: "UDP"}[p.q.Protocol]
