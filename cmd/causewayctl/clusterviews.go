@@ -315,8 +315,10 @@ func clusterService(cmd *cobra.Command, f *fleet.Fleet, words, args []string) (*
 		return nil, err
 	}
 	index := map[string]int{}
+	var observed []model.ServiceRoute
 	for _, node := range sortedNodes(out.Nodes) {
 		each(node, out.Nodes[node].([]model.ServiceRoute), func(r model.ServiceRoute) {
+			observed = append(observed, r)
 			severity := 0
 			if !advertised[r.Address] {
 				severity = 1
@@ -326,6 +328,7 @@ func clusterService(cmd *cobra.Command, f *fleet.Fleet, words, args []string) (*
 	}
 	slices.SortStableFunc(out.rows, func(x, y row) int { return strings.Compare(x.text, y.text) })
 	out.sort()
+	out.footer = append(out.footer, balancingLines(observed)...)
 	id := serviceID(args[0])
 	if out.Pending, err = f.WhyPending(cmd.Context(), id.Namespace, id.Name); err != nil {
 		out.footer = append(out.footer, "Address assignment not checked\t"+oneCell(err.Error()))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +21,7 @@ func serviceCommand(socket *string, asJSON *bool) *cobra.Command {
 		Long: "Show which nodes advertise each address of a Service, which do not, and why.\n\n" +
 			"For this node, yes means that a host route was sent to a BGP peer, and range that a route that covers the address\n" +
 			"was. Rows of other nodes are marked as expected: they follow from the datastore. kubectl causeway service queries\n" +
-			"each node. It also shows why a LoadBalancer Service is pending.",
+			"each node. It also shows why a LoadBalancer Service is pending, and how each address in a balanced range is balanced.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Second)
 			defer cancel()
@@ -52,6 +53,26 @@ func printService(w io.Writer, routes []model.ServiceRoute) {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", routeAddress(r), advertisedCell(r), plural.List(r.Nodes, maxNodeNames), r.Why)
 	}
+	if lines := balancingLines(routes); len(lines) > 0 {
+		fmt.Fprintf(w, "\n%s\n", strings.Join(lines, "\n"))
+	}
+}
+
+// balancingLines returns a line for each address in a balanced range, or several if the nodes differ.
+func balancingLines(routes []model.ServiceRoute) (lines []string) {
+	type result struct{ address, text string }
+	nodes := map[result][]string{}
+	for _, r := range routes {
+		if r.Balancing != "" {
+			key := result{routeAddress(r), r.Balancing}
+			nodes[key] = append(nodes[key], r.Nodes...)
+		}
+	}
+	for r, names := range nodes {
+		lines = append(lines, fmt.Sprintf("%s\ton %s: %s", r.address, plural.List(names, maxNodeNames), oneCell(r.text)))
+	}
+	slices.Sort(lines)
+	return lines
 }
 
 func advertisedCell(r model.ServiceRoute) string {
