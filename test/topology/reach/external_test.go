@@ -64,6 +64,7 @@ func (f *fabric) kubeProxy(t *testing.T, mode string) {
 		{7, object{"loadBalancerSourceRanges": []string{"192.0.2.0/24"}}, []place{pod3}},
 		{8, object{"sessionAffinity": "ClientIP", "sessionAffinityConfig": object{"clientIP": object{"timeoutSeconds": 600}}}, []place{pod1, pod2}},
 		{9, object{"externalTrafficPolicy": "Local", "internalTrafficPolicy": "Local"}, []place{n2}},
+		{10, object{}, []place{pod2, f.places[3], pod3}},
 	}
 	f.runKubeProxy(t, mode, services)
 	f.advertise(t, services)
@@ -105,6 +106,7 @@ func (f *fabric) kubeProxy(t *testing.T, mode string) {
 		c.to = []netip.AddrPort{at(s.clusterIP()), at(s.loadBalancer()), at(s.externalIP()), port(f.places[f.pods+f.rng.IntN(3)], s.number)}[f.rng.IntN(4)]
 		t.Logf("%s > %s, %s: %s", c.from.name, c.to, s, f.compare(t, c, "").Text().Summary)
 	}
+	t.Run("balancer", func(t *testing.T) { f.balancer(t, outside) })
 }
 
 // advertise passes the Services to the agents, which advertise their LoadBalancer addresses and external IPs.
