@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
@@ -18,6 +21,22 @@ const hostPolicy = `
 ---
 {apiVersion: projectcalico.org/v3, kind: GlobalNetworkPolicy, metadata: {name: client},
   spec: {selector: has(edge), applyOnForward: true, preDNAT: %t, ingress: [{action: Deny, source: {nets: [10.10.0.1/32]}}, {action: Allow}]}}`
+
+func tunnelEndpoint(node string) string {
+	return fmt.Sprintf(`
+---
+{apiVersion: projectcalico.org/v3, kind: HostEndpoint, metadata: {name: %s-balance, labels: {edge: "true"}}, spec: {node: %[1]s, interfaceName: balance.cali}}`, node)
+}
+
+func awaitBypassWarning(t *testing.T, n *lab.Node, want bool) {
+	t.Helper()
+	operator.Await(t, time.Minute, n, "the warning about applyOnForward", func(st status.Status) error {
+		if strings.Contains(fmt.Sprint(st.Warnings), "applyOnForward policies do not filter") != want {
+			return fmt.Errorf("warnings: %q", st.Warnings)
+		}
+		return nil
+	})
+}
 
 // balancer compares explain with real connections while the Services of kubeProxy are balanced.
 func (f *fabric) balancer(t *testing.T, outside place) {
@@ -72,8 +91,13 @@ func (f *fabric) balancer(t *testing.T, outside place) {
 	f.compare(t, toN3, "does not arrive|workload ingress")
 	f.manifests.Write(t, "client.yaml", fmt.Sprintf(hostPolicy, true))
 	f.compare(t, toN3, "pre-DNAT|n1:[failed] n2:["+kept(4))
+	awaitBypassWarning(t, n1, false)
 	f.manifests.Write(t, "client.yaml", fmt.Sprintf(hostPolicy, false))
 	f.compare(t, toN3, "n1:["+kept(4))
+	awaitBypassWarning(t, n1, true)
+	f.manifests.Write(t, "client.yaml", fmt.Sprintf(hostPolicy, false)+tunnelEndpoint("n1")+tunnelEndpoint("n3"))
+	awaitBypassWarning(t, n1, false)
+	f.compare(t, toN3, "n1:[failed] n2:[failed]")
 	f.manifests.Remove(t, "client.yaml")
 
 	mustRun(t, n3, fmt.Sprintf(chain, "input priority 0; udp dport 7180"))
