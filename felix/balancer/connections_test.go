@@ -70,6 +70,13 @@ func TestSearchEnds(t *testing.T) {
 	}
 }
 
+// TestOutdatedMember ends each search on a node that has not read a rollout.
+func TestOutdatedMember(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "", "u"})
+	l.set(endpoints{"", "", "r", "u"}, 0, 1, 2)
+	l.open(5, "udp")
+}
+
 // TestFlowBypassesOwner moves UDP flows that have arrived on their pod's node during the whole udpWindow.
 func TestFlowBypassesOwner(t *testing.T) {
 	l := newLab(t, endpoints{"r", "", "", ""})

@@ -89,6 +89,17 @@ func TestObstacles(t *testing.T) {
 	l.open(1, "tcp")
 }
 
+// TestForeignRules adds the rules of wg-quick, which have no priority and precede the balancer's.
+func TestForeignRules(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "r", ""})
+	l.sh(l.nodes[0].ns, `ip link add vpn up type veth; ip route add 10.0.0.0/16 via 10.0.0.1; ip route add fd00::/32 via fd00::1
+for f in -4 -6; do ip $f route add default dev vpn table 51820; ip $f rule add not fwmark 51820 table 51820; ip $f rule add table main suppress_prefixlength 0; done`)
+	l.open(10, "tcp")
+	l.nodes[1].stop()
+	l.sh(l.nodes[1].ns, "ip link delete balance.cali")
+	l.open(10, "tcp") // the probes must still use the tunnel
+}
+
 func TestOtherPort(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "", ""})
 	connections := l.open(2, "tcp", "udp")

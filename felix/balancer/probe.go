@@ -119,33 +119,47 @@ func (p *prober) listen(ctx context.Context, source probeSource) error {
 	if !source.addr.IsValid() {
 		return nil
 	}
-	config := net.ListenConfig{Control: configureProbeSocket}
-	socket, err := config.ListenPacket(ctx, pick(p.family, "ip4:1", "ip6:58"), source.addr.String())
+	// Only a socket that is bound to the device keeps IPv6 from taking another route. The replies arrive on an uplink.
+	// The probes of a dead node wait in the send buffer for its neighbour entry.
+	sender, err := p.open(ctx, source.addr, map[int]int{unix.SO_BINDTOIFINDEX: source.device, unix.SO_MARK: model.ExemptMark, unix.SO_SNDBUFFORCE: 4 << 20})
 	if err != nil {
-		return fmt.Errorf("open the socket for probes: %w", err)
+		return err
+	}
+	receiver, err := p.open(ctx, source.addr, map[int]int{unix.SO_RCVBUFFORCE: 1 << 20})
+	if err != nil {
+		return errors.Join(err, sender.Close())
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { p.send(ctx, socket.(*net.IPConn), source) })
-	running.Go(func() { p.receive(socket.(*net.IPConn)) })
+	running.Go(func() { p.send(ctx, sender) })
+	running.Go(func() { p.receive(receiver) })
 	p.bound = source
 	p.stop = func() {
 		cancel()
-		socket.Close()
+		sender.Close()
+		receiver.Close()
 		running.Wait()
 	}
 	return nil
 }
 
-// configureProbeSocket enlarges the send buffer, because the probes of a dead node wait there for its neighbour entry.
-func configureProbeSocket(_, _ string, c syscall.RawConn) error {
-	var errs []error
-	err := c.Control(func(fd uintptr) {
-		for option, value := range map[int]int{unix.SO_MARK: model.ExemptMark, unix.SO_SNDBUFFORCE: 4 << 20, unix.SO_RCVBUFFORCE: 1 << 20} {
-			errs = append(errs, unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, value))
-		}
-	})
-	return errors.Join(err, errors.Join(errs...))
+// open returns an ICMP socket at an address, with options of the level SOL_SOCKET.
+func (p *prober) open(ctx context.Context, addr netip.Addr, options map[int]int) (*net.IPConn, error) {
+	configure := func(_, _ string, c syscall.RawConn) error {
+		var errs []error
+		err := c.Control(func(fd uintptr) {
+			for option, value := range options {
+				errs = append(errs, unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, value))
+			}
+		})
+		return errors.Join(err, errors.Join(errs...))
+	}
+	config := net.ListenConfig{Control: configure}
+	socket, err := config.ListenPacket(ctx, pick(p.family, "ip4:1", "ip6:58"), addr.String())
+	if err != nil {
+		return nil, fmt.Errorf("open a socket for probes: %w", err)
+	}
+	return socket.(*net.IPConn), nil
 }
 
 func (p *prober) close() {
@@ -156,15 +170,11 @@ func (p *prober) close() {
 	p.bound = probeSource{}
 }
 
-func (p *prober) send(ctx context.Context, socket *net.IPConn, source probeSource) {
-	control := unix.PktInfo6(&unix.Inet6Pktinfo{Ifindex: uint32(source.device)})
-	if p.family == ipv4 {
-		control = unix.PktInfo4(&unix.Inet4Pktinfo{Ifindex: int32(source.device), Spec_dst: source.addr.As4()})
-	}
+func (p *prober) send(ctx context.Context, socket *net.IPConn) {
 	for {
 		due, interval := p.takeDue()
 		for _, addr := range due {
-			_, _, _ = socket.WriteMsgIP(p.request, control, &net.IPAddr{IP: addr.AsSlice()}) // a failure is a missed reply
+			_, _ = socket.WriteToIP(p.request, &net.IPAddr{IP: addr.AsSlice()}) // a failure is a missed reply
 		}
 		select {
 		case <-ctx.Done():

@@ -18,10 +18,11 @@ import (
 )
 
 // routeTable has a route to each peer's address. Its rule matches only lookups that name the tunnel device, as "dup" and
-// the probes do. The rule therefore takes no traffic from other rules, and can precede them.
+// the probes do. Such a lookup skips the routes of other devices, so other rules may come first. A rule without a
+// priority, as of wg-quick, needs a free one before this.
 const (
 	routeTable   = 7180
-	rulePriority = 1
+	rulePriority = 110
 )
 
 func (f family) number() int { return pick(f, unix.AF_INET, unix.AF_INET6) }

@@ -200,7 +200,9 @@ func searchChains() []chain {
 			phaseAffinity.is()+"$frontend vmap @affinity",
 			phaseAffinity.through(phaseOpen)+"goto open",
 			phaseOwner.through(phaseOwnerChanged)+"jump owner",
-			phaseFinal.through(phaseFinalUnsure)+"goto final",
+			phaseFinal.through(phaseFinalUnsure)+"$frontend @served goto final",
+			phaseFinal.through(phaseFinalUnsure)+"$midstream goto final",
+			phaseFinal.through(phaseFinalUnsure)+phaseOpen.set(), // the last member has selected an outdated owner
 			"jump search",
 			phaseSearch.is()+phaseFinal.set(),
 			phaseDirect.through(phaseSearchUnsure)+phaseFinalUnsure.set(),
