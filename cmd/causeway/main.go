@@ -31,7 +31,7 @@ func main() {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(agentCommand(), controllerCommand(), installCommand(), speakerCommand(), dnsParserCommand(), bfdCommand(), calicoV1Command())
+	root.AddCommand(agentCommand(), controllerCommand(), installCommand(), speakerCommand(), dnsParserCommand(), bfdCommand(), calicoV1Command(), hostAddressCommand())
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGINT, unix.SIGTERM)
 	defer stop()
 	if err := root.ExecuteContext(ctx); err != nil {

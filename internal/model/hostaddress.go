@@ -1,0 +1,5 @@
+package model
+
+// HostAddressProtocol marks the local routes of `causeway host-address`. It differs from the protocol of the agent,
+// whose cleanup must not cut kubelet off the API server.
+const HostAddressProtocol = 84
