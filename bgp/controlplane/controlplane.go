@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/bgp/gateway"
 	"github.com/causeway-net/causeway/bgp/gobgp"
+	"github.com/causeway-net/causeway/bgp/hostaddr"
 	"github.com/causeway-net/causeway/bgp/services"
 	"github.com/causeway-net/causeway/bgp/unnumbered"
 	"github.com/causeway-net/causeway/bgp/watchdog"
@@ -104,6 +105,8 @@ type ControlPlane struct {
 	gateways *gateway.Finder
 	watchdog *watchdog.Watchdog
 
+	hostAddresses *hostaddr.Monitor
+
 	snap     atomic.Pointer[model.Snapshot]
 	bfdPeers atomic.Pointer[map[netip.Addr]bool] // the peers that have BFD enabled
 }
@@ -127,6 +130,7 @@ func New(cfg Config) (*ControlPlane, error) {
 		Log: cfg.Log, Socket: cfg.RunDir.Path(control.DirName, control.SocketName),
 		Established: c.speaker.Established, Reset: c.speaker.ResetDeadPeer, Avoid: cfg.FIB.Avoid,
 	})
+	c.hostAddresses = hostaddr.NewMonitor(cfg.Log, cfg.RunDir.Path(hostaddr.DirName), c.plan.servicesChanged)
 	var err error
 	c.services, err = services.New(services.Config{
 		Node: cfg.Node, Log: cfg.Log, Health: cfg.ProxyHealth, File: cfg.RunDir.Path("services.json"),
@@ -180,6 +184,7 @@ func (c *ControlPlane) Tasks() []task.Task {
 	return []task.Task{
 		c.routers, c.gateways, c.services, c.watchdog, task.Func("labels", c.expireLabelsWait),
 		task.Func("sessions", func(ctx context.Context) error { return c.plan.watchSessions(ctx, c.speaker.Established) }),
+		c.hostAddresses,
 	}
 }
 
@@ -227,7 +232,7 @@ func (c *ControlPlane) expireLabelsWait(ctx context.Context) error {
 type planParts struct{ *ControlPlane }
 
 func (p planParts) discovered() map[string]bgp.Router { return p.routers.Routers() }
-func (p planParts) serviceRoutes() []bgp.Advert       { return p.services.Adverts() }
+func (p planParts) serviceRoutes() []bgp.Advert       { return p.withHostAddresses(p.services.Adverts()) }
 
 func (p planParts) drained() bool {
 	reasons, _ := p.cfg.Drain.Reasons()

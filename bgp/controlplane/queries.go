@@ -75,6 +75,9 @@ func (c *ControlPlane) origins() map[netip.Prefix]string {
 			}
 		}
 	}
+	for _, p := range c.hostAddresses.Healthy() {
+		own[p] = "a host address whose health check passes"
+	}
 	for _, p := range c.snapshot().Pools {
 		if own[p.PodCIDR] != "" {
 			own[p.PodCIDR] = "a podCIDR of this node"

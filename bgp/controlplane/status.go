@@ -21,6 +21,7 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 	read := c.speaker.Glance
 	if detailed {
 		read = c.speaker.Status
+		st.HostAddresses = c.hostAddressStatus()
 	}
 	speaker, plan := read(), c.plan.status()
 	st.AddProblems(plan.problems)
@@ -43,6 +44,7 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 // Warnings returns the faults of Service advertisement and of BFD, and the families that no session carries.
 func (c *ControlPlane) Warnings() []string {
 	out := slices.Concat(c.services.Status().Warnings, status.Messages(c.watchdog.Err()), status.Messages(c.gateways.Err()))
+	out = append(out, c.hostAddressWarnings()...)
 	if time.Since(c.started) > addressesTimeout {
 		out = append(c.plan.uncarried(), out...)
 	}

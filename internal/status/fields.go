@@ -84,6 +84,7 @@ var Fields = []Field{
 	{Name: "Egress", InStatus: true, OnPage: true, Format: formatEgress},
 	{InStatus: true, Fault: Warned, Format: formatEgressFaults},
 	{Name: "Balancer", InStatus: true, OnPage: true, Format: formatBalancer},
+	{Name: "Host address", InStatus: true, Format: formatHostAddresses},
 	{Name: "DNS policy", InStatus: true, OnPage: true, Format: formatDNSPolicy},
 	{InStatus: true, Format: formatDNSCounters},
 	{Name: "Flow offload", InStatus: true, Format: formatFlowOffload},

@@ -48,6 +48,8 @@ type Status struct {
 	Routes       Routes        `json:"routes"`
 	KernelTables []KernelTable `json:"kernelTables,omitempty"`
 
+	HostAddresses []HostAddress `json:"hostAddresses,omitempty"`
+
 	Encapsulation Encapsulation `json:"encapsulation,omitzero"`
 	Policy        Policy        `json:"policy,omitzero"`
 
