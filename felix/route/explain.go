@@ -77,6 +77,9 @@ func (c *core) explain(p netip.Prefix) *model.KernelRoute {
 	case e.cands == nil:
 		out.Why = "the route is not Causeway's"
 		for f := e.fib; f != nil; f = f.next {
+			if f.local && f.proto == model.HostAddressProtocol {
+				out.Why = "`causeway host-address` installed the route"
+			}
 			if f.stale {
 				out.Why = "a previous agent installed the route; it is kept until all route sources have synced"
 			}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 // NoRoute is the value of Refused if no route matches, as opposed to a route that rejects the packet.
@@ -94,6 +95,12 @@ func (k *Kernel) LocalLink(a netip.Addr) (l Link, ok bool, err error) {
 			l, err = k.link(has.LinkIndex)
 			return l, true, err
 		}
+	}
+	// A host address has only a local route.
+	routes, err := k.nl.RouteGetWithOptions(a.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
+	if err == nil && len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL && routes[0].Protocol == model.HostAddressProtocol {
+		l, err = k.link(routes[0].LinkIndex)
+		return l, true, err
 	}
 	return l, false, nil
 }
