@@ -58,7 +58,7 @@ func Inspect(ctx context.Context, api *rest.Config, cfg Config) (*Plan, error) {
 		retrier: admin.Retrier{Out: cfg.Out, Poll: cfg.Poll, Quiet: 15 * time.Second},
 	}
 	for _, find := range []func(context.Context) error{
-		p.findInstallation, p.refuseTakeover, p.findObjects, p.findHelmRelease, p.findCalico, p.findCRDs, p.findUsers, p.findWebhooks, p.findDenied,
+		p.findInstallation, p.refuseTakeover, p.refuseHostAddress, p.findObjects, p.findHelmRelease, p.findCalico, p.findCRDs, p.findUsers, p.findWebhooks, p.findDenied,
 	} {
 		if err := find(ctx); err != nil {
 			return nil, fmt.Errorf("inspect the cluster: %w", err)

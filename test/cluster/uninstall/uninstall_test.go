@@ -208,6 +208,8 @@ func TestOutage(t *testing.T) {
 	apply(t, `{apiVersion: projectcalico.org/v3, kind: IPPool, metadata: {name: pods, finalizers: [projectcalico.org/ippool-finalizer]}, spec: {cidr: 10.244.0.0/16}}`)
 	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "client"}, "n1", "10.244.0.1")
 
+	checkHostAddress(t)
+
 	flaky, seen, lost := rest.CopyConfig(config), map[string]bool{}, 0
 	flaky.Wrap(func(next http.RoundTripper) http.RoundTripper { return interrupter{next, seen, func() { lost++ }} })
 	plan, out := inspect(t, flaky, uninstall.Config{BackupDir: t.TempDir(), NodeTimeout: time.Minute, DeletePods: true})
