@@ -18,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
-.PHONY: test-verdicts test-calico test-ipvs
+.PHONY: test-verdicts test-calico test-ipvs test-api-address
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -96,6 +96,10 @@ test-cluster: deps build plugins kubernetes image
 ## test-manual: run the commands of the tutorial and the guides on the test cluster
 test-manual: deps build plugins kubernetes image
 	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/cluster/manual $(ARGS)
+
+## test-api-address: prove the API server's address with kubeadm, three API servers and a power cut
+test-api-address: deps build plugins kubernetes image
+	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/cluster/apiaddress $(ARGS)
 
 ## tiers: list the long tiers of test/tiers.txt as current or outdated
 tiers:

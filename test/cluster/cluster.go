@@ -56,6 +56,8 @@ type Config struct {
 	// Kubeadm bootstraps the cluster with kubeadm, which must be among the ready-made programs (apiserver.PrebuiltVar).
 	// Such a cluster has no audit log, and its API server and kube-proxy are pods.
 	Kubeadm bool `json:"kubeadm"`
+	// APIAddress, with Kubeadm, runs three API servers behind APIAddress4. Up then installs Causeway, which advertises it.
+	APIAddress bool `json:"apiAddress"`
 	// NoCrashBackOff makes kubelet restart a container one second after each crash.
 	NoCrashBackOff bool `json:"noCrashBackOff"`
 	// Log takes progress; default: discarded.
@@ -80,6 +82,8 @@ func (c *Config) fill() error {
 	switch {
 	case !validName.MatchString(c.Name):
 		return fmt.Errorf("Name %q: use lower-case letters, digits and '-', 15 at most", c.Name)
+	case c.APIAddress && !c.Kubeadm:
+		return errors.New("APIAddress: needs Kubeadm")
 	case !filepath.IsAbs(c.Dir):
 		return fmt.Errorf("Dir %q: use an absolute path", c.Dir)
 	case c.ProxyMode != "nftables" && c.ProxyMode != "iptables":
@@ -243,6 +247,7 @@ func Attach(cfg Config) (*Cluster, error) {
 		return fail(errors.New("is half built: it is being brought up, or that was interrupted; taking it down removes it"))
 	}
 	cfg.ProxyMode, cfg.Kubeadm, cfg.NoCrashBackOff = st.ProxyMode, st.Kubeadm, st.NoCrashBackOff
+	cfg.APIAddress = st.APIAddress
 	c := newCluster(cfg)
 	if c.fabric, err = lab.Open(c.labRoot(), cfg.Name); err != nil {
 		return fail(err)

@@ -101,6 +101,9 @@ func (c *Cluster) pki(file string) string { return filepath.Join(c.dir, "pki", f
 func (c *Cluster) Kubeconfig() string { return c.pki("admin.conf") }
 
 func (c *Cluster) apiURL() string {
+	if c.cfg.APIAddress {
+		return "https://" + APIAddress4 + ":6443"
+	}
 	host := controlPlane
 	if c.cfg.Kubeadm {
 		host = plan[0]

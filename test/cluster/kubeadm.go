@@ -73,6 +73,9 @@ func (c *Cluster) startWithKubeadm(ctx context.Context) error {
 			return err
 		}
 	}
+	if c.cfg.APIAddress {
+		return c.startWithAPIAddress(ctx, version)
+	}
 	if err := first.kubeadm(ctx, "init", first.initConfiguration(version)); err != nil {
 		return err
 	}
@@ -94,17 +97,17 @@ func (n *Node) writeFile(path, text string) error {
 	return os.WriteFile(n.Path(path), []byte(text), 0o600)
 }
 
-func (n *Node) kubeadm(ctx context.Context, command, configuration string) error {
+func (n *Node) kubeadm(ctx context.Context, command, configuration string, flags ...string) error {
 	if err := n.writeFile(kubeadmFile, configuration); err != nil {
 		return err
 	}
-	kubelet := machine.Daemon{Name: "kubelet", Env: nodeEnv(), Argv: []string{"/bin/sh", "-c", kubeletService, program("kubelet")}}
-	if err := n.machine.Keep(ctx, kubelet); err != nil {
+	if err := n.startKubelet(ctx); err != nil {
 		return err
 	}
 	// The system check needs the kernel's configuration and modules.
-	_, err := n.Exec(ctx, "env", "PATH="+filepath.Dir(program("kubelet"))+":"+machine.Path,
-		"kubeadm", command, "--config="+kubeadmFile, "--ignore-preflight-errors=SystemVerification")
+	args := []string{"env", "PATH=" + filepath.Dir(program("kubelet")) + ":" + machine.Path,
+		"kubeadm", command, "--config=" + kubeadmFile, "--ignore-preflight-errors=SystemVerification"}
+	_, err := n.Exec(ctx, append(args, flags...)...)
 	return err
 }
 

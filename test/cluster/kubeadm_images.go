@@ -32,7 +32,14 @@ func (c *Cluster) loadKubeadmImages(ctx context.Context, version string) error {
 				return err
 			}
 		default:
-			load = func(ctx context.Context, tars ...string) error { return first.LoadImage(ctx, tars[0]) }
+			load = func(ctx context.Context, tars ...string) error {
+				for _, n := range c.ControlPlaneNodes() {
+					if err := n.LoadImage(ctx, tars[0]); err != nil {
+						return err
+					}
+				}
+				return nil
+			}
 		}
 		if err := m.Program(program(name)); err != nil {
 			return err

@@ -86,9 +86,6 @@ func (n *Node) PowerOff(ctx context.Context) error { return n.machine.PowerOff(c
 
 // PowerOn boots the node again and returns when its kubelet has started.
 func (n *Node) PowerOn(ctx context.Context) error {
-	if n.cluster.cfg.Kubeadm {
-		return fmt.Errorf("%s: power on: a node that kubeadm joined loses its credentials at power-off; create the cluster again", n.place.name)
-	}
 	err := n.boot(ctx)
 	if err == nil {
 		err = n.cluster.plug(n.machine, n.place)
@@ -110,7 +107,7 @@ func (n *Node) boot(ctx context.Context) error {
 	var err error
 	n.machine, err = machine.Boot(ctx, machine.Config{Hostname: p.name, Dir: n.dir(), Cgroup: n.cluster.cgroup(p),
 		Dirs: []string{"/var/lib/kubelet", "/var/lib/containerd", "/var/lib/cni", "/var/lib/causeway", "/var/log/pods", "/var/log/containers",
-			"/etc/cni/net.d", "/opt/cni/bin"},
+			"/etc/cni/net.d", "/opt/cni/bin", "/etc/kubernetes", "/var/lib/etcd"},
 		Files: map[string]string{
 			"/etc/hosts":                   fmt.Sprintf("127.0.0.1 localhost\n::1 localhost\n%s %s\n", p.v4.Addr(), p.name),
 			"/etc/containerd/config.toml":  containerdConfig(),
@@ -227,6 +224,9 @@ func (n *Node) AwaitRuntime(ctx context.Context) error {
 }
 
 func (n *Node) startKubelet(ctx context.Context) error {
+	if n.cluster.cfg.Kubeadm {
+		return n.machine.Keep(ctx, machine.Daemon{Name: "kubelet", Env: nodeEnv(), Argv: []string{"/bin/sh", "-c", kubeletService, program("kubelet")}})
+	}
 	p := n.place
 	if err := n.machine.Keep(ctx, machine.Daemon{Name: "kubelet", Env: nodeEnv(), Argv: []string{program("kubelet"), "--config=/etc/kubernetes/kubelet.yaml",
 		"--kubeconfig=" + n.cluster.pki(p.name+".conf"), "--node-ip=" + p.v4.Addr().String() + "," + p.v6.Addr().String(),

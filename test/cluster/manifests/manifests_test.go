@@ -316,6 +316,11 @@ func TestCleanup(t *testing.T) {
 	case !reflect.DeepEqual(pod.Volumes, of.Volumes):
 		t.Errorf("its volumes are %v, the agent's %v", pod.Volumes, of.Volumes)
 	}
+	static, err := os.ReadFile(filepath.Join(root, "deploy/examples/api-server-address/pod.yaml"))
+	must(t, err)
+	if !bytes.Contains(static, []byte("image: "+of.Containers[0].Image+"\n")) {
+		t.Errorf("deploy/examples/api-server-address/pod.yaml lacks the agent's image %s", of.Containers[0].Image)
+	}
 	c, err := kubeapi.New(config)
 	must(t, err)
 	_, err = c.Core.BatchV1().Jobs("kube-system").Create(t.Context(), &job, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}, FieldValidation: metav1.FieldValidationStrict})

@@ -43,6 +43,7 @@ func main() {
 	flag.StringVar(&cfg.Dir, "dir", cluster.DefaultDir, "`directory` for the clusters' files")
 	flag.StringVar(&cfg.ProxyMode, "proxy-mode", "iptables", "of kube-proxy: nftables or iptables")
 	flag.BoolVar(&cfg.Kubeadm, "kubeadm", false, "for up: bootstrap with kubeadm, from the directory in $"+apiserver.PrebuiltVar)
+	flag.BoolVar(&cfg.APIAddress, "api-address", false, "with -kubeadm: run three API servers behind one address, and install Causeway")
 	flag.Parse()
 	if flag.NArg() == 0 {
 		flag.Usage()
