@@ -19,7 +19,8 @@ const hostAddressQueryTimeout = 2 * time.Second
 func (c *ControlPlane) withHostAddresses(adverts []bgp.Advert) []bgp.Advert {
 	var changes []bgp.Change
 	for _, prefix := range c.hostAddresses.Healthy() {
-		changes = append(changes, bgp.Change{Advert: bgp.Advert{Prefix: prefix}})
+		// A node that re-advertised the route with itself as the next hop would return the packets to its router.
+		changes = append(changes, bgp.Change{Advert: bgp.Advert{Prefix: prefix, LocalOnly: true}})
 	}
 	if len(changes) == 0 {
 		return adverts

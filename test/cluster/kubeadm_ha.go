@@ -59,12 +59,15 @@ func (c *Cluster) startWithAPIAddress(ctx context.Context, version string) error
 		return err
 	}
 	c.cfg.Log.Info("kubeadm init is done")
-	manifest, err := os.ReadFile(filepath.Join(root, "deploy/causeway.yaml"))
-	if err != nil {
+	if err := first.apply(ctx, corefile); err != nil {
 		return err
 	}
-	for _, text := range []string{corefile, string(manifest), Peering} {
-		if err := first.apply(ctx, text); err != nil {
+	for _, file := range []string{"deploy/causeway.yaml", "deploy/examples/tutorial/peers.yaml"} {
+		text, err := os.ReadFile(filepath.Join(root, file))
+		if err != nil {
+			return err
+		}
+		if err := first.apply(ctx, string(text)); err != nil {
 			return err
 		}
 	}

@@ -55,6 +55,7 @@ func TestAPIAddress(t *testing.T) {
 	}
 	t.Run("terminate", func(t *testing.T) { f.failServer(t, f.Node("node2"), "TERM") })
 	t.Run("hang", func(t *testing.T) { f.failServer(t, f.Node("node3"), "STOP") })
+	t.Run("mesh", f.failWithMesh)
 	t.Run("agents restart", f.restartAgents)
 	t.Run("node off with BFD", f.loseNode)
 	t.Run("power cut", f.cutPower)
@@ -80,6 +81,25 @@ func (f fixture) failServer(t *testing.T, n *cluster.Node, signal string) {
 	_, _ = n.Exec(ctx, "kill", "-KILL", pid) // it may have exited
 	must(t, n.Resume(ctx, "kubelet"))
 	f.awaitHealthy(t)
+}
+
+// failWithMesh kills the only server of rack 2. Its nodes learn the other servers' routes from the mesh, and must not
+// attract their ToR's packets with them.
+func (f fixture) failWithMesh(t *testing.T) {
+	f.kubectl(t, "annotate", "bgpconfiguration", "default", "causeway-net.github.io/pass-on-routes="+cluster.APIAddress4+"/32,"+cluster.APIAddress6+"/128")
+	setMesh := func(on bool, peers int) {
+		f.kubectl(t, "patch", "bgpconfiguration", "default", "--type=merge", "-p", fmt.Sprintf(`{"spec":{"nodeToNodeMeshEnabled":%t}}`, on))
+		for _, n := range f.ControlPlaneNodes() {
+			wait.Until(t, "the sessions of "+n.Name(), func() bool {
+				st, err := agentStatus(t.Context(), n)
+				return err == nil && len(st.HostAddresses[0].Peers) == peers && len(st.HostAddresses[1].Peers) == peers
+			})
+		}
+	}
+	setMesh(true, 4)
+	f.failServer(t, f.Node("node3"), "KILL")
+	setMesh(false, 1)
+	f.kubectl(t, "annotate", "bgpconfiguration", "default", "causeway-net.github.io/pass-on-routes-")
 }
 
 func (f fixture) restartAgents(t *testing.T) {
@@ -115,11 +135,7 @@ func (f fixture) loseNode(t *testing.T) {
 	root, err := cluster.Repository()
 	must(t, err)
 	f.kubectl(t, "apply", "--server-side", "-f", root+"/deploy/bfd.yaml")
-	for _, family := range []string{"4", "6"} {
-		f.kubectl(t, "patch", "bgppeer", "tor2-ipv"+family, "--type=merge", "-p", `{"spec":{"failureDetectionMode":"BFDIfDirectlyConnected"}}`)
-		_, err := f.ToR(2).Vtysh(ctx, "configure", "router bgp 65002", "neighbor NODES"+family+" bfd")
-		must(t, err)
-	}
+	f.configureSessions(t, `{"failureDetectionMode":"BFDIfDirectlyConnected"}`, "bfd")
 	wait.Succeeds(t, func() error {
 		out, err := f.ToR(2).Vtysh(ctx, "show bfd peers")
 		if err == nil && strings.Count(out, "Status: up") != 4 {
@@ -138,16 +154,11 @@ func (f fixture) loseNode(t *testing.T) {
 	f.awaitHealthy(t)
 }
 
-// cutPower reboots all nodes together. The IPv4 sessions have a password, which only the API server has.
+// cutPower reboots all nodes together. The sessions have a password, which only the API server has.
 func (f fixture) cutPower(t *testing.T) {
 	ctx := t.Context()
 	must(t, f.Apply(ctx, "apiVersion: v1\nkind: Secret\nmetadata: {name: bgp-secrets, namespace: kube-system}\nstringData: {tor: change-me}"))
-	for rack := 1; rack <= 2; rack++ {
-		f.kubectl(t, "patch", "bgppeer", fmt.Sprintf("tor%d-ipv4", rack), "--type=merge", "-p", `{"spec":{"password":{"secretKeyRef":{"name":"bgp-secrets","key":"tor"}}}}`)
-		_, err := f.ToR(rack).Vtysh(ctx, "configure", fmt.Sprintf("router bgp 6500%d", rack), "neighbor NODES4 password change-me")
-		must(t, err)
-		f.awaitHealthy(t)
-	}
+	f.configureSessions(t, `{"password":{"secretKeyRef":{"name":"bgp-secrets","key":"tor"}}}`, "password change-me")
 	for _, n := range f.Nodes() {
 		_, err := n.Exec(ctx, "ip", "link", "set", "eth0", "down")
 		must(t, err)
@@ -167,6 +178,17 @@ func (f fixture) cutPower(t *testing.T) {
 	t.Logf("the address answers outside after %.0f s", time.Since(start).Seconds())
 	f.awaitHealthy(t)
 	t.Logf("all agents are ready after %.0f s", time.Since(start).Seconds())
+}
+
+// configureSessions patches the BGPPeer's spec, and sets an option of the ToRs' neighbors.
+func (f fixture) configureSessions(t *testing.T, spec, option string) {
+	t.Helper()
+	f.kubectl(t, "patch", "bgppeer", "tor", "--type=merge", "-p", `{"spec":`+spec+`}`)
+	for rack := 1; rack <= 2; rack++ {
+		_, err := f.ToR(rack).Vtysh(t.Context(), "configure", fmt.Sprintf("router bgp 6500%d", rack), "neighbor NODES4 "+option, "neighbor NODES6 "+option)
+		must(t, err)
+	}
+	f.awaitHealthy(t)
 }
 
 func (f fixture) kubectl(t *testing.T, args ...string) {
