@@ -95,7 +95,7 @@ func serveHostAddress(t *testing.T, n *lab.Node) *atomic.Bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go server.Serve(listener)
+	go func() { _ = server.Serve(listener) }()
 	args := []string{"causeway", "host-address", "--health-url=http://127.0.0.1:6443/", "--health-timeout=" + lab.Slow(time.Second).String()}
 	if err := n.NewDaemon("host-address", append(args, hostAddresses...)...).Start(t.Context()); err != nil {
 		t.Fatal(err)
