@@ -126,7 +126,7 @@ func (a *address) frontend(protocol uint8, port uint16) *frontend {
 func (f *frontend) owners(reach map[string]reachability) []share {
 	var ready, terminating []share
 	for _, n := range f.Nodes {
-		usable := reach[n.Name] == reachable || reach[n.Name] == late && f.protocol == model.ProtocolUDP
+		usable := reach[n.Name] == reachable || reach[n.Name].awaited() && f.protocol == model.ProtocolUDP
 		switch {
 		case !usable:
 		case n.Ready > 0:

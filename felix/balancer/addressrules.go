@@ -73,7 +73,7 @@ func (r *addressRules) addSearch() {
 		if !r.isFormer(name) {
 			r.layout = fmt.Append(r.layout, name, r.reach[name] == reachable)
 		}
-		if r.reach[name] == late {
+		if r.reach[name].awaited() {
 			r.incomplete = true
 			r.element(setIncomplete, r.addr.String(), "")
 		}
@@ -135,7 +135,7 @@ func (r *addressRules) ownersChain(f *frontend, owners []share) string {
 	blind := f.protocol == model.ProtocolUDP && r.incomplete && r.first == ""
 	for i, s := range owners {
 		switch {
-		case blind || r.reach[s.name] == late:
+		case blind || r.reach[s.name].awaited():
 			owners[i].action = "goto late-owner"
 		case s.name == r.view.self:
 			owners[i].action = "return"

@@ -39,6 +39,27 @@ func TestRestart(t *testing.T) {
 	l.useEverywhere(connections)
 }
 
+// TestFirstRules stops a new agent after its first write, before any member has replied.
+func TestFirstRules(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "", ""})
+	flows := l.open(10, "udp")
+	l.set(endpoints{"r", "r", "", ""})
+	n := l.nodes[0]
+	n.stop()
+	l.sh(n.ns, "nft flush ruleset")
+	l.sh(l.nodes[1].ns, "sysctl -qw net.ipv4.icmp_echo_ignore_all=1 net.ipv6.icmp.echo_ignore_all=1")
+	n.start()
+	n.Set(l.snap)
+	n.SetService(serviceID, n.service())
+	n.ServicesInSync(func() {})
+	_ = n.applied()
+	n.stop()
+	l.use(flows)
+	if entries := l.sh(n.ns, "cat /proc/net/nf_conntrack"); strings.Contains(entries, "sport=8080") {
+		t.Errorf("the node has taken flows of another one:\n%s", entries)
+	}
+}
+
 func TestRepair(t *testing.T) {
 	l := newLab(t, endpoints{"r", "r", "", ""})
 	connections := l.open(10, "tcp")

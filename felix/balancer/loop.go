@@ -24,7 +24,7 @@ func (b *Balancer) apply(ctx context.Context, resync bool) error {
 	b.passing.Lock()
 	err := b.cfg.within(func() error { return b.pass(ctx, in, resync) })
 	// After a boot the members are unreachable until BGP has their routes.
-	incomplete := b.session != nil && b.session.hasMember(unreachable)
+	incomplete := b.session != nil && b.session.hasMember(late, unreachable)
 	b.passing.Unlock()
 
 	b.mu.Lock()

@@ -26,10 +26,14 @@ type reachability uint8
 
 const (
 	unknown     reachability = iota // the first probes are outstanding, or no tunnel is possible
+	starting                        // the same for a member that is older than this agent, and so can have connections
 	reachable                       // it replies
 	late                            // lateAfter probes in a row had no reply
-	unreachable                     // unreachableAfter had none, or it has never replied
+	unreachable                     // unreachableAfter had none, or a new member has never replied
 )
+
+// awaited reports whether a member's UDP flows wait for its reply.
+func (r reachability) awaited() bool { return r == late || r == starting }
 
 const (
 	probeInterval    = 100 * time.Millisecond
@@ -88,10 +92,14 @@ func (p *prober) set(members map[string]netip.Addr, nodes int) map[string]reacha
 	defer p.mu.Unlock()
 	targets := make(map[netip.Addr]*target, len(members))
 	out := make(map[string]reachability, len(members)+1)
+	initial := unknown
+	if p.targets == nil {
+		initial = starting
+	}
 	for name, addr := range members {
 		t := p.targets[addr]
 		if t == nil {
-			t = &target{}
+			t = &target{state: initial}
 			p.queue = append(p.queue, addr)
 		}
 		targets[addr] = t
@@ -198,13 +206,13 @@ func (p *prober) takeDue() (due []netip.Addr, interval time.Duration) {
 		switch {
 		case t == nil:
 			continue
-		case t.missed >= unreachableAfter, t.missed >= lateAfter && t.state == unknown:
+		case t.missed >= unreachableAfter, t.unanswered >= lateAfter && t.state == unknown:
 			p.setState(t, unreachable)
-		case t.missed >= lateAfter && t.state == reachable:
+		case t.missed >= lateAfter && t.state == reachable, t.unanswered >= lateAfter && t.state == starting:
 			p.setState(t, late)
 		}
 		t.unanswered++
-		if !isolated || t.state == unknown {
+		if !isolated {
 			t.missed++
 		}
 		due = append(due, addr)

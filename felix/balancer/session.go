@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -111,7 +112,7 @@ func (s *session) pass(ctx context.Context, in input, resync bool) error {
 		x.expireMembers(now)
 		errs = append(errs, x.readProbes(ctx))
 	}
-	probed := !s.hasMember(unknown)
+	probed := !s.hasMember(unknown, starting)
 	wasUp := s.device.Attrs().Flags&net.FlagUp != 0
 	s.inherited = s.inherited && wasUp && !probed
 	if !s.inherited {
@@ -170,11 +171,11 @@ func (x *stack) readProbes(ctx context.Context) error {
 	return x.table.Run(ctx, fmt.Sprintf("flush map %s %s %s", table.Family, table.Name, mapLocations))
 }
 
-// hasMember reports whether the probes of some member have a result.
-func (s *session) hasMember(result reachability) bool {
+// hasMember reports whether the probes of some member have one of the results.
+func (s *session) hasMember(results ...reachability) bool {
 	for _, x := range s.stacks {
 		for _, state := range x.reach {
-			if state == result {
+			if slices.Contains(results, state) {
 				return true
 			}
 		}
