@@ -120,15 +120,29 @@ func (a *address) frontend(protocol uint8, port uint16) *frontend {
 	return nil
 }
 
-// owners returns the nodes that receive new connections. Terminating endpoints count only if none is ready.
+// owners returns the nodes that receive new connections.
 //
 // A late node keeps its share of UDP, because another owner would take its flows for new ones.
+// If no node replies, those that still may are the owners. kube-proxy would masquerade a connection, which then cannot move.
 func (f *frontend) owners(reach map[string]reachability) []share {
+	replying := f.shares(func(node string) bool {
+		return reach[node] == reachable || reach[node].awaited() && f.protocol == model.ProtocolUDP
+	})
+	if len(replying) > 0 {
+		return replying
+	}
+	return f.shares(func(node string) bool {
+		state, probed := reach[node]
+		return probed && state != unreachable
+	})
+}
+
+// shares returns the weights of the usable nodes. Terminating endpoints count only if none is ready.
+func (f *frontend) shares(usable func(node string) bool) []share {
 	var ready, terminating []share
 	for _, n := range f.Nodes {
-		usable := reach[n.Name] == reachable || reach[n.Name].awaited() && f.protocol == model.ProtocolUDP
 		switch {
-		case !usable:
+		case !usable(n.Name):
 		case n.Ready > 0:
 			ready = append(ready, share{name: n.Name, weight: n.Ready})
 		case n.Terminating > 0:

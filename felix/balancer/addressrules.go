@@ -132,10 +132,10 @@ func (r *addressRules) ownersChain(f *frontend, owners []share) string {
 		return "no-owner"
 	}
 	// A node whose members are all late cannot distinguish their flows from new ones.
-	blind := f.protocol == model.ProtocolUDP && r.incomplete && r.first == ""
+	blind := r.incomplete && r.first == ""
 	for i, s := range owners {
 		switch {
-		case blind || r.reach[s.name].awaited():
+		case f.protocol == model.ProtocolUDP && (blind || r.reach[s.name].awaited()):
 			owners[i].action = "goto late-owner"
 		case s.name == r.view.self:
 			owners[i].action = "return"

@@ -81,6 +81,16 @@ func TestOwners(t *testing.T) {
 	}
 }
 
+// TestLastOwner checks that kube-proxy gets a connection only when the probes have given up.
+func TestLastOwner(t *testing.T) {
+	f := frontend{protocol: model.ProtocolTCP, Backends: model.Backends{Nodes: []model.BackendNode{{Name: "a", Ready: 1}, {Name: "no tunnel", Ready: 1}}}}
+	for state, want := range map[reachability]int{unknown: 1, starting: 1, late: 1, unreachable: 0} {
+		if got := f.owners(map[string]reachability{"a": state}); len(got) != want {
+			t.Errorf("state %d: %+v", state, got)
+		}
+	}
+}
+
 // filledPlan returns a plan with Services on three nodes, and a function that sets the first Service's number of nodes.
 func filledPlan(declare func(string, []owned.Object), services, nodes int) func(nodes int) {
 	p, now := newPlan(declare), time.Now()
