@@ -50,14 +50,15 @@ type Part struct {
 
 // Marks in the document between which results stand.
 const (
-	beginMark = "<!-- results: written by make bench -->"
-	flowsMark = "<!-- results of flow records: written by make bench -->"
-	dnsMark   = "<!-- results of DNS names: written by make bench -->"
-	endMark   = "<!-- end of results -->"
+	beginMark    = "<!-- results: written by make bench -->"
+	flowsMark    = "<!-- results of flow records: written by make bench -->"
+	dnsMark      = "<!-- results of DNS names: written by make bench -->"
+	balancerMark = "<!-- results of the balancer: written by make bench -->"
+	endMark      = "<!-- end of results -->"
 )
 
 // sections has the sorted parts that have their own section of the page, by its mark.
-var sections = map[string][]string{flowsMark: {"flows", "preview"}, dnsMark: {"dns"}}
+var sections = map[string][]string{flowsMark: {"flows", "preview"}, dnsMark: {"dns"}, balancerMark: {"balancer"}}
 
 // markOf returns the mark of the section with a part's results.
 func markOf(part string) string {
@@ -225,7 +226,7 @@ func (r *Report) writeDocs(path string) error {
 		return err
 	}
 	text := string(old)
-	for _, mark := range []string{beginMark, flowsMark, dnsMark} {
+	for _, mark := range []string{beginMark, flowsMark, dnsMark, balancerMark} {
 		s := r.summary()
 		elsewhere := func(part string) bool { return markOf(part) != mark }
 		s.Failed = slices.DeleteFunc(slices.Clone(s.Failed), elsewhere)
