@@ -18,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
-.PHONY: test-verdicts test-calico test-ipvs test-api-address
+.PHONY: test-balancer test-verdicts test-calico test-ipvs test-api-address
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -151,6 +151,15 @@ test-ipvs: deps build kubernetes-nodes
 ## test-egress: prove egress addresses with 1,000 new pods, and failures under TCP connections; ARGS='-run Kubernetes -pods 100' for a part
 test-egress: deps build kubernetes-api
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/topology/egress -run '^TestLong' $(ARGS)
+
+## test-balancer: prove balanced Services with 10,000 connections through 20 changes, beside host firewalls and an agent of 0.5.0;
+## needs the full git history; ARGS='-run /rehash' for a part
+test-balancer: deps build kubernetes-api .cache/0.5.0/causeway
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/topology/balancer -full -old-agent $(CURDIR)/.cache/0.5.0/causeway $(ARGS)
+
+.cache/0.5.0/causeway:
+	set -eo pipefail; source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive 19303019 | tar -x -C "$$source"; \
+	  $(GO) -C "$$source" build -buildvcs=false -ldflags '-s -w' -o $(CURDIR)/$@ ./cmd/causeway
 
 ## test-takeover: take over the Calico in CAUSEWAY_CALICO_PREBUILT, revert and finish, under traffic (test/cluster/README.md)
 test-takeover:
