@@ -15,7 +15,7 @@ import (
 )
 
 // Capture counts the clear packets between pods on all interfaces of a router or switch, also inside IPIP and VXLAN.
-// Each packet in the tunnel to an egress gateway counts as clear.
+// Each packet in the tunnel to an egress gateway or in the balancer's tunnel counts as clear.
 type Capture struct {
 	where string
 	pools []netip.Prefix
@@ -115,6 +115,7 @@ func (c *Capture) examine(b []byte) {
 		return slices.ContainsFunc(c.pools, func(p netip.Prefix) bool { return p.Contains(a) })
 	}
 	const udpHeader, vxlanAndEthernet, vxlanPort, egressPort, wireGuardData = 8, 8 + 14, 4789, 4790, 4
+	const balancerPort = 7180
 	var fromPort, toPort uint16
 	if protocol == unix.IPPROTO_UDP && len(b) >= udpHeader {
 		fromPort, toPort = binary.BigEndian.Uint16(b), binary.BigEndian.Uint16(b[2:])
@@ -123,7 +124,7 @@ func (c *Capture) examine(b []byte) {
 	const vxlanFlags = 0x08
 	vxlan := len(b) > udpHeader && b[udpHeader] == vxlanFlags
 	switch {
-	case pooled(from) && pooled(to), toPort == egressPort && vxlan, c.port != 0 && (pooled(to) && toPort == c.port || pooled(from) && fromPort == c.port):
+	case pooled(from) && pooled(to), (toPort == egressPort || toPort == balancerPort) && vxlan, c.port != 0 && (pooled(to) && toPort == c.port || pooled(from) && fromPort == c.port):
 		if c.seen.Clear++; c.seen.Clear == 1 {
 			c.seen.First = fmt.Sprintf("%s > %s, protocol %d, on %s at %s", from, to, protocol, c.where, time.Now().Format("15:04:05.000"))
 		}
