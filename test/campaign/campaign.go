@@ -32,7 +32,7 @@ const (
 
 // Kinds returns the names of all kinds of fault.
 func Kinds() (names []string) {
-	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, podStreamFaults, flowFaults, dnsFaults) {
+	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, drainFaults, podStreamFaults, flowFaults, dnsFaults, balancerFaults) {
 		names = append(names, k.name)
 	}
 	return names
@@ -43,8 +43,9 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 	if cfg.PodStream && cfg.API == nil {
 		return totals, errors.New("pod-stream: choose a lab with Kubernetes")
 	}
-	kinds := slices.Concat(faultKinds, choose(cfg.WireGuard, wireGuardFaults, nil), choose(cfg.Egress, egressFaults, nil), choose(cfg.PodStream, podStreamFaults, nil),
-		choose(cfg.Flows, flowFaults, nil), choose(cfg.DNS, dnsFaults, nil))
+	kinds := slices.Concat(faultKinds, choose(cfg.WireGuard, wireGuardFaults, nil), choose(cfg.Egress, egressFaults, nil),
+		choose(cfg.Egress || cfg.Balancer, drainFaults, nil), choose(cfg.PodStream, podStreamFaults, nil),
+		choose(cfg.Flows, flowFaults, nil), choose(cfg.DNS, dnsFaults, nil), choose(cfg.Balancer, balancerFaults, nil))
 	kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return len(cfg.Kinds) > 0 && !slices.Contains(cfg.Kinds, k.name) })
 	if len(kinds) < len(cfg.Kinds) {
 		return totals, fmt.Errorf("kinds %q: choose from %q", cfg.Kinds, Kinds())
@@ -147,6 +148,7 @@ func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) er
 		b.checkConnections,
 		b.checkOffload,
 		b.checkUnusualRoutes,
+		b.checkNextHops,
 		b.checkGrowth,
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
 		func(ctx context.Context) error { return b.checkFreshAgent(ctx, fresh) },

@@ -22,15 +22,16 @@ func dial(from *lab.Pod, network string, to netip.AddrPort) (conn net.Conn, err 
 	return conn, err
 }
 
-// exchange sends one packet and waits for its return.
-func exchange(conn net.Conn, timeout time.Duration) error {
+// exchange sends size bytes and waits for their return.
+func exchange(conn net.Conn, size int, timeout time.Duration) error {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
-	if _, err := conn.Write([]byte{0}); err != nil {
+	message := make([]byte, size)
+	if _, err := conn.Write(message); err != nil {
 		return err
 	}
-	_, err := io.ReadFull(conn, []byte{0})
+	_, err := io.ReadFull(conn, message)
 	return err
 }
 
@@ -51,7 +52,7 @@ func reachAddress(ctx context.Context, client *lab.Pod, address netip.Addr) erro
 			return err
 		}
 		defer conn.Close()
-		return exchange(conn, lab.Slow(500*time.Millisecond))
+		return exchange(conn, 1, lab.Slow(500*time.Millisecond))
 	})
 }
 
@@ -71,7 +72,7 @@ func (ps *probes) connectTCP(ctx context.Context, client, server *lab.Pod) error
 func (b *testbed) checkConnections(ctx context.Context) error {
 	var errs []error
 	for _, conn := range b.probes.tcp {
-		if err := exchange(conn, recoveryTimeout); err != nil {
+		if err := exchange(conn, 1, recoveryTimeout); err != nil {
 			errs = append(errs, fmt.Errorf("established TCP connection: %w", err))
 		}
 	}

@@ -64,7 +64,7 @@ type visitor struct {
 	query, packet *probe
 }
 
-// visits records the queries and packets of all visitors.
+// visits records the queries and packets of all visitors, and the TCP exchanges with balanced Services.
 type visits struct {
 	rotation atomic.Uint32
 	quiet    atomic.Pointer[host] // its pods resolve no new addresses; see quietKernelState
@@ -79,7 +79,6 @@ func (ps *probes) connectNames(ctx context.Context, b *testbed) error {
 	if !b.DNS {
 		return nil
 	}
-	ps.visits.records = map[uint64]*packet{}
 	if err := ps.receiveVisits(ctx, b); err != nil {
 		return err
 	}

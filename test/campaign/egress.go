@@ -18,7 +18,7 @@ import (
 
 // With Setup.Egress the clients and the servers use egress addresses, and each client also sends to a host behind both ToRs.
 
-// The kinds of fault that need Setup.Egress.
+// The kinds of fault that need Setup.Egress. Setup.Balancer also has drains.
 const egressRemoved, drain = "egress-removed", "drain"
 
 var egressFaults = []faultKind{
@@ -28,8 +28,9 @@ var egressFaults = []faultKind{
 			"for table in 7201 7202 7203 7204 7710 7711; do ip rule delete table $table; ip -6 rule delete table $table; done",
 			"for table in 7201 7202 7203 7204; do ip route flush table $table; ip -6 route flush table $table; done")
 	}},
-	{drain, false, drainNode},
 }
+
+var drainFaults = []faultKind{{drain, false, drainNode}}
 
 // outsideNumber is the number of the outside host in the address plan of the nodes.
 const outsideNumber = 9

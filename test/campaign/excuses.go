@@ -43,6 +43,7 @@ const (
 	queryScope      // DNS queries of the pods of the fault's node
 	newAddressScope // their packets to an address that they have just resolved for the first time; it waits for that node
 	nameScope       // their packets to all allowed names; without a node, those of all pods
+	balancerScope   // packets to the balanced Services; it waits for all nodes
 )
 
 // narrow reports whether a scope has only a few of the probes.
@@ -118,6 +119,8 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return x, true
 	case egressRemoved:
 		return excuse{stated: statedRepair, loss: true, scope: egressScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
+	case balancerRemoved:
+		return excuse{stated: statedBalancerRepair, loss: true, scope: balancerScope, until: ready, grace: repairTime, quiet: nodeQuiet}, true
 	case drain:
 		// The agent of a drained node withdraws its routes when it stops.
 		if slices.ContainsFunc(others, func(o event) bool {
@@ -155,6 +158,18 @@ func excuseFor(e event, others []event) (excuse, bool) {
 // repliesToVXLANPort reports whether a request arrived from VXLAN's port, which masquerading can select. The reply is
 // then excused without a fault (statedTunnelPort).
 func repliesToVXLANPort(p packet) bool { return p.Arrived && p.SourcePort == 4789 }
+
+const (
+	// lostMemberTime is the silence of a node after which the balancer gives its UDP flows to other pods.
+	lostMemberTime = 3 * time.Second
+	// udpStreamTimeout is conntrack's default. For so long a moved flow can return to its previous pod.
+	udpStreamTimeout = 120 * time.Second
+)
+
+// movesFlow reports whether the fault may have silenced a node for so long that a UDP flow gets another pod (statedLostMember).
+func (w *window) movesFlow(p packet) bool {
+	return w.covers(p, true) && p.Last.Sub(w.begin) >= lostMemberTime-probeInterval
+}
 
 // pinnedInterfaceTime is how long wireguard-go may keep sending on the interface of a peer's last packet after the route
 // has moved. The kernel's module follows the route (docs/reference/encryption.md, "Limits").

@@ -101,7 +101,7 @@ func levelOf(st status.Status, bfd bool) (level, error) {
 	if !st.Speaker.Synced || st.Routes.Stale > 0 {
 		return ready, fmt.Errorf("routes are not in sync; %d are stale", st.Routes.Stale)
 	}
-	if err := errors.Join(tunnelsUp(st.WireGuard), holdersKnown(st.Egress)); err != nil {
+	if err := errors.Join(tunnelsUp(st.WireGuard), holdersKnown(st.Egress), membersReached(st.Balancer)); err != nil {
 		return ready, err
 	}
 	return converged, nil

@@ -24,7 +24,8 @@ type host struct {
 	health health
 	usage  map[int]usage // the first measurement of each process, by PID
 
-	client, server, open *lab.Pod // the probes' pods
+	client, server, open *lab.Pod      // the probes' pods
+	endpoint             endpointState // of the server; guarded by testbed.settingsMu
 
 	podsMu    sync.Mutex
 	transient []*lab.Pod // short-lived pods that are attached, oldest first

@@ -17,7 +17,7 @@ import (
 const freshAgent = "fresh-agent"
 
 // removeEverything deletes all of the agent's objects except the pods' links and the routing rules.
-const removeEverything = `ip link delete egress.cali; ip link delete egress.cali-tx
+const removeEverything = `ip link delete egress.cali; ip link delete egress.cali-tx; ip link delete balance.cali
 nft flush ruleset; ipset destroy; ip route flush proto 82; ip -6 route flush proto 82
 ip link delete vxlan.calico; ip link delete vxlan-v6.calico; true`
 
@@ -131,7 +131,7 @@ var kernelDumps = []struct {
 }{
 	{"ip -o route show proto 82", routeLines},
 	{"ip -o -6 route show proto 82", routeLines},
-	{"ip rule; ip -6 rule; ip -o route show table all | grep -E '7179|egress' || true", plainLines},
+	{"ip rule; ip -6 rule; ip -o route show table all | grep -E '7179|7180|egress' || true", plainLines},
 	{"ip -br address | awk '/^(cali|vxlan)/ {print $1, $3}'; bridge fdb | grep vxlan; ip neigh show nud permanent", plainLines},
 	{"cd /proc/sys/net; grep -H . ipv[46]/conf/all/forwarding ipv[46]/conf/cali*/forwarding ipv4/conf/cali*/proxy_arp ipv4/conf/cali*/rp_filter", plainLines},
 	{`ipset save | awk '{print $1, $2, $3}'`, plainLines},
@@ -226,6 +226,9 @@ func nftablesLines(text string) (out []string, _ error) {
 				delete(fields, "elem")
 				if fields["name"] == "transaction" || strings.Contains(fmt.Sprint(fields["flags"]), "timeout") {
 					elements = nil // the random mark of the agent's last write; elements that packets add
+				}
+				if fields["table"] == "causeway-balancer" && (fields["name"] == "changed" || fields["name"] == "unsure") {
+					elements = nil // the addresses with a recent change
 				}
 				for _, element := range elements {
 					out = append(out, fmt.Sprint("element ", fields["name"], " ", element))

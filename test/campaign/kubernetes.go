@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -53,6 +54,12 @@ func (k *kubernetes) resource(kind string) dynamic.ResourceInterface {
 	if kind == "Node" {
 		return k.Dynamic.Resource(corev1.SchemeGroupVersion.WithResource("nodes"))
 	}
+	if kind == "Service" {
+		return k.Dynamic.Resource(corev1.SchemeGroupVersion.WithResource("services")).Namespace("server")
+	}
+	if kind == "EndpointSlice" {
+		return k.Dynamic.Resource(discoveryv1.SchemeGroupVersion.WithResource("endpointslices")).Namespace("server")
+	}
 	plural, _ := meta.UnsafeGuessKindToResource(schema.GroupVersionKind{Group: "projectcalico.org", Version: "v3", Kind: kind})
 	return k.Dynamic.Resource(plural)
 }
@@ -72,7 +79,11 @@ func retry(ctx context.Context, name string, request func() error) error {
 
 func (k *kubernetes) apply(ctx context.Context, o object, _ time.Duration) error {
 	return retry(ctx, "apply "+o.kind+" "+o.name, func() error {
-		_, err := k.resource(o.kind).Patch(ctx, o.name, types.ApplyPatchType, []byte(o.yaml()), metav1.PatchOptions{FieldManager: "campaign", Force: new(true)})
+		options := metav1.PatchOptions{FieldManager: "campaign", Force: new(true)}
+		_, err := k.resource(o.kind).Patch(ctx, o.name, types.ApplyPatchType, []byte(o.yaml()), options)
+		if err == nil && o.kind == "Service" {
+			_, err = k.resource(o.kind).Patch(ctx, o.name, types.ApplyPatchType, []byte(o.yaml()), options, "status")
+		}
 		return err
 	})
 }

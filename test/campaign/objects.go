@@ -1,6 +1,7 @@
 package campaign
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -10,8 +11,11 @@ import (
 // object is one document of the datastore. body holds the top-level fields after metadata, in YAML flow style.
 type object struct{ kind, name, body string }
 
+// apiVersions has the kinds outside Calico's group.
+var apiVersions = map[string]string{egressapi.Kind: egressapi.SchemeGroupVersion.String(), "Node": "v1", "Service": "v1", "EndpointSlice": "discovery.k8s.io/v1"}
+
 func (o object) yaml() string {
-	version := choose(o.kind == egressapi.Kind, egressapi.SchemeGroupVersion.String(), choose(o.kind == "Node", "v1", "projectcalico.org/v3"))
+	version := cmp.Or(apiVersions[o.kind], "projectcalico.org/v3")
 	return fmt.Sprintf("{apiVersion: %s, kind: %s, metadata: {name: %s, %s}\n", version, o.kind, o.name, o.body)
 }
 
@@ -31,6 +35,8 @@ type settings struct {
 	optional     bool // WireGuard is enabled, and not required
 	egress       bool
 	flows        bool
+	balancer     bool
+	directory    bool // the datastore is a directory of manifests
 	podStream    bool // the servers' policy selects the clients' pods
 	egressFirst  bool // the routing rules of egress addresses precede the foreign ones
 	switchedOpen bool // the policy allows portSwitched
@@ -54,7 +60,7 @@ const (
 func (s settings) objects() []object {
 	out := []object{
 		s.pool(0), s.pool(1), s.secondPool(), s.felix(), s.bgpFilter(), s.sources(), s.serverPolicy(),
-		newObject("BGPConfiguration", "default", "", "asNumber: 64512, nodeToNodeMeshEnabled: false"),
+		s.bgp(),
 		newObject("KubeControllersConfiguration", "default", "", "controllers: {node: {leakGracePeriod: 4s}}"),
 		newObject("GlobalNetworkPolicy", "client", "", `order: 10, selector: "projectcalico.org/namespace == 'client'", types: [Ingress, Egress],
   egress: [{action: Deny, protocol: UDP, destination: {ports: [%d]}}, {action: Allow}]`, portEgressDenied),
@@ -71,6 +77,15 @@ func (s settings) objects() []object {
 		out = append(out, newObject("GlobalNetworkPolicy", fmt.Sprint("unrelated-", i), "", `selector: "app == 'app-%d'", ingress: [{action: Allow}]`, i))
 	}
 	return out
+}
+
+func (s settings) bgp() object {
+	const spec = "asNumber: 64512, nodeToNodeMeshEnabled: false"
+	if !s.balancer {
+		return newObject("BGPConfiguration", "default", "", spec)
+	}
+	metadata := fmt.Sprintf(`annotations: {causeway-net.github.io/balance: "%s,%s"}%s`, balancedIPv4, balancedIPv6, choose(s.directory, ", uid: campaign", ""))
+	return newObject("BGPConfiguration", "default", metadata, spec+", serviceLoadBalancerIPs: [{cidr: %q}, {cidr: %q}]", balancedIPv4, balancedIPv6)
 }
 
 func (s settings) peer(node, tor, family int, address string) object {

@@ -23,6 +23,7 @@ const (
 	portShared       = 7005 // of the outside host; several pods send to it from the same source ports
 	portCounted      = 7006 // the flow records must have each connection to it
 	portNamed        = 7007 // allowed only by DNS name
+	portBalanced     = 7008 // of the balanced Services; allowed only for the outside host
 	firstNodePort    = 30000
 )
 
@@ -39,6 +40,8 @@ type probe struct {
 	steered  bool  // the packets pass a holder of the egress address
 	noPods   bool  // both ends are hosts
 	role     nameRole
+	balanced bool // the packets go to a balanced Service, and may pass every node
+	pods     flowPods
 }
 
 func newProbe(mode traffic.Mode, from, to *host, receiver string, target netip.AddrPort) *probe {
@@ -48,7 +51,7 @@ func newProbe(mode traffic.Mode, from, to *host, receiver string, target netip.A
 }
 
 // local reports whether the packets stay on one node.
-func (p *probe) local() bool { return p.from == p.to && p.via == nil && !p.steered }
+func (p *probe) local() bool { return p.from == p.to && p.via == nil && !p.steered && !p.balanced }
 
 // enforcer returns the node whose rules drop the probe's forbidden packets.
 func (p *probe) enforcer() *host {
@@ -92,6 +95,7 @@ type probes struct {
 
 func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 	ps := &probes{prober: traffic.Prober{Tick: lab.Slow(probeInterval / probeSlots)}, hosts: b.hosts, stops: map[*lab.Pod][]context.CancelFunc{}}
+	ps.visits.records = map[uint64]*packet{}
 	for _, h := range b.hosts {
 		err := errors.Join(ps.serve(ctx, h.server, portAllowed, portDenied, portEgressDenied, portSwitched), ps.serve(ctx, h.open, portAllowed),
 			ps.prober.ServeTCP(ctx, h.server, portAllowed))
@@ -112,7 +116,7 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 		}
 	}
 	connected := len(ps.all)
-	if err := errors.Join(ps.connectOutside(ctx, b), ps.connectNames(ctx, b)); err != nil {
+	if err := errors.Join(ps.connectOutside(ctx, b), ps.connectNames(ctx, b), ps.connectBalanced(ctx, b)); err != nil {
 		return nil, err
 	}
 	for _, s := range b.surroundings() {
@@ -134,7 +138,7 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 		return ps, err
 	}
 	ps.startVisitors(ctx, b)
-	return ps, nil
+	return ps, ps.startBalancedTCP(ctx, b)
 }
 
 // awaitFirstReplies waits until each allowed probe with replies works, and discards the earlier packets of all.
@@ -213,7 +217,7 @@ func (ps *probes) addTarget(ctx context.Context, to *host, pod *lab.Pod) error {
 func (ps *probes) serve(ctx context.Context, pod *lab.Pod, ports ...uint16) (err error) {
 	ctx = ps.untilForgotten(ctx, pod)
 	for _, port := range ports {
-		err = errors.Join(err, ps.prober.ServeUDP(ctx, traffic.Server{At: pod, Port: port}))
+		err = errors.Join(err, ps.prober.ServeUDP(ctx, traffic.Server{At: pod, Port: port, Name: pod.Name}))
 	}
 	return err
 }

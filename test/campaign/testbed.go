@@ -50,6 +50,8 @@ type Setup struct {
 	Flows bool
 	// DNS adds a rule with DNS names, and probes that resolve them.
 	DNS bool
+	// Balancer adds balanced Services, and connections to them from a host outside.
+	Balancer bool
 	// Surroundings are the names of the surroundings of the lab; see ChooseSurroundings.
 	Surroundings []string
 	LogDir       string // optional: receives the logs of all daemons after a failure
@@ -94,6 +96,8 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 	defer os.RemoveAll(dir)
 	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables, flowOffload: s.FlowOffload, wireGuard: s.WireGuard, egress: s.Egress}}
 	b.settings.optional, b.settings.podStream, b.settings.flows = b.has(optionalEncryption), s.PodStream, s.Flows
+	b.settings.balancer = s.Balancer
+	b.settings.directory = s.API == nil
 	topology, err := b.writeTopology(dir)
 	if err != nil {
 		return err
@@ -126,7 +130,8 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	}
 	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Resync": lab.Slow(resync), "UnusualRoutes": b.has(unusualRoutes)}
 	surrounded := len(b.Surroundings) > 0
-	outside := b.Egress || b.PodStream || b.DNS || surrounded
+	outside := b.Egress || b.PodStream || b.DNS || b.Balancer || surrounded
+	values["Balancer"] = b.Balancer
 	values["NamedRanges"] = choose(b.DNS, namedRanges, nil)
 	values["Outside"], values["Summaries"], values["Routes"] = outside, surrounded, choose(surrounded, extraRoutes(), nil)
 	// The nodes have no default route, and a reply from a second address needs a route to the egress address (docs/reference/egress.md).
@@ -192,6 +197,9 @@ func (b *testbed) start(ctx context.Context) (err error) {
 		}
 	}
 	if err := b.startDNS(ctx); err != nil {
+		return err
+	}
+	if err := b.startBalancer(ctx); err != nil {
 		return err
 	}
 	if err := b.installSurroundings(ctx); err != nil {

@@ -36,7 +36,7 @@ func (w *window) covers(p packet, allowed bool) bool {
 	if otherFamily || path.noPods && !w.hosts || w.remote && path.local() {
 		return false
 	}
-	onPath := h == nil || h == path.from || h == path.to || h == path.via || path.passesHolder(h)
+	onPath := h == nil || h == path.from || h == path.to || h == path.via || path.passesHolder(h) || path.balanced
 	switch w.scope {
 	case switchedScope:
 		return path.Target.Port() == portSwitched
@@ -48,8 +48,10 @@ func (w *window) covers(p packet, allowed bool) bool {
 		return (h == nil || h == path.from) && (path.role == newAddress || path.role == knownAddress)
 	case egressScope:
 		return onPath && path.steered
+	case balancerScope:
+		return path.balanced
 	case reversePathScope:
-		if onPath && path.to != nil && !path.local() && path.Target.Addr().Is4() {
+		if onPath && (path.to != nil || path.balanced) && !path.local() && path.Target.Addr().Is4() {
 			return true
 		}
 		fallthrough
@@ -58,7 +60,7 @@ func (w *window) covers(p packet, allowed bool) bool {
 	case fabricScope:
 		return onPath && !path.local()
 	case policyScope:
-		return choose(allowed, onPath, h == path.enforcer())
+		return choose(allowed, onPath, h == path.enforcer() || path.balanced && p.Server == h.server.Name)
 	default:
 		return onPath
 	}
@@ -181,7 +183,11 @@ func (b *testbed) checkPackets(ctx context.Context, since time.Time) (Totals, er
 	}
 	totals, wrong := evaluate(packets, windows, switches)
 	silent := b.checkSilence(outages(packets, switches), end, &totals)
-	return totals, errors.Join(err, failOrRepeat(wrong), misdelivered(packets), silent, b.checkFlows(ctx, packets, since))
+	excusedMoves, moved := checkFlowPods(packets, windows)
+	if excusedMoves > 0 {
+		fmt.Fprintf(b.Out, "%d balanced UDP flows got another pod under an excuse\n", excusedMoves)
+	}
+	return totals, errors.Join(err, failOrRepeat(wrong), moved, misdelivered(packets), silent, b.checkFlows(ctx, packets, since))
 }
 
 // streak is the lost or the forbidden packets of one probe in one round.

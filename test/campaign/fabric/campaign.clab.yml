@@ -27,6 +27,9 @@ topology:
         # By default a heap above 16 MiB may grow fivefold between collections, which looks like a leak.
         GOGC: "100"
         CAUSEWAY_RESYNC: {{$.Resync}}
+{{- if $.Balancer}}
+        CAUSEWAY_SERVICE_PROXY_HEALTH: none
+{{- end}}
         CAUSEWAY_DATASTORE: file:///etc/causeway/shared/manifests?shared=true
       exec:
         - mount -t tmpfs -o size={{if $.NamedRanges}}16m{{else}}1m{{end}},mode=700 state /var/lib/causeway
