@@ -28,6 +28,8 @@ var balancerFaults = []faultKind{
 	}},
 }
 
+const balancerTable = "causeway-balancer"
+
 const balancedIPv4, balancedIPv6 = "10.9.0.0/24", "fd00:9::/120"
 
 // balancedService is a LoadBalancer Service of both families.
@@ -58,8 +60,10 @@ func (s endpointState) String() string { return []string{"ready", "terminating",
 var balancedPorts = fmt.Sprintf("ports: [{name: tcp, protocol: TCP, port: %d}, {name: udp, protocol: UDP, port: %[1]d}, {name: denied, protocol: UDP, port: %d}]",
 	portBalanced, portDenied)
 
+// service has a foreign class, so that the controller keeps its addresses.
 func (s balancedService) service() object {
-	o := newObject("Service", s.name, "namespace: server", "type: LoadBalancer, externalTrafficPolicy: %s, ipFamilyPolicy: RequireDualStack, ipFamilies: [IPv4, IPv6], %s",
+	o := newObject("Service", s.name, "namespace: server",
+		"type: LoadBalancer, loadBalancerClass: example.org/lab, externalTrafficPolicy: %s, ipFamilyPolicy: RequireDualStack, ipFamilies: [IPv4, IPv6], %s",
 		s.trafficPolicy, balancedPorts)
 	o.body += fmt.Sprintf(", status: {loadBalancer: {ingress: [{ip: %q}, {ip: %q}]}}", s.addresses[0], s.addresses[1])
 	return o

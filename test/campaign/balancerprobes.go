@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -169,8 +170,14 @@ func retransmissions(conn *net.TCPConn) (n uint32) {
 // flowPods has the pods that a balanced UDP flow has reached, each with the time of its last packet.
 type flowPods map[string]time.Time
 
+func describeMove(p packet) string {
+	pods := p.probe.pods
+	last := slices.MaxFunc(slices.Collect(maps.Keys(pods)), func(a, b string) int { return pods[a].Compare(pods[b]) })
+	return fmt.Sprintf("from %s at %s to %s at %s: %s", last, pods[last].Format(clock), p.Server, p.Sent.Format(clock), p.probe)
+}
+
 // checkFlowPods fails if a balanced UDP flow has reached another pod without an excuse. packets are in the order of sending.
-func checkFlowPods(packets []packet, windows []window) (excused int, err error) {
+func checkFlowPods(packets []packet, windows []window) (excused []string, err error) {
 	for _, p := range packets {
 		flow := p.probe
 		if !flow.balanced || flow.Mode != traffic.UDPFlow || p.Server == "" {
@@ -181,9 +188,9 @@ func checkFlowPods(packets []packet, windows []window) (excused int, err error) 
 			flow.pods = flowPods{}
 		case p.Sent.Sub(flow.pods[p.Server]) < udpStreamTimeout:
 		case slices.ContainsFunc(windows, func(w window) bool { return w.movesFlow(p) }):
-			excused++
+			excused = append(excused, describeMove(p))
 		default:
-			err = errors.Join(err, fmt.Errorf("MOVED FLOW at %s: %s reached %s", p.Sent.Format(clock), flow, p.Server))
+			err = errors.Join(err, errors.New("MOVED FLOW "+describeMove(p)))
 		}
 		flow.pods[p.Server] = p.Sent
 	}

@@ -214,6 +214,9 @@ func nftablesLines(text string) (out []string, _ error) {
 					continue // it stays, without rules, after natOutgoing was switched off
 				}
 				delete(fields, "handle")
+				if fields["table"] == balancerTable {
+					delete(fields, "comment") // a digest that depends on the index of the link
+				}
 				if kind == "rule" {
 					chain := fmt.Sprint(fields["table"], fields["chain"])
 					position[chain]++
@@ -227,7 +230,7 @@ func nftablesLines(text string) (out []string, _ error) {
 				if fields["name"] == "transaction" || strings.Contains(fmt.Sprint(fields["flags"]), "timeout") {
 					elements = nil // the random mark of the agent's last write; elements that packets add
 				}
-				if fields["table"] == "causeway-balancer" && (fields["name"] == "changed" || fields["name"] == "unsure") {
+				if fields["table"] == balancerTable && (fields["name"] == "changed" || fields["name"] == "unsure") {
 					elements = nil // the addresses with a recent change
 				}
 				for _, element := range elements {

@@ -184,8 +184,8 @@ func (b *testbed) checkPackets(ctx context.Context, since time.Time) (Totals, er
 	totals, wrong := evaluate(packets, windows, switches)
 	silent := b.checkSilence(outages(packets, switches), end, &totals)
 	excusedMoves, moved := checkFlowPods(packets, windows)
-	if excusedMoves > 0 {
-		fmt.Fprintf(b.Out, "%d balanced UDP flows got another pod under an excuse\n", excusedMoves)
+	for _, move := range excusedMoves {
+		fmt.Fprintln(b.Out, "under an excuse a flow moved", move)
 	}
 	return totals, errors.Join(err, failOrRepeat(wrong), moved, misdelivered(packets), silent, b.checkFlows(ctx, packets, since))
 }
