@@ -112,7 +112,8 @@ func (ps *probes) startBalancedTCP(ctx context.Context, b *testbed) error {
 // repeat records each TCP exchange as one packet. No fault excuses a broken connection.
 func (ps *probes) repeat(ctx context.Context, b *testbed, p *probe, exchange func() (retransmitted bool, err error)) {
 	for ; ctx.Err() == nil; sleep(ctx, p.Interval) {
-		id := ps.visits.begin(p, time.Now())
+		began := time.Now()
+		id := ps.visits.begin(p, began)
 		retransmitted, err := exchange()
 		ps.visits.update(id, func(k *packet) {
 			k.Last = time.Now()
@@ -122,7 +123,7 @@ func (ps *probes) repeat(ctx context.Context, b *testbed, p *probe, exchange fun
 		// An ICMP error ends a handshake, so it is the loss of a SYN.
 		noRoute := errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
 		if err != nil && (p.Mode != newTCPConnections || !noRoute) {
-			b.failed.add(fmt.Errorf("BROKEN CONNECTION at %s: %s: %w", time.Now().Format(clock), p, err))
+			b.failed.add(fmt.Errorf("BROKEN CONNECTION between %s and %s: %s: %w", began.Format(clock), time.Now().Format(clock), p, err))
 			return
 		}
 	}
