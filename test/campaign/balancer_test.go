@@ -19,18 +19,23 @@ func arrival(p *probe, seconds float64, server string) packet {
 }
 
 func TestFlowsKeepTheirPods(t *testing.T) {
-	windows := []window{{excuse: excuse{loss: true, scope: balancerScope}, begin: at(10), end: at(20)}}
+	silence := func(kind, server string, begin float64) window {
+		return window{excuse: excuse{loss: true}, fault: event{kind: kind, host: &host{server: &lab.Pod{Name: server}}}, begin: at(begin), end: at(begin + 10)}
+	}
+	windows := []window{silence(linkFlap, "b", 10), silence(linkFlap, "a", 30), silence(freshAgent, "a", 50)}
 	for name, c := range map[string]struct {
 		times []float64 // of the packets, which reach two pods in turn
 		fails bool
 	}{
-		"no move":                   {[]float64{1}, false},
-		"a move without a fault":    {[]float64{1, 2}, true},
-		"a move early in an excuse": {[]float64{1, 11}, true},
-		"a move after 3 s":          {[]float64{1, 13}, false},
-		"a move after the excuse":   {[]float64{1, 21}, true},
-		"a return":                  {[]float64{1, 13, 100}, false},
-		"a late return":             {[]float64{1, 13, 200}, true},
+		"no move":                    {[]float64{1}, false},
+		"a move without a fault":     {[]float64{1, 2}, true},
+		"early from the silent node": {[]float64{1, 31}, false},
+		"early from a fresh agent":   {[]float64{1, 51}, true},
+		"early from a healthy node":  {[]float64{1, 11}, true},
+		"a move after 3 s":           {[]float64{1, 13}, false},
+		"a move after the excuse":    {[]float64{1, 21}, true},
+		"a return":                   {[]float64{1, 13, 100}, false},
+		"a late return":              {[]float64{1, 13, 200}, true},
 	} {
 		flow := balancedFlow()
 		var packets []packet

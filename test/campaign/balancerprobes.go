@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -120,9 +119,7 @@ func (ps *probes) repeat(ctx context.Context, b *testbed, p *probe, exchange fun
 			stalled := retransmitted && k.Last.Sub(k.Sent) >= maxStall
 			k.Answered = err == nil && !stalled
 		})
-		// An ICMP error ends a handshake, so it is the loss of a SYN.
-		noRoute := errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
-		if err != nil && (p.Mode != newTCPConnections || !noRoute) {
+		if err != nil && !errors.Is(err, errLostHandshake) {
 			b.failed.add(fmt.Errorf("BROKEN CONNECTION between %s and %s: %s: %w", began.Format(clock), time.Now().Format(clock), p, err))
 			return
 		}
@@ -139,13 +136,17 @@ func (p *probe) dialTCP(ctx context.Context) (conn *net.TCPConn, err error) {
 	return conn, err
 }
 
+var errLostHandshake = errors.New("a packet of the handshake was lost")
+
 func (p *probe) connectOnce(ctx context.Context) (retransmitted bool, err error) {
+	began := time.Now()
 	conn, err := p.dialTCP(ctx)
-	if err != nil {
-		return false, err
+	handshake := time.Since(began)
+	if err == nil {
+		defer conn.Close()
+		retransmitted, err = echo(conn, 0)
 	}
-	defer conn.Close()
-	return echo(conn, 0)
+	return retransmitted, choose(lostHandshake(err, handshake), errLostHandshake, err)
 }
 
 // echo sends a message and waits for its return. before is the number of the connection's earlier retransmissions.
@@ -171,9 +172,13 @@ func retransmissions(conn *net.TCPConn) (n uint32) {
 // flowPods has the pods that a balanced UDP flow has reached, each with the time of its last packet.
 type flowPods map[string]time.Time
 
+func (f flowPods) current() string {
+	return slices.MaxFunc(slices.Collect(maps.Keys(f)), func(a, b string) int { return f[a].Compare(f[b]) })
+}
+
 func describeMove(p packet) string {
 	pods := p.probe.pods
-	last := slices.MaxFunc(slices.Collect(maps.Keys(pods)), func(a, b string) int { return pods[a].Compare(pods[b]) })
+	last := pods.current()
 	return fmt.Sprintf("from %s at %s to %s at %s: %s", last, pods[last].Format(clock), p.Server, p.Sent.Format(clock), p.probe)
 }
 

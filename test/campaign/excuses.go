@@ -1,8 +1,10 @@
 package campaign
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/causeway-net/causeway/test/lab"
@@ -166,9 +168,26 @@ const (
 	udpStreamTimeout = 120 * time.Second
 )
 
-// movesFlow reports whether the fault may have silenced a node for so long that a UDP flow gets another pod (statedLostMember).
+// movesFlow reports whether the fault may have given a balanced UDP flow another pod (statedLostMember).
 func (w *window) movesFlow(p packet) bool {
-	return w.covers(p, true) && p.Last.Sub(w.begin) >= lostMemberTime-probeInterval
+	if !w.covers(p, true) {
+		return false
+	}
+	if p.Last.Sub(w.begin) >= lostMemberTime-probeInterval {
+		return true
+	}
+	// A flow of the silent node moves at once if its owner has not found it yet. That needs a second fault, and none
+	// overlaps the check with a fresh agent.
+	h := w.fault.host
+	return w.fault.kind != freshAgent && (h == nil || p.probe.pods.current() == h.server.Name)
+}
+
+// lostHandshake reports whether the failure of a new balanced connection counts as a lost packet, which a fault can excuse.
+// That is an ICMP error for its SYN, or a reset after a repeated SYN (statedRepeatedSYN).
+func lostHandshake(err error, handshake time.Duration) bool {
+	const firstRetransmission = time.Second // RFC 6298, section 2.1
+	noRoute := errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
+	return noRoute || errors.Is(err, syscall.ECONNRESET) && handshake >= firstRetransmission
 }
 
 // pinnedInterfaceTime is how long wireguard-go may keep sending on the interface of a peer's last packet after the route
