@@ -157,6 +157,10 @@ test-egress: deps build kubernetes-api
 test-balancer: deps build kubernetes-api .cache/0.5.0/causeway
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/topology/balancer -full -old-agent $(CURDIR)/.cache/0.5.0/causeway $(ARGS)
 
+## test-steering: run all scenarios of weights, of selected nodes and of default gateways as peers
+test-steering: deps build plugins kubernetes-api
+	$(GO) test -count=1 -vet=off -timeout 20m ./test/topology/steering ./test/topology/gateways -long $(ARGS)
+
 .cache/0.5.0/causeway:
 	set -eo pipefail; source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive 19303019 | tar -x -C "$$source"; \
 	  $(GO) -C "$$source" build -buildvcs=false -ldflags '-s -w' -o $(CURDIR)/$@ ./cmd/causeway
