@@ -18,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
-.PHONY: test-balancer test-verdicts test-calico test-ipvs test-api-address
+.PHONY: test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 

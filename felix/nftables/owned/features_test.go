@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/dnspolicy"
 	"github.com/causeway-net/causeway/felix/dnspolicy/parser"
 	"github.com/causeway-net/causeway/felix/egress"
@@ -68,6 +69,8 @@ var features = map[owned.Table]feature{
 	owned.DNS:          {buildDNS, `pods { "cali1" }`},
 	owned.Egress[0]:    {buildEgress, "nodes { 192.0.2.1 }"},
 	owned.Egress[1]:    {buildEgress, "nodes { 2001:db8::1 }"},
+	owned.Balancer[0]:  {buildBalancer, "nodes { 192.0.2.1 }"},
+	owned.Balancer[1]:  {buildBalancer, "nodes { 2001:db8::1 }"},
 	owned.WireGuard[0]: {buildWireGuard, ""},
 	owned.WireGuard[1]: {buildWireGuard, ""},
 	owned.IPIPSource:   {buildEncapGuard, "nodes { 198.51.100.0/24 }"},
@@ -148,6 +151,18 @@ func buildEgress(t *testing.T) task.Task {
 	e.Update(&model.EgressUpdate{PodsKnown: true, ClientsKnown: true})
 	e.Set(snap)
 	return e.Beside(idle)
+}
+
+func buildBalancer(t *testing.T) task.Task {
+	removeAtEnd(t, balancer.Remove)
+	b := balancer.New(balancer.Config{
+		Log: discard, Node: "a", Resync: noResync, Exempt: func(bool) {}, HostEndpoints: func() ([]string, bool) { return nil, true },
+	})
+	snap := snapshot()
+	snap.BGP.Balancer = model.Balancer{Ranges: []netip.Prefix{prefix("198.51.100.0/24")}, Port: model.DefaultBalancerPort}
+	b.Set(snap)
+	b.ServicesInSync(func() {})
+	return b.Beside(idle)
 }
 
 // buildWireGuard needs no WireGuard in the kernel, because required mode programs its rules without a device.
