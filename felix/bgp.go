@@ -36,6 +36,11 @@ func (f FIB) ByGateway() map[netip.Addr][]netip.Prefix { return f.d.routes.ByGat
 // NextHops returns the next hops of a learned route, and for each one whether the kernel uses it.
 func (f FIB) NextHops(p netip.Prefix) map[model.NextHop]bool { return f.d.routes.LearnedNextHops(p) }
 
+// HasLearned reports whether the kernel has any learned route.
+func (f FIB) HasLearned() bool {
+	return routeStatus(f.d.routes.Status()).ByOwner[model.OwnerBGP.String()] > 0
+}
+
 // Avoid removes the next hops through the given neighbours from all routes.
 func (f FIB) Avoid(neighbours []netip.Addr) { f.d.routes.Avoid(neighbours) }
 

@@ -37,6 +37,8 @@ type FIB interface {
 	ByGateway() map[netip.Addr][]netip.Prefix
 	// NextHops returns the next hops of a learned route, and for each one whether the kernel uses it.
 	NextHops(netip.Prefix) map[model.NextHop]bool
+	// HasLearned reports whether the kernel has any learned route.
+	HasLearned() bool
 	// Avoid removes the next hops through the given neighbours from all routes.
 	Avoid([]netip.Addr)
 	// GuardGateways sets the default gateways, whose addresses no learned route may divert.
@@ -106,6 +108,8 @@ type ControlPlane struct {
 	watchdog *watchdog.Watchdog
 
 	hostAddresses *hostaddr.Monitor
+	cutOff        cutOff
+	cutOffTask    task.OnDemand
 
 	snap     atomic.Pointer[model.Snapshot]
 	bfdPeers atomic.Pointer[map[netip.Addr]bool] // the peers that have BFD enabled
@@ -117,6 +121,7 @@ func New(cfg Config) (*ControlPlane, error) {
 	c.snap.Store(&model.Snapshot{})
 	c.bfdPeers.Store(&map[netip.Addr]bool{})
 	c.plan = newPlan(cfg.Log, cfg.Node, cfg.RunDir, cfg.Host, planParts{c})
+	c.cutOffTask.Run = c.watchCutOff
 	c.plan.cold = !cfg.RunDir.Restarted()
 	c.routers = unnumbered.New(cfg.Log, c.plan.recompute)
 	c.gateways = gateway.New(gateway.Config{Log: cfg.Log, File: cfg.RunDir.Path("gateways.json"), Protocol: cfg.RouteProtocol, Changed: c.plan.recompute})
@@ -151,6 +156,9 @@ func (c *ControlPlane) Set(snap *model.Snapshot) {
 		c.cfg.Drain.Set(drain.Annotation, self.Drain)
 	}
 	c.services.SetSnapshot(snap)
+	if snap.BGP.Balancer.Enabled() {
+		c.cutOffTask.Start()
+	}
 	links := bgp.Uplinks(snap, c.cfg.Node)
 	c.routers.Set(links)
 	c.cfg.Host.SetUnnumberedLinks(links)
@@ -182,7 +190,7 @@ func (c *ControlPlane) Speaker() task.Task { return task.Func(c.speaker.String()
 // Tasks returns the control plane's other tasks.
 func (c *ControlPlane) Tasks() []task.Task {
 	return []task.Task{
-		c.routers, c.gateways, c.services, c.watchdog, task.Func("labels", c.expireLabelsWait),
+		c.routers, c.gateways, c.cutOffTask.Beside(c.services), c.watchdog, task.Func("labels", c.expireLabelsWait),
 		task.Func("sessions", func(ctx context.Context) error { return c.plan.watchSessions(ctx, c.speaker.Established) }),
 		c.hostAddresses,
 	}
@@ -232,7 +240,7 @@ func (c *ControlPlane) expireLabelsWait(ctx context.Context) error {
 type planParts struct{ *ControlPlane }
 
 func (p planParts) discovered() map[string]bgp.Router { return p.routers.Routers() }
-func (p planParts) serviceRoutes() []bgp.Advert       { return p.withHostAddresses(p.services.Adverts()) }
+func (p planParts) serviceRoutes() []bgp.Advert       { return p.withHostAddresses(p.serviceAdverts()) }
 
 func (p planParts) drained() bool {
 	reasons, _ := p.cfg.Drain.Reasons()

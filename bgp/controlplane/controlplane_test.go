@@ -26,6 +26,7 @@ func (f *fakeFIB) ByGateway() map[netip.Addr][]netip.Prefix     { return nil }
 func (f *fakeFIB) NextHops(netip.Prefix) map[model.NextHop]bool { return nil }
 func (f *fakeFIB) GuardGateways([]netip.Addr)                   {}
 func (f *fakeFIB) Avoid([]netip.Addr)                           {}
+func (f *fakeFIB) HasLearned() bool                             { return false }
 func (f *fakeFIB) Replace(_ model.Owner, routes []model.Route)  { f.peerRoutes = routes }
 func (f *fakeFIB) InSync(owner model.Owner)                     { f.synced = append(f.synced, owner) }
 

@@ -1,0 +1,65 @@
+package controlplane
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-net/causeway/bgp"
+)
+
+// maxRouteWait is the number of polls for which a returning node waits for its first route.
+const maxRouteWait = 3
+
+// cutOff withholds the Service routes of a balancing node that has lost all its sessions and routes. FRR sends routes a
+// second after a session's start. Until then the node could neither forward a client's packets nor reply. A graceful
+// restart keeps the routes, and so withholds nothing.
+type cutOff struct {
+	active atomic.Bool
+
+	// These fields belong to the caller of update.
+	hadRoutes bool
+	waited    int
+}
+
+// update takes the result of one poll, and reports whether active has changed.
+func (c *cutOff) update(hasSession, hasRoutes bool) bool {
+	switch {
+	case hasRoutes:
+		c.hadRoutes = true
+		c.waited = 0
+		return c.active.Swap(false)
+	case !hasSession:
+		c.waited = 0
+		return c.hadRoutes && !c.active.Swap(true)
+	}
+	c.waited++
+	if c.waited <= maxRouteWait {
+		return false
+	}
+	c.hadRoutes = false
+	return c.active.Swap(false)
+}
+
+// serviceAdverts returns the Service routes that the node advertises now.
+func (c *ControlPlane) serviceAdverts() []bgp.Advert {
+	if c.cutOff.active.Load() {
+		return nil
+	}
+	return c.services.Adverts()
+}
+
+// watchCutOff polls the sessions and the routes until ctx is cancelled. It starts when the balancer is first enabled.
+func (c *ControlPlane) watchCutOff(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(sessionPoll):
+		}
+		if c.cutOff.update(len(c.speaker.Established()) > 0, c.cfg.FIB.HasLearned()) {
+			c.cfg.Log.Info("the wait of the Service routes for a learned route changed", "waiting", c.cutOff.active.Load())
+			c.plan.servicesChanged()
+		}
+	}
+}
