@@ -65,9 +65,10 @@ func TestSearchEnds(t *testing.T) {
 	l.set(endpoints{"r", "u", "u", "u"})
 	l.endWindows()
 	l.use(idle)
-	if searched, found := l.count("searched"), l.count("found"); searched == 0 || searched != found {
-		t.Errorf("%d searches have found %d connections", searched, found)
-	}
+	wait.Eventually(t, func() string {
+		searched, found := l.count("searched"), l.count("found")
+		return when(searched == 0 || searched != found, "%d searches have found %d connections", searched, found)
+	})
 }
 
 // TestOutdatedMember ends each search on a node that has not read a rollout.
