@@ -60,13 +60,14 @@ func (r *addressRules) add(chains ...chain) {
 
 // addSearch adds the start of a search, and the member after this node.
 func (r *addressRules) addSearch() {
-	var ring, silent []string
+	var ring []netip.Addr
+	var silent []string
 	for _, name := range r.members {
 		addr, isPeer := r.view.peers[name]
 		switch {
 		case !isPeer:
 		case r.reach[name] == reachable:
-			ring = append(ring, name)
+			ring = append(ring, addr)
 		default: // the member may have lost only probes
 			silent = append(silent, fmt.Sprintf("%sdup to %s $device", phaseSilent.set(), addr))
 		}
@@ -78,18 +79,20 @@ func (r *addressRules) addSearch() {
 			r.element(setIncomplete, r.addr.String(), "")
 		}
 	}
+	// A stale Node can have the address of another one. In the order of names, a search would then loop.
+	slices.SortFunc(ring, netip.Addr.Compare)
 	r.searchLimit = fmt.Sprintf("%d/second burst %d packets", searchRate/(len(ring)+1), searchBurst)
 	limit := "limit rate over " + r.searchLimit + " goto count-search-limited"
 	rules := slices.Concat([]string{limit, "jump count-searched"}, silent, []string{phaseSearch.set() + "jump search-phase"})
 	if len(ring) > 0 {
-		r.first = objectName("to", r.view.peers[ring[0]])
+		r.first = objectName("to", ring[0])
 		rules = append(rules, "goto "+r.first)
 	}
 	name := objectName("search", r.addr)
 	r.add(regular(name, rules...))
 	r.element(mapSearches, r.addr.String(), "jump "+name)
-	if next, _ := slices.BinarySearch(ring, r.view.self); next < len(ring) {
-		r.next = objectName("to", r.view.peers[ring[next]])
+	if next, _ := slices.BinarySearchFunc(ring, r.view.addr, netip.Addr.Compare); next < len(ring) {
+		r.next = objectName("to", ring[next])
 		r.element(mapNext, r.addr.String(), "goto "+r.next)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -69,6 +70,26 @@ func TestSearchEnds(t *testing.T) {
 		searched, found := l.count("searched"), l.count("found")
 		return when(searched == 0 || searched != found, "%d searches have found %d connections", searched, found)
 	})
+}
+
+// TestStaleNode has an endpoint on a Node whose addresses now belong to a node of another name.
+func TestStaleNode(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "r", ""})
+	snap := *l.snap
+	stale := snap.Nodes[1]
+	stale.Name = "stale"
+	snap.Nodes = append(slices.Clone(snap.Nodes), stale)
+	for _, n := range l.nodes {
+		service := n.service()
+		for f := range families {
+			udp := &service.Forwarding.Ports[1].Backends[f]
+			udp.Nodes = append(slices.Clone(udp.Nodes), model.BackendNode{Name: stale.Name})
+		}
+		n.Set(&snap)
+		n.SetService(serviceID, service)
+		wait.Succeeds(t, n.applied)
+	}
+	l.open(5, "udp") // each search must end
 }
 
 // TestOutdatedMember ends each search on a node that has not read a rollout.

@@ -5,7 +5,7 @@
 // endpoints, and replies directly.
 //
 // A change of the endpoints gives some connections another owner. An owner without the connection starts a search: the
-// packet visits the members, which are all nodes with an endpoint, in the order of their names. The member with the
+// packet visits the members, which are all nodes with an endpoint, in the order of their addresses. The member with the
 // connection delivers the packet and sends a copy to the owner, which then forwards directly. No node needs a history
 // of changes. The order is the same on all nodes, so a search ends even if their lists of members differ.
 //
