@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -76,7 +77,7 @@ func (s *session) concerns(c drift.Change) bool {
 	case drift.Rule:
 		return c.Table == routeTable && c.Deleted
 	case drift.Sysctl, drift.Qdisc:
-		return c.Link != "" && !c.OfPod()
+		return c.Link != "" && !c.OfPod() && !strings.HasPrefix(c.Link, "bw"+model.WorkloadPrefix)
 	}
 	return c.Kind == drift.Lost || c.Link == model.BalancerDevice || c.Link == ipvsDevice
 }
