@@ -54,6 +54,8 @@ type Config struct {
 	Flows http.Handler
 	// Drain begins and ends a drain of this node; optional.
 	Drain func(on bool) error
+	// ProbeLinks runs the link probes for a duration from now on, or ends such a run with 0. Optional.
+	ProbeLinks func(time.Duration) error
 	// RotateKeys replaces the node's private WireGuard keys; optional.
 	RotateKeys func() error
 	// Ready says why the agent cannot do its work, and Live why it should be started

@@ -59,6 +59,7 @@ type Status struct {
 	FlowRecords *FlowRecords `json:"flowRecords,omitempty"` // nil: disabled
 	WireGuard   *WireGuard   `json:"wireGuard,omitempty"`   // nil: disabled
 	Balancer    *Balancer    `json:"balancer,omitempty"`    // nil: disabled
+	Links       *Links       `json:"links,omitempty"`       // nil: no link probes run
 	Egress      *Egress      `json:"egress,omitempty"`      // nil: disabled
 
 	Takeover *takeover.NodeStatus `json:"takeover,omitempty"` // nil: no takeover from Calico is in progress
