@@ -83,10 +83,11 @@ type outcome struct {
 // session is what the events told about one peer.
 type session struct {
 	state       api.PeerState_SessionState
-	since       time.Time // of the state
-	asn         uint32    // the peer's, as it said last
-	families    familySet // that the present session may carry
-	eors        familySet // whose End-of-RIB was received in it
+	since       time.Time  // of the state
+	asn         uint32     // the peer's, as it said last
+	id          netip.Addr // the peer's BGP identifier
+	families    familySet  // that the present session may carry
+	eors        familySet  // whose End-of-RIB was received in it
 	early       earlyUpdate
 	graceful    capability
 	restartTime time.Duration // of the peer's capability; 0: not known
@@ -424,6 +425,9 @@ func (l *life) takePeer(p *api.Peer) {
 	}
 	s.overMaxPrefix, s.internal = s.overMaxPrefix || overMaxPrefix(p), s.internal || unexpectedIBGP(p)
 	s.asn = cmp.Or(p.State.GetPeerAsn(), s.asn)
+	if id, err := netip.ParseAddr(p.State.GetRouterId()); err == nil {
+		s.id = id
+	}
 	if was != state {
 		s.state, s.since = state, now
 		if state == api.PeerState_ESTABLISHED {
