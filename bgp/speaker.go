@@ -65,6 +65,8 @@ type Speaker struct {
 	// GracefulShutdown asks the peers to prefer other ways to all that this node announces, since
 	// it is about to leave (RFC 8326).
 	GracefulShutdown bool
+	// Left are the routers whose sessions carry traffic only if no other session has the route, sorted.
+	Left []netip.Addr
 	// Filters are those that the peers name, as far as they are there, by name.
 	Filters []model.BGPFilter
 	// Links are this node's, by name; they are known where a filter asks for them.

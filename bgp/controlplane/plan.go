@@ -46,6 +46,7 @@ type plan struct {
 	down       downSessions
 	egress     []model.EgressHold // sorted by address
 	uplinks    downSessions       // of the speaker's EgressRouters
+	left       []netip.Addr       // the routers on lossy uplinks, sorted
 	problems   []model.Problem
 	warnings   []string
 	speaker    *bgp.Speaker // the desired state without Service routes; nil if the snapshot lacks this node
@@ -171,6 +172,7 @@ func (p *plan) apply() {
 	}
 	s.Adverts, p.warnings = bgp.WithoutOversized(bgp.WithServices(p.snap, s.Adverts, p.parts.serviceRoutes()))
 	s.Adverts = bgp.WithSessionsDown(s.Adverts, p.down.routers)
+	p.warnings = append(p.warnings, s.LeaveRouters(p.left)...)
 	p.adverts = s.Adverts
 	p.parts.apply(&s, p.snap)
 }

@@ -42,6 +42,7 @@ type policyRoute struct {
 	path      []uint32
 	community []string // standard communities
 	large     []string
+	left      bool // a statement of left.go has changed the ORIGIN
 }
 
 // setKey identifies a defined set. Sets of different types may have the same name.
@@ -190,6 +191,9 @@ func actions(a *api.Actions) (out []func(*policyRoute)) {
 				*x.of(s) = slices.DeleteFunc(slices.Clone(*x.of(s)), func(c string) bool { return anyMatches(removed, []string{c}) })
 			})
 		}
+	}
+	if a.GetOriginAction() != nil {
+		out = append(out, func(s *policyRoute) { s.left = true })
 	}
 	if p := a.GetAsPrepend(); p != nil {
 		out = append(out, func(s *policyRoute) { s.path = slices.Concat(slices.Repeat([]uint32{p.Asn}, int(p.Repeat)), s.path) })

@@ -393,6 +393,9 @@ func (q *explainer) evalImport(t *peerInfo, p *path) (bool, string) {
 	s.peer, s.from = t.Addr.WithZone(""), routeTypeOf(&t.Peer)
 	ok, by := evaluate(q.evaluator.imports, &s)
 	why, _ := reason(by, false, ok)
+	if ok && s.left {
+		why += reasonLeftImport
+	}
 	return ok, why
 }
 
@@ -436,5 +439,8 @@ func (q *explainer) evalExport(t *peerInfo, p *path, from *bgp.Peer) (advertised
 	}
 	ok, by := evaluate(q.evaluator.export, &s)
 	why, filter = reason(by, true, ok)
+	if ok && s.left {
+		why += reasonLeftExport
+	}
 	return ok, why, filter
 }

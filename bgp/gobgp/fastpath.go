@@ -19,7 +19,7 @@ import (
 
 // fastPath holds the inputs of the import policy's fast path.
 type fastPath struct {
-	routers      []string // peers that are neither nodes nor pods
+	routers      []string // peers that are neither nodes nor pods, and are not left
 	slowPrefixes []span   // the prefixes that built-in statements match
 }
 
@@ -35,7 +35,7 @@ func routers(s *bgp.Speaker) (out []string) {
 	var others []string
 	for i := range s.Peers {
 		p := &s.Peers[i]
-		if p.Node != "" || p.Workload != "" {
+		if p.Node != "" || p.Workload != "" || slices.Contains(s.Left, p.Addr) {
 			others = append(others, host(p.Addr))
 		} else {
 			out = append(out, host(p.Addr))

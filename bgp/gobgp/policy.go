@@ -55,6 +55,7 @@ type classes struct {
 	communities    []model.PrefixCommunities // for re-advertised routes
 	readvertise    readvertiseConfig
 	shutdown       bool // what is announced is marked (shutdown.go)
+	left           leftConfig
 	filters        filterConfig
 	localPrefs     []uint32 // of the node's own routes
 }
@@ -70,7 +71,8 @@ func (c classes) equal(o classes) bool {
 		slices.Equal(c.own, o.own) && slices.Equal(c.near, o.near) && slices.Equal(c.nodes, o.nodes) && slices.Equal(c.pods, o.pods) && c.limited == o.limited &&
 		slices.Equal(c.inside, o.inside) && slices.Equal(c.toward, o.toward) && slices.Equal(c.routers, o.routers) && c.readvertise.equal(o.readvertise) &&
 		slices.Equal(c.unexported, o.unexported) && reflect.DeepEqual(c.communities, o.communities) &&
-		c.shutdown == o.shutdown && slices.Equal(c.addPath, o.addPath) && slices.Equal(c.localPrefs, o.localPrefs) && c.filters.equal(o.filters)
+		c.shutdown == o.shutdown && slices.Equal(c.addPath, o.addPath) && slices.Equal(c.localPrefs, o.localPrefs) && c.filters.equal(o.filters) &&
+		c.left.equal(o.left)
 }
 
 func classify(s *bgp.Speaker) classes {
@@ -106,6 +108,7 @@ func classify(s *bgp.Speaker) classes {
 		c.near = append(c.near, host(a))
 	}
 	c.readvertise = readvertiseConfigOf(s)
+	c.left = leftConfigOf(s)
 	if c.limited = s.Exchange != nil; !c.limited {
 		return c
 	}
@@ -192,6 +195,7 @@ func importPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 		sets = append(sets, &api.DefinedSet{DefinedType: api.DefinedType_NEIGHBOR, Name: pods, List: c.pods})
 		state(pods, &api.Conditions{NeighborSet: &api.MatchSet{Type: api.MatchSet_ANY, Name: pods}}, reject)
 	}
+	sets = append(sets, c.left.addImport(policy)...)
 	leaving, lower := shutdownImportStatement(name)
 	sets, policy.Statements = append(sets, leaving), append(policy.Statements, lower)
 	for _, from := range learnedTypes {
@@ -286,6 +290,7 @@ func exportPolicy(generation int, c classes) (sets []*api.DefinedSet, policy *ap
 	policy.Statements = slices.Insert(policy.Statements, refusals, slices.Concat(scopeStatements(name, nodes, setOf), c.readvertise.exportStatements(name, nodes, setOf))...)
 	communitySets, communities := prefixCommunityStatements(name, c.communities)
 	sets, policy.Statements = append(sets, communitySets...), append(policy.Statements, communities...)
+	sets = append(sets, c.left.addExport(policy)...)
 	if c.shutdown { // first: what follows may accept
 		policy.Statements = append([]*api.Statement{shutdownExportStatement(name)}, policy.Statements...)
 	}
@@ -378,6 +383,7 @@ func (l *life) applyPolicy(ctx context.Context, want *bgp.Speaker) error {
 		return errors.Join(err, l.resendAll(ctx))
 	}
 	err = errors.Join(err, l.resend(ctx, old, c), l.reconsider(ctx, old, c), l.softResetIn(ctx, old.filters, c.filters), l.retag(ctx, oldTags, c.filters.linkTags))
+	err = errors.Join(err, l.softResetLeft(ctx, old.left, c.left))
 	if ctx.Err() != nil { // some peers' routes were not judged anew: all is to be done again
 		p.classes = old
 	}
