@@ -132,8 +132,7 @@ func TestManyEndpoints(t *testing.T) {
 func tunnelPacket(cookie [5]byte, source netip.Addr) []byte {
 	ip := slices.Concat([]byte{0x45, 0, 0, 28, 0, 0, 0, 0, byte(phaseFinal), model.ProtocolUDP, 0, 0}, source.AsSlice(), serviceAddr[ipv4].AsSlice())
 	binary.BigEndian.PutUint16(ip[10:], external.Checksum(ip))
-	header := binary.BigEndian.AppendUint32([]byte{8, 0, 0, 0}, vni<<8)
-	return slices.Concat(header, receiverMAC(cookie), senderMAC("n0"), []byte{8, 0}, ip, []byte{4, 0, 0, servicePort, 0, 8, 0, 0})
+	return slices.Concat(receiverMAC(cookie), senderMAC("n0"), []byte{8, 0}, ip, []byte{4, 0, 0, servicePort, 0, 8, 0, 0})
 }
 
 func TestInjection(t *testing.T) {
@@ -159,12 +158,13 @@ func TestInjection(t *testing.T) {
 	} {
 		for _, addr := range target.addr {
 			before := l.count(c.counter)
+			header := binary.BigEndian.AppendUint32([]byte{8, 0, 0, 0}, vniOf(addr)<<8)
 			must(t, sandbox.Do(c.from, func() error {
 				conn, err := net.Dial("udp", netip.AddrPortFrom(addr, model.DefaultBalancerPort).String())
 				if err != nil {
 					return err
 				}
-				_, _ = conn.Write(c.packet) // a local drop is an error
+				_, _ = conn.Write(append(header, c.packet...)) // a local drop is an error
 				return conn.Close()
 			}))
 			wait.Until(t, c.name+" counts as "+c.counter, func() bool { return l.count(c.counter) > before })

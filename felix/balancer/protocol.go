@@ -5,12 +5,19 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"net/netip"
 )
 
 // All nodes must agree on the values in this file, also across releases.
 
-// vni is the VXLAN network identifier.
-const vni = 0xca11b
+// vniOf returns the VXLAN network identifier of the packets for the node with an address. A node accepts only its own.
+//
+// Each step of a search leads to a higher address, so it cannot loop if the sender and the receiver agree on that address.
+// The outer destination does not show this, because with WireGuard it is another address.
+func vniOf(node netip.Addr) uint32 { return max(seedOf(node.String())&0xffffff, 1) }
+
+// tunnelHeader matches the tunnel's packets for any node, by the flags of VXLAN and the first byte of receiverMAC.
+const tunnelHeader = "@th,64,32 0x8000000 @th,128,8 0x3 "
 
 // phase is the step at which a packet is, as the TTL with which it arrives from the tunnel.
 type phase int

@@ -53,7 +53,7 @@ var setTypes = map[string][]string{
 
 // dropReasons name the chains that count and drop packets, after the prefix "drop-".
 var dropReasons = []string{
-	"not-node",      // a tunnel packet that no node has sent
+	"not-node",      // a tunnel packet that no node has sent to this one
 	"not-balanced",  // a packet from the tunnel for an unknown frontend, or with a source inside the cluster
 	"source",        // loadBalancerSourceRanges or a strict rp_filter excludes the source
 	"no-connection", // no member has the packet's connection
@@ -95,7 +95,8 @@ func (d dialect) fixedObjects(v *view, strict []int) []owned.Object {
 // tunnelChains returns the chains that guard the tunnel, and that exempt its packets from conntrack and host policy.
 func tunnelChains(v *view) []chain {
 	port := fmt.Sprintf("$udp th dport %d ", v.config.Port)
-	outer := fmt.Sprintf("%s@th,96,24 %#x ", port, vni)
+	outer := port + tunnelHeader
+	toSelf := fmt.Sprintf("%s@th,96,24 %#x ", outer, vniOf(v.addr))
 	encrypted := when(v.requiredLink != "", "iifname %q ", v.requiredLink)
 	return []chain{
 		// Priority -320 precedes conntrack and the untracked policies.
@@ -103,7 +104,7 @@ func tunnelChains(v *view) []chain {
 			"iifname $pod accept",
 			"iifname $tunnel goto from-tunnel",
 			"$tcp accept",
-			when(len(v.ends) > 0, "%s$ip daddr %s $ip saddr @nodes goto own", outer+encrypted, list(v.ends)),
+			when(len(v.ends) > 0, "%s$ip daddr %s $ip saddr @nodes goto own", toSelf+encrypted, list(v.ends)),
 			"$reply $ip saddr @nodes fib daddr type local goto own",
 		),
 		regular("own", "meta mark set meta mark or $own notrack"),

@@ -64,7 +64,7 @@ func (v *view) addNodes(snap *model.Snapshot, self *model.Node) {
 		addr := n.Address(v.family == ipv6)
 		outer, _ := external.Between(&snap.Felix.WireGuard, self, n, v.family == ipv6)
 		if addr.IsValid() && addr != v.addr && outer.IsValid() {
-			outer.VNI = vni
+			outer.VNI = int(vniOf(addr))
 			v.peers[n.Name] = addr
 			v.tunnels[addr] = outer
 		}
