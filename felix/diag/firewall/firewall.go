@@ -50,6 +50,8 @@ type Rules struct {
 	Established bool
 	// Invalid evaluates packets with conntrack state invalid.
 	Invalid bool
+	// TCPFlags are the flags of a TCP packet, or 0 if they are unknown.
+	TCPFlags TCPFlags
 	// NoTrack names what exempts the packet from conntrack, if that is not one of these rules.
 	NoTrack string
 	// ConnMark is the connection's mark when the packet arrives.
@@ -191,6 +193,15 @@ func (r *Rules) Evaluate(p trace.Packet) []Finding {
 		out = append(out, f)
 	})
 	return out
+}
+
+// EvaluatePrerouting is Evaluate for the chains of the hook prerouting with a priority from first to last.
+func (r *Rules) EvaluatePrerouting(p trace.Packet, first, last int) []Finding {
+	part := *r
+	part.bases = slices.DeleteFunc(slices.Clone(r.bases), func(c *chain) bool {
+		return c.Hook != "prerouting" || c.Prio < first || c.Prio > last
+	})
+	return part.Evaluate(p)
 }
 
 // hooksOf returns the netfilter hooks that the packet traverses, limited to those that were read.

@@ -103,6 +103,11 @@ func (s optionCache) translate(family, chain string, r iptables.SavedRule) (out 
 			i, o.not = i+2, false
 			continue
 		}
+		if o.name == "--tcp-flags" && i+2 < len(r.Args) {
+			out = append(out, newStatement("tcp flags", tcpFlagsMatch{parseTCPFlags(r.Args[i+1]), parseTCPFlags(r.Args[i+2]), o.not}))
+			i, o.not = i+2, false
+			continue
+		}
 		if o.name == "-m" && i+1 < len(r.Args) {
 			o.module = r.Args[i+1]
 		}

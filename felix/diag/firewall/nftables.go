@@ -167,6 +167,10 @@ func (d *decoder) decode(name string, a nft.Attrs) {
 			d.compareMark(o.mark, op, value)
 			break
 		}
+		if o.tcpFlags {
+			d.compareTCPFlags(o.mask, op, value)
+			break
+		}
 		if o.family && op == unix.NFT_CMP_EQ && len(value) == 1 {
 			d.family = nft.Family(value[0])
 		}

@@ -28,6 +28,7 @@ type operand struct {
 	mask    []byte            // was applied to the property
 
 	mark     markOperand   // instead of a property: a function of a mark
+	tcpFlags bool          // instead of a property: the flags of TCP
 	constant []byte        // instead of a property: an immediate value
 	choices  []nft.Element // instead of a property: a value of this map
 }
@@ -74,6 +75,8 @@ func payloadOperand(family nft.Family, a nft.Attrs) operand {
 		o = field("th", "sport", 2, number)
 	case base == unix.NFT_PAYLOAD_TRANSPORT_HEADER && offset == 2:
 		o = field("th", "dport", 2, number)
+	case base == unix.NFT_PAYLOAD_TRANSPORT_HEADER && offset == 13:
+		o = operand{size: 1, tcpFlags: true}
 	case base != unix.NFT_PAYLOAD_NETWORK_HEADER:
 	case family == nft.IP && offset == 9, family == nft.IP6 && offset == 6:
 		o = protocolOperand

@@ -103,6 +103,8 @@ func (w *walk) rule(c *chain, rule []statement, level int) (end verdict, over bo
 				sure = w.ipset(arg)
 			case "mark":
 				sure = w.matchMark(c, arg)
+			case "tcp flags":
+				sure = w.matchTCPFlags(arg)
 			case "egress mark":
 				sure = truthOf(w.rules.Exempt)
 			case "choice":
