@@ -23,9 +23,21 @@ import (
 type firewallProbe struct {
 	trace.Packet
 	what       string
-	returnLink string // of the route to the source; empty if unknown
-	exempt     bool   // it has model.ExemptMark
-	noTrack    string // names the rules that exempt it from conntrack
+	returnLink string       // of the route to the source; empty if unknown
+	exempt     bool         // it has model.ExemptMark
+	noTrack    string       // names the rules that exempt it from conntrack
+	stray      *strayPacket // nil for the first packet of a connection
+}
+
+// evaluate returns the chains that drop or may drop the probe.
+func (p *firewallProbe) evaluate(rules firewall.Rules) []firewall.Finding {
+	rules.ReturnInterface = p.returnLink
+	rules.Exempt = p.exempt
+	rules.NoTrack = p.noTrack
+	if p.stray != nil {
+		return p.stray.evaluate(rules, p.Packet)
+	}
+	return rules.Evaluate(p.Packet)
 }
 
 // firewallView is the input of the probes of one family.
@@ -151,7 +163,7 @@ func (f *hostFirewall) warnings(snap *model.Snapshot, self string, uplinks []str
 		firewalld, _ := firewalldTable.Exists() // felix/diag reports rules that cannot be read
 		for family, guard := range guards {
 			v := firewallView{snap, self, append(slices.Clip(uplinks), "*")[0], family, guard}
-			probes := append(v.featureProbes(), v.balancerProbes()...)
+			probes := slices.Concat(v.featureProbes(), v.balancerProbes(), v.strayProbes())
 			if firewalld {
 				probes = append(v.podProbes(), probes...)
 			}
@@ -182,9 +194,7 @@ func droppedProbes(probes []firewallProbe, v6 bool) (out []string) {
 		return []string{"the host's firewall: cannot read its rules: " + err.Error()}
 	}
 	for _, p := range probes {
-		rules.ReturnInterface, rules.Exempt = p.returnLink, p.exempt
-		rules.NoTrack = p.noTrack
-		for _, found := range rules.Evaluate(p.Packet) {
+		for _, found := range p.evaluate(*rules) {
 			if found.Drops {
 				out = union(out, []string{"the host's firewall: " + found.Where + " drops " + p.what})
 			}

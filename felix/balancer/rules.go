@@ -21,6 +21,14 @@ const (
 	maxMoved = 1 << 18
 )
 
+// The priorities of two chains in the hook prerouting.
+const (
+	// InvalidPriority exempts the invalid packets of balanced addresses from conntrack.
+	InvalidPriority = -190
+	// ForwardPriority passes packets on to other nodes.
+	ForwardPriority = -105
+)
+
 // The sets and maps. A frontend is an address with a protocol and a port.
 const (
 	setNodes      = "nodes"
@@ -158,14 +166,14 @@ func tunnelChains(v *view) []chain {
 // entryChains returns the chains that select the balanced packets, and that translate new connections.
 func entryChains(strict []int) []chain {
 	return []chain{
-		// Priority -190 follows conntrack, and precedes the preDNAT policies, which drop invalid packets. A FIN or an ICMP
+		// This chain follows conntrack, and precedes the preDNAT policies, which drop invalid packets. A FIN or an ICMP
 		// error is invalid on each node without its connection.
-		base("prerouting-invalid", "filter hook prerouting priority -190",
+		base("prerouting-invalid", fmt.Sprint("filter hook prerouting priority ", InvalidPriority),
 			"ct state invalid,untracked $ip daddr @addresses goto invalid",
 		),
 		regular("invalid", "jump internal", "$error goto icmp-error", "$frontend @frontends notrack"),
-		// Priority -105 follows the preDNAT policies, and precedes DNAT.
-		base("prerouting", "filter hook prerouting priority -105",
+		// This chain follows the preDNAT policies, and precedes DNAT.
+		base("prerouting", fmt.Sprint("filter hook prerouting priority ", ForwardPriority),
 			"iifname $pod accept",
 			"ct state established $tcp "+phaseSearch.notThrough(phaseOpen)+"accept",
 			"$frontend @frontends goto balance",
