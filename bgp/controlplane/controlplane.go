@@ -156,9 +156,7 @@ func (c *ControlPlane) Set(snap *model.Snapshot) {
 		c.cfg.Drain.Set(drain.Annotation, self.Drain)
 	}
 	c.services.SetSnapshot(snap)
-	if snap.BGP.Balancer.Enabled() {
-		c.cutOffTask.Start()
-	}
+	c.setCutOff(&snap.BGP)
 	links := bgp.Uplinks(snap, c.cfg.Node)
 	c.routers.Set(links)
 	c.cfg.Host.SetUnnumberedLinks(links)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 // maxRouteWait is the number of polls for which a returning node waits for its first route.
@@ -15,7 +16,8 @@ const maxRouteWait = 3
 // second after a session's start. Until then the node could neither forward a client's packets nor reply. A graceful
 // restart keeps the routes, and so withholds nothing.
 type cutOff struct {
-	active atomic.Bool
+	enabled atomic.Bool // the balancer is enabled
+	active  atomic.Bool
 
 	// These fields belong to the caller of update.
 	hadRoutes bool
@@ -25,6 +27,9 @@ type cutOff struct {
 // update takes the result of one poll, and reports whether active has changed.
 func (c *cutOff) update(hasSession, hasRoutes bool) bool {
 	switch {
+	case !c.enabled.Load():
+		c.hadRoutes = false
+		return c.active.Swap(false)
 	case hasRoutes:
 		c.hadRoutes = true
 		c.waited = 0
@@ -39,6 +44,17 @@ func (c *cutOff) update(hasSession, hasRoutes bool) bool {
 	}
 	c.hadRoutes = false
 	return c.active.Swap(false)
+}
+
+// setCutOff follows the balancer, which an invalid BGPConfiguration does not disable (I4).
+func (c *ControlPlane) setCutOff(config *model.BGPConfig) {
+	switch {
+	case config.Balancer.Enabled():
+		c.cutOff.enabled.Store(true)
+		c.cutOffTask.Start()
+	case !config.Unknown:
+		c.cutOff.enabled.Store(false)
+	}
 }
 
 // serviceAdverts returns the Service routes that the node advertises now.
