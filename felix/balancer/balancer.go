@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 	"github.com/causeway-net/causeway/internal/process/task"
@@ -30,8 +31,9 @@ type Config struct {
 	HostEndpoints func() (interfaces []string, known bool)
 
 	// Tests replace these. within runs a function in the node's network namespace.
-	within func(func() error) error
-	now    func() time.Time
+	within      func(func() error) error
+	now         func() time.Time
+	checkModule func(nft.Feature, nft.Family) error
 }
 
 // startTimeout limits how long a starting node waits for its rules and members before it advertises Services.
@@ -50,8 +52,9 @@ type Balancer struct {
 	ready    func() // the pending callback of ServicesInSync
 	err      error  // of the last pass
 
-	passing sync.Mutex // held during a pass; guards session
-	session *session   // nil while balancing is off
+	passing    sync.Mutex // held during a pass; guards the fields below
+	session    *session   // nil while balancing is off
+	hasModules [2]bool    // by family: missingModule has found all
 }
 
 // input has the settings of a pass.
@@ -68,6 +71,7 @@ func New(cfg Config) *Balancer {
 	if cfg.within == nil {
 		cfg.within = func(f func() error) error { return f() }
 		cfg.now = time.Now
+		cfg.checkModule = nft.Feature.Check
 	}
 	b := &Balancer{cfg: cfg, services: newServiceIndex()}
 	b.loop = (&reconcile.Loop{Name: b.String(), Log: cfg.Log, Apply: b.apply, Resync: cmp.Or(cfg.Resync, 30*time.Second), MaxBackoff: 5 * time.Second}).Init()

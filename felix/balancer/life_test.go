@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -108,6 +109,31 @@ func TestObstacles(t *testing.T) {
 	l.sh(n.ns, "ip link delete kube-ipvs0")
 	l.settle()
 	l.open(1, "tcp")
+}
+
+// TestMissingModule lacks a module for the second range, at the start and when that range is added.
+func TestMissingModule(t *testing.T) {
+	l := newLab(t, endpoints{"", "r", "", ""})
+	n := l.nodes[0]
+	missing := errors.New("no nft_dup_ipv6")
+	n.stop()
+	n.checkModule = func(feature nft.Feature, f nft.Family) error {
+		if feature == nft.Dup && f == nft.IP6 {
+			return missing
+		}
+		return nil
+	}
+	n.run()
+	onlyIPv4 := *l.snap
+	onlyIPv4.BGP.Balancer.Ranges = l.snap.BGP.Balancer.Ranges[:1]
+	for range 2 {
+		n.Set(l.snap)
+		wait.Until(t, "the refusal", func() bool { return errors.Is(n.applied(), missing) && n.removed() })
+		n.Set(&onlyIPv4)
+		l.settle()
+		_, err := l.dial("tcp", clientAddr(0)[ipv4], replyTimeout())
+		must(t, err)
+	}
 }
 
 // TestForeignRules adds the rules of wg-quick, which have no priority and precede the balancer's.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -63,7 +65,7 @@ func (b *Balancer) pass(ctx context.Context, in input, resync bool) (err error) 
 	return b.session.pass(ctx, in, resync)
 }
 
-// obstacle returns why this node must not balance, or nil. It queries the kernel only if thorough is set.
+// obstacle returns why this node must not balance, or nil. It looks for IPVS only if thorough is set.
 func (b *Balancer) obstacle(hostEndpoints []string, snap *model.Snapshot, thorough bool) error {
 	named := slices.IndexFunc(hostEndpoints, func(name string) bool { return name != "*" })
 	switch {
@@ -73,18 +75,23 @@ func (b *Balancer) obstacle(hostEndpoints []string, snap *model.Snapshot, thorou
 		return fmt.Errorf("packets from the tunnel would bypass the HostEndpoint of %s; add one with interfaceName %s and the uplink's labels", hostEndpoints[named], model.BalancerDevice)
 	case thorough && linkExists(ipvsDevice):
 		return errors.New("IPVS would take the tunnel's packets; use kube-proxy's mode iptables or nftables, and delete the link " + ipvsDevice)
-	case b.session == nil:
-		return missingModule(owned.Balancer[model.FamilyIndex(snap.BGP.Balancer.Ranges[0].Addr().Is6())].Family)
 	}
-	return nil
+	return b.missingModule(snap.BGP.Balancer.Ranges)
 }
 
 // missingModule finds the modules that only the rules of a Service need. The node must not reply to probes without them.
-func missingModule(f nft.Family) error {
-	for _, feature := range []nft.Feature{nft.Dup, nft.Hash, nft.NAT, nft.Limit} {
-		if err := feature.Check(f); err != nil {
-			return err
+func (b *Balancer) missingModule(ranges []netip.Prefix) error {
+	for _, prefix := range ranges {
+		f := family(model.FamilyIndex(prefix.Addr().Is6()))
+		if b.hasModules[f] || f == ipv6 && !external.HasIPv6(sysctl.Dir{Root: b.cfg.ProcSys}) {
+			continue
 		}
+		for _, feature := range []nft.Feature{nft.Dup, nft.Hash, nft.NAT, nft.Limit} {
+			if err := b.cfg.checkModule(feature, owned.Balancer[f].Family); err != nil {
+				return err
+			}
+		}
+		b.hasModules[f] = true
 	}
 	return nil
 }
@@ -120,5 +127,6 @@ func (b *Balancer) endSession() {
 	if b.session != nil {
 		b.session.stop()
 		b.session = nil
+		b.hasModules = [2]bool{}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -66,6 +67,7 @@ type node struct {
 	endpoints     endpoints // as this node has read them
 	hostEndpoints atomic.Pointer[[]string]
 	stop          func()
+	checkModule   func(nft.Feature, nft.Family) error
 }
 
 // endpoints has a letter for each pod of each node: r is ready, t terminating, u unready, and a space none.
@@ -125,7 +127,7 @@ func newLab(t *testing.T, e endpoints) *lab {
 }
 
 func (l *lab) addNode(i int) {
-	n := &node{lab: l, name: fmt.Sprint("n", i), number: i, addr: numbered(0, i, 2)}
+	n := &node{lab: l, name: fmt.Sprint("n", i), number: i, addr: numbered(0, i, 2), checkModule: nft.Feature.Check}
 	n.hostEndpoints.Store(&[]string{})
 	n.ns = l.attach(l.router, n.name, 0, i, 1)
 	n.pods = l.attach(n.ns, "cali1", 1, i, podsPerNode)
@@ -149,6 +151,7 @@ func (n *node) start() {
 		Log: slog.New(slog.NewTextHandler(l.t.Output(), nil)), Node: n.name, Resync: time.Hour, Exempt: func(bool) {},
 		HostEndpoints: func() ([]string, bool) { return *n.hostEndpoints.Load(), true },
 		within:        sandbox.Runner(n.ns),
+		checkModule:   n.checkModule,
 		now:           func() time.Time { return time.Unix(1, l.elapsed.Load()) },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
