@@ -21,7 +21,7 @@ type Services struct {
 
 // serviceParts holds a Service and its EndpointSlices, which may arrive in any order.
 type serviceParts struct {
-	service   *model.Service // without Ready and Endpoints; nil if the Service object does not exist
+	service   *model.Service // its endpoints may be outdated; nil if the Service object does not exist
 	slices    []namedSlice   // most Services have one or two, for which a map would take 900 bytes
 	published *model.Service
 }
@@ -144,11 +144,11 @@ func (s *Services) publishIfChanged(id model.ServiceID, j *serviceParts) {
 	if j.service == nil && len(j.slices) == 0 {
 		delete(s.services, id)
 	}
-	if now == nil && j.published == nil || now != nil && j.published != nil && reflect.DeepEqual(now, j.published) {
-		return
+	if !reflect.DeepEqual(now, j.published) {
+		j.published = now
+		s.publish(id, now)
 	}
-	j.published = now
-	s.publish(id, now)
+	j.service = j.published // frees the second copy
 }
 
 // Clear removes all objects and publishes the deletion of each Service.

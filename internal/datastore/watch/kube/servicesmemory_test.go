@@ -16,7 +16,7 @@ var somePort = []discoveryv1.EndpointPort{{Port: new(int32(8080))}}
 
 // TestServicesMemory bounds the heap that the watches retain for each Service, and for each endpoint.
 func TestServicesMemory(t *testing.T) {
-	const services, maxPerService, maxPerEndpoint = 2000, 2700, 42
+	const services, maxPerService, maxPerEndpoint = 2000, 2300, 42
 	live := func() int {
 		runtime.GC()
 		runtime.GC()
