@@ -189,6 +189,9 @@ func (s *Server) handler() http.Handler {
 		mux.HandleFunc("PUT /drain", s.drain)
 		mux.HandleFunc("DELETE /drain", s.drain)
 	}
+	if s.cfg.ProbeLinks != nil {
+		mux.HandleFunc("PUT /link-probes", s.probeLinks)
+	}
 	if s.cfg.RotateKeys != nil {
 		mux.HandleFunc("POST /wireguard/rotate", s.rotateKeys)
 	}
