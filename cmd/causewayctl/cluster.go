@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/pending"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/release"
+	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
@@ -160,9 +161,12 @@ type clusterTable struct {
 	fleet.Reachability                     // only for nodes
 	Pending            []pending.Reason    `json:"pending,omitempty"`  // only for service
 	Problems           []model.Problem     `json:"problems,omitempty"` // only for problems: those of no node
-	head               string
-	footer             []string // lines below the table, with their own tab-separated columns
-	rows               []row
+
+	LinkFaults []status.ClusterLinkFault `json:"linkFaults,omitempty"` // only for problems
+
+	head   string
+	footer []string // lines below the table, with their own tab-separated columns
+	rows   []row
 }
 
 // row is one line of a table.

@@ -236,8 +236,10 @@ func sortedNodes(m map[string]any) []string {
 // clusterProblems lists each problem once, with the nodes that report it.
 func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*clusterTable, error) {
 	var old fleet.OldAgents
+	linkFaults := map[string][]status.LinkFault{}
 	out, err := queryAll(cmd, f, "EFFECT\tNODES\tPROBLEM", statusArgs, func(node string, st status.Status, add func(int, string)) {
 		old.Add(node, &st)
+		linkFaults[node] = st.LinkFaults()
 		for _, text := range st.Warnings {
 			add(3, "Warning\t"+nodesPlaceholder+"\t"+oneCell(text))
 		}
@@ -248,6 +250,10 @@ func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*cluste
 	})
 	if err != nil {
 		return nil, err
+	}
+	out.LinkFaults = status.MergeLinkFaults(linkFaults)
+	for _, x := range out.LinkFaults {
+		out.rows = append(out.rows, row{severity: 4, text: "Packet loss\t" + nodesPlaceholder + "\t" + oneCell(x.String()), nodes: x.ReportedBy})
 	}
 	out.Problems = append(rollout.Problems(cmd.Context(), f.RESTConfig(), f.Namespace(cmd.Context())), old.Problems(cmd.Context(), f.RESTConfig())...)
 	for _, p := range out.Problems {

@@ -122,7 +122,10 @@ var views = []struct {
 	{"status", "Show a summary of the node, with its errors and warnings", printStatus},
 	{"peers", "List BGP sessions", printPeers},
 	{"addresses", "List address blocks and pod addresses", printAddresses},
-	{"problems", "List warnings, and objects and fields that are rejected or ignored", func(w io.Writer, st status.Status) {
+	{"problems", "List packet loss, warnings, and objects and fields that are rejected or ignored", func(w io.Writer, st status.Status) {
+		for _, f := range st.LinkFaults() {
+			fmt.Fprintf(w, "Packet loss\t%s\n", oneCell(f.String()))
+		}
 		for _, text := range st.Warnings {
 			fmt.Fprintf(w, "Warning\t%s\n", oneCell(text))
 		}
