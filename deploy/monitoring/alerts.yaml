@@ -220,6 +220,34 @@ groups:
         annotations:
           summary: "{{ $value }} nodes with endpoints do not reply through the balancer's tunnel."
           description: "Their pods get no new connections from other nodes. kubectl causeway problems names them."
+      - alert: CausewayPacketLoss
+        # One alert for each fault. The second operand omits an ambiguous diagnosis if another node has the exact one.
+        # The range keeps an intermittent fault in one alert.
+        expr: >-
+          avg by (fault) (last_over_time(causeway_link_fault_loss_ratio[5m]))
+          unless on (fault) (
+            last_over_time(causeway_link_fault_loss_ratio{exact="false"}[5m])
+            and on (cause) last_over_time(causeway_link_fault_loss_ratio{exact="true"}[10m])
+          )
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.fault }} loses {{ $value | humanizePercentage }} of packets."
+          description: "kubectl causeway problems shows the direction, the packet sizes and the hops."
+      - alert: CausewayDeadPaths
+        expr: "count(causeway_link_dead_paths > 0)"
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes have routed paths that deliver no packet."
+          description: "kubectl causeway problems lists the paths."
+      - alert: CausewayLinkProbesDown
+        expr: "count(causeway_link_probes_up == 0 or on (instance) (causeway_link_probe_peers{state=\"replying\"} == 0 and on (instance) causeway_link_probe_peers{state=\"silent\"} > 0))"
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $value }} nodes exchange no link probes, so their packet loss is not detected."
+          description: "kubectl causeway test --links shows the reason."
       - alert: CausewayDNSNotLearning
         expr: "causeway_dns_learning == 0"
         for: 1m

@@ -59,7 +59,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descTableEntries, descTableLimit, descTableFull} {
 		ch <- d
 	}
-	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs, balancerDescs, flowDescs, dnsDescs, hostAddressDescs) {
+	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs, balancerDescs, flowDescs, dnsDescs, hostAddressDescs, linkDescs) {
 		ch <- d
 	}
 }
@@ -133,6 +133,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collectFlowRecords(ch, st.FlowRecords)
 	collectDNSPolicy(ch, st.DNSPolicy)
 	collectBalancer(ch, st.Balancer)
+	collectLinks(ch, st.Links)
 	collectHostAddresses(ch, st.HostAddresses)
 	collectEgress(ch, st.Node, st.Egress)
 	if c.policy != nil {
