@@ -28,10 +28,11 @@ const (
 // {} as a keepalive.
 func Follow(ctx context.Context, socket string, to io.Writer) error {
 	last, lastWrite := []byte("{}"), time.Time{}
+	var links linkThrottle
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		now, err := outlineLine(ctx, socket, last)
+		now, err := outlineLine(ctx, socket, last, &links)
 		if err != nil {
 			return err
 		}
@@ -55,7 +56,7 @@ func Follow(ctx context.Context, socket string, to io.Writer) error {
 
 // outlineLine returns the current outline as JSON. If the agent does not respond, it returns the last outline with
 // Silent set to the error.
-func outlineLine(ctx context.Context, socket string, last []byte) ([]byte, error) {
+func outlineLine(ctx context.Context, socket string, last []byte, links *linkThrottle) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, KeepaliveInterval)
 	defer cancel()
 	o, err := FetchOutline(ctx, socket)
@@ -66,6 +67,7 @@ func outlineLine(ctx context.Context, socket string, last []byte) ([]byte, error
 		}
 		o.Unreachable = err.Error()
 	}
+	o.Links = links.apply(o.Links, time.Now())
 	return json.Marshal(o)
 }
 

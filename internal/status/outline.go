@@ -33,6 +33,9 @@ type Outline struct {
 	Services map[netip.Prefix]string `json:"services,omitempty"`
 	Denied   map[string]DeniedFlow   `json:"denied,omitempty"` // the 50 newest flows, by DeniedFlow.key
 
+	// Links has the only measurements. Follow limits the rate of their changes.
+	Links LinkOutline `json:"links,omitzero"`
+
 	// Fields are the rows of the Fields table that have OnPage set. Agents of older releases send none.
 	Fields []Row `json:"fields,omitempty"`
 }
@@ -120,6 +123,7 @@ func OutlineOf(st *Status, d *Denied) Outline {
 		Node: st.Node, Version: st.Version, Started: st.Started, Ready: st.Ready, Drain: st.Drain, Blocks: st.Blocks,
 		Pods: map[netip.Addr]string{}, Peers: map[netip.Addr]Neighbor{}, Denied: map[string]DeniedFlow{},
 	}
+	out.Links = st.Links.outline()
 	out.Fields = st.rows(func(f Field) bool { return f.OnPage })
 	out.Troubles = slices.DeleteFunc(st.Troubles(), func(t Trouble) bool { return t.Severity == SessionDown || t.Severity == Drained })
 	for _, p := range st.Problems {

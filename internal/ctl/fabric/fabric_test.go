@@ -49,7 +49,7 @@ func TestTroubles(t *testing.T) {
 	d := down("192.0.2.2")
 	d.Troubles = b.Troubles
 	s.setOutline("d", d)
-	want := []Trouble{{status.SessionDown, "No BGP session with 3 other nodes", []string{"b"}, []string{"BGP state Active"}}, {status.Warned, "the disk is full", []string{"b", "d"}, nil}}
+	want := []Trouble{{status.SessionDown, "No BGP session with 3 other nodes", []string{"b"}, []string{"BGP state Active"}, nil}, {status.Warned, "the disk is full", []string{"b", "d"}, nil, nil}}
 	same := func(a, b Trouble) bool {
 		return a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Nodes, b.Nodes) && slices.Equal(a.Reasons, b.Reasons)
 	}
@@ -58,7 +58,7 @@ func TestTroubles(t *testing.T) {
 	}
 	s.setUnreachable("b", errors.New("the node has no agent pod"))
 	u := s.flush()
-	if want := []Trouble{{Silent, "No answer: the node has no agent pod", []string{"b"}, nil}, {status.Warned, "the disk is full", []string{"d"}, nil}}; !slices.EqualFunc(u.Troubles, want, same) {
+	if want := []Trouble{{Silent, "No answer: the node has no agent pod", []string{"b"}, nil, nil}, {status.Warned, "the disk is full", []string{"d"}, nil, nil}}; !slices.EqualFunc(u.Troubles, want, same) {
 		t.Errorf("troubles are %v, want %v", u.Troubles, want)
 	}
 	if len(u.Nodes) != 1 || u.Nodes[0].Name != "b" || u.Nodes[0].Severity != Silent || u.Nodes[0].Rack != "192.0.2.0/24" {

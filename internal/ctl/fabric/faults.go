@@ -58,7 +58,7 @@ func (s *State) troubles() []Trouble {
 			all.add(Silent, name, "No answer: "+n.Unreachable)
 			continue
 		}
-		for _, t := range slices.Concat(n.findings, n.Troubles) {
+		for _, t := range n.ownTroubles() {
 			all.add(t.Severity, name, t.Text)
 		}
 		for _, p := range n.Problems {
@@ -97,6 +97,7 @@ func (s *State) troubles() []Trouble {
 		slices.Sort(t.Nodes)
 		out = append(out, *t)
 	}
+	out = append(out, s.losses()...)
 	slices.SortFunc(out, func(a, b Trouble) int {
 		return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(len(b.Nodes), len(a.Nodes)), cmp.Compare(a.Text, b.Text))
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -42,6 +43,8 @@ type Node struct {
 
 	Address   string `json:"address,omitempty"`
 	Reflector string `json:"reflector,omitempty"` // route reflector cluster ID
+
+	Uplinks []status.UplinkOutline `json:"uplinks,omitempty"`
 }
 
 // Peer is a BGP session.
@@ -65,6 +68,7 @@ type Trouble struct {
 	Text     string          `json:"text"`
 	Nodes    []string        `json:"nodes"`
 	Reasons  []string        `json:"reasons,omitempty"` // why the sessions dropped
+	Loss     *Loss           `json:"loss,omitempty"`
 }
 
 // Service is an advertised Service prefix.
@@ -117,7 +121,7 @@ func (s *State) flush() Update {
 	}
 	troubles, services := s.troubles(), s.services()
 	if !slices.EqualFunc(troubles, s.lastSent.Troubles, func(a, b Trouble) bool {
-		return a.Text == b.Text && slices.Equal(a.Nodes, b.Nodes) && slices.Equal(a.Reasons, b.Reasons)
+		return a.Text == b.Text && slices.Equal(a.Nodes, b.Nodes) && slices.Equal(a.Reasons, b.Reasons) && reflect.DeepEqual(a.Loss, b.Loss)
 	}) {
 		u.Troubles, s.lastSent.Troubles = troubles, troubles
 	}
@@ -156,14 +160,14 @@ func (s *State) snapshot() Update {
 func (s *State) view(n *node) Node {
 	out := Node{
 		Name: n.name, Rack: s.rackOf(n), Waiting: !n.reported, Silent: n.Unreachable, Drained: n.Drain != nil, Version: n.Version,
-		Blocks: n.Blocks, Mesh: n.Nodes, Fields: n.Fields, Address: n.address, Reflector: n.reflector,
+		Blocks: n.Blocks, Mesh: n.Nodes, Fields: n.Fields, Address: n.address, Reflector: n.reflector, Uplinks: n.uplinks(),
 	}
 	names := map[string]struct{}{}
 	for _, p := range n.Pods {
 		names[p] = struct{}{}
 	}
 	out.Pods = len(names)
-	for _, t := range slices.Concat(n.findings, n.Troubles) {
+	for _, t := range n.ownTroubles() {
 		out.Severity, out.Troubles = max(out.Severity, t.Severity), append(out.Troubles, t.Text)
 	}
 	for _, a := range slices.SortedFunc(maps.Keys(n.Peers), netip.Addr.Compare) {

@@ -129,7 +129,7 @@ export function times() {
 }
 
 const shownSessions = 20;
-const sessionWord = (s) => el({ down: 'span.bad', degraded: 'span.warn' }[s] || 'span.quiet', {}, s);
+const sessionWord = (s) => el({ down: 'span.bad', degraded: 'span.warn', lossy: 'span.warn' }[s] || 'span.quiet', {}, s);
 
 function details(title, faults, rows, close) {
   const focused = $('#node').contains(document.activeElement);
@@ -144,13 +144,18 @@ function details(title, faults, rows, close) {
 
 // hub shows the details of a router or of the mesh, with the faulty sessions first.
 export function hub(h, close) {
+  if (h.kind === 'beyond') {
+    details(h.name, h.losses, [], close);
+    return;
+  }
   const rows = h.address ? [['Address', el('span.mono', {}, h.address)], ['AS', h.asn]] : [];
   rows.push([h.kind === 'mesh' ? 'Nodes' : 'Sessions', `${countUp(h.sessions)} of ${h.sessions.length} up`]);
   for (const s of [...h.sessions].sort((a, b) => (a.state === 'up') - (b.state === 'up')).slice(0, shownSessions)) {
-    rows.push(['Node', el('span', {}, `${s.node.name} `, s.address ? `to ${s.address} ` : '', sessionWord(s.state), s.note ? `: ${s.note}` : '')]);
+    rows.push(['Node', el('span', {}, `${s.node.name} `, s.address ? `to ${s.address} ` : '', sessionWord(s.state), s.note ? `: ${s.note}` : '',
+      s.uplink && el('div.quiet', {}, s.uplink))]);
   }
   if (h.sessions.length > shownSessions) rows.push(['', `and ${h.sessions.length - shownSessions} more`]);
-  details(h.name, [], rows, close);
+  details(h.name, h.losses || [], rows, close);
 }
 
 // node shows the details of n, or hides them if n is undefined.
@@ -159,6 +164,7 @@ export function node(n, close) {
   if (!n) return;
   const rows = [['Rack', n.rack], ['Agent', n.silent ? 'does not answer' : n.version], ['Pods', n.pods]];
   for (const f of n.fields || []) rows.push([f.name, f.value]); // from the table status.Fields
+  for (const u of n.uplinks || []) rows.push(['Uplink', u.summary]);
   if (n.address) rows.push(['Address', el('span.mono', {}, n.address)]);
   if (n.reflector) rows.push(['Reflector', `cluster ID ${n.reflector}`]);
   if (n.drained) rows.push(['State', 'drained']);
@@ -170,7 +176,7 @@ export function node(n, close) {
   }
   if (peers.length > shownSessions) rows.push(['', `and ${peers.length - shownSessions} more`]);
   if (n.mesh) rows.push(['Mesh', `${plural(n.mesh, 'session')} with other nodes up`]);
-  details(n.name, [...(n.silent ? [n.silent] : []), ...(n.troubles || [])], rows, close);
+  details(n.name, [...(n.silent ? [n.silent] : []), ...n.losses, ...(n.troubles || [])], rows, close);
 }
 
 export function table(nodes) {

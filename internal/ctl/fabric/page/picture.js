@@ -68,15 +68,15 @@ function drawHub(h, ports) {
   if (h.node) return drawNode(h.node, ports.get(h.name));
   const e = item(h.id, `r-${encodeURIComponent(h.id)}`);
   const [up, s] = [countUp(h.sessions), worst(h.sessions)];
-  const count = `${up} of ${h.sessions.length} ${h.kind === 'mesh' ? 'nodes ' : ''}up`;
-  return update(e, [h.name, count, s], () => {
+  const count = h.rate ? `loses ${h.rate}` : `${up} of ${h.sessions.length} ${h.kind === 'mesh' ? 'nodes ' : ''}up`;
+  return update(e, [h.name, h.address, count, s], () => {
     const label = [h.name, h.address, h.asn && `AS ${h.asn}`, count].filter(Boolean).join(', ');
-    e.className = `hub ${h.kind} ${s}${up ? '' : ' dead'}${h.id === active ? ' active' : ''}`;
+    e.className = `hub ${h.kind} ${s}${up ? '' : ' dead'}${h.rate ? ' loses' : ''}${h.id === active ? ' active' : ''}`;
     e.title = label;
     e.setAttribute('aria-label', `${h.kind} ${label}`);
     const icon = h.kind === 'mesh' ? 'M3 3h10v10H3zl10 10M13 3L3 13' : 'M2 5h11l-3-3M14 11H3l3 3';
     e.replaceChildren(el('div.name', {}, svg('svg', { viewBox: '0 0 16 16' }, svg('path', { d: icon })), el('b', {}, h.name)),
-      h.address ? el('div.mono.detail', {}, h.address) : '', el('div.detail', {}, h.asn ? `AS ${h.asn} · ` : '', el('span.count', {}, count)));
+      h.address ? el('div.mono.detail', {}, h.address) : '', el('div.detail', {}, h.asn && !h.rate ? `AS ${h.asn} · ` : '', el('span.count', {}, count)));
   });
 }
 

@@ -13,9 +13,9 @@ const maxRoomyRacks = 3; // up to this many racks have large tiles and routers w
 const maxRackHubs = 4;
 const maxSharedRouters = 6;
 
-const rank = { up: 0, unknown: 1, degraded: 2, down: 3 };
+const rank = { up: 0, unknown: 1, degraded: 2, lossy: 3, down: 4 };
 export const worst = (sessions) => sessions.reduce((w, s) => (rank[s.state] > rank[w] ? s.state : w), 'up');
-export const countUp = (sessions) => sessions.filter((s) => s.state === 'up' || s.state === 'degraded').length;
+export const countUp = (sessions) => sessions.filter((s) => ['up', 'degraded', 'lossy'].includes(s.state)).length;
 
 // sessionState returns the state of node n's session p. The sessions of an agent that does not respond are unknown.
 export function sessionState(n, p) {
@@ -28,7 +28,7 @@ export function sessionState(n, p) {
 export function state(n) {
   if (n.silent) return 'no answer';
   if (n.waiting) return 'pending';
-  const words = n.level >= 5 ? ['not ready'] : n.level === 4 ? ['session down'] : n.level > 1 ? ['warnings'] : [];
+  const words = n.level >= 5 ? ['not ready'] : n.level === 4 ? ['session down'] : n.level > 1 ? [n.lossy ? 'packet loss' : 'warnings'] : [];
   if (n.drained) words.push('drained');
   return words.join(', ') || 'healthy';
 }
@@ -36,8 +36,12 @@ export function state(n) {
 // assess sets each node's level and reason from the faults that list it. Unlike the severity, the level does not rise
 // when a peer is the cause, so that one failed node does not mark the whole mesh.
 function assess(nodes, troubles) {
-  for (const n of nodes.values()) Object.assign(n, { level: 0, reason: '' });
+  for (const n of nodes.values()) Object.assign(n, { level: 0, reason: '', lossy: false, losses: [] });
   for (const t of troubles) {
+    if (t.loss) {
+      assessLoss(nodes, t);
+      continue;
+    }
     for (const n of t.nodes.map((name) => nodes.get(name))) {
       if (!n || t.severity <= n.level) continue;
       if (t.severity === 2 && !(n.severity >= 2)) continue; // an object that is not applied is not the node's fault
@@ -51,6 +55,32 @@ function assess(nodes, troubles) {
   }
 }
 
+// assessLoss marks the nodes that can cause a packet loss. The nodes that only observe it stay healthy.
+function assessLoss(nodes, t) {
+  for (const name of new Set(t.loss.nodes)) {
+    const n = nodes.get(name);
+    if (!n) continue;
+    n.losses.push(...t.reasons);
+    if (n.level <= t.severity) Object.assign(n, { level: t.severity, reason: t.reasons[0], lossy: true });
+  }
+}
+
+// markLosses marks the lossy sessions and routers. It returns a hub for each cause beyond the nodes' routers.
+function markLosses(routers, troubles) {
+  const beyond = [];
+  for (const { loss, text, reasons } of troubles.filter((t) => t.loss)) {
+    const having = (keys = []) => routers.filter((r) => r.sessions.some((s) => keys.includes(s.key)));
+    for (const s of routers.flatMap((r) => r.sessions)) {
+      if (loss.wires?.includes(s.key) && rank[s.state] < rank.lossy) Object.assign(s, { state: 'lossy', rate: loss.rate });
+    }
+    for (const r of having(loss.routers)) Object.assign(r, { rate: loss.rate, losses: reasons });
+    if (!loss.beyond) continue;
+    const name = loss.beyond === 'router' ? 'Router between racks' : 'Path between racks';
+    beyond.push({ id: text, kind: 'beyond', name, address: loss.hops?.[0], rate: loss.rate, losses: reasons, sessions: [], next: having(loss.paths) });
+  }
+  return beyond;
+}
+
 function get(map, key, create) {
   if (!map.has(key)) map.set(key, create());
   return map.get(key);
@@ -62,7 +92,8 @@ function collect(nodes) {
   const links = new Map();
   for (const n of nodes) {
     for (const p of n.peers || []) {
-      const session = { node: n, state: sessionState(n, p), note: p.note };
+      const session = { node: n, state: sessionState(n, p), note: p.note, key: `${n.name} ${p.address}` };
+      session.uplink = n.uplinks?.find((u) => u.sessions?.includes(p.address))?.summary;
       if (p.peerNode) {
         const link = get(links, `${[n.name, p.peerNode].sort()} ${p.address.includes(':')}`, () => ({ ...session, other: p.peerNode, mesh: p.node, reports: 0 }));
         link.reports++;
@@ -81,7 +112,8 @@ function collect(nodes) {
 function limit(hubs, max, id) {
   const routers = hubs.filter((h) => h.kind === 'router');
   if (routers.length <= max) return hubs;
-  const rest = routers.sort((a, b) => rank[worst(b.sessions)] - rank[worst(a.sessions)]).slice(max - 1);
+  const urgency = (h) => Math.max(rank[worst(h.sessions)], h.rate ? rank.lossy : 0);
+  const rest = routers.sort((a, b) => urgency(b) - urgency(a)).slice(max - 1);
   const sessions = rest.flatMap((h) => h.sessions.map((s) => ({ ...s, address: h.address })));
   return [...hubs.filter((h) => !rest.includes(h)), { id: `routers ${id}`, kind: 'router', name: `${rest.length} more`, sessions }];
 }
@@ -111,7 +143,7 @@ export function build(nodes, troubles) {
   const stale = (n) => (n.silent ? between.filter((l) => l.mesh && l.reports === 1 && l.other === n.name).length : 0);
   const meshUp = Math.round(all.reduce((sum, n) => sum + (n.mesh ? Math.max(0, n.mesh - stale(n)) : 0), 0) / 2);
   const listed = [...routers.flatMap((r) => r.sessions), ...between];
-  const hubs = [...routers, ...reflectors.values()];
+  const hubs = [...routers, ...reflectors.values(), ...markLosses(routers, troubles)];
 
   const direct = all.length <= maxDirect;
   if (direct) {

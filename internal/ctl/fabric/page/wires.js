@@ -31,7 +31,7 @@ export function draw(topology, find, parts) {
     const x = a.x + Math.max(-0.3, Math.min(0.3, (b.x - a.x) / 1200)) * a.width;
     const middle = (a.bottom + b.top) / 2;
     line(`M${x} ${a.bottom}C${x} ${middle} ${b.x} ${middle} ${b.x} ${b.top}`, s.state, [hub.id, s.node.name]);
-    mark(x + (b.x - x) * 0.784, a.bottom + (b.top - a.bottom) * 0.658, s.state); // the curve at t = 0.7, away from the crossings
+    mark(x + (b.x - x) * 0.784, a.bottom + (b.top - a.bottom) * 0.658, s.state, s.rate); // the curve at t = 0.7, away from the crossings
   };
 
   for (const rack of topology.racks) {
@@ -43,8 +43,9 @@ export function draw(topology, find, parts) {
         continue;
       }
       const [a, b, state] = [box(from), box(block), worst(sessions)];
+      const rate = state === 'lossy' && sessions.find((s) => s.rate).rate;
       line(`M${a.x} ${a.bottom}V${b.top}`, state, [hub.id], true);
-      mark(a.x, b.top - (topology.roomy ? 28 : 16), state, `${countUp(sessions)}/${sessions.length}`);
+      mark(a.x, b.top - (topology.roomy ? 28 : 16), state, rate || `${countUp(sessions)}/${sessions.length}`);
     }
     // A shared hub has its own lane, along the left margin and above each row of racks.
     rack.uplinks.forEach(({ hub, sessions }, i) => {
@@ -58,6 +59,11 @@ export function draw(topology, find, parts) {
   }
   for (const hub of topology.shared) {
     for (const s of hub.sessions) if (topology.direct || s.node.reflector) session(find(hub.id), hub, s);
+    for (const router of (hub.next || []).filter((r) => find(r.id))) {
+      const [a, b] = [box(find(hub.id)), box(find(router.id))];
+      const detour = b.top - a.bottom > 100 ? `H2V${b.top - 20}` : ''; // along the margin, to a lower row of racks
+      line(`M${a.x} ${a.bottom}V${a.bottom + 11}${detour}H${b.x}V${b.top}`, 'lossy', [hub.id, router.id]);
+    }
   }
 
   for (const l of topology.links) {
