@@ -27,6 +27,7 @@ import (
 	"github.com/causeway-net/causeway/flows/query"
 	"github.com/causeway-net/causeway/internal/ctl/dns"
 	"github.com/causeway-net/causeway/internal/ctl/helmhook"
+	"github.com/causeway-net/causeway/internal/ctl/links"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/release"
@@ -90,7 +91,7 @@ func command(plugin bool) *cobra.Command {
 	fleet := &cluster{socket: &socket, json: &asJSON, plugin: plugin}
 	fleet.flags(root.PersistentFlags())
 	fleet.wrap(root.Commands()...)
-	root.AddCommand(testCommand(fleet), probeCommand(), exportCommand(fleet))
+	root.AddCommand(testCommand(fleet), probeCommand(), links.AgentCommand(&socket), exportCommand(fleet))
 	root.AddCommand(ipamCommand(fleet), explainCommand(fleet), hopCommand(&socket), bundleCommand(fleet), fabricCommand(fleet))
 	flows := flowscmd.Command(fleet.flowSource, &asJSON)
 	flows.AddCommand(policycmd.ExportCommand(fleet.flowSource))
