@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -14,15 +15,16 @@ import (
 	"github.com/causeway-net/causeway/test/lab"
 )
 
-// Config selects the faults of a run. Faults is required.
+// Config selects the faults of a run. Faults or Duration is required.
 type Config struct {
 	Setup
 	Seed      uint64
-	Stream    uint64   // labs with one seed and different streams get different faults
-	Faults    int      // how many to apply
-	Kinds     []string // the kinds of fault; empty: all
-	Except    []string // kinds to omit
-	KeepGoing bool     // continue with the next round after unexcused packets
+	Stream    uint64        // labs with one seed and different streams get different faults
+	Faults    int           // how many to apply
+	Duration  time.Duration // replaces Faults: the first round that begins after this time is the last
+	Kinds     []string      // the kinds of fault; empty: all
+	Except    []string      // kinds to omit
+	KeepGoing bool          // continue with the next round after unexcused packets
 }
 
 const (
@@ -69,8 +71,15 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 		}
 		b.noteStandingProblems()
 		var failures []error
+		end := time.Now().Add(cfg.Duration)
+		if cfg.Duration > 0 {
+			cfg.Faults = math.MaxInt
+		}
 		for round := 1; totals.Faults < cfg.Faults; round++ {
 			began := time.Now()
+			if cfg.Duration > 0 && began.After(end) {
+				cfg.Faults = totals.Faults + faultsPerRound
+			}
 			faults := b.plan(random, kinds, min(faultsPerRound, cfg.Faults-totals.Faults))
 			totals.Faults += len(faults)
 			// The agent of the last node runs until the last round, so that leaks add up.
@@ -154,6 +163,7 @@ func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) er
 		func(ctx context.Context) error { return b.checkFreshAgent(ctx, fresh) },
 		func(ctx context.Context) error { return b.awaitRecovery(ctx, began) },
 		b.checkPodStream,
+		b.checkLinks,
 		b.checkCaptures,
 		b.checkSources,
 		func(context.Context) error { return b.failed.err() },

@@ -43,10 +43,11 @@ type health struct {
 	mu        sync.Mutex
 	changes   []change
 	reports   []problemReport // of the current round
-	sampled   time.Time       // start of the last query
-	reason    error           // why the node is not converged
-	disturbed int             // faults that disable the agent right now
-	epoch     int             // counts the beginnings of such faults
+	links     linkHistory
+	sampled   time.Time // start of the last query
+	reason    error     // why the node is not converged
+	disturbed int       // faults that disable the agent right now
+	epoch     int       // counts the beginnings of such faults
 }
 
 // monitor polls the agent's status until ctx is canceled.
@@ -72,6 +73,7 @@ func (h *health) monitor(ctx context.Context) {
 		if h.disturbed == 0 && h.epoch == epoch {
 			h.set(now)
 		}
+		h.links.add(st.Links)
 		h.sampled, h.reason, h.reports = began, err, append(h.reports, reported)
 		h.mu.Unlock()
 		sleep(ctx, lab.Slow(250*time.Millisecond))

@@ -54,6 +54,9 @@ func (k *kubernetes) resource(kind string) dynamic.ResourceInterface {
 	if kind == "Node" {
 		return k.Dynamic.Resource(corev1.SchemeGroupVersion.WithResource("nodes"))
 	}
+	if kind == "Secret" {
+		return k.Dynamic.Resource(corev1.SchemeGroupVersion.WithResource("secrets")).Namespace("kube-system")
+	}
 	if kind == "Service" {
 		return k.Dynamic.Resource(corev1.SchemeGroupVersion.WithResource("services")).Namespace("server")
 	}

@@ -12,7 +12,7 @@ import (
 type object struct{ kind, name, body string }
 
 // apiVersions has the kinds outside Calico's group.
-var apiVersions = map[string]string{egressapi.Kind: egressapi.SchemeGroupVersion.String(), "Node": "v1", "Service": "v1", "EndpointSlice": "discovery.k8s.io/v1"}
+var apiVersions = map[string]string{egressapi.Kind: egressapi.SchemeGroupVersion.String(), "Node": "v1", "Secret": "v1", "Service": "v1", "EndpointSlice": "discovery.k8s.io/v1"}
 
 func (o object) yaml() string {
 	version := cmp.Or(apiVersions[o.kind], "projectcalico.org/v3")
@@ -36,6 +36,7 @@ type settings struct {
 	egress       bool
 	flows        bool
 	balancer     bool
+	links        bool
 	directory    bool // the datastore is a directory of manifests
 	podStream    bool // the servers' policy selects the clients' pods
 	egressFirst  bool // the routing rules of egress addresses precede the foreign ones
@@ -65,6 +66,9 @@ func (s settings) objects() []object {
 		newObject("GlobalNetworkPolicy", "client", "", `order: 10, selector: "projectcalico.org/namespace == 'client'", types: [Ingress, Egress],
   egress: [{action: Deny, protocol: UDP, destination: {ports: [%d]}}, {action: Allow}]`, portEgressDenied),
 	}
+	if s.links {
+		out = append(out, linkKey)
+	}
 	if s.bfd {
 		out = append(out, newObject("BFDConfiguration", "default", "", `interfaces: [{matchPattern: "*", minimumSendInterval: 1s, minimumRecvInterval: 1s}]`))
 	}
@@ -81,10 +85,11 @@ func (s settings) objects() []object {
 
 func (s settings) bgp() object {
 	const spec = "asNumber: 64512, nodeToNodeMeshEnabled: false"
+	links := choose(s.links, "causeway-net.github.io/link-probes: leave, ", "")
 	if !s.balancer {
-		return newObject("BGPConfiguration", "default", "", spec)
+		return newObject("BGPConfiguration", "default", "annotations: {"+links+"}", spec)
 	}
-	metadata := fmt.Sprintf(`annotations: {causeway-net.github.io/balance: "%s,%s"}%s`, balancedIPv4, balancedIPv6, choose(s.directory, ", uid: campaign", ""))
+	metadata := fmt.Sprintf(`annotations: {%scauseway-net.github.io/balance: "%s,%s"}%s`, links, balancedIPv4, balancedIPv6, choose(s.directory, ", uid: campaign", ""))
 	return newObject("BGPConfiguration", "default", metadata, spec+", serviceLoadBalancerIPs: [{cidr: %q}, {cidr: %q}]", balancedIPv4, balancedIPv6)
 }
 

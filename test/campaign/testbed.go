@@ -52,6 +52,8 @@ type Setup struct {
 	DNS bool
 	// Balancer adds balanced Services, and connections to them from a host outside.
 	Balancer bool
+	// Links enables link probes that may leave uplinks, and checks that they run and raise no alarm.
+	Links bool
 	// Surroundings are the names of the surroundings of the lab; see ChooseSurroundings.
 	Surroundings []string
 	LogDir       string // optional: receives the logs of all daemons after a failure
@@ -97,6 +99,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 	b := &testbed{Setup: s, pods: newAddressBook(), settings: settings{bfd: bfd, anySource: s.AnySource, largeSet: s.API == nil, nftables: s.NFTables, flowOffload: s.FlowOffload, wireGuard: s.WireGuard, egress: s.Egress}}
 	b.settings.optional, b.settings.podStream, b.settings.flows = b.has(optionalEncryption), s.PodStream, s.Flows
 	b.settings.balancer = s.Balancer
+	b.settings.links = s.Links
 	b.settings.directory = s.API == nil
 	topology, err := b.writeTopology(dir)
 	if err != nil {

@@ -30,6 +30,7 @@ var allLabs = []string{"folder-iptables", "folder-nftables", "kubernetes-iptable
 var (
 	seed      = flag.Uint64("seed", 0, "seed of the faults; 0: a random one")
 	faults    = flag.Int("faults", 300, "number of faults for each lab")
+	duration  = flag.Duration("duration", 0, "apply faults for at least this time; replaces -faults")
 	labs      = flag.String("labs", "", "labs to run at the same time: datastore and first backend; without -labs and -lab: "+strings.Join(allLabs, ","))
 	kinds     = flag.String("kinds", "", "apply only these kinds of fault, of: "+strings.Join(campaign.Kinds(), ","))
 	except    = flag.String("except", "", "omit these kinds of fault")
@@ -41,6 +42,7 @@ var (
 	flows     = flag.Bool("flows", false, "record flows, add their faults, and fail if a connection is neither recorded once nor in a gap")
 	dns       = flag.Bool("dns", false, "allow a port by DNS name, add its faults, and probe queries, allowed names and forbidden names")
 	balancer  = flag.Bool("balancer", false, "balance two Services, add their faults, and fail if a connection from outside is reset or changes its pod")
+	links     = flag.Bool("links", false, "run link probes that may leave uplinks, and fail if they stop or raise an alarm")
 	surround  = flag.String("surroundings", "random", "random (from the seed), all, none, or some of: "+strings.Join(campaign.Surroundings(), ","))
 	bin       = flag.String("bin", "bin", "directory of the binaries")
 	logs      = flag.String("logs", filepath.Join(os.TempDir(), "causeway-campaign-logs"), "directory for the logs of a failed lab")
@@ -70,7 +72,7 @@ func main() {
 }
 
 // labFlags are the flags that one lab can set for itself.
-var labFlags = []string{"wireguard", "egress", "pod-stream", "flows", "dns", "balancer", "flow-offload", "kinds", "except", "surroundings"}
+var labFlags = []string{"wireguard", "egress", "pod-stream", "flows", "dns", "balancer", "links", "flow-offload", "kinds", "except", "surroundings"}
 
 // parseLab splits NAME+FLAG+FLAG=VALUE into the name and the flags, which replace those of the command line.
 func parseLab(spec string) (name string, flags []string, err error) {
@@ -183,9 +185,9 @@ func runOne(ctx context.Context) error {
 		Setup: campaign.Setup{
 			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
 			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress, PodStream: *podStream, Flows: *flows, DNS: *dns,
-			Balancer: *balancer,
+			Balancer: *balancer, Links: *links,
 		},
-		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, KeepGoing: *keepGoing,
+		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, Duration: *duration, KeepGoing: *keepGoing,
 		Kinds: splitList(*kinds), Except: splitList(*except),
 	}
 	if cfg.Surroundings, err = campaign.ChooseSurroundings(*surround, cfg); err != nil {
