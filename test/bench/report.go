@@ -54,11 +54,12 @@ const (
 	flowsMark    = "<!-- results of flow records: written by make bench -->"
 	dnsMark      = "<!-- results of DNS names: written by make bench -->"
 	balancerMark = "<!-- results of the balancer: written by make bench -->"
+	linksMark    = "<!-- results of link probes: written by make bench -->"
 	endMark      = "<!-- end of results -->"
 )
 
 // sections has the sorted parts that have their own section of the page, by its mark.
-var sections = map[string][]string{flowsMark: {"flows", "preview"}, dnsMark: {"dns"}, balancerMark: {"balancer"}}
+var sections = map[string][]string{flowsMark: {"flows", "preview"}, dnsMark: {"dns"}, balancerMark: {"balancer"}, linksMark: {"links"}}
 
 // markOf returns the mark of the section with a part's results.
 func markOf(part string) string {
@@ -226,7 +227,7 @@ func (r *Report) writeDocs(path string) error {
 		return err
 	}
 	text := string(old)
-	for _, mark := range []string{beginMark, flowsMark, dnsMark, balancerMark} {
+	for _, mark := range []string{beginMark, flowsMark, dnsMark, balancerMark, linksMark} {
 		s := r.summary()
 		elsewhere := func(part string) bool { return markOf(part) != mark }
 		s.Failed = slices.DeleteFunc(slices.Clone(s.Failed), elsewhere)
