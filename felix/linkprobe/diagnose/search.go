@@ -1,0 +1,181 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	// backgroundLoss is the assumed loss rate of a healthy path.
+	backgroundLoss = 1e-4
+	// causeCost is the log-likelihood that each cause of an explanation must gain.
+	causeCost = 8
+	// margin is the log-likelihood by which a cause must beat another one: a factor of 1,100.
+	margin = 7
+	// maxEvidence limits the weight of all losses together. Flows through one fault never have exactly one rate, and
+	// thousands of losses would turn each difference into a further cause.
+	maxEvidence = 80
+	// rateTolerance is the factor by which the rates of flows through one fault may differ.
+	rateTolerance = 3
+	// strayShare is the share of losses that may be unrelated to a fault's family or packet size.
+	strayShare = 1.0 / 40
+
+	maxCauses = 4
+	maxStarts = 24
+)
+
+// member is one cause of an explanation.
+type member struct {
+	fit
+	assigned     []int // its flows that no earlier cause explains
+	alternatives []Cause
+}
+
+// explanation is a set of causes.
+type explanation struct {
+	members   []member
+	explained []bool // by flow
+	score     float64
+}
+
+func (e *explanation) add(f fit) {
+	m := member{fit: f}
+	for flow := range f.flows {
+		if !e.explained[flow] {
+			e.explained[flow] = true
+			m.assigned = append(m.assigned, flow)
+		}
+	}
+	e.members = append(e.members, m)
+	e.score += f.gain
+}
+
+// Diagnose returns the places that lose packets now, and have done so for several seconds.
+func Diagnose(flows []Flow) []Finding {
+	s := search{flows: flows, explained: make([]bool, len(flows))}
+	var found []member
+	// A small loss is visible only after the flows of the larger ones are set aside.
+	for range maxCauses {
+		m, ok := s.largestCause()
+		if !ok {
+			break
+		}
+		found = append(found, m)
+		for _, flow := range m.assigned {
+			s.explained[flow] = true
+		}
+	}
+	return findings(flows, found)
+}
+
+type search struct {
+	flows      []Flow
+	explained  []bool // by flow
+	candidates []*candidate
+	scale      float64
+}
+
+// largestCause returns the cause with the most losses in the best explanation of the remaining flows.
+func (s *search) largestCause() (member, bool) {
+	excluded, lost := s.remaining()
+	if lost < minLost/2 {
+		return member{}, false
+	}
+	if s.candidates == nil {
+		s.candidates = candidatesOf(s.flows)
+	}
+	s.scale = min(1, ratio(maxEvidence, lost))
+	starts := s.fits(s.candidates, excluded)
+	if len(starts) == 0 {
+		return member{}, false
+	}
+	var lossy []*candidate
+	for _, f := range starts {
+		lossy = append(lossy, f.candidate)
+	}
+	var all []explanation
+	for _, start := range starts[:min(len(starts), maxStarts)] {
+		all = append(all, s.explain(start, lossy, excluded))
+	}
+	slices.SortStableFunc(all, func(a, b explanation) int { return cmp.Compare(b.score, a.score) })
+	best := &all[0]
+	winner := slices.MaxFunc(best.members, func(a, b member) int { return cmp.Compare(a.lost, b.lost) })
+	for i := range all {
+		if all[i].score < best.score-margin {
+			break
+		}
+		cause, differs := s.replacement(&winner, best, &all[i])
+		if differs && !slices.Contains(winner.alternatives, cause) {
+			winner.alternatives = append(winner.alternatives, cause)
+		}
+	}
+	return winner, true
+}
+
+// remaining returns the flows that the next search ignores, and the number of unexplained losses. If only one family
+// loses probes, the other one is no evidence for a healthy link.
+func (s *search) remaining() (excluded []bool, lost int) {
+	byFamily := map[bool]int{}
+	for i := range s.flows {
+		if !s.explained[i] {
+			byFamily[s.flows[i].V6] += s.flows[i].Lost
+			lost += s.flows[i].Lost
+		}
+	}
+	excluded = make([]bool, len(s.flows))
+	for i := range s.flows {
+		excluded[i] = s.explained[i] || ratio(byFamily[s.flows[i].V6], lost) < strayShare
+	}
+	return excluded, lost
+}
+
+// fits returns the candidates that are worth their cost, the best first.
+func (s *search) fits(candidates []*candidate, explained []bool) (out []fit) {
+	for _, c := range candidates {
+		if f := c.fit(s.flows, explained, s.scale); f.gain > 0 {
+			out = append(out, f)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b fit) int { return cmp.Compare(b.gain, a.gain) })
+	return out
+}
+
+// explain adds the best further causes to a first one.
+func (s *search) explain(first fit, candidates []*candidate, excluded []bool) explanation {
+	e := explanation{explained: slices.Clone(excluded)}
+	e.add(first)
+	for len(e.members) < maxCauses {
+		next := s.fits(candidates, e.explained)
+		if len(next) == 0 {
+			break
+		}
+		e.add(next[0])
+	}
+	return e
+}
+
+// replacement returns the cause that takes the winner's place in another explanation. There is none if that
+// explanation has the winner too, or merely splits it into its parts.
+func (s *search) replacement(winner *member, best, other *explanation) (Cause, bool) {
+	if slices.ContainsFunc(other.members, func(m member) bool { return m.Cause == winner.Cause }) {
+		return Cause{}, false
+	}
+	lost := make([]int, len(s.flows))
+	covered := 0
+	for _, flow := range winner.assigned {
+		lost[flow] = s.flows[flow].Lost
+		if other.explained[flow] {
+			covered++
+		}
+	}
+	if len(other.members) > len(best.members) && ratio(covered, len(winner.assigned)) > 0.9 {
+		return Cause{}, false
+	}
+	shared := func(m member) (n int) {
+		for _, flow := range m.assigned {
+			n += lost[flow]
+		}
+		return n
+	}
+	return slices.MaxFunc(other.members, func(a, b member) int { return cmp.Compare(shared(a), shared(b)) }).Cause, true
+}
