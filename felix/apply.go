@@ -43,6 +43,7 @@ func (d *Dataplane) apply() {
 	d.overlay.Set(snap)
 	d.dscp.Set(snap)
 	d.names.Set(snap)
+	d.prober.Set(snap)
 	for _, consume := range d.to.Snapshots {
 		consume(snap)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/link"
+	"github.com/causeway-net/causeway/felix/linkprobe"
 	"github.com/causeway-net/causeway/felix/overlay"
 	"github.com/causeway-net/causeway/felix/packetfilter"
 	"github.com/causeway-net/causeway/felix/route"
@@ -113,6 +114,8 @@ type Consumers struct {
 	BGP BGP // required
 	// Services is required if the dataplane receives Services.
 	Services Services
+	// Sessions is required if link probes can be enabled.
+	Sessions Sessions
 	// Snapshots are called in order with each snapshot, after the dataplane has completed it with the node's detected
 	// addresses and subnets and has programmed the routes of its blocks.
 	Snapshots []func(*model.Snapshot)
@@ -143,6 +146,7 @@ type Dataplane struct {
 	wireguard *wireguard.Encryption
 	egress    *egress.Egress
 	balancer  *balancer.Balancer
+	prober    *linkprobe.Prober
 	filter    *packetfilter.Filter
 	policy    *enforce.Enforcer
 	names     *dnspolicy.Learner
@@ -190,6 +194,7 @@ func New(cfg Config) (*Dataplane, error) {
 	}
 	d.buildEgress()
 	d.buildBalancer()
+	d.buildProber()
 	d.workloads = newWorkloads(workloadsConfig{
 		Node: cfg.Node, Routes: d.routes, Rules: []ruleset{d.filter, d.wireguard}, Policy: podRules{d.policy, d.egress}, NAT: d.filter.SetNAT,
 		Outside: func(addrs []netip.Addr) {
@@ -277,5 +282,5 @@ func (d *Dataplane) DNSPolicy() task.Task { return d.names }
 
 // Tasks returns the dataplane's other long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
-	return append(d.filter.Tasks(), d.routes, d.links, d.peering, d.limits, d.dscp, d.offload, d.balancer.Beside(d.guard), d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
+	return append(d.filter.Tasks(), d.routes, d.prober.Beside(d.links), d.peering, d.limits, d.dscp, d.offload, d.balancer.Beside(d.guard), d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
 }

@@ -16,6 +16,7 @@ import (
 // AddHandlers sets the status server's handlers of the dataplane's diagnostic queries, and extends that of /service.
 func (d *Dataplane) AddHandlers(to *status.Config) {
 	d.diag.AddHandlers(to)
+	to.ProbeLinks = d.prober.Test
 	if routes := to.Service; routes != nil {
 		to.Service = func(id model.ServiceID) []model.ServiceRoute { return d.addBalancing(id, routes(id)) }
 	}

@@ -80,6 +80,8 @@ type Snapshot struct {
 	Reservations []netip.Prefix `json:"Reservations"`
 	// Saved is set if the snapshot comes from the previous agent's cache, which may be older than the kernel's state.
 	Saved bool `json:"-"`
+	// SharedKey is the key in a directory's Secret causeway-announce. It is never logged or saved.
+	SharedKey []byte `json:"-"`
 	// FelixUnknown is set if a FelixConfiguration of this node may exist without a valid version, or if Saved is set.
 	FelixUnknown bool `json:"-"`
 	// FelixDefault is set if the FelixConfiguration "default" has a valid version.
@@ -340,6 +342,8 @@ type BGPConfig struct {
 	// Services are the ranges whose Services are announced.
 	Services ServiceRanges `json:"Services"`
 	Balancer Balancer      `json:"Balancer,omitzero"`
+
+	LinkProbes LinkProbes `json:"LinkProbes,omitzero"`
 	// PriorityAsLocalPref derives the default LOCAL_PREF of own routes from RoutePriority4 and RoutePriority6. It is set
 	// only beside Calico 3.32 or newer.
 	PriorityAsLocalPref bool `json:"PriorityAsLocalPref,omitempty"`

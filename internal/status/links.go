@@ -10,7 +10,7 @@ type Links struct {
 	// Continuous is false if only `causewayctl test --links` has started the probes.
 	Continuous bool      `json:"continuous"`
 	Started    time.Time `json:"started"`
-	// Error is the reason why the node sends no probes. It is also a warning of the node.
+	// Error is the reason why the node has no results. In continuous mode it is also a warning of the node.
 	Error string `json:"error,omitempty"`
 	// Investigating is set while the node probes at the higher rate: after a loss nearby, and during a test.
 	Investigating bool `json:"investigating,omitempty"`
@@ -74,7 +74,6 @@ type LinkCause struct {
 	Place     string `json:"place"`
 	Direction string `json:"direction"`
 	Node      string `json:"node,omitempty"`
-	// Interface is empty for an uplink of another node.
 	Interface string `json:"interface,omitempty"`
 	// Router is the uplink's router, the lossy ToR, or the ToR that the lossy paths share. FarRouter is set if they also
 	// share the ToR at their end. Both are named as in Uplink.Routers.

@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/flowtable"
+	"github.com/causeway-net/causeway/felix/linkprobe"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/packetfilter"
 	"github.com/causeway-net/causeway/felix/policy"
@@ -75,6 +76,7 @@ var features = map[owned.Table]feature{
 	owned.WireGuard[1]: {buildWireGuard, ""},
 	owned.IPIPSource:   {buildEncapGuard, "nodes { 198.51.100.0/24 }"},
 	owned.IPVS:         {buildIPVS, ""},
+	owned.Links:        {buildProber, ""},
 	owned.Services:     {buildServiceGuard, "ranges6 { fd96::/112 }"},
 }
 
@@ -163,6 +165,15 @@ func buildBalancer(t *testing.T) task.Task {
 	b.Set(snap)
 	b.ServicesInSync(func() {})
 	return b.Beside(idle)
+}
+
+func buildProber(_ *testing.T) task.Task {
+	p := linkprobe.New(linkprobe.Config{Log: discard, Node: "a", MTU: func() int { return 0 }, Routers: func() []model.Router { return nil }})
+	snap := snapshot()
+	snap.BGP.LinkProbes.Continuous = true
+	snap.SharedKey = make([]byte, 32)
+	p.Set(snap)
+	return p.Beside(idle)
 }
 
 // buildWireGuard needs no WireGuard in the kernel, because required mode programs its rules without a device.

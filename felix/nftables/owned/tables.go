@@ -33,6 +33,7 @@ var (
 	WireGuard  = [2]Table{register(nft.IP, "causeway-wireguard", ""), register(nft.IP6, "causeway-wireguard", "")}
 	IPIPSource = register(nft.IP, "causeway-ipip", "outer source of Causeway's IPIP")
 	IPVS       = register(nft.INet, "causeway-ipvs", "packets to the host that policy in iptables denies after IPVS")
+	Links      = register(nft.INet, "causeway-links", "probes that find lossy links")
 	Services   = register(nft.INet, "causeway-services", "announced ranges of Services, where no Service has the address")
 )
 

@@ -19,12 +19,7 @@ const (
 
 // balancer parses both annotations. An invalid value is skipped with a warning.
 func (c *checker) balancer(b *v3.BGPConfiguration, services *model.ServiceRanges) (out model.Balancer) {
-	if b.Name != defaultConfiguration {
-		for _, name := range []string{AnnotationBalance, AnnotationBalancePort} {
-			if b.Annotations[name] != "" {
-				c.ignored(annotation(name), `is read from the BGPConfiguration "default" only`)
-			}
-		}
+	if !c.isDefault(b, AnnotationBalance, AnnotationBalancePort) {
 		return out
 	}
 	port := c.balancerPort(b.Annotations[AnnotationBalancePort])
@@ -38,6 +33,19 @@ func (c *checker) balancer(b *v3.BGPConfiguration, services *model.ServiceRanges
 		out.Port = port
 	}
 	return out
+}
+
+// isDefault reports whether b is the BGPConfiguration "default". Otherwise it warns of the given annotations.
+func (c *checker) isDefault(b *v3.BGPConfiguration, annotations ...string) bool {
+	if b.Name == defaultConfiguration {
+		return true
+	}
+	for _, name := range annotations {
+		if b.Annotations[name] != "" {
+			c.ignored(annotation(name), `is read from the BGPConfiguration "default" only`)
+		}
+	}
+	return false
 }
 
 func (c *checker) balancedRanges(list string, advertised []netip.Prefix) (out []netip.Prefix) {

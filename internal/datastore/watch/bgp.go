@@ -61,6 +61,7 @@ func (c *checker) bgpConfiguration(b *v3.BGPConfiguration) bgpConfiguration {
 	}
 	c.bgpUnused(s)
 	out.config.Services = c.serviceRanges(b)
+	out.config.LinkProbes = c.linkProbes(b)
 	out.config.Balancer = c.balancer(b, &out.config.Services)
 	out.config.PassOn = c.passOn(b)
 	out.config.OwnLinks = c.ownLinks(b)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/datastore/watch/egressresolver"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -88,6 +89,7 @@ func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, 
 	homes := b.keepPools()
 	s := b.s
 	s.BlocksKnown = !in.BlocksPending
+	s.SharedKey = b.secrets[announce.SecretName][announce.SecretKey]
 	b.podCIDRs()
 	b.tunnels()
 	b.wireGuardKeys()

@@ -1,0 +1,269 @@
+// Package linkprobe finds links and routers that lose packets, and can move a node's traffic off a lossy uplink.
+//
+// It is the front of three packages: exchange has the protocol, diagnose the inference, and host the system calls.
+package linkprobe
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
+	"github.com/causeway-net/causeway/felix/linkprobe/host"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/datastore/announce"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/task"
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+const (
+	// maxTest limits the duration of a test.
+	maxTest = time.Hour
+	// keyWait is the time in which a starting agent reads its key.
+	keyWait    = 10 * time.Second
+	retryDelay = 5 * time.Second
+)
+
+var errNoKey = fmt.Errorf("the Secret %s needs the entry %q with %d bytes or more; in Kubernetes check the controller, and in a directory add the Secret",
+	announce.SecretName, announce.SecretKey, announce.MinKey)
+
+// Config holds a Prober's dependencies. A field is required unless it is marked optional.
+type Config struct {
+	Log  *slog.Logger
+	Node string
+	// File keeps a left uplink for the next agent. It must not survive a reboot.
+	File string
+	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
+	ProcSys string
+	// MTU returns the size of the largest packet that pods cause on an uplink, or 0.
+	MTU func() int
+	// Routers returns the established BGP sessions with routers.
+	Routers func() []model.Router
+	// Leave sets the sessions whose paths get the lowest preference.
+	Leave func([]netip.Addr)
+}
+
+// Prober runs the link probes of a node. It has no goroutine and no socket before they are first enabled.
+type Prober struct {
+	cfg     Config
+	created time.Time
+	task    task.OnDemand
+	wake    chan struct{}
+
+	inMu sync.Mutex // guards in
+	in   input
+
+	mu      sync.Mutex // guards the fields below; it is held during a tick
+	table   *owned.Reconciler
+	session *session // nil while no probes run
+	leaver  leaver
+	err     error
+}
+
+type input struct {
+	snap     *model.Snapshot
+	config   model.LinkProbes
+	key      []byte
+	testEnds time.Time
+}
+
+func (in *input) enabled(now time.Time) bool { return in.config.Continuous || now.Before(in.testEnds) }
+
+// New returns a Prober. It reads the previous agent's state, and changes nothing.
+func New(cfg Config) *Prober {
+	p := &Prober{cfg: cfg, created: time.Now(), wake: make(chan struct{}, 1)}
+	p.task.Run = p.run
+	p.table = owned.New(owned.Links, cfg.Log, p.poke)
+	p.leaver = loadLeaver(cfg)
+	return p
+}
+
+// Beside returns a task that runs another one, and the probes when they are needed.
+func (p *Prober) Beside(other task.Task) task.Task { return p.task.Beside(other) }
+
+func (p *Prober) poke() {
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (p *Prober) input() input {
+	p.inMu.Lock()
+	defer p.inMu.Unlock()
+	return p.in
+}
+
+// Set applies a snapshot. It must receive the first one before BGP does, so that a left uplink stays left (I3).
+func (p *Prober) Set(snap *model.Snapshot) {
+	if snap.Node(p.cfg.Node) == nil {
+		return
+	}
+	leftovers := p.input().snap == nil && p.restore()
+	p.inMu.Lock()
+	defer p.inMu.Unlock()
+	p.in.snap = snap
+	if leftovers || p.in.config != snap.BGP.LinkProbes {
+		p.in.config = snap.BGP.LinkProbes
+		p.task.Start()
+		p.poke()
+	}
+}
+
+// restore applies the previous agent's state, and reports whether there is any.
+func (p *Prober) restore() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leaver.left() {
+		p.cfg.Leave(p.leaver.Sessions)
+		return true
+	}
+	defer p.table.Close()
+	objects, _ := p.table.Read() // a kernel without nftables has no table
+	return len(objects) > 0
+}
+
+// SetKey sets the key that all agents share in Kubernetes. The key of a directory is in its snapshots.
+func (p *Prober) SetKey(key []byte) {
+	p.inMu.Lock()
+	defer p.inMu.Unlock()
+	p.in.key = bytes.Clone(key)
+	p.poke()
+}
+
+// Test runs the probes at the higher rate for a duration. 0 ends a test.
+func (p *Prober) Test(d time.Duration) error {
+	p.inMu.Lock()
+	defer p.inMu.Unlock()
+	switch {
+	case d < 0 || d > maxTest:
+		return fmt.Errorf("duration %s: want at most %s", d, maxTest)
+	case p.in.snap == nil:
+		return errors.New("the agent has not read its Node yet")
+	}
+	p.in.testEnds = time.Now().Add(d)
+	p.task.Start()
+	p.poke()
+	return nil
+}
+
+// run keeps the table when the agent stops, so that the peers' last probes do not reach the host's policy.
+func (p *Prober) run(ctx context.Context) {
+	defer p.close()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		if wait := p.step(ctx, p.input()); wait > 0 {
+			timer.Reset(wait)
+		}
+		select {
+		case <-ctx.Done():
+		case <-p.wake:
+		case <-timer.C:
+		}
+	}
+}
+
+func (p *Prober) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.endSession()
+	p.table.Close()
+}
+
+// step returns the time until its next call, or 0 if only a change of the input needs one.
+func (p *Prober) step(ctx context.Context, in input) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	if in.config.MaxLeft == 0 {
+		p.leaver.giveUp("leaving is disabled")
+	}
+	if !in.enabled(now) {
+		p.endSession()
+		p.err = p.table.Sync(ctx, nil, false)
+		if p.err == nil {
+			return 0
+		}
+		return retryDelay
+	}
+	p.err = p.prepare(ctx, &in, now)
+	if p.err != nil {
+		p.endSession()
+		return retryDelay
+	}
+	return p.session.tick(&in, &p.leaver)
+}
+
+// prepare starts a session for the current key, and keeps its rules in the kernel.
+func (p *Prober) prepare(ctx context.Context, in *input, now time.Time) (err error) {
+	key := in.key
+	if len(key) == 0 {
+		key = in.snap.SharedKey
+	}
+	if len(key) < announce.MinKey {
+		return errNoKey
+	}
+	switch {
+	case p.session == nil || !bytes.Equal(p.session.key, key):
+		p.endSession()
+		p.session, err = newSession(&p.cfg, key, now)
+		if err != nil {
+			return err
+		}
+	case !p.table.Stale():
+		return nil
+	default:
+		p.session.node.Overloaded(now) // the rules may have missed a part of a train
+	}
+	return p.table.Sync(ctx, host.Rules(exchange.Cookie(key)), false)
+}
+
+func (p *Prober) endSession() {
+	if p.session != nil {
+		p.session.host.Close()
+		p.session = nil
+	}
+}
+
+// Status returns the results, or nil while the probes are disabled. It reads only memory.
+func (p *Prober) Status() *status.Links {
+	in := p.input()
+	if !in.enabled(time.Now()) {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	out := new(status.Links)
+	starting := errors.Is(p.err, errNoKey) && time.Since(p.created) < keyWait
+	switch {
+	case p.session != nil:
+		out = p.session.status()
+	case p.err != nil && !starting:
+		out.Error = p.err.Error()
+	}
+	out.Continuous = in.config.Continuous
+	p.leaver.addStatus(out)
+	return out
+}
+
+// Warnings returns the reason why continuous probes have no results, and their dead flows.
+func (p *Prober) Warnings() (out []string) {
+	st := p.Status()
+	if st == nil || !st.Continuous {
+		return nil
+	}
+	for _, text := range slices.Concat([]string{st.Error}, st.DeadPaths) {
+		if text != "" {
+			out = append(out, "link probes: "+text)
+		}
+	}
+	return out
+}

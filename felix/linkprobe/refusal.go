@@ -1,0 +1,92 @@
+package linkprobe
+
+import (
+	"cmp"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+// minProbes is the number of probes in each direction after which an uplink counts as measured.
+const minProbes = 200
+
+// refusal returns why the node must not leave a lossy uplink, or "".
+func refusal(f *status.LinkFault, st *status.Links, procSys string) string {
+	own := uplink(st, f.Interface)
+	var remaining []netip.Addr
+	for _, u := range goodUplinks(f.Interface, f.Node, st) {
+		if lossRate(u) < lossRate(own)/2 {
+			remaining = append(remaining, u.Sessions...)
+		}
+	}
+	irreplaceable := func(session netip.Addr) bool {
+		return !slices.ContainsFunc(remaining, func(o netip.Addr) bool { return o.Zone() != "" || o.Is6() == session.Is6() })
+	}
+	indistinct := func(session netip.Addr) bool {
+		return slices.ContainsFunc(remaining, func(o netip.Addr) bool { return o.WithZone("") == session.WithZone("") })
+	}
+	switch {
+	case len(f.Alternatives) > 0:
+		return "the cause is not certain"
+	case len(own.Sessions) == 0:
+		return "it has no BGP session"
+	case slices.ContainsFunc(own.Sessions, irreplaceable):
+		return "no other uplink has BGP sessions and clean probes in both directions"
+	case slices.ContainsFunc(own.Sessions, indistinct):
+		return "its router has the same link-local address as another one"
+	case slices.ContainsFunc(st.Uplinks, func(u status.Uplink) bool { return strictReversePath(procSys, u.Interface) }):
+		return "a strict rp_filter would drop the packets that still arrive on it; set net.ipv4.conf.all.rp_filter=2"
+	}
+	return ""
+}
+
+// uplink returns an empty Uplink if the interface is down or missing.
+func uplink(st *status.Links, name string) *status.Uplink {
+	for i := range st.Uplinks {
+		if st.Uplinks[i].Interface == name {
+			return &st.Uplinks[i]
+		}
+	}
+	return new(status.Uplink)
+}
+
+func lossRate(u *status.Uplink) float64 {
+	return float64(u.In.Lost+u.Out.Lost) / float64(max(u.In.Probes+u.Out.Probes, 1))
+}
+
+// goodUplinks returns the other uplinks that are measured, and part of no fault.
+func goodUplinks(except, node string, st *status.Links) (out []*status.Uplink) {
+	for i := range st.Uplinks {
+		u := &st.Uplinks[i]
+		if u.Interface != except && min(u.In.Probes, u.Out.Probes) >= minProbes && !suspected(u, node, st) {
+			out = append(out, u)
+		}
+	}
+	return out
+}
+
+// suspected reports whether a fault or an alternative names the uplink, its node or its router.
+func suspected(u *status.Uplink, node string, st *status.Links) bool {
+	names := func(c status.LinkCause) bool {
+		if c.Node != "" {
+			return c.Node == node && (c.Kind == status.CauseNode || c.Interface == u.Interface)
+		}
+		return slices.Contains(u.Routers, c.Router)
+	}
+	return slices.ContainsFunc(st.Faults, func(f status.LinkFault) bool {
+		return names(f.LinkCause) || slices.ContainsFunc(f.Alternatives, names)
+	})
+}
+
+// strictReversePath reports whether a link has rp_filter 1. Linux uses the higher value of the link and of "all".
+func strictReversePath(procSys, link string) bool {
+	read := func(name string) string {
+		text, _ := os.ReadFile(filepath.Join(cmp.Or(procSys, "/proc/sys"), "net/ipv4/conf", name, "rp_filter"))
+		return strings.TrimSpace(string(text))
+	}
+	return max(read("all"), read(link)) == "1"
+}
