@@ -6,9 +6,13 @@ import (
 	"slices"
 )
 
-// LeaveRouters sets s.Left to the routers among addrs. It returns a warning for each one that cannot be left.
-func (s *Speaker) LeaveRouters(addrs []netip.Addr) (warnings []string) {
-	s.Left = nil
+// LeaveRouters sets s.Left and s.Detoured, and returns a warning for each router that cannot be left. earlier is the
+// previous value of now, until the fabric has converged.
+//
+// A router takes its detour only while the other routers avoid it. Otherwise packets would loop between them for a moment.
+func (s *Speaker) LeaveRouters(now, earlier []netip.Addr) (warnings []string) {
+	s.Left, s.Detoured = nil, nil
+	addrs := slices.Concat(now, earlier)
 	if len(addrs) == 0 {
 		return nil
 	}
@@ -27,6 +31,9 @@ func (s *Speaker) LeaveRouters(addrs []netip.Addr) (warnings []string) {
 			continue
 		}
 		s.Left = append(s.Left, p.Addr)
+		if slices.Contains(now, p.Addr) && slices.Contains(earlier, p.Addr) {
+			s.Detoured = append(s.Detoured, p.Addr)
+		}
 	}
 	return warnings
 }

@@ -67,6 +67,8 @@ type Speaker struct {
 	GracefulShutdown bool
 	// Left are the routers whose sessions carry traffic only if no other session has the route, sorted.
 	Left []netip.Addr
+	// Detoured are the routers of Left that should also prefer a longer path to this node.
+	Detoured []netip.Addr
 	// Filters are those that the peers name, as far as they are there, by name.
 	Filters []model.BGPFilter
 	// Links are this node's, by name; they are known where a filter asks for them.

@@ -3,9 +3,13 @@ package controlplane
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
+
+// detourDelay is the time between the two steps of leaving a router, and of returning to it.
+const detourDelay = 2 * time.Second
 
 // Routers returns the established sessions with peers that are neither nodes nor pods, sorted by address.
 func (c *ControlPlane) Routers() []model.Router { return c.speaker.Routers() }
@@ -22,5 +26,20 @@ func (p *plan) setLeft(addrs []netip.Addr) {
 		return
 	}
 	p.left = addrs
+	if !p.applied { // the previous agent has left these routers
+		p.wasLeft = addrs
+		return
+	}
 	p.update()
+	time.AfterFunc(detourDelay, func() { p.settleLeft(addrs) })
+}
+
+// settleLeft takes the second step, unless the list has changed again.
+func (p *plan) settleLeft(addrs []netip.Addr) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if slices.Equal(p.left, addrs) {
+		p.wasLeft = addrs
+		p.update()
+	}
 }

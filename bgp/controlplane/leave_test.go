@@ -4,11 +4,15 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-func TestLeaveRouters(t *testing.T) {
+func TestLeaveRouters(t *testing.T) { synctest.Test(t, testLeaveRouters) }
+
+func testLeaveRouters(t *testing.T) {
 	tor := netip.MustParseAddr("192.0.2.254")
 	twins := []netip.Addr{netip.MustParseAddr("fe80::1%eth1"), netip.MustParseAddr("fe80::1%eth2")}
 	snap := testSnapshot()
@@ -18,7 +22,9 @@ func TestLeaveRouters(t *testing.T) {
 	r := newRig(t, t.TempDir())
 	check := func(when string, warnings int, left ...netip.Addr) {
 		t.Helper()
-		if got := r.status().warnings; len(got) != warnings || !slices.Equal(r.applied.Left, left) {
+		time.Sleep(detourDelay)
+		synctest.Wait()
+		if got := r.status().warnings; len(got) != warnings || !slices.Equal(r.applied.Left, left) || !slices.Equal(r.applied.Detoured, left) {
 			t.Errorf("%s: left %v, warnings %q", when, r.applied.Left, got)
 		}
 	}
@@ -29,6 +35,13 @@ func TestLeaveRouters(t *testing.T) {
 	r.setLeft([]netip.Addr{tor})
 	if r.applied != was {
 		t.Error("an unchanged list was applied again")
+	}
+	for _, addrs := range [][]netip.Addr{nil, {tor}} {
+		r.setLeft(addrs)
+		if len(r.applied.Left) != 1 || len(r.applied.Detoured) != 0 {
+			t.Errorf("the first step towards %v: %+v", addrs, r.applied)
+		}
+		check("the second step", 0, addrs...)
 	}
 	r.setLeft(twins[:1])
 	check("one of two peers with the same address", 1)

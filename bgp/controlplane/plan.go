@@ -47,6 +47,7 @@ type plan struct {
 	egress     []model.EgressHold // sorted by address
 	uplinks    downSessions       // of the speaker's EgressRouters
 	left       []netip.Addr       // the routers on lossy uplinks, sorted
+	wasLeft    []netip.Addr       // follows left after detourDelay
 	problems   []model.Problem
 	warnings   []string
 	speaker    *bgp.Speaker // the desired state without Service routes; nil if the snapshot lacks this node
@@ -172,7 +173,7 @@ func (p *plan) apply() {
 	}
 	s.Adverts, p.warnings = bgp.WithoutOversized(bgp.WithServices(p.snap, s.Adverts, p.parts.serviceRoutes()))
 	s.Adverts = bgp.WithSessionsDown(s.Adverts, p.down.routers)
-	p.warnings = append(p.warnings, s.LeaveRouters(p.left)...)
+	p.warnings = append(p.warnings, s.LeaveRouters(p.left, p.wasLeft)...)
 	p.adverts = s.Adverts
 	p.parts.apply(&s, p.snap)
 }

@@ -35,6 +35,7 @@ const (
 // leftConfig is the input of the statements. It is zero while no router is left.
 type leftConfig struct {
 	peers     []string
+	detoured  []string // the peers that receive GRACEFUL_SHUTDOWN
 	prepended []string // the peers that receive a longer AS path
 	egress    []string // the node's egress addresses
 }
@@ -45,6 +46,9 @@ func leftConfigOf(s *bgp.Speaker) (c leftConfig) {
 	}
 	for _, a := range s.Left {
 		c.peers = append(c.peers, host(a))
+	}
+	for _, a := range s.Detoured {
+		c.detoured = append(c.detoured, host(a))
 		// Nodes that share an AS number accept it only AllowOwnAS times, and would lose the fallback.
 		p, _ := configOf(s, a)
 		if !p.IBGP() && (p.AllowOwnAS == 0 || p.AllowOwnAS > leftPrepends) {
@@ -93,10 +97,11 @@ func (c leftConfig) addExport(policy *api.Policy) []*api.DefinedSet {
 	}
 	// Egress addresses are exempt from the community, or the router would prefer a standby holder. A condition needs a set
 	// of the route's family, so the unspecified addresses ensure that both exist.
+	detoured := matchAny(w.set(api.DefinedType_NEIGHBOR, append([]string{nobody}, c.detoured...)))
 	exempt := hosts(append([]string{nobody, unspecifiedHop}, c.egress...))
 	for _, set := range prefixSets(w.name+"-egress", exempt) {
 		w.sets = append(w.sets, set)
-		w.addStatement("shutdown", &api.Conditions{NeighborSet: peers, PrefixSet: matchNone(set.Name)}, shutdownExportStatement(w.name).Actions)
+		w.addStatement("shutdown", &api.Conditions{NeighborSet: detoured, PrefixSet: matchNone(set.Name)}, shutdownExportStatement(w.name).Actions)
 	}
 	policy.Statements = append(policy.Statements, w.out...)
 	return w.sets

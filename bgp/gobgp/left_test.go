@@ -12,7 +12,7 @@ import (
 )
 
 func (l *lab) leave(addrs ...netip.Addr) {
-	l.want.Left = addrs
+	l.want.LeaveRouters(addrs, addrs)
 	l.set()
 }
 
@@ -62,6 +62,12 @@ func TestLeftRouter(t *testing.T) {
 		t.Errorf("routers %v, want %v", got, want)
 	}
 
+	l.want.LeaveRouters([]netip.Addr{lossy.addr}, nil)
+	l.set()
+	lossy.awaitAttributes("origin: Incomplete", "as_path: 64512\n")
+	if lossy.marked(ownBlock) {
+		t.Error("the first step has GRACEFUL_SHUTDOWN")
+	}
 	l.leave(lossy.addr)
 	left("left")
 	own, learned := netip.MustParsePrefix(ownBlock), netip.MustParsePrefix(both)
