@@ -52,6 +52,7 @@ func TestLongBalancer(t *testing.T) {
 	t.Run("kube-proxy-restart", b.kubeProxyRestart)
 	t.Run("rp-filter", b.strictRPFilter)
 	t.Run("firewall", b.firewall)
+	t.Run("stray-rule", b.strayRule)
 	t.Run("host-endpoints", b.hostEndpoints)
 	t.Run("old-agent", b.oldAgent)
 	t.Run("wireguard", b.wireGuard)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -82,6 +83,35 @@ done`
 	b.start(t, true, 1, 1, 1)
 	b.onAllNodes(t, fmt.Sprintf(script, "-A", "DROP"), fmt.Sprintf(script, "-D", "ACCEPT"))
 	b.survive(t, targets...)
+}
+
+// strayRule drops new TCP packets without SYN, and then follows the remedy in the agents' warning.
+func (b *bed) strayRule(t *testing.T) {
+	const rule = "%s -t mangle %s PREROUTING %s -p tcp ! --syn -m conntrack --ctstate NEW -j DROP"
+	add := func(t *testing.T, program, match string) {
+		b.onAllNodes(t, fmt.Sprintf(rule, program, "-A", match), fmt.Sprintf(rule, program, "-D", match))
+	}
+	awaitProblems := func(t *testing.T, want int) {
+		for _, n := range b.nodes {
+			scenario.Eventually(t, 2*time.Minute, fmt.Sprintf("%d warnings on %s", want, n), func() error {
+				out, err := n.Exec(b.labContext(), "sh", "-c", "causewayctl problems 2>&1 || true")
+				if err == nil && strings.Count(out, "exclude the destination") != want {
+					err = errors.New(out)
+				}
+				return err
+			})
+		}
+	}
+	b.start(t, true, 1, 1, 1)
+	t.Run("reported", func(t *testing.T) {
+		add(t, "iptables", "")
+		add(t, "ip6tables", "")
+		awaitProblems(t, len(ranges))
+	})
+	add(t, "iptables", "! -d "+ranges[0])
+	add(t, "ip6tables", "! -d "+ranges[1])
+	b.survive(t, targets...)
+	awaitProblems(t, 0)
 }
 
 // hostEndpoints deny by default. Their policies are those that work without the balancer, and have no rule for it.
