@@ -86,9 +86,22 @@ type candidateKey struct {
 func (cs *candidates) add(key candidateKey, g groupKey, flow int) {
 	c := cs.index[key]
 	if c == nil {
-		c = &candidate{Cause: key.Cause, index: map[groupKey]int{}, vantages: map[vantage]int{}}
+		c = &candidate{Cause: key.Cause}
 		cs.index[key] = c
 		cs.list = append(cs.list, c)
+	}
+	at := c.groupOf(g)
+	c.groups[at].flows = append(c.groups[at].flows, flow)
+}
+
+// groupOf returns the index of a group, which it adds if necessary. A candidate without hops or members has one group.
+func (c *candidate) groupOf(g groupKey) int {
+	if g == (groupKey{}) && len(c.groups) > 0 {
+		return 0
+	}
+	if c.index == nil {
+		c.index = map[groupKey]int{}
+		c.vantages = map[vantage]int{}
 	}
 	at, exists := c.index[g]
 	if !exists {
@@ -99,7 +112,7 @@ func (cs *candidates) add(key candidateKey, g groupKey, flow int) {
 		c.index[g] = at
 		c.groups = append(c.groups, group{hop: g.hop, vantage: c.vantages[g.vantage]})
 	}
-	c.groups[at].flows = append(c.groups[at].flows, flow)
+	return at
 }
 
 // addDirected adds a flow to the causes of one direction and of both.

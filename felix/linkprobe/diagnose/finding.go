@@ -50,11 +50,14 @@ func (f *Finding) Loss() float64 {
 	return min(rate, 1)
 }
 
+func (c *Counts) lasting() bool {
+	return c.Lost >= minLost && bits.OnesCount32(c.Seconds) >= minSeconds
+}
+
 // active reports whether the loss is more than a burst, and has not ended.
 func (f *Finding) active() bool {
-	lasting := f.Lost >= minLost && bits.OnesCount32(f.Seconds) >= minSeconds
 	current := ratio(f.RecentLost, f.RecentProbes) >= ratio(f.Lost, f.Probes)/rateTolerance
-	return lasting && current && f.Loss() >= minLoss
+	return f.lasting() && current && f.Loss() >= minLoss
 }
 
 // findings describes the active causes, and joins the two directions of a place.
@@ -106,7 +109,8 @@ func describe(flows []Flow, m *member, own []int) Finding {
 			lostV6 += flow.Lost
 		}
 	}
-	// A family is spared only if it has flows through the place. For a path that needs a group of each vantage.
+	f.Seconds = lossySeconds(flows, own)
+	// A family is spared only if it has flows through the place.
 	passing := map[bool]bool{}
 	for i := range m.flows {
 		passing[flows[i].V6] = true
@@ -121,6 +125,23 @@ func describe(flows []Flow, m *member, own []int) Finding {
 		f.addHops(flows, m, isOwn)
 	}
 	return f
+}
+
+// lossySeconds omits the seconds with far fewer lossy flows than the worst one. Otherwise stray losses would extend a burst.
+func lossySeconds(flows []Flow, own []int) (seconds uint32) {
+	var lossy [Window]int
+	for _, i := range own {
+		for second := range lossy {
+			lossy[second] += int(flows[i].Seconds >> second & 1)
+		}
+	}
+	worst := slices.Max(lossy[:])
+	for second, n := range lossy {
+		if 8*n > worst {
+			seconds |= 1 << second
+		}
+	}
+	return seconds
 }
 
 // addHops sets the lossy hops of a path. A hop that is lossy between all ToRs is a router.

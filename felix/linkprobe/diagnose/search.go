@@ -52,6 +52,13 @@ func (e *explanation) add(f fit) {
 
 // Diagnose returns the places that lose packets now, and have done so for several seconds.
 func Diagnose(flows []Flow) []Finding {
+	var total Counts
+	for i := range flows {
+		total.Add(flows[i].Counts)
+	}
+	if !total.lasting() || total.RecentLost == 0 {
+		return nil
+	}
 	s := search{flows: flows, explained: make([]bool, len(flows))}
 	var found []member
 	// A small loss is visible only after the flows of the larger ones are set aside.

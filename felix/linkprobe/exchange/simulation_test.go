@@ -1,0 +1,185 @@
+package exchange
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/causeway-net/causeway/internal/status"
+)
+
+var trials = flag.Int("trials", 0, "random trials for each row of TestSimulation; 0 runs a few with a fixed seed")
+
+// injected is a fault, with the diagnosis that an operator expects.
+type injected struct {
+	kind, place, direction string
+	spine                  int
+	rate                   float64
+	above                  int // affects only larger packets
+	passes                 func(route) bool
+}
+
+func (i *injected) String() string {
+	return fmt.Sprintf("%s %s %s, spine %d, %.0f %% above %d", i.kind, i.place, i.direction, i.spine, 100*i.rate, i.above)
+}
+
+var places = []string{"uplink", "node", "ToR", "spine link", "spine"}
+
+// inject returns a fault on the paths of a node.
+func (f *fabric) inject(place string, node int, rate float64) *injected {
+	side, spine := f.random.IntN(2), f.random.IntN(f.spines)
+	tor := node/f.perRack*2 + side
+	direction := []string{"out", "in", "both"}[f.random.IntN(3)]
+	directed := func(out, in bool) bool { return out && direction != "in" || in && direction != "out" }
+	i := map[string]*injected{
+		"uplink": {kind: "uplink", place: fmt.Sprintf("n%d/eth%d", node, side), direction: direction, passes: func(r route) bool {
+			return directed(r.from == node && r.up == tor, r.to == node && r.down == tor) && (!f.bonds || r.member == 0)
+		}},
+		"node": {kind: "node", place: fmt.Sprint("n", node), direction: direction, passes: func(r route) bool { return directed(r.from == node, r.to == node) }},
+		"ToR":  {kind: "router", place: torID(tor).String(), direction: "both", passes: func(r route) bool { return r.up == tor || r.down == tor }},
+		"spine link": {kind: "path", place: torID(tor).String(), direction: direction, passes: func(r route) bool {
+			return r.spine == spine && directed(r.up == tor, r.down == tor)
+		}},
+		"spine": {kind: "router", place: "fabric", direction: "both", passes: func(r route) bool { return r.spine == spine }},
+	}[place]
+	i.spine = spine
+	i.rate = rate
+	if place == "spine" && f.noICMP {
+		i.kind = "path"
+	}
+	if rate == 0 {
+		i.rate = float64(1+f.random.IntN(20)) / 100
+		if f.random.IntN(5) == 0 {
+			i.rate = 1
+			i.above = 600 + f.random.IntN(890)
+		}
+	}
+	return i
+}
+
+// names reports whether a cause is a true statement about the fault. It may lack a direction or the spine.
+func (i *injected) names(c status.LinkCause) bool {
+	otherSpine := func(hop netip.Addr) bool {
+		_, spine := numbers(hop)
+		return spine != i.spine
+	}
+	return c.Place == i.place && (c.Kind == i.kind || c.Place == "fabric") && !slices.ContainsFunc(c.Hops, otherSpine)
+}
+
+func (i *injected) exactly(f status.LinkFault) bool {
+	plausible := f.Loss > i.rate/4 && f.Loss < 3*i.rate && f.LargeOnly == (i.above > 0) && f.MinSize > i.above
+	return i.names(f.LinkCause) && f.Kind == i.kind && f.Direction == i.direction && len(f.Alternatives) == 0 && plausible
+}
+
+type tally struct {
+	faults, wrong int
+	seconds       []int // of each exact diagnosis
+	idle, peak    uint64
+}
+
+// trial injects faults for 30 s, and then watches the diagnoses end.
+func (s *tally) trial(t *testing.T, f *fabric, observer *simulated, faults ...*injected) {
+	f.run(10)
+	sent := observer.sent
+	f.run(10)
+	s.idle = max(s.idle, (observer.sent-sent)/10)
+	healthy := f.loss
+	f.loss = func(r route) (p float64) {
+		for _, i := range faults {
+			if r.size > i.above && i.passes(r) {
+				p += (1 - p) * i.rate
+			}
+		}
+		return p + healthy(r)
+	}
+	s.faults += len(faults)
+	open, wrong := slices.Clone(faults), false
+	for second := 1; second <= 52; second++ {
+		f.second()
+		reported := f.faults()
+		for _, r := range reported {
+			isTrue := func(i *injected) bool { return i.names(r.LinkCause) || slices.ContainsFunc(r.Alternatives, i.names) }
+			if !wrong && !slices.ContainsFunc(faults, isTrue) {
+				wrong = true
+				s.wrong++
+				t.Logf("WRONG after %d s of %v: %v", second, faults, r)
+			}
+		}
+		open = slices.DeleteFunc(open, func(i *injected) bool {
+			named := slices.ContainsFunc(reported, i.exactly)
+			if named {
+				s.seconds = append(s.seconds, second)
+			}
+			return named
+		})
+		switch second {
+		case 20:
+			sent = observer.sent
+		case 30:
+			if len(open) > 0 {
+				t.Logf("missed %v of %v: %v", open, faults, reported)
+			}
+			s.peak = max(s.peak, (observer.sent-sent)/10)
+			open = nil
+			f.loss = healthy
+		}
+	}
+	if left := f.faults(); len(left) > 0 {
+		t.Errorf("22 s after the end of %v: %v", faults, left)
+	}
+}
+
+// TestSimulation measures the accuracy, the time to a diagnosis and the rate of a node.
+func TestSimulation(t *testing.T) {
+	large := shape{racks: 125, perRack: 40, spines: 4}
+	for _, row := range []struct {
+		name       string
+		shape      shape
+		rate       float64 // 0: 1 to 20 %, or all large packets
+		background float64
+		pairs      bool
+		minExact   float64
+	}{
+		{name: "6 nodes", shape: small, minExact: 0.95},
+		{name: "6 nodes 1 percent", shape: small, rate: 0.01, minExact: 0.8},
+		{name: "6 nodes pairs", shape: small, pairs: true, minExact: 0.7},
+		{name: "6 nodes background", shape: small, background: 2e-4, minExact: 0.7},
+		{name: "6 nodes no ICMP", shape: shape{racks: 3, perRack: 2, spines: 2, noICMP: true}, minExact: 0.8},
+		{name: "6 nodes bonds", shape: shape{racks: 3, perRack: 2, spines: 2, bonds: true}, minExact: 0.8},
+		{name: "5000 nodes", shape: large, minExact: 0.8},
+		{name: "5000 nodes 1 percent", shape: large, rate: 0.01, minExact: 0.6},
+		{name: "5000 nodes 16 spines", shape: shape{racks: 125, perRack: 40, spines: 16}, minExact: 0.6},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			random, count := rand.New(rand.NewPCG(1, 0)), len(places)
+			if row.shape.racks > 3 {
+				count = 1
+			}
+			if *trials > 0 {
+				random, count = newRandom(t), *trials
+			}
+			var s tally
+			for n := range count {
+				f := newFabric(row.shape, random)
+				f.loss = func(route) float64 { return row.background }
+				node := random.IntN(len(f.cluster))
+				f.startAround(node)
+				faults := []*injected{f.inject(places[n%len(places)], node, row.rate)}
+				if row.pairs {
+					faults = append(faults, f.inject(places[random.IntN(4)], (node+f.perRack)%len(f.cluster), 0))
+				}
+				s.trial(t, f, f.byIndex[node], faults...)
+			}
+			slices.Sort(s.seconds)
+			tooFast := s.idle > 140 && row.background == 0 || s.peak > 640
+			if float64(len(s.seconds)) < row.minExact*float64(s.faults) || s.wrong > s.faults/50 || tooFast {
+				t.Fatalf("RESULT %d exact: %+v", len(s.seconds), s)
+			}
+			t.Logf("RESULT %d of %d exact within 30 s, median %d s; %d wrong; %d packets/s, %d while investigating",
+				len(s.seconds), s.faults, s.seconds[len(s.seconds)/2], s.wrong, s.idle, s.peak)
+		})
+	}
+}
