@@ -168,3 +168,17 @@ func TestRisenCounters(t *testing.T) {
 		}
 	}
 }
+
+// TestNetem runs the example of docs/reference/links.md. The drops of any other qdisc are an overload.
+func TestNetem(t *testing.T) {
+	r := newRouted(t)
+	if _, err := sandbox.Output("ip", "netns", "exec", r.netns[0], "sh", "-c", "tc qdisc add dev eth0 root netem loss 5%"); err != nil {
+		t.Skip("this kernel has no sch_netem; run make test-vm")
+	}
+	r.each(t, func(p *Prober) error { return p.Test(time.Hour) })
+	r.until(t, "an outgoing loss", func(st *status.Links) bool {
+		return len(st.Faults) == 1 && st.Faults[0].Place == "n0/eth0" && st.Faults[0].Direction == "out"
+	})
+	sandbox.In(t, r.netns[0], "sh", "-c", "tc qdisc delete dev eth0 root")
+	r.until(t, "no fault", func(st *status.Links) bool { return len(st.Faults) == 0 && st.Uplinks[0].RoundTrip > 0 })
+}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 func startSmall(t *testing.T) *fabric {
@@ -100,14 +99,14 @@ func TestBurstIsNoFault(t *testing.T) {
 func TestOneFamily(t *testing.T) {
 	f := startSmall(t)
 	f.loss = lossOn(func(r route) bool { return r.from == 0 && r.up == 1 && r.v6 }, 0.1)
-	began := f.now.Add(f.byIndex[0].skew)
+	began := f.now.Add(f.byIndex[0].skew).Unix() // by the simulated clock
 	f.run(60)
 	faults := f.faults()
 	if len(faults) != 1 {
 		t.Fatal(faults)
 	}
 	got := faults[0]
-	if got.Place != "n0/eth1" || got.Family != "IPv6" || got.Router != torID(1) || got.Loss < 0.07 || got.Loss > 0.13 || got.Since.Sub(began).Abs() > 5*time.Second {
+	if got.Place != "n0/eth1" || got.Family != "IPv6" || got.Router != torID(1) || got.Loss < 0.07 || got.Loss > 0.13 || got.Since.Unix() < began-2 || got.Since.Unix() > began+5 {
 		t.Errorf("got %v, which began at %v", got, began)
 	}
 }
