@@ -164,6 +164,14 @@ func (f *Finding) addHops(flows []Flow, m *member, isOwn []bool) {
 	if !f.Router.IsValid() && len(f.Hops) > 0 && m.oneHopIsLossy(f.Hops) {
 		f.Kind = Router
 	}
+	// The losses of another fault can lift a healthy hop into the list. Omitting one address of a router does less harm.
+	var listed Counts
+	for _, hop := range f.Hops {
+		listed.Add(byHop[hop])
+	}
+	f.Hops = slices.DeleteFunc(f.Hops, func(hop netip.Addr) bool {
+		return ratio(byHop[hop].Lost, byHop[hop].Probes) < 0.75*ratio(listed.Lost, listed.Probes)
+	})
 }
 
 // oneHopIsLossy reports whether the hops can belong to one router: other hops are spared, or no ToR has a choice.

@@ -20,8 +20,9 @@ const (
 	// strayShare is the share of losses that may be unrelated to a fault's family or packet size.
 	strayShare = 1.0 / 40
 
-	maxCauses = 4
-	maxStarts = 24
+	maxCauses  = 4
+	maxStarts  = 24
+	maxRefined = 4
 )
 
 // member is one cause of an explanation.
@@ -96,15 +97,7 @@ func (s *search) largestCause() (member, bool) {
 	if len(starts) == 0 {
 		return member{}, false
 	}
-	var lossy []*candidate
-	for _, f := range starts {
-		lossy = append(lossy, f.candidate)
-	}
-	var all []explanation
-	for _, start := range starts[:min(len(starts), maxStarts)] {
-		all = append(all, s.explain(start, lossy, excluded))
-	}
-	slices.SortStableFunc(all, func(a, b explanation) int { return cmp.Compare(b.score, a.score) })
+	all := s.explanations(starts, excluded)
 	best := &all[0]
 	winner := slices.MaxFunc(best.members, func(a, b member) int { return cmp.Compare(a.lost, b.lost) })
 	for i := range all {
@@ -147,10 +140,37 @@ func (s *search) fits(candidates []*candidate, explained []bool) (out []fit) {
 	return out
 }
 
-// explain adds the best further causes to a first one.
-func (s *search) explain(first fit, candidates []*candidate, excluded []bool) explanation {
+// explanations returns several explanations, the best first.
+func (s *search) explanations(starts []fit, excluded []bool) (all []explanation) {
+	var lossy []*candidate
+	for _, f := range starts {
+		lossy = append(lossy, f.candidate)
+	}
+	for _, start := range starts[:min(len(starts), maxStarts)] {
+		all = append(all, s.explain([]member{{fit: start}}, lossy, excluded))
+	}
+	byScore := func(a, b explanation) int { return cmp.Compare(b.score, a.score) }
+	slices.SortStableFunc(all, byScore)
+	// An early choice can be too wide, because it also gains from the losses of other faults. Each cause is therefore
+	// chosen again after the others.
+	for _, e := range all[:min(len(all), maxRefined)] {
+		for turn := 0; turn < 2*maxCauses && len(e.members) > 1; turn++ {
+			e = s.explain(e.members[1:], lossy, excluded)
+			all = append(all, e)
+		}
+	}
+	slices.SortStableFunc(all, byScore)
+	return all
+}
+
+// explain adds the best further causes to the given ones.
+func (s *search) explain(given []member, candidates []*candidate, excluded []bool) explanation {
 	e := explanation{explained: slices.Clone(excluded)}
-	e.add(first)
+	for _, m := range given {
+		if f := m.candidate.fit(s.flows, e.explained, s.scale); f.gain > 0 {
+			e.add(f)
+		}
+	}
 	for len(e.members) < maxCauses {
 		next := s.fits(candidates, e.explained)
 		if len(next) == 0 {

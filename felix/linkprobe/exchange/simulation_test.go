@@ -140,12 +140,14 @@ func TestSimulation(t *testing.T) {
 		shape      shape
 		rate       float64 // 0: 1 to 20 %, or all large packets
 		background float64
+		uplinks    int // further lossy uplinks
 		pairs      bool
 		minExact   float64
 	}{
 		{name: "6 nodes", shape: small, minExact: 0.95},
 		{name: "6 nodes 1 percent", shape: small, rate: 0.01, minExact: 0.8},
 		{name: "6 nodes pairs", shape: small, pairs: true, minExact: 0.7},
+		{name: "6 nodes triples", shape: small, rate: 0.1, uplinks: 2, minExact: 0.7},
 		{name: "6 nodes background", shape: small, background: 2e-4, minExact: 0.7},
 		{name: "6 nodes no ICMP", shape: shape{racks: 3, perRack: 2, spines: 2, noICMP: true}, minExact: 0.8},
 		{name: "6 nodes bonds", shape: shape{racks: 3, perRack: 2, spines: 2, bonds: true}, minExact: 0.8},
@@ -170,6 +172,9 @@ func TestSimulation(t *testing.T) {
 				faults := []*injected{f.inject(places[n%len(places)], node, row.rate)}
 				if row.pairs {
 					faults = append(faults, f.inject(places[random.IntN(4)], (node+f.perRack)%len(f.cluster), 0))
+				}
+				for rack := 1; rack <= row.uplinks; rack++ {
+					faults = append(faults, f.inject("uplink", (node+rack*f.perRack)%len(f.cluster), row.rate))
 				}
 				s.trial(t, f, f.byIndex[node], faults...)
 			}
