@@ -67,8 +67,9 @@ type probe struct {
 	port         uint16
 	from         diagnose.End
 	hops         [diagnose.MaxHops]netip.Addr
-	index        int // in sizes
-	random, full int // sizes in bytes
+	index        int  // in sizes
+	random, full int  // sizes in bytes
+	routed       bool // the sender's route to the receiver has this exit
 }
 
 func sizes(random, full int) [diagnose.TrainLength]int {
@@ -165,6 +166,7 @@ func (c *codec) message(m *message) {
 		number(c, &m.probe.index)
 		number(c, &m.probe.random)
 		number(c, &m.probe.full)
+		c.flag(&m.probe.routed)
 	case kindReport:
 		list(c, &m.report, (*codec).flow)
 	}

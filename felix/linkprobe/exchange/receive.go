@@ -26,6 +26,7 @@ const (
 // inbound is a flow from a peer.
 type inbound struct {
 	path   diagnose.Flow // without counts
+	routed bool
 	newest stamp
 	seen   int // second
 	trains []train
@@ -149,6 +150,7 @@ func (n *Node) beginTrain(p *peer, m *message, a *Arrival, now time.Time) {
 		p.inbound[path.Port] = f
 	}
 	f.path = path
+	f.routed = m.probe.routed
 	f.newest = m.time
 	f.seen = n.second
 	p.pending = append(p.pending, pendingTrain{

@@ -158,7 +158,7 @@ func (n *Node) sendTrain(p *peer, f *flow) {
 	m := message{
 		kind:  kindProbe,
 		time:  n.stamp(n.now) + stamp(len(n.packets)), // identifies the train
-		probe: probe{port: f.port, from: f.exit.end(n.id), hops: f.hops, random: random, full: full},
+		probe: probe{port: f.port, from: f.exit.end(n.id), hops: f.hops, random: random, full: full, routed: f.exit.Routed},
 	}
 	// A full queue drops the last probes of a train, so the sizes have no fixed positions.
 	first := n.random.IntN(diagnose.TrainLength)
