@@ -226,7 +226,8 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	}
 	d.diag = diag.New(diag.Config{
 		Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}, DNS: d.names, Marks: marks,
-		Uplinks: func() []string { return d.links.Names() },
+		NATSource: func(link string, v6 bool) netip.Addr { return d.prober.NATSource(link, v6) },
+		Uplinks:   func() []string { return d.links.Names() },
 	})
 	d.nflog = d.diag.HasNFLOG()
 	filter := packetfilter.Config{

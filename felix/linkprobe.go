@@ -17,6 +17,7 @@ type Sessions interface {
 func (d *Dataplane) buildProber() {
 	d.prober = linkprobe.New(linkprobe.Config{
 		Log: d.cfg.Log, Node: d.cfg.Node, File: d.cfg.RunDir.Path("left-uplink.json"), ProcSys: d.cfg.ProcSys, MTU: d.probeSize,
+		NATFile: d.cfg.RunDir.Path("nat-uplinks.json"), Addresses: Host{d}.Addresses,
 		Routers: func() []model.Router { return d.to.Sessions.Routers() },
 		Leave:   func(sessions []netip.Addr) { d.to.Sessions.LeaveRouters(sessions) },
 	})

@@ -50,6 +50,8 @@ type Config struct {
 	Marks  policy.Marks
 	// Uplinks returns the names of the links that lead to other nodes.
 	Uplinks func() []string
+	// NATSource returns the address that replaces masquerading on a link, or the zero Addr. Optional.
+	NATSource func(link string, v6 bool) netip.Addr
 }
 
 // Diagnostics serves the queries.
@@ -86,7 +88,7 @@ func (d *Diagnostics) AddHandlers(to *status.Config) {
 	node := hop.New(hop.Config{
 		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables, Offload: host.ExplainOffload,
 		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables, Attached: host.Endpoints,
-		Egress: host, Marks: d.cfg.Marks, Label: d.cfg.Policy.Label, DNS: d.cfg.DNS, Balancer: host.ExplainBalancer,
+		Egress: host, Marks: d.cfg.Marks, Label: d.cfg.Policy.Label, DNS: d.cfg.DNS, Balancer: host.ExplainBalancer, NATSource: d.cfg.NATSource,
 	})
 	to.Policy, to.Explain, to.Denied, to.Hop, to.Find = d.Policies, d.Trace, d.Denied, node.Evaluate, node.Find
 	to.DNSNames = d.DNSNames

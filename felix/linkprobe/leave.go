@@ -20,6 +20,10 @@ const (
 	forgetAfter  = 24 * time.Hour
 	// maxLoopLoss is the number of lost probes that a clean uplink may have in one window.
 	maxLoopLoss = 1
+	// settleTime is the time after leaving or returning in which the routes move, and the probes follow them.
+	settleTime = 30 * time.Second
+	// maxUnprobed is how long an uplink stays left without probes. The other nodes then forget the claim.
+	maxUnprobed = time.Minute
 )
 
 // leaveState is saved in Config.File.
@@ -36,20 +40,30 @@ type leaveState struct {
 // leaver leaves at most one uplink of the node.
 type leaver struct {
 	cfg Config
+	nat sourceNAT
 	leaveState
 	lossy    time.Time         // the last loss on the left uplink
 	returned time.Time         // the last return
 	refusals map[string]string // why an uplink is not left, by its name
+	warning  string            // set while the left uplink still carries traffic
 }
 
 // peers is the node's exchange.
 type peers interface {
 	Claim(since time.Time) (older int)
 	Looped() status.ProbeCount
+	Carries(link string) (out, in bool)
+	Isolated() bool
 }
 
-func loadLeaver(cfg Config) leaver {
-	l := leaver{cfg: cfg}
+// sourceNAT is a snat.Table.
+type sourceNAT interface {
+	Add(addr netip.Addr, links []string)
+	Masquerades(link string) bool
+}
+
+func loadLeaver(cfg Config, nat sourceNAT) leaver {
+	l := leaver{cfg: cfg, nat: nat}
 	data, err := os.ReadFile(cfg.File)
 	if err != nil || json.Unmarshal(data, &l.leaveState) != nil {
 		l.leaveState = leaveState{} // the probes find a lossy uplink again
@@ -81,7 +95,7 @@ func (l *leaver) update(now time.Time, st *status.Links, p peers, limit int) {
 		if f.Kind != status.CauseUplink {
 			continue
 		}
-		l.refusals[f.Interface] = refusal(f, st, l.cfg.ProcSys)
+		l.refusals[f.Interface] = l.refusal(f, st)
 		if l.refusals[f.Interface] == "" && (chosen == nil || f.Loss > chosen.Loss) {
 			chosen = f
 		}
@@ -96,7 +110,7 @@ func (l *leaver) update(now time.Time, st *status.Links, p peers, limit int) {
 		l.refusals[chosen.Interface] = fmt.Sprintf("the cluster's limit of %d is reached (annotation link-probes-max-left)", limit)
 	case now.Sub(l.Claimed) < exchange.ClaimDelay:
 		l.refusals[chosen.Interface] = "the node is checking the cluster's limit"
-	case now.Sub(l.returned) < l.hold()/4:
+	case now.Sub(l.returned) < settleTime:
 		l.refusals[chosen.Interface] = "the node has just returned to an uplink"
 	default:
 		l.leave(now, uplink(st, chosen.Interface).Sessions)
@@ -118,12 +132,14 @@ func (l *leaver) leave(now time.Time, sessions []netip.Addr) {
 func (l *leaver) stayOrReturn(now time.Time, st *status.Links, p peers, limit int) {
 	name := l.Fault.Interface
 	own := uplink(st, name)
-	measured := own.Out.Probes > 0 || p.Looped().Probes > 0 || own.Interface == ""
+	removed := own.Interface == "" && now.Sub(l.Left) > forgetAfter
+	measured := own.Out.Probes > 0 || p.Looped().Probes > 0 || removed
 	if !measured || l.lossy.IsZero() || suspected(own, l.cfg.Node, st) || p.Looped().Lost > maxLoopLoss {
 		l.lossy = now
 	}
 	worse := func(f status.LinkFault) bool {
-		return f.Kind == status.CauseUplink && f.Interface != name && f.Loss > l.Fault.Loss/2
+		affected := func(u status.Uplink) bool { return names(f.LinkCause, &u, l.cfg.Node) }
+		return f.Loss > l.Fault.Loss/2 && !affected(*own) && slices.ContainsFunc(st.Uplinks, affected)
 	}
 	reason := ""
 	switch {
@@ -133,11 +149,16 @@ func (l *leaver) stayOrReturn(now time.Time, st *status.Links, p peers, limit in
 		reason = "the cluster's limit is exceeded"
 	case slices.ContainsFunc(st.Faults, worse) && len(goodUplinks(name, l.cfg.Node, st)) == 0:
 		reason = "the other uplinks are lossy too"
+	case p.Isolated():
+		reason = "the other uplinks reach no peer"
 	}
 	if reason != "" {
 		l.returned = now
 		l.giveUp(reason)
 		return
+	}
+	if now.Sub(l.Left) >= settleTime {
+		l.warning = remainingTraffic(name, p)
 	}
 	for _, session := range own.Sessions {
 		if !slices.Contains(l.Sessions, session) {
@@ -146,11 +167,23 @@ func (l *leaver) stayOrReturn(now time.Time, st *status.Links, p peers, limit in
 	}
 }
 
+// remainingTraffic returns a warning if routes still lead through the left uplink, or "".
+func remainingTraffic(name string, p peers) string {
+	switch out, in := p.Carries(name); {
+	case out:
+		return "the node has left " + name + ", but still sends through it: a route is static, or no other router advertises it"
+	case in:
+		return "the node has left " + name + ", but still receives through it: its router has a static route, or no other path to the node"
+	}
+	return ""
+}
+
 // giveUp ends a claim, and returns to a left uplink.
 func (l *leaver) giveUp(reason string) {
 	name := l.leftInterface()
 	l.Fault = nil
 	l.refusals = nil
+	l.warning = ""
 	if name != "" {
 		l.cfg.Log.Info("returning to an uplink", "interface", name, "reason", reason)
 		l.apply(nil)

@@ -5,6 +5,7 @@ package linkprobe
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
 	"github.com/causeway-net/causeway/felix/linkprobe/host"
+	"github.com/causeway-net/causeway/felix/linkprobe/snat"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/model"
@@ -38,8 +40,10 @@ var errNoKey = fmt.Errorf("the Secret %s needs the entry %q with %d bytes or mor
 type Config struct {
 	Log  *slog.Logger
 	Node string
-	// File keeps a left uplink for the next agent. It must not survive a reboot.
-	File string
+	// File keeps a left uplink for the next agent, and NATFile the uplinks with source NAT. Neither may survive a reboot.
+	File, NATFile string
+	// Addresses returns the addresses of the links, by link name.
+	Addresses func() map[string][]netip.Addr
 	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
 	ProcSys string
 	// MTU returns the size of the largest packet that pods cause on an uplink, or 0.
@@ -56,6 +60,7 @@ type Prober struct {
 	created time.Time
 	task    task.OnDemand
 	wake    chan struct{}
+	nat     *snat.Table
 
 	inMu sync.Mutex // guards in
 	in   input
@@ -65,6 +70,7 @@ type Prober struct {
 	session *session // nil while no probes run
 	leaver  leaver
 	err     error
+	probed  time.Time // the last step without an error
 }
 
 type input struct {
@@ -81,7 +87,8 @@ func New(cfg Config) *Prober {
 	p := &Prober{cfg: cfg, created: time.Now(), wake: make(chan struct{}, 1)}
 	p.task.Run = p.run
 	p.table = owned.New(owned.Links, cfg.Log, p.poke)
-	p.leaver = loadLeaver(cfg)
+	p.nat = snat.New(cfg.Log, cfg.NATFile, p.poke)
+	p.leaver = loadLeaver(cfg, p.nat)
 	return p
 }
 
@@ -106,6 +113,7 @@ func (p *Prober) Set(snap *model.Snapshot) {
 	if snap.Node(p.cfg.Node) == nil {
 		return
 	}
+	p.nat.Set(snap, snap.Node(p.cfg.Node))
 	leftovers := p.input().snap == nil && p.restore()
 	p.inMu.Lock()
 	defer p.inMu.Unlock()
@@ -176,6 +184,7 @@ func (p *Prober) close() {
 	defer p.mu.Unlock()
 	p.endSession()
 	p.table.Close()
+	p.nat.Close()
 }
 
 // step returns the time until its next call, or 0 if only a change of the input needs one.
@@ -183,13 +192,14 @@ func (p *Prober) step(ctx context.Context, in input) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
+	p.nat.Repair()
 	if in.config.MaxLeft == 0 {
 		p.leaver.giveUp("leaving is disabled")
 	}
 	if !in.enabled(now) {
 		p.endSession()
 		p.err = p.table.Sync(ctx, nil, false)
-		if p.err == nil {
+		if p.err == nil && p.nat.Err() == nil {
 			return 0
 		}
 		return retryDelay
@@ -197,8 +207,12 @@ func (p *Prober) step(ctx context.Context, in input) time.Duration {
 	p.err = p.prepare(ctx, &in, now)
 	if p.err != nil {
 		p.endSession()
+		if now.Sub(cmp.Or(p.probed, p.created)) > maxUnprobed {
+			p.leaver.giveUp("the probes do not run")
+		}
 		return retryDelay
 	}
+	p.probed = now
 	return p.session.tick(&in, &p.leaver)
 }
 
@@ -254,13 +268,21 @@ func (p *Prober) Status() *status.Links {
 	return out
 }
 
-// Warnings returns the reason why continuous probes have no results, and their dead flows.
+// NATSource returns the address that replaces masquerading on a link, or the zero Addr.
+func (p *Prober) NATSource(link string, v6 bool) netip.Addr { return p.nat.Source(link, v6) }
+
+// Warnings returns the reason why continuous probes have no results, their dead flows, and the failures of leaving.
 func (p *Prober) Warnings() (out []string) {
+	if err := p.nat.Err(); err != nil {
+		out = append(out, "link probes: source NAT: "+err.Error())
+	}
 	st := p.Status()
 	if st == nil || !st.Continuous {
-		return nil
+		return out
 	}
-	for _, text := range slices.Concat([]string{st.Error}, st.DeadPaths) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, text := range slices.Concat([]string{st.Error, p.leaver.warning}, st.DeadPaths) {
 		if text != "" {
 			out = append(out, "link probes: "+text)
 		}

@@ -15,7 +15,7 @@ import (
 const minProbes = 200
 
 // refusal returns why the node must not leave a lossy uplink, or "".
-func refusal(f *status.LinkFault, st *status.Links, procSys string) string {
+func (l *leaver) refusal(f *status.LinkFault, st *status.Links) string {
 	own := uplink(st, f.Interface)
 	var remaining []netip.Addr
 	for _, u := range goodUplinks(f.Interface, f.Node, st) {
@@ -27,7 +27,8 @@ func refusal(f *status.LinkFault, st *status.Links, procSys string) string {
 		return !slices.ContainsFunc(remaining, func(o netip.Addr) bool { return o.Zone() != "" || o.Is6() == session.Is6() })
 	}
 	indistinct := func(session netip.Addr) bool {
-		return slices.ContainsFunc(remaining, func(o netip.Addr) bool { return o.WithZone("") == session.WithZone("") })
+		twin := func(o netip.Addr) bool { return o != session && o.WithZone("") == session.WithZone("") }
+		return slices.ContainsFunc(st.Uplinks, func(u status.Uplink) bool { return slices.ContainsFunc(u.Sessions, twin) })
 	}
 	switch {
 	case len(f.Alternatives) > 0:
@@ -38,8 +39,10 @@ func refusal(f *status.LinkFault, st *status.Links, procSys string) string {
 		return "no other uplink has BGP sessions and clean probes in both directions"
 	case slices.ContainsFunc(own.Sessions, indistinct):
 		return "its router has the same link-local address as another one"
-	case slices.ContainsFunc(st.Uplinks, func(u status.Uplink) bool { return strictReversePath(procSys, u.Interface) }):
+	case slices.ContainsFunc(st.Uplinks, func(u status.Uplink) bool { return strictReversePath(l.cfg.ProcSys, u.Interface) }):
 		return "a strict rp_filter would drop the packets that still arrive on it; set net.ipv4.conf.all.rp_filter=2"
+	case slices.ContainsFunc(st.Uplinks, func(u status.Uplink) bool { return len(u.Sessions) > 0 && l.nat.Masquerades(u.Interface) }):
+		return "the connections of natOutgoing would break; advertise the node's address from a loopback, or set natOutgoingAddress"
 	}
 	return ""
 }
@@ -69,16 +72,19 @@ func goodUplinks(except, node string, st *status.Links) (out []*status.Uplink) {
 	return out
 }
 
-// suspected reports whether a fault or an alternative names the uplink, its node or its router.
-func suspected(u *status.Uplink, node string, st *status.Links) bool {
-	names := func(c status.LinkCause) bool {
-		if c.Node != "" {
-			return c.Node == node && (c.Kind == status.CauseNode || c.Interface == u.Interface)
-		}
-		return slices.Contains(u.Routers, c.Router)
+// names reports whether a cause is the uplink, its node, its router or a path of that router.
+func names(c status.LinkCause, u *status.Uplink, node string) bool {
+	if c.Node != "" {
+		return c.Node == node && (c.Kind == status.CauseNode || c.Interface == u.Interface)
 	}
+	return slices.Contains(u.Routers, c.Router)
+}
+
+// suspected reports whether a fault or an alternative names the uplink.
+func suspected(u *status.Uplink, node string, st *status.Links) bool {
+	affects := func(c status.LinkCause) bool { return names(c, u, node) }
 	return slices.ContainsFunc(st.Faults, func(f status.LinkFault) bool {
-		return names(f.LinkCause) || slices.ContainsFunc(f.Alternatives, names)
+		return affects(f.LinkCause) || slices.ContainsFunc(f.Alternatives, affects)
 	})
 }
 

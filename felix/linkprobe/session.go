@@ -71,6 +71,9 @@ func (s *session) tick(in *input, l *leaver) time.Duration {
 	if !now.Before(s.nextDiagnosis) {
 		s.nextDiagnosis = now.Add(exchange.DiagnosisInterval)
 		s.diagnose()
+		if in.config.MaxLeft > 0 {
+			s.findNATUplinks(in.snap.Node(s.cfg.Node), l.nat)
+		}
 		if in.config.MaxLeft > 0 && (l.Fault != nil || len(s.node.Faults()) > 0) {
 			l.update(now, s.status(), s.node, in.config.MaxLeft)
 		}
@@ -98,6 +101,24 @@ func (s *session) refresh(snap *model.Snapshot, left string, now time.Time) {
 func (s *session) readExits(left string) {
 	s.exits = s.host.Exits(host.Query{Self: s.snap.Node(s.cfg.Node), Peers: s.peers, Routers: s.cfg.Routers(), MTU: s.cfg.MTU(), Loop: left})
 	s.node.SetPeers(s.exits.Peers, s.snap.Nodes)
+}
+
+// findNATUplinks skips an address that is on an uplink, because it fails with that link.
+func (s *session) findNATUplinks(self *model.Node, nat sourceNAT) {
+	if len(s.exits.Sessions) < 2 {
+		return
+	}
+	addresses := s.cfg.Addresses()
+	for _, v6 := range []bool{false, true} {
+		addr := self.Address(v6)
+		hasAddress := func(l exchange.Link) bool { return slices.Contains(addresses[l.Name], addr) }
+		lacksSession := func(link string) bool { return len(s.exits.Sessions[link]) == 0 }
+		// Until the next refresh, the probes are those of a previous address.
+		probed := addr.IsValid() && addr == s.snap.Node(s.cfg.Node).Address(v6)
+		if probed && !slices.ContainsFunc(s.exits.Links, hasAddress) {
+			nat.Add(addr, slices.DeleteFunc(s.node.Entrances(v6), lacksSession))
+		}
+	}
 }
 
 // checkQueues returns an error if a queue of this node has dropped packets. It reads them only during an investigation,

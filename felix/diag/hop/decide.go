@@ -295,9 +295,9 @@ func (p *packet) source() (none netip.Addr) {
 		p.Pass(placeEgress, "the source is translated to %s", p.describeEgress(p.Egress))
 		return p.Egress
 	}
-	if p.masquerade && p.fib.Source != p.q.From {
+	if p.masquerade && p.masqueradeSource() != p.q.From {
 		p.reportMasquerade()
-		return p.fib.Source
+		return p.masqueradeSource()
 	}
 	if to := p.wireGuardSource(); to.IsValid() {
 		p.Pass(placeEncryption, "the source is translated to %s, the address of %s", to, p.fib.Name)
@@ -308,6 +308,14 @@ func (p *packet) source() (none netip.Addr) {
 		p.Pass("natOutgoing", "the source is translated to %s", to)
 	}
 	return to
+}
+
+// masqueradeSource returns the source that a masqueraded packet gets.
+func (p *packet) masqueradeSource() netip.Addr {
+	if p.cfg.NATSource == nil {
+		return p.fib.Source
+	}
+	return cmp.Or(p.cfg.NATSource(p.Out, p.q.From.Is6()), p.fib.Source)
 }
 
 // natOutgoing returns the source that natOutgoing gives a tracked packet, or the zero Addr.
@@ -321,5 +329,5 @@ func (p *packet) natOutgoing() (none netip.Addr) {
 	if p.q.Reply || p.In == "" || !over || !slices.ContainsFunc(n.Sources, holds(p.q.From)) || slices.ContainsFunc(n.Exempt, holds(p.q.To)) {
 		return none
 	}
-	return cmp.Or(n.Address, p.fib.Source)
+	return cmp.Or(n.Address, p.masqueradeSource())
 }

@@ -56,6 +56,8 @@ type Config struct {
 	Egress Egress
 	// Balancer returns how the balancer handles a new connection. Optional.
 	Balancer func(client netip.Addr, protocol uint8, to netip.AddrPort) balancer.Path
+	// NATSource returns the address that replaces masquerading on a link, or the zero Addr. Optional.
+	NATSource func(link string, v6 bool) netip.Addr
 	// DNS has the learned names. Optional.
 	DNS dnscause.Learner
 	// Marks are the mark bits of policy. Optional.

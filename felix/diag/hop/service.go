@@ -173,7 +173,7 @@ const RemedyClusterCIDR = "set kube-proxy's clusterCIDR to a range that has all 
 // reportMasquerade records kube-proxy's SNAT, and names the range if a pod's address is outside of it.
 func (p *packet) reportMasquerade() {
 	if p.from == nil || !p.nat.ClusterCIDR.IsValid() {
-		p.Pass("Service", "the source is translated to %s", p.fib.Source)
+		p.Pass("Service", "the source is translated to %s", p.masqueradeSource())
 		return
 	}
 	client := p.q.From.String()
@@ -182,7 +182,7 @@ func (p *packet) reportMasquerade() {
 			client += fmt.Sprintf(" of IPPool %s (%s)", pool.Name, pool.CIDR)
 		}
 	}
-	p.Note("Service", RemedyClusterCIDR, "kube-proxy masquerades the source to %s, because %s is outside its clusterCIDR %s", p.fib.Source, client, p.nat.ClusterCIDR)
+	p.Note("Service", RemedyClusterCIDR, "kube-proxy masquerades the source to %s, because %s is outside its clusterCIDR %s", p.masqueradeSource(), client, p.nat.ClusterCIDR)
 }
 
 // inPool reports whether an address is in an enabled IP pool that has no addresses of Services.

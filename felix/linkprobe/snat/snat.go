@@ -1,4 +1,4 @@
-// Package snat declares the source NAT with which a connection can change its uplink.
+// Package snat owns the source NAT with which a connection can change its uplink.
 //
 // The kernel ends a masqueraded connection when its output interface changes (nf_nat_oif_changed). These rules precede
 // the masquerading of kube-proxy and natOutgoing, and translate the same connections to the node's address.
@@ -6,7 +6,9 @@ package snat
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
@@ -17,14 +19,13 @@ import (
 // masqueradeMark is kube-proxy's default request for masquerading.
 const masqueradeMark uint32 = 0x4000
 
-// Objects returns the chains and sets for a table of the family inet. uplinks must be sorted. addrs has at most one
-// address of the node for each family, which the fabric must route through all uplinks.
-func Objects(snap *model.Snapshot, uplinks []string, addrs []netip.Addr) (out []owned.Object) {
-	if len(uplinks) < 2 || len(addrs) == 0 {
+// objects returns the chain and its sets. uplinks has at most one address of each family.
+func objects(snap *model.Snapshot, uplinks map[netip.Addr][]string) (out []owned.Object) {
+	if len(uplinks) == 0 {
 		return nil
 	}
 	var rules []string
-	for _, addr := range addrs {
+	for _, addr := range slices.SortedFunc(maps.Keys(uplinks), netip.Addr.Compare) {
 		ip, family, host := "ip", "ipv4", addr.String()
 		if addr.Is6() {
 			ip, family, host = "ip6", "ipv6", "["+host+"]"
@@ -35,10 +36,10 @@ func Objects(snap *model.Snapshot, uplinks []string, addrs []netip.Addr) (out []
 		out = append(out, owned.Ranges(sources, nat.Sources)...)
 		out = append(out, owned.Ranges(exempt, nat.Exempt)...)
 		snat := fmt.Sprintf("snat %s to %s fully-random", ip, addr)
-		for _, link := range uplinks {
+		for _, link := range uplinks[addr] {
 			rules = append(rules, fmt.Sprintf("oifname %q meta nfproto %s ct status dnat meta mark & %#x != 0 meta mark set meta mark and %#x %s",
 				link, family, masqueradeMark, ^masqueradeMark, snat))
-			if nat.Address.IsValid() || !appliesTo(nat, link) {
+			if !masquerades(nat, link) {
 				continue
 			}
 			outgoing := fmt.Sprintf("oifname %q %s saddr @%s %s daddr != @%s", link, ip, sources, ip, exempt)
@@ -52,8 +53,11 @@ func Objects(snap *model.Snapshot, uplinks []string, addrs []netip.Addr) (out []
 	return append(out, owned.Chain("source-nat", "nat hook postrouting priority 95", rules...))
 }
 
-// appliesTo reports whether natOutgoing translates the packets that leave through link.
-func appliesTo(nat model.OutgoingNAT, link string) bool {
+// masquerades reports whether natOutgoing's own rules masquerade the packets that leave through link.
+func masquerades(nat model.OutgoingNAT, link string) bool {
+	if len(nat.Sources) == 0 || nat.Address.IsValid() {
+		return false
+	}
 	prefix, wildcard := strings.CutSuffix(nat.Interface, "+")
 	return nat.Interface == "" || nat.Interface == link || wildcard && strings.HasPrefix(link, prefix)
 }

@@ -34,6 +34,7 @@ var (
 	IPIPSource = register(nft.IP, "causeway-ipip", "outer source of Causeway's IPIP")
 	IPVS       = register(nft.INet, "causeway-ipvs", "packets to the host that policy in iptables denies after IPVS")
 	Links      = register(nft.INet, "causeway-links", "probes that find lossy links")
+	LinksNAT   = register(nft.INet, "causeway-links-nat", "source NAT that survives a change of uplink")
 	Services   = register(nft.INet, "causeway-services", "announced ranges of Services, where no Service has the address")
 )
 
