@@ -17,6 +17,7 @@ import (
 var (
 	faultCount = flag.Int("faults", 100, "number of random faults")
 	labCount   = flag.Int("labs", 6, "number of labs that share the random faults; -parallel must be at least as large")
+	pairEvery  = flag.Int("pair-every", 16, "one of so many trials has two faults")
 	only       = flag.String("only", "", "inject only the random faults whose description matches this regular expression")
 	hold       = flag.Duration("hold", 5*time.Second, "time for which a random fault continues after it is named")
 )
@@ -75,11 +76,11 @@ func (b *bed) watch(tr *trial) {
 	})
 }
 
-// drawPlan returns count faults. Each sixteenth entry is a pair on different devices, with at most one spine.
+// drawPlan returns count faults. Some entries are pairs on different devices, with at most one spine.
 func drawPlan(random *rand.Rand, count int) (plan [][]Fault) {
 	for count > 0 {
 		faults := []Fault{drawFault(random)}
-		if len(plan)%16 == 7 && count > 1 {
+		if len(plan)%*pairEvery == *pairEvery/2 && count > 1 {
 			first, second := faults[0], drawFault(random)
 			if first.Device == second.Device || first.Kind == Spine && second.Kind == Spine {
 				continue
