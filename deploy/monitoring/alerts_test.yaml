@@ -210,8 +210,8 @@ tests:
     interval: 1m
     input_series:
       # Two nodes report a spine, with interruptions.
-      - {series: 'causeway_link_fault_loss_ratio{instance="n1",fault="router fabric",cause="router fabric",exact="true"}', values: '0.02x3 stale _x2 0.02x3 stale'}
-      - {series: 'causeway_link_fault_loss_ratio{instance="n2",fault="router fabric",cause="router fabric",exact="true"}', values: '0.03x3 stale'}
+      - {series: 'causeway_link_fault_loss_ratio{instance="n1",fault="the fabric",cause="the fabric",exact="true"}', values: '0.02x3 stale _x2 0.02x3 stale'}
+      - {series: 'causeway_link_fault_loss_ratio{instance="n2",fault="the fabric",cause="the fabric",exact="true"}', values: '0.03x3 stale'}
       # The exact report of n1 supersedes that of n2, which lasts longer.
       - {series: 'causeway_link_fault_loss_ratio{instance="n1",fault="uplink n1/eth1",cause="uplink n1/eth1",exact="true"}', values: '0.05x10 stale'}
       - {series: 'causeway_link_fault_loss_ratio{instance="n2",fault="router 10.0.1.1 or uplink n1/eth1",cause="router 10.0.1.1",exact="false"}', values: '0.05x13 stale'}
@@ -227,7 +227,7 @@ tests:
       - expr: count by (alertname, fault) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
-          - {labels: '{alertname="CausewayPacketLoss",fault="router fabric"}', value: 1}
+          - {labels: '{alertname="CausewayPacketLoss",fault="the fabric"}', value: 1}
           - {labels: '{alertname="CausewayPacketLoss",fault="uplink n1/eth1"}', value: 1}
           - {labels: '{alertname="CausewayPacketLoss",fault="node n8 or path 10.0.3.1"}', value: 1}
       - expr: ALERTS
@@ -237,7 +237,7 @@ tests:
   - name: dead paths and blocked probes
     interval: 1m
     input_series:
-      - {series: 'causeway_link_dead_paths{instance="n1"}', values: '2x40'}
+      - {series: 'causeway_link_dead_paths{instance="n1"}', values: '1x40'}
       - {series: 'causeway_link_dead_paths{instance="n2"}', values: '1x40'}
       - {series: 'causeway_link_probe_peers{instance="n3",state="replying"}', values: '0x40'}
       - {series: 'causeway_link_probe_peers{instance="n3",state="silent"}', values: '6x40'}

@@ -19,7 +19,13 @@ func (st *Status) LinkFaults() []LinkFault {
 // Causes returns the fault's cause and its alternatives.
 func (f LinkFault) Causes() []LinkCause { return append([]LinkCause{f.LinkCause}, f.Alternatives...) }
 
-func (c LinkCause) id() string { return c.Kind + " " + c.Place }
+// id is equal on all nodes. It omits the kind of a cause beyond the ToRs: a spine is a path until a node has traced it.
+func (c LinkCause) id() string {
+	if c.Place == "fabric" && c.Kind != CauseNode {
+		return "the fabric"
+	}
+	return c.Kind + " " + c.Place
+}
 
 // ClusterLinkFault is one fault with the nodes that report it.
 type ClusterLinkFault struct {
@@ -80,6 +86,9 @@ func (f *ClusterLinkFault) widen(other LinkFault) {
 	f.ToRacks = union(f.ToRacks, other.ToRacks, strings.Compare)
 	f.MinSize = min(f.MinSize, other.MinSize)
 	f.LargeOnly = f.LargeOnly && other.LargeOnly
+	if other.Kind == CauseRouter {
+		f.Kind = CauseRouter
+	}
 	if other.Since.Before(f.Since) {
 		f.Since = other.Since
 	}

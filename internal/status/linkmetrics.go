@@ -13,7 +13,7 @@ const maxFaultSeries = 32
 
 var (
 	descLinkFault       = desc("link_fault_loss_ratio", "Lost share of the probes at a diagnosed fault, with one series for each possible cause.", "fault", "cause", "exact")
-	descDeadPaths       = desc("link_dead_paths", "Routed paths that deliver no probe, although other paths reach the same node.")
+	descDeadPaths       = desc("link_dead_paths", "1 while routed paths deliver no probe, although other paths reach the same node.")
 	descProbesUp        = desc("link_probes_up", "1 while the node can send link probes.")
 	descProbePeers      = desc("link_probe_peers", "Nodes that are selected for link probes, by state: replying or silent.", "state")
 	descProbesSent      = desc("link_probes_sent_total", "Packets that the link probes have sent.")
@@ -35,7 +35,7 @@ func collectLinks(ch chan<- prometheus.Metric, l *Links) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	gauge(descProbesUp, truth(l.Error == ""))
-	gauge(descDeadPaths, float64(len(l.DeadPaths)))
+	gauge(descDeadPaths, truth(len(l.DeadPaths) > 0))
 	gauge(descProbePeers, float64(len(l.Peers)), "replying")
 	gauge(descProbePeers, float64(len(l.Silent)), "silent")
 	ch <- prometheus.MustNewConstMetric(descProbesSent, prometheus.CounterValue, float64(l.Sent))

@@ -29,8 +29,8 @@ func TestLinkFaultText(t *testing.T) {
 		LinkCause: lossyUplink, Alternatives: []LinkCause{lossyToR}, Loss: 0.0312, MinSize: 1402, LargeOnly: true, Family: "IPv6",
 		Since: lossSince, Counters: map[string]uint64{"rx_crc_errors": 12}, NotLeft: "it is the last one",
 	}
-	const want = "uplink eth1 of n1 to router 10.0.1.1 loses 3.1 % of large IPv6 packets to n1 since 2026-05-04T03:02:01Z; " +
-		"smallest lost packet 1402 bytes; or the cause is router 10.0.1.1; rx_crc_errors +12; not left: it is the last one"
+	const want = "one of 2 places loses 3.1 % of large IPv6 packets to n1 since 2026-05-04T03:02:01Z; " +
+		"smallest lost packet 1402 bytes; the cause is uplink eth1 of n1 to router 10.0.1.1, or router 10.0.1.1; rx_crc_errors +12; not left: it is the last one"
 	st := Status{Links: &Links{Faults: []LinkFault{f}, Uplinks: []Uplink{{Interface: "eth1", In: ProbeCount{5000, 1}, RoundTrip: 260 * time.Microsecond}}}}
 	for _, r := range []Row{{"Packet loss", want}, {"Uplink", "eth1: no probes out, < 0.1 % loss in, round trip 0.3 ms"}} {
 		if !slices.Contains(st.Rows(), r) {
@@ -45,6 +45,9 @@ func TestMergeLinkFaults(t *testing.T) {
 		"router fabric [10.9.0.1 10.9.0.3] +0 0.02 [n1 n2 n3]": {
 			"n1": {lossAt(0.09, lossySpine("10.9.0.3"))}, "n2": {lossAt(0.01, lossySpine("10.9.0.1"))}, "n3": {lossAt(0.02, lossySpine("10.9.0.1"))},
 		},
+		"router fabric [10.9.0.1] +0 0.02 [n1 n2]": {
+			"n1": {lossAt(0.02, LinkCause{Kind: CausePath, Place: "fabric"})}, "n2": {lossAt(0.02, lossySpine("10.9.0.1"))},
+		},
 		"router 10.0.1.1 [] +0 0.02 [n1 n2]": {"n1": {lossAt(0.05, lossyUplink, lossyToR)}, "n2": {lossAt(0.02, lossyToR)}},
 		"uplink n1/eth1 [] +1 0.05 [n1 n2]":  {"n1": {lossAt(0.05, lossyUplink, lossyToR)}, "n2": {lossAt(0.02, lossyToR, lossyUplink)}},
 		"uplink n1/eth1 [] +0 0.2 [n1]; router 10.0.1.1 [] +0 0.02 [n2]": {
@@ -53,7 +56,7 @@ func TestMergeLinkFaults(t *testing.T) {
 	} {
 		var got []string
 		for _, f := range MergeLinkFaults(byNode) {
-			got = append(got, fmt.Sprintf("%s %v +%d %v %v", f.id(), f.Hops, len(f.Alternatives), f.Loss, f.ReportedBy))
+			got = append(got, fmt.Sprintf("%s %s %v +%d %v %v", f.Kind, f.Place, f.Hops, len(f.Alternatives), f.Loss, f.ReportedBy))
 		}
 		if strings.Join(got, "; ") != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -74,12 +77,12 @@ func TestLinkMetrics(t *testing.T) {
 	NewServer(Config{Read: func() Status { return Status{Links: l} }}).handler().ServeHTTP(rec, httptest.NewRequest("GET", "/metrics", nil))
 	for text, want := range map[string]int{
 		`{cause="uplink n1/eth1",exact="false",fault="router 10.0.1.1 or uplink n1/eth1"} 0.05`: 1,
-		`{cause="router fabric",exact="true",fault="router fabric"} 0.02`:                       1,
+		`{cause="the fabric",exact="true",fault="the fabric"} 0.02`:                             1,
 		`causeway_link_fault_loss_ratio{`:                                                       maxFaultSeries,
 		`causeway_uplink_loss_ratio{direction="in",interface="eth1"} 0.05`:                      1,
 		`causeway_uplink_loss_ratio{direction="out"`:                                            0,
 		`causeway_uplink_left{interface="eth1"} 1`:                                              1,
-		`causeway_warnings 0`: 1,
+		`causeway_warnings 0`:                                                                   1,
 	} {
 		if got := strings.Count(rec.Body.String(), text); got != want {
 			t.Errorf("%s occurs %d times, want %d", text, got, want)

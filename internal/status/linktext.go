@@ -75,12 +75,14 @@ func (c LinkCause) direction() string {
 }
 
 // Headline names the fault without its figures, so it is constant while the diagnosis is.
-func (f LinkFault) Headline() string {
-	var names []string
-	for _, c := range f.Causes() {
-		names = append(names, c.Name())
+func (f LinkFault) Headline() string { return "packet loss at " + f.Name() + f.alternatives() }
+
+// alternatives continues a sentence that ends with the first cause.
+func (f LinkFault) alternatives() (text string) {
+	for _, c := range f.Alternatives {
+		text += ", or " + c.Name()
 	}
-	return "packet loss at " + strings.Join(names, ", or ")
+	return text
 }
 
 // String describes the fault in one line.
@@ -89,12 +91,16 @@ func (f LinkFault) String() string {
 	if f.LargeOnly {
 		packets = "large " + packets
 	}
+	subject := f.describe()
+	if len(f.Alternatives) > 0 {
+		subject = fmt.Sprintf("one of %d places", len(f.Causes()))
+	}
 	parts := []string{
-		fmt.Sprintf("%s loses %s of %s%s since %s", f.describe(), Percent(f.Loss), packets, f.direction(), f.Since.UTC().Format(time.RFC3339)),
+		fmt.Sprintf("%s loses %s of %s%s since %s", subject, Percent(f.Loss), packets, f.direction(), f.Since.UTC().Format(time.RFC3339)),
 		fmt.Sprintf("smallest lost packet %d bytes", f.MinSize),
 	}
-	for _, c := range f.Alternatives {
-		parts = append(parts, "or the cause is "+c.describe())
+	if len(f.Alternatives) > 0 {
+		parts = append(parts, "the cause is "+f.describe()+f.alternatives())
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Counters)) {
 		parts = append(parts, fmt.Sprintf("%s +%d", name, f.Counters[name]))
