@@ -57,7 +57,7 @@ func TestVerdicts(t *testing.T) {
 		exit   int
 		change func(*sample)
 	}{
-		{"1 uplink on 1 of 1 node. 1 of 8000 probes were lost.\nThe test passed", 0, func(s *sample) { s.Links.Uplinks[0].In.Lost = 1 }},
+		{"1 uplink on 1 of 1 node. 1 of 8000 incoming probes were lost.\nThe test passed", 0, func(s *sample) { s.Links.Uplinks[0].In.Lost = 1 }},
 		{"Unexplained loss\tn1\teth1: 1 % loss out", 1, func(s *sample) { s.Links.Uplinks[0].Out.Lost = 80 }},
 		{"Dead path\tn1\tto n2", 1, func(s *sample) { s.Links.DeadPaths = []string{"to n2"} }},
 		{"eth1 incoming: no probe", 4, func(s *sample) { s.Links.Uplinks[0].In.Probes = 0 }},

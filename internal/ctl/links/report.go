@@ -151,9 +151,11 @@ func (incompleteError) ExitCode() int { return 4 }
 
 // Err returns nil if the test passed.
 func (r *Report) Err() error {
-	switch faults := len(r.Faults) + len(r.DeadPaths); {
-	case faults > 0:
-		return errors.New("the test found " + plural.Count(faults, "fault", "faults"))
+	switch {
+	case len(r.Faults) > 0:
+		return errors.New("the test found " + plural.Count(len(r.Faults), "fault", "faults"))
+	case len(r.DeadPaths) > 0:
+		return errors.New("the test found paths that deliver no packet")
 	case len(r.Unexplained) > 0:
 		return errors.New("probes were lost, but no tested node has located the cause")
 	case len(r.NotTested) > 0 || r.testedNodes == 0:
@@ -176,7 +178,7 @@ func (r *Report) Print(w io.Writer) {
 		r.NotTested.print(w, "Not tested")
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "Tested %s on %d of %s. %d of %d probes were lost.\n", plural.Count(r.testedUplinks, "uplink", "uplinks"),
+	fmt.Fprintf(w, "Tested %s on %d of %s. %d of %d incoming probes were lost.\n", plural.Count(r.testedUplinks, "uplink", "uplinks"),
 		r.testedNodes, plural.Count(len(r.Nodes), "node", "nodes"), r.received.Lost, r.received.Probes)
 	if r.Passed {
 		fmt.Fprintln(w, "The test passed.")
