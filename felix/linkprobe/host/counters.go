@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
@@ -29,19 +30,33 @@ func (h *Host) Errors(link exchange.Link) map[string]uint64 {
 // QueueDrops returns the numbers of packets that the node's own queues have dropped, by the queue's description.
 func (h *Host) QueueDrops(links []exchange.Link) map[string]uint64 {
 	out := map[string]uint64{"the kernel's backlog queue": backlogDrops()}
+	devices := map[int]*netlink.LinkAttrs{}
 	for _, link := range links {
-		if l := h.link(link.Index, ""); l != nil && l.Attrs().Statistics != nil {
-			s := l.Attrs().Statistics
-			out["the receive queue of "+link.Name] = s.RxMissedErrors + s.RxFifoErrors + s.RxOverErrors
+		h.addDevices(devices, h.link(link.Index, ""))
+	}
+	for _, device := range devices {
+		if s := device.Statistics; s != nil {
+			out["the receive queue of "+device.Name] = s.RxMissedErrors + s.RxFifoErrors + s.RxOverErrors
 		}
 	}
 	h.request(unix.RTM_GETQDISC, unix.NLM_F_DUMP, new(nl.TcMsg).Serialize(), 0, nil, func(body []byte) {
-		index := int(nl.DeserializeTcMsg(body).Ifindex)
-		if at := slices.IndexFunc(links, func(l exchange.Link) bool { return l.Index == index }); at >= 0 {
-			out["the qdisc of "+links[at].Name] += qdiscDrops(body[nl.SizeofTcMsg:])
+		if device := devices[int(nl.DeserializeTcMsg(body).Ifindex)]; device != nil {
+			out["the qdisc of "+device.Name] += qdiscDrops(body[nl.SizeofTcMsg:])
 		}
 	})
 	return out
+}
+
+// addDevices adds a link and the devices below it, which have the queues of a VLAN, bond or bridge.
+func (h *Host) addDevices(devices map[int]*netlink.LinkAttrs, link netlink.Link) {
+	if link == nil || devices[link.Attrs().Index] != nil {
+		return
+	}
+	devices[link.Attrs().Index] = link.Attrs()
+	h.addDevices(devices, h.parent(link))
+	for _, member := range h.members(link) {
+		h.addDevices(devices, member)
+	}
 }
 
 // qdiscDrops ignores netem, with which operators imitate a lossy link, and the filters of ingress and clsact.

@@ -141,7 +141,7 @@ func (s *survey) appendExit(out []exchange.Exit, hop nextHop, e exchange.Exit) [
 	if link == nil || len(out) == exchange.MaxExits {
 		return out
 	}
-	e.Link = exchange.Link{Index: hop.link, Name: link.Attrs().Name, Bond: s.mayHaveMembers(link)}
+	e.Link = s.describe(link)
 	e.MAC = s.mac(nextHop{hop.link, cmp.Or(hop.gateway, e.Dst)})
 	e.MTU = min(link.Attrs().MTU, cmp.Or(e.MTU, MaxMTU), cmp.Or(s.MTU, MaxMTU), MaxMTU)
 	duplicate := func(o exchange.Exit) bool { return o.Link == e.Link && o.MAC == e.MAC && o.Dst == e.Dst }
@@ -152,16 +152,17 @@ func (s *survey) appendExit(out []exchange.Exit, hop nextHop, e exchange.Exit) [
 		e.Router = cmp.Or(s.routers[key], hop.gateway)
 		s.routers[key] = e.Router
 	}
-	if !slices.Contains(s.out.Links, e.Link) {
-		s.out.Links = append(s.out.Links, e.Link)
-	}
 	return append(out, e)
 }
 
-// mayHaveMembers reports whether a link can spread its flows over several cables.
-func (s *survey) mayHaveMembers(link netlink.Link) bool {
-	if link.Type() == "vlan" {
-		link = cmp.Or(s.uplink(link.Attrs().ParentIndex), link)
+// describe also adds the link to the result.
+func (s *survey) describe(link netlink.Link) exchange.Link {
+	for _, known := range s.out.Links {
+		if known.Index == link.Attrs().Index {
+			return known
+		}
 	}
-	return slices.Contains([]string{"bond", "team", "bridge", "openvswitch"}, link.Type())
+	out := exchange.Link{Index: link.Attrs().Index, Name: link.Attrs().Name, Bond: isMaster(cmp.Or(s.parent(link), link))}
+	s.out.Links = append(s.out.Links, out)
+	return out
 }

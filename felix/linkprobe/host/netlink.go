@@ -55,6 +55,34 @@ func (h *Host) link(index int, name string) (link netlink.Link) {
 	return link
 }
 
+// parent returns the device below a VLAN or a similar link, or nil.
+func (h *Host) parent(link netlink.Link) netlink.Link {
+	elsewhere := link.Attrs().NetNsID >= 0
+	if elsewhere || !slices.Contains([]string{"vlan", "macvlan", "ipvlan"}, link.Type()) {
+		return nil
+	}
+	return h.link(link.Attrs().ParentIndex, "")
+}
+
+// isMaster reports whether a link can spread its flows over several cables.
+func isMaster(link netlink.Link) bool {
+	return slices.Contains([]string{"bond", "team", "bridge", "openvswitch"}, link.Type())
+}
+
+// members returns the ports of a bond or bridge. The kernel filters the dump.
+func (h *Host) members(link netlink.Link) (out []netlink.Link) {
+	if !isMaster(link) {
+		return nil
+	}
+	master := nl.Uint32Attr(uint32(link.Attrs().Index))
+	h.request(unix.RTM_GETLINK, unix.NLM_F_DUMP, nl.NewIfInfomsg(unix.AF_UNSPEC).Serialize(), unix.IFLA_MASTER, master, func(body []byte) {
+		if member, err := netlink.LinkDeserialize(nil, slices.Clone(body)); err == nil {
+			out = append(out, member)
+		}
+	})
+	return out
+}
+
 // nextHop is a link with a gateway. The gateway is zero for a destination on the link.
 type nextHop struct {
 	link    int
