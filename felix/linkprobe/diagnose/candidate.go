@@ -12,8 +12,8 @@ type Kind uint8
 const (
 	Uplink Kind = iota
 	Node
-	Router
 	Path
+	Router
 )
 
 // Direction is relative to the node of a cause, or to the Router of a path.
@@ -240,6 +240,7 @@ func (c *candidate) fitGroups(minRate, scale float64) fit {
 	for i := range c.groups {
 		g := &c.groups[i]
 		if g.probes == 0 {
+			out.selected[i] = true // its flows may pass this cause too
 			continue
 		}
 		available++

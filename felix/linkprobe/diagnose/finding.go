@@ -17,9 +17,11 @@ const (
 type Finding struct {
 	Cause
 	Alternatives []Cause
-	// Hops are the addresses of the hop that the lossy flows of a path share. Untraced is set if most lack a trace.
-	Hops     []netip.Addr
-	Untraced bool
+	// Hops are the addresses of the hop that the lossy flows of a path share.
+	Hops []netip.Addr
+	// Preliminary is set if further traces can change the finding.
+	Preliminary bool
+	untraced    float64 // the share of a path's losses
 	// Senders and Receivers are the nodes of the lossy flows.
 	Senders, Receivers []NodeID
 	// Family is "IPv4" or "IPv6" if the flows of the other family pass.
@@ -68,16 +70,18 @@ func findings(flows []Flow, members []member) (out []Finding) {
 			causes[flow]++
 		}
 	}
+	untraced := 0.0
 	for _, m := range members {
 		// A flow through two faults would distort the rate, size and hops of both.
 		own := slices.DeleteFunc(slices.Clone(m.assigned), func(flow int) bool { return causes[flow] > 1 })
 		if 4*len(own) < len(m.assigned) {
 			own = m.assigned
 		}
-		f := describe(flows, &m, own)
+		f := describe(flows, &m, m.narrow(flows, own))
 		if !f.active() {
 			continue
 		}
+		untraced = max(untraced, f.untraced)
 		at := slices.IndexFunc(out, func(o Finding) bool { return o.Place == f.Place })
 		if at < 0 {
 			out = append(out, f)
@@ -88,6 +92,26 @@ func findings(flows []Flow, members []member) (out []Finding) {
 		first.Alternatives = slices.DeleteFunc(first.Alternatives, func(c Cause) bool { return c.Place == f.Place })
 		if first.Family != f.Family {
 			first.Family = ""
+		}
+	}
+	// A path with untraced flows can take the losses of other causes, and so mislead their diagnoses.
+	for i := range out {
+		out[i].Preliminary = untraced > 0.5 || untraced > 0.1 && len(members) > 1
+	}
+	return out
+}
+
+// narrow returns the flows of own that pass the cause. While many flows are untraced, the search finds their selection too
+// costly, and the healthy ones would dilute the rate.
+func (m *member) narrow(flows []Flow, own []int) (out []int) {
+	others := slices.Repeat([]bool{true}, len(flows))
+	for _, flow := range own {
+		others[flow] = false
+	}
+	exact := m.candidate.fit(flows, others, 1)
+	for flow := range exact.flows {
+		if !others[flow] {
+			out = append(out, flow)
 		}
 	}
 	return out
@@ -160,7 +184,7 @@ func (f *Finding) addHops(flows []Flow, m *member, isOwn []bool) {
 		}
 	}
 	slices.SortFunc(f.Hops, netip.Addr.Compare)
-	f.Untraced = 2*byHop[netip.Addr{}].Lost > f.Lost
+	f.untraced = ratio(byHop[netip.Addr{}].Lost, f.Lost)
 	if !f.Router.IsValid() && len(f.Hops) > 0 && m.oneHopIsLossy(f.Hops) {
 		f.Kind = Router
 	}

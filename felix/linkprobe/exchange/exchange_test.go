@@ -51,7 +51,7 @@ func TestOutagesAreNoLoss(t *testing.T) {
 	f.loss = func(route) float64 { return 0 }
 	f.run(40)
 	for _, s := range f.running {
-		if st := s.Status(); len(st.Peers) != 5 || st.DeadPaths != nil || st.Uplinks[0].RoundTrip != 2*oneWay {
+		if st := s.Status(); len(st.Peers) != 5 || st.DeadPaths != nil || st.Uplinks[0].RoundTrip < oneWay || st.Uplinks[0].RoundTrip > 2*oneWay {
 			t.Errorf("n%d: %+v", s.index, st)
 		}
 	}

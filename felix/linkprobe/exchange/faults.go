@@ -74,7 +74,7 @@ func (n *Node) reports(p diagnose.Place) bool {
 
 func exact(f *diagnose.Finding) bool {
 	anywhere := f.Kind == diagnose.Path && !f.Router.IsValid()
-	return len(f.Alternatives) == 0 && !f.Untraced && !anywhere
+	return len(f.Alternatives) == 0 && !f.Preliminary && !anywhere
 }
 
 func (n *Node) track(found diagnose.Finding) {

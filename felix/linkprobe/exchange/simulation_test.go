@@ -3,6 +3,7 @@ package exchange
 import (
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -70,7 +71,7 @@ func (i *injected) names(c status.LinkCause) bool {
 }
 
 func (i *injected) exactly(f status.LinkFault) bool {
-	plausible := f.Loss > i.rate/4 && f.Loss < 3*i.rate && f.LargeOnly == (i.above > 0) && f.MinSize > i.above
+	plausible := math.Abs(f.Loss-i.rate) < 0.005+i.rate/3 && f.LargeOnly == (i.above > 0) && f.MinSize > i.above
 	return i.names(f.LinkCause) && f.Kind == i.kind && f.Direction == i.direction && len(f.Alternatives) == 0 && plausible
 }
 
