@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"
+	"github.com/causeway-net/causeway/test/topology/operator"
 )
 
 const (
@@ -84,6 +85,14 @@ func (b *bed) leaveAndReturn(f Fault, signal syscall.Signal) {
 func TestLongLastUplink(t *testing.T) {
 	t.Parallel()
 	first := Fault{Kind: Uplink, Device: Nodes[0], Direction: both, Percent: 5}
+	t.Run("other-is-down", func(t *testing.T) {
+		t.Parallel()
+		b := up(t, Options{Mode: "leave"})
+		b.awaitIdle()
+		kerneltest.Must(t, b.Node("n1").LinkDown("eth2"))
+		b.inject(first)
+		b.awaitOnlyUplink("n1/eth1", both)
+	})
 	t.Run("other-fails", func(t *testing.T) {
 		t.Parallel()
 		b := up(t, Options{Mode: "leave"})
@@ -92,9 +101,9 @@ func TestLongLastUplink(t *testing.T) {
 		b.await(b.begin(first), leftAre("n1/eth1"))
 		kerneltest.Must(t, b.Node("n1").LinkDown("eth2"))
 		pods.takeLosses(t)
-		none := func() error { return leftAre()(b.statuses()) }
-		eachSecond.Succeeds(t, none)
-		eachSecond.Consistently(t, leaveGoal, none)
+		eachSecond.Until(t, "n1 warns that it uses the lossy uplink", func() bool {
+			return strings.Contains(fmt.Sprint(operator.Status(t, b.Node("n1")).Warnings), "still sends through it")
+		})
 		if s := b.statuses(); len(s["n1"].Faults) == 0 {
 			t.Errorf("n1 reports no fault:%s", s)
 		}

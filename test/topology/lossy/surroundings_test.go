@@ -193,11 +193,11 @@ func (b *bed) lowerMTU() {
 func TestLongUnusualFaults(t *testing.T) {
 	t.Parallel()
 	for name, run := range map[string]func(*bed){
-		"no-icmp":     (*bed).loseWithoutICMP,
-		"trunk-mtu":   (*bed).mismatchMTU,
-		"bond-member": (*bed).loseSomeFlows,
-		"one-family":  (*bed).loseIPv6,
-		"black-hole":  (*bed).loseAllInSpine,
+		"no-icmp":    (*bed).loseWithoutICMP,
+		"trunk-mtu":  (*bed).mismatchMTU,
+		"some-flows": (*bed).loseSomeFlows,
+		"one-family": (*bed).loseIPv6,
+		"black-hole": (*bed).loseAllInSpine,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -234,7 +234,7 @@ func (b *bed) dropOnUplink(match string) *trial {
 	return newTrial([]Fault{{Kind: Uplink, Device: Nodes[0], Direction: in, Percent: 10}}, b.t.Errorf)
 }
 
-// loseSomeFlows stands for a bond with one bad member of two.
+// loseSomeFlows stands for a bad member of a link aggregation that the node cannot see.
 func (b *bed) loseSomeFlows() { b.awaitNamed(b.dropOnUplink("symhash mod 2 0")) }
 
 func (b *bed) loseIPv6() {
@@ -253,19 +253,30 @@ func (b *bed) loseAllInSpine() {
 	b.t.Log(b.statuses()["n1"].DeadPaths)
 }
 
-// TestLongOneSubnet has three nodes on a switch. A node with one uplink cannot be distinguished from that uplink.
+// TestLongOneSubnet has three nodes on a switch.
 func TestLongOneSubnet(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, scenario.Up(t, "one-subnet"))
+	b.probeOneSubnet()
+	b.inject(Fault{Kind: Uplink, Device: Nodes[0], Direction: in, Percent: 2})
+	b.awaitOnlyUplink("n1/eth1", in)
+}
+
+func (b *bed) probeOneSubnet() {
+	t := b.t
 	b.manifests.Write(t, "key.yaml", Secret("first"))
 	b.manifests.Edit(t, "bgp.yaml", "name: default", "name: default\n  annotations: {causeway-net.github.io/link-probes: leave}")
 	b.awaitIdle()
-	b.inject(Fault{Kind: Uplink, Device: Nodes[0], Direction: in, Percent: 2})
+}
+
+// awaitOnlyUplink waits until n1 reports its only uplink. It must not leave it, and no other fault may follow.
+func (b *bed) awaitOnlyUplink(place, direction string) {
+	t := b.t
 	eachSecond.Until(t, "n1 reports a fault", func() bool { return len(b.statuses()["n1"].Faults) > 0 })
 	eachSecond.Consistently(t, window, func() error {
 		s := b.statuses()
 		for _, l := range s {
-			if slices.ContainsFunc(l.Faults, func(f status.LinkFault) bool { return f.Node != "n1" || f.Direction != in }) {
+			if slices.ContainsFunc(l.Faults, func(f status.LinkFault) bool { return f.Place != place || f.Direction != direction }) {
 				return fmt.Errorf("WRONG:%s", s)
 			}
 		}
