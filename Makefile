@@ -160,7 +160,7 @@ test-balancer: deps build kubernetes-api .cache/0.5.0/causeway
 ## test-links: prove link probes with 100 random lossy links and routers, with leaving, and in unusual surroundings;
 ## needs the full git history; ARGS='-run Random -faults 20 -seed 7' for a part
 test-links: deps build plugins .cache/0.5.0/causeway
-	$(GO) test -count=1 -vet=off -timeout 60m -parallel 6 -v ./test/topology/lossy -run '^TestLong' -old-agent $(CURDIR)/.cache/0.5.0/causeway $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 60m -parallel 6 -v ./test/topology/lossy -run '^TestLong' -skip Kernel -old-agent $(CURDIR)/.cache/0.5.0/causeway $(ARGS)
 
 ## test-steering: run all scenarios of weights, of selected nodes and of default gateways as peers
 test-steering: deps build plugins kubernetes-api

@@ -44,6 +44,7 @@ var List = []Entry{
 		Modules: []string{"nft_flow_offload", "ip_vs", "ipip", "wireguard"}},
 	{Package: "test/topology/dnspolicy", Run: "TestLongKernel|TestDiagnostics", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute,
 		Modules: []string{"nft_queue", "nft_flow_offload", "ip_vs", "wireguard"}},
+	{Package: "test/topology/lossy", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 15 * time.Minute, Modules: []string{"bonding", "nfnetlink_log"}},
 	// With IPIP there are three times as many changes of modes; all run here.
 	{Package: "test/topology/threeracks", Slow: 5, Memory: 4096, Timeout: 40 * time.Minute, Modules: []string{"ipip", "vxlan"},
 		Shows: []string{"this kernel has IPIP, and its scenarios run"}},
