@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -77,6 +78,7 @@ var features = map[owned.Table]feature{
 	owned.IPIPSource:   {buildEncapGuard, "nodes { 198.51.100.0/24 }"},
 	owned.IPVS:         {buildIPVS, ""},
 	owned.Links:        {buildProber, ""},
+	owned.LinksNAT:     {buildUplinkNAT, "nat-exempt-ipv4 { 10.99.0.0/16 }"},
 	owned.Services:     {buildServiceGuard, "ranges6 { fd96::/112 }"},
 }
 
@@ -172,6 +174,18 @@ func buildProber(_ *testing.T) task.Task {
 	snap := snapshot()
 	snap.BGP.LinkProbes.Continuous = true
 	snap.SharedKey = make([]byte, 32)
+	p.Set(snap)
+	return p.Beside(idle)
+}
+
+// buildUplinkNAT returns a restarted Prober that has no key yet.
+func buildUplinkNAT(t *testing.T) task.Task {
+	snap := snapshot()
+	snap.BGP.LinkProbes = model.LinkProbes{Continuous: true, MaxLeft: 1}
+	snap.Pools = []model.Pool{{CIDR: prefix("10.99.0.0/16"), NATOutgoing: true}}
+	file := filepath.Join(t.TempDir(), "uplinks")
+	must(t, os.WriteFile(file, fmt.Appendf(nil, `{%q: ["eth1", "eth2"]}`, snap.Node("a").Address(false)), 0o600))
+	p := linkprobe.New(linkprobe.Config{Log: discard, Node: "a", NATFile: file})
 	p.Set(snap)
 	return p.Beside(idle)
 }
