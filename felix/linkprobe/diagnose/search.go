@@ -68,7 +68,9 @@ func Diagnose(flows []Flow) []Finding {
 		if !ok {
 			break
 		}
-		found = append(found, m)
+		if !slices.ContainsFunc(found, func(earlier member) bool { return s.includes(&earlier, &m) }) {
+			found = append(found, m)
+		}
 		for _, flow := range m.assigned {
 			s.explained[flow] = true
 		}
@@ -81,6 +83,28 @@ type search struct {
 	explained  []bool // by flow
 	candidates []*candidate
 	scale      float64
+}
+
+// includes reports whether a path is only a remainder of an earlier cause, whose flows another cause had taken at first.
+func (s *search) includes(earlier, path *member) bool {
+	if path.Kind != Path {
+		return false
+	}
+	passes := make([]bool, len(s.flows))
+	for flow := range earlier.flows {
+		passes[flow] = true
+	}
+	var own, shared Counts
+	for _, flow := range earlier.assigned {
+		own.Add(s.flows[flow].Counts)
+	}
+	for _, flow := range path.assigned {
+		if passes[flow] {
+			shared.Add(s.flows[flow].Counts)
+		}
+	}
+	factor := ratio(shared.Lost, shared.Probes) / ratio(own.Lost, own.Probes)
+	return ratio(shared.Lost, path.lost) > 0.9 && factor > 0.5 && factor < 2
 }
 
 // largestCause returns the cause with the most losses in the best explanation of the remaining flows.

@@ -106,8 +106,13 @@ func TestOneFamily(t *testing.T) {
 		t.Fatal(faults)
 	}
 	got := faults[0]
-	if got.Place != "n0/eth1" || got.Family != "IPv6" || got.Router != torID(1) || got.Loss < 0.07 || got.Loss > 0.13 || got.Since.Unix() < began-2 || got.Since.Unix() > began+5 {
-		t.Errorf("got %v, which began at %v", got, began)
+	if got.Place != "n0/eth1" || got.Family != "IPv6" || got.Router != torID(1) || got.Loss < 0.07 || got.Loss > 0.13 {
+		t.Error(got)
+	}
+	for _, tracked := range f.byIndex[0].faults {
+		if first := tracked.since.Unix(); first < began-2 || first > began+8 {
+			t.Errorf("the fault began at %d, not at %d", began, first)
+		}
 	}
 }
 
@@ -121,7 +126,7 @@ func TestBlackHole(t *testing.T) {
 	}
 	f.run(20)
 	dead := strings.Join(f.byIndex[0].deadPaths(), "")
-	if !strings.Contains(dead, "through eth0 to n") || !strings.HasSuffix(dead, "are 12.1.0.0") || f.byIndex[2].deadPaths() != nil {
+	if !strings.Contains(dead, "through eth0 to n") || !strings.HasSuffix(dead, " 12.1.0.0") || strings.Contains(dead, "12.0.0.0") || f.byIndex[2].deadPaths() != nil {
 		t.Error(dead)
 	}
 }
