@@ -18,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
-.PHONY: test-links test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address
+.PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -161,6 +161,10 @@ test-balancer: deps build kubernetes-api .cache/0.5.0/causeway
 ## needs the full git history; ARGS='-run Random -faults 20 -seed 7' for a part
 test-links: deps build plugins .cache/0.5.0/causeway
 	$(GO) test -count=1 -vet=off -timeout 60m -parallel 6 -v ./test/topology/lossy -run '^TestLong' -skip Kernel -old-agent $(CURDIR)/.cache/0.5.0/causeway $(ARGS)
+
+## test-leaving: leave a lossy uplink under traffic with NAT and tunnels, with FRR and BIRD
+test-leaving: deps build plugins
+	$(GO) test -count=1 -vet=off -timeout 20m -parallel 4 -v ./test/topology/leaving -run LossyUplink -uplinks $(ARGS)
 
 ## test-steering: run all scenarios of weights, of selected nodes and of default gateways as peers
 test-steering: deps build plugins kubernetes-api
