@@ -98,6 +98,7 @@ type Node struct {
 
 	now           time.Time // of the last Tick
 	second        int       // since started
+	helloTimes    [peerTimeout / time.Second]stamp
 	epoch         uint16
 	overloaded    time.Time
 	investigating bool

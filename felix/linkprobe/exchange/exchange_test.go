@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func startSmall(t *testing.T) *fabric {
@@ -143,7 +144,10 @@ func TestReplay(t *testing.T) {
 	}
 	for second := range 60 {
 		if second == 20 {
-			f.restart(f.byIndex[0])
+			s := f.byIndex[0]
+			s.skew -= 15*time.Second + 1
+			s.Node = New("n0", testKey, f.now.Add(s.skew), f.random)
+			f.connect(s)
 		}
 		f.second()
 		for _, a := range recorded {
@@ -246,7 +250,7 @@ func FuzzMessage(f *testing.F) {
 		to.Testing = true
 		fabric.run(4)
 		header := codec{}
-		header.message(&message{from: from.id, to: to.id, time: from.stamp(from.now) + 1e6, echo: to.stamp(to.now), epoch: from.epoch})
+		header.message(&message{from: from.id, to: to.id, time: from.stamp(from.now) + 1e6, echo: from.peers[0].echo, epoch: from.epoch})
 		header.buf[0] = k
 		size := len(header.buf) + len(body)
 		datagram := slices.Concat(Cookie(testKey), []byte{byte(size >> 8), byte(size)}, header.buf, body)

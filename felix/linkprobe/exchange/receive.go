@@ -68,8 +68,8 @@ func (n *Node) Receive(a Arrival, now time.Time) {
 	if p == nil {
 		return
 	}
-	age := time.Duration(n.stamp(now) - m.echo)
-	fresh := m.echo >= n.stamp(n.started) && age >= 0 && age < peerTimeout
+	// A range of times would accept an old echo after a restart with an earlier clock.
+	fresh := slices.Contains(n.helloTimes[:], m.echo) && time.Duration(n.stamp(now)-m.echo) < peerTimeout
 	switch {
 	case m.kind == kindHello:
 		n.receiveHello(p, &m, &a, fresh, now)

@@ -110,6 +110,7 @@ func (n *Node) sendControl(p *peer, m *message) {
 
 // sendHellos also decides whether the node investigates.
 func (n *Node) sendHellos() {
+	n.helloTimes[n.second%len(n.helloTimes)] = n.stamp(n.now)
 	var own, nearby int
 	receipts := make([][]receipt, len(n.peers))
 	for i, p := range n.peers {
