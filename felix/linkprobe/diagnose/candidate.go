@@ -1,8 +1,8 @@
 package diagnose
 
 import (
-	"math"
 	"net/netip"
+	"slices"
 )
 
 // Kind is the type of a cause. Of two equally likely causes, the one with the lower Kind is named first.
@@ -49,9 +49,10 @@ type candidate struct {
 	groups   []group
 	index    map[groupKey]int
 	vantages map[vantage]int
+	width    int // the number of hops among which a ToR chooses
 }
 
-// vantage is a set of groups of which at least one must pass the cause. A spine, for example, serves every ToR.
+// vantage is a set of groups of which one should pass the cause. A spine, for example, serves every ToR.
 type vantage struct {
 	router netip.Addr
 	node   NodeID
@@ -143,7 +144,29 @@ func candidatesOf(flows []Flow) []*candidate {
 		addEnd(f.To, f.From, In)
 		cs.addPaths(f, i)
 	}
+	width := fabricWidth(flows)
+	for _, c := range cs.list {
+		c.width = 1
+		if c.Kind == Path {
+			c.width = width
+		}
+	}
 	return cs.list
+}
+
+// fabricWidth returns the largest number of traced paths that begin at one ToR.
+func fabricWidth(flows []Flow) int {
+	width := 1
+	paths := map[vantage][][MaxHops]netip.Addr{}
+	for i := range flows {
+		f := &flows[i]
+		v := vantage{router: f.From.Router, v6: f.V6}
+		if f.Hops[0].IsValid() && !slices.Contains(paths[v], f.Hops) {
+			paths[v] = append(paths[v], f.Hops)
+			width = max(width, len(paths[v]))
+		}
+	}
+	return width
 }
 
 // multihomedNodes returns the nodes with several uplinks. The loss of any other node is that of its uplink.
@@ -186,104 +209,5 @@ func (cs *candidates) addPaths(f *Flow, i int) {
 		cs.addDirected(Place{Kind: Path, Router: from}, Out, position, groupAt(position), i)
 		cs.addDirected(Place{Kind: Path, Router: to}, In, position, groupAt(positions-1-position), i)
 		cs.add(candidateKey{Cause{Place{Kind: Path, Router: from, Far: to}, Out}, position}, groupAt(position), i)
-	}
-}
-
-// fit is a candidate with the groups that it explains best.
-type fit struct {
-	*candidate
-	selected []bool  // by group; nil selects all
-	gain     float64 // in log-likelihood, less the costs
-	lost     int
-}
-
-// fit evaluates the candidate on the flows that are not explained yet. scale is the weight of one probe.
-func (c *candidate) fit(flows []Flow, explained []bool, scale float64) fit {
-	var probes, lost, lossyProbes int
-	for i := range c.groups {
-		g := &c.groups[i]
-		g.probes, g.lost = 0, 0
-		for _, flow := range g.flows {
-			if !explained[flow] {
-				g.probes += flows[flow].Probes
-				g.lost += flows[flow].Lost
-			}
-		}
-		probes += g.probes
-		lost += g.lost
-		if g.lost > 0 {
-			lossyProbes += g.probes
-		}
-	}
-	whole := fit{candidate: c, gain: c.gain(probes, lost, scale), lost: lost}
-	if lost == 0 || len(c.groups) == 1 {
-		return whole
-	}
-	if part := c.fitGroups(ratio(lost, lossyProbes)/rateTolerance, scale); part.gain > whole.gain {
-		return part
-	}
-	return whole
-}
-
-// fitGroups selects the groups with at least minRate, and the lossiest group of each vantage.
-func (c *candidate) fitGroups(minRate, scale float64) fit {
-	lossiest := make([]*group, len(c.vantages))
-	for i := range c.groups {
-		g := &c.groups[i]
-		best := lossiest[g.vantage]
-		if best == nil || g.lost > best.lost || g.lost == best.lost && g.probes > best.probes {
-			lossiest[g.vantage] = g
-		}
-	}
-	out := fit{candidate: c, selected: make([]bool, len(c.groups))}
-	var probes, chosen, available int
-	for i := range c.groups {
-		g := &c.groups[i]
-		if g.probes == 0 {
-			out.selected[i] = true // its flows may pass this cause too
-			continue
-		}
-		available++
-		if g == lossiest[g.vantage] || ratio(g.lost, g.probes) >= minRate {
-			out.selected[i] = true
-			out.lost += g.lost
-			probes += g.probes
-			chosen++
-		}
-	}
-	// A free choice of groups fits any loss, so it costs the logarithm of the number of choices. That cost shrinks
-	// more slowly than the gain, so that it still decides between causes that fit many losses equally well.
-	out.gain = c.gain(probes, out.lost, scale) - math.Sqrt(scale)*logBinomial(available, chosen)
-	return out
-}
-
-// gain returns the log-likelihood ratio of Poisson losses at their own rate against backgroundLoss, less causeCost.
-func (c *candidate) gain(probes, lost int, scale float64) float64 {
-	if lost == 0 {
-		return -causeCost
-	}
-	tieBreak := 0.1*float64(c.Kind) + 0.01*float64(c.Direction)
-	return scale*float64(lost)*(math.Log(ratio(lost, probes)/backgroundLoss)-1) - causeCost - tieBreak
-}
-
-func logBinomial(n, k int) float64 {
-	logFactorial := func(n int) float64 {
-		v, _ := math.Lgamma(float64(n + 1))
-		return v
-	}
-	return logFactorial(n) - logFactorial(k) - logFactorial(n-k)
-}
-
-// flows yields the flows of the selected groups, each with its hop.
-func (f *fit) flows(yield func(int, netip.Addr) bool) {
-	for i := range f.groups {
-		if f.selected != nil && !f.selected[i] {
-			continue
-		}
-		for _, flow := range f.groups[i].flows {
-			if !yield(flow, f.groups[i].hop) {
-				return
-			}
-		}
 	}
 }

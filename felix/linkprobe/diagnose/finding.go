@@ -13,13 +13,16 @@ const (
 	minLoss    = 0.003
 )
 
+// minFamilyFlows is the number of lossy flows that are unlikely to have one family by chance.
+const minFamilyFlows = 10
+
 // Finding is a lossy place.
 type Finding struct {
 	Cause
 	Alternatives []Cause
 	// Hops are the addresses of the hop that the lossy flows of a path share.
 	Hops []netip.Addr
-	// Preliminary is set if further traces can change the finding.
+	// Preliminary is set if further traces or probes can change the finding.
 	Preliminary bool
 	untraced    float64 // the share of a path's losses
 	// Senders and Receivers are the nodes of the lossy flows.
@@ -96,7 +99,11 @@ func findings(flows []Flow, members []member) (out []Finding) {
 	}
 	// A path with untraced flows can take the losses of other causes, and so mislead their diagnoses.
 	for i := range out {
-		out[i].Preliminary = untraced > 0.5 || untraced > 0.1 && len(members) > 1
+		f := &out[i]
+		samePlace := func(c Cause) bool { return c.Place == f.Place }
+		directionUnsure := slices.ContainsFunc(f.Alternatives, samePlace)
+		f.Alternatives = slices.DeleteFunc(f.Alternatives, samePlace)
+		f.Preliminary = directionUnsure || untraced > 0.5 || untraced > 0.1 && len(members) > 1
 	}
 	return out
 }
@@ -140,6 +147,7 @@ func describe(flows []Flow, m *member, own []int) Finding {
 		passing[flows[i].V6] = true
 	}
 	switch share := ratio(lostV6, f.Lost); {
+	case len(f.Senders) < minFamilyFlows:
 	case share < strayShare && passing[true]:
 		f.Family = "IPv4"
 	case share > 1-strayShare && passing[false]:

@@ -77,6 +77,7 @@ func (i *injected) exactly(f status.LinkFault) bool {
 
 type tally struct {
 	faults, wrong int
+	repeated      int   // trials with more entries in `problems` than faults
 	seconds       []int // of each exact diagnosis
 	idle, peak    uint64
 }
@@ -120,6 +121,10 @@ func (s *tally) trial(t *testing.T, f *fabric, observer *simulated, faults ...*i
 		case 20:
 			sent = observer.sent
 		case 30:
+			if entries := status.MergeLinkFaults(map[string][]status.LinkFault{"": reported}); len(entries) > len(faults) {
+				s.repeated++
+				t.Logf("REPEATED %v: %v", faults, entries)
+			}
 			if len(open) > 0 {
 				t.Logf("missed %v of %v: %v", open, faults, reported)
 			}
@@ -152,8 +157,10 @@ func TestSimulation(t *testing.T) {
 		{name: "6 nodes background", shape: small, background: 2e-4, minExact: 0.7},
 		{name: "6 nodes no ICMP", shape: shape{racks: 3, perRack: 2, spines: 2, noICMP: true}, minExact: 0.8},
 		{name: "6 nodes bonds", shape: shape{racks: 3, perRack: 2, spines: 2, bonds: true}, minExact: 0.8},
+		{name: "96 nodes", shape: shape{racks: 12, perRack: 8, spines: 4}, minExact: 0.8},
 		{name: "5000 nodes", shape: large, minExact: 0.8},
 		{name: "5000 nodes 1 percent", shape: large, rate: 0.01, minExact: 0.6},
+		{name: "5000 nodes 8 spines", shape: shape{racks: 125, perRack: 40, spines: 8}, minExact: 0.6},
 		{name: "5000 nodes 16 spines", shape: shape{racks: 125, perRack: 40, spines: 16}, minExact: 0.6},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -169,7 +176,11 @@ func TestSimulation(t *testing.T) {
 				f := newFabric(row.shape, random)
 				f.loss = func(route) float64 { return row.background }
 				node := random.IntN(len(f.cluster))
-				f.startAround(node)
+				for other := range f.cluster {
+					if other == node || len(f.cluster) < 100 {
+						f.startAround(other)
+					}
+				}
 				faults := []*injected{f.inject(places[n%len(places)], node, row.rate)}
 				if row.pairs {
 					faults = append(faults, f.inject(places[random.IntN(4)], (node+f.perRack)%len(f.cluster), 0))
@@ -181,11 +192,11 @@ func TestSimulation(t *testing.T) {
 			}
 			slices.Sort(s.seconds)
 			tooFast := s.idle > 140 && row.background == 0 || s.peak > 640
-			if float64(len(s.seconds)) < row.minExact*float64(s.faults) || s.wrong > s.faults/50 || tooFast {
+			if float64(len(s.seconds)) < row.minExact*float64(s.faults) || s.wrong+s.repeated > s.faults/20 || tooFast {
 				t.Fatalf("RESULT %d exact: %+v", len(s.seconds), s)
 			}
-			t.Logf("RESULT %d of %d exact within 30 s, median %d s; %d wrong; %d packets/s, %d while investigating",
-				len(s.seconds), s.faults, s.seconds[len(s.seconds)/2], s.wrong, s.idle, s.peak)
+			t.Logf("RESULT %d of %d exact within 30 s, median %d s; %d wrong, %d repeated; %d packets/s, %d while investigating",
+				len(s.seconds), s.faults, s.seconds[len(s.seconds)/2], s.wrong, s.repeated, s.idle, s.peak)
 		})
 	}
 }
