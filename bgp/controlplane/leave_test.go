@@ -38,9 +38,11 @@ func testLeaveRouters(t *testing.T) {
 	}
 	for _, addrs := range [][]netip.Addr{nil, {tor}} {
 		r.setLeft(addrs)
+		r.mu.Lock() // the timer of the second step is running
 		if len(r.applied.Left) != 1 || len(r.applied.Detoured) != 0 {
 			t.Errorf("the first step towards %v: %+v", addrs, r.applied)
 		}
+		r.mu.Unlock()
 		check("the second step", 0, addrs...)
 	}
 	r.setLeft(twins[:1])
