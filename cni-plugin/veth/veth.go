@@ -136,7 +136,9 @@ func (w *Wirer) Wire(s Spec) (Link, error) {
 	} else if err = w.setPod(&s, hostEnd, &l); err != nil {
 		err = fmt.Errorf("link %s in the pod: %w", s.PodName, err)
 	}
-	if err != nil && l.Created {
+	if err == nil {
+		awaitRunning(host, hostEnd.Attrs().Index)
+	} else if l.Created {
 		if derr := host.LinkDel(hostEnd); derr != nil && !gone(derr) {
 			err = errors.Join(err, fmt.Errorf("link %s: removing it again: %w", s.HostName, derr))
 		}
