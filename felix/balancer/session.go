@@ -200,7 +200,7 @@ func (s *session) connect(ctx context.Context, routes bool) (err error) {
 		if err := external.SetUp(s.device); err != nil {
 			return linkError(err, s.in.snap.BGP.Balancer.Port)
 		}
-		err = capTimestamps(s.link.index)
+		err = external.CapTimestamps(model.BalancerDevice, s.link.index)
 	}
 	for _, x := range s.stacks {
 		if routes && x.view.addr.IsValid() {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -116,6 +118,35 @@ func TestRelay(t *testing.T) {
 	l.awaitHolder(l.b, l.a, l.c)
 	for _, c := range all {
 		c.exchange(t, 100_000)
+	}
+}
+
+// TestRelayWithTimestamps has the qdisc fq on the relay's uplink, and a socket with receive timestamps.
+func TestRelayWithTimestamps(t *testing.T) {
+	l := newLab(t)
+	if out, err := sandbox.Output("tc", "-n", l.b.ns, "qdisc", "add", "dev", "eth0", "root", "fq"); err != nil {
+		t.Skipf("the kernel lacks sch_fq; make test-vm runs this test: %s %v", out, err)
+	}
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMP, 1); err != nil {
+		t.Fatal(err)
+	}
+	l.b.stop()
+	l.b.start()
+	l.b.sync(l.snap, true)
+	client := l.c.addPod(via(first))
+	l.awaitHolder(l.a, l.nodes()...)
+	for _, n := range l.nodes() {
+		n.stop()
+	}
+	l.deliverTo(l.b)
+	for _, server := range serverAddr { // across a veth, TCP keeps its departure time and gets no timestamp
+		udp := newFlow(t, client.ns, l.server, server)
+		udp.reply([]byte("reply"), udp.request([]byte("request")))
 	}
 }
 

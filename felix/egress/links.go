@@ -94,6 +94,15 @@ func configureLink(sys sysctl.Dir, l netlink.Link, mtu int) error {
 	return external.SetUp(l)
 }
 
+// prepareRelay lets the tunnel carry the copies that a holder relays.
+func (l links) prepareRelay() error {
+	index, exists := l.index[linkTunnel]
+	if !exists {
+		return nil // ensureLinks has reported it
+	}
+	return external.CapTimestamps(linkTunnel, index)
+}
+
 // relaxConntrack lets a holder continue the TCP connections of another holder. It picks them up in the middle, and its
 // entries from an earlier time as the active holder have outdated sequence numbers.
 func relaxConntrack(sys sysctl.Dir) error {

@@ -99,7 +99,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 	for _, st := range s.stacks {
 		w := st.write(ctx, s.routes(st), &s.cfg)
 		if len(st.holds) > 0 && w.tableErr == nil && (reread || len(s.holds) == 0) {
-			errs = append(errs, relaxConntrack(s.cfg.sysctls()))
+			errs = append(errs, relaxConntrack(s.cfg.sysctls()), s.links.prepareRelay())
 		}
 		if w.reselected {
 			s.cfg.Reselected()

@@ -29,7 +29,7 @@ var List = []Entry{
 	{Package: "cni-plugin/veth", Modules: []string{"veth"}},
 	{Package: "test/topology/tworacks", Slow: 10, Memory: 4096, Timeout: 40 * time.Minute},
 	{Package: "test/topology/twotors", Run: "TestOffload", Slow: 5, Memory: 4096, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload"}},
-	{Package: "felix/egress", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"vxlan", "veth", "nft_dup_ipv4", "nft_dup_ipv6"}},
+	{Package: "felix/egress", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"vxlan", "veth", "nft_dup_ipv4", "nft_dup_ipv6", "sch_fq"}},
 	{Package: "felix/balancer", Slow: 5, Timeout: 20 * time.Minute, Modules: []string{"vxlan", "nft_dup_ipv4", "nft_dup_ipv6", "nft_hash", "sch_fq", "wireguard", "nft_flow_offload"}},
 	{Package: "felix/linkprobe", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"nfnetlink_log", "nft_fib_inet", "sch_netem"}},
 	// The machine has no udev, so /dev/net/tun exists only after its module is loaded.
