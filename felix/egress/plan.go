@@ -32,7 +32,7 @@ func (p *planner) held() (out []netip.Addr) {
 // base returns the objects that depend on the snapshot alone.
 func (p *planner) base(mtu int) []object {
 	held := p.held()
-	out := append(p.fixedChains(p.view, mtu, len(p.holds) > 0 && p.lacks.dup == nil), activeTable, p.natChain(held, p.slots.of))
+	out := append(p.fixedChains(p.view, mtu, len(p.holds) > 0 && p.lacks.dup == nil), activeTable, p.natChain(p.view, held, p.slots.of))
 	out = append(append(out, p.guardRoutes()...), nftObject{owned.RecentSet(setRouteChecks, p.Replace("$addr"))})
 	for name, typ := range setTypes {
 		out = append(out, nftObject{owned.Set(name, p.Replace(typ))})

@@ -211,10 +211,18 @@ func (d dialect) fixedChains(v *view, mtu int, relays bool) []object {
 	return out
 }
 
+// holderDNAT matches a connection to an outside address that the holder's kube-proxy has translated. That is a cluster IP
+// for which the client's node had no rule yet. It must not reach a pod or a node: the client's policy has not seen that
+// backend, and the backend's policy would not see the client.
+const holderDNAT = "ct zone != 0 ct status dnat $ip saddr $aliases"
+
 // natChain returns the chain that translates to the held addresses. It keeps the port of an alias, or drops the packet.
 // Priority 90 precedes natOutgoing and kube-proxy, and the first NAT of a connection is its only one.
-func (d dialect) natChain(held []netip.Addr, of map[netip.Addr]slot) nftObject {
+func (d dialect) natChain(v *view, held []netip.Addr, of map[netip.Addr]slot) nftObject {
 	rules := []string{"oifname $tunnel ct mark & $slots != 0 goto " + chainPorts, "iifname != $tunnel accept"}
+	for _, backends := range []string{list(v.internal), "@nodes"} {
+		rules = append(rules, when(len(held) > 0, "%s $ip daddr %s goto drop-wrong-source", holderDNAT, backends))
+	}
 	for _, a := range held {
 		zone := fmt.Sprintf("ct zone %d ", of[a].table())
 		rules = append(rules,
@@ -229,7 +237,7 @@ func (d dialect) natChain(held []netip.Addr, of map[netip.Addr]slot) nftObject {
 
 // inputChain returns the chain that translates the connections to the holder's own addresses, such as a virtual one.
 func (d dialect) inputChain(held []netip.Addr) nftObject {
-	rules := []string{"iifname != $tunnel accept"}
+	rules := []string{"iifname != $tunnel accept", holderDNAT + " goto drop-wrong-source"}
 	for _, a := range held {
 		rules = append(rules, fmt.Sprintf("ether daddr %s snat $ip to %s", requestMAC(a), a))
 	}

@@ -76,6 +76,31 @@ func TestHolderAddresses(t *testing.T) {
 	}
 }
 
+// TestLaggingProxy has a cluster IP that only the holder translates. Policy on the client's node has not seen the backend.
+func TestLaggingProxy(t *testing.T) {
+	l := newLab(t)
+	client, service := l.c.addPod(via(first)), numbered(96, 0, 1)
+	local, remote := l.a.addPod(nil), l.b.addPod(nil)
+	l.awaitHolder(l.a, l.c)
+	for _, f := range families {
+		translated := func(ns string, backend netip.Addr) flow {
+			udp := newFlow(t, client.ns, ns, backend)
+			port := udp.server.LocalAddr().(*net.UDPAddr).AddrPort().Port()
+			run(t, l.a.ns, fmt.Sprintf("table %s proxy { chain c { type nat hook prerouting priority -100; %[1]s daddr %s udp dport %d dnat to %s; }; }",
+				f.table().Family, service[f], port, backend), "nft", "-f", "-")
+			udp.client = dialUDP(t, client.ns, netip.AddrPortFrom(service[f], port))
+			return udp
+		}
+		for ns, backend := range map[string]netip.Addr{local.ns: local.Addresses[f], remote.ns: remote.Addresses[f], l.a.ns: l.a.addr[f], l.b.ns: l.b.addr[f]} {
+			udp := translated(ns, backend)
+			l.a.drops("wrong-source", udp.send)
+			wantNothing(t, udp.server)
+		}
+		outside := translated(l.server, serverAddr[f])
+		outside.reply([]byte("reply"), outside.request([]byte("request")))
+	}
+}
+
 // TestAPIService checks that only a rule with a destination steers the connections to the API server's Service.
 func TestAPIService(t *testing.T) {
 	l := newLab(t)
