@@ -104,6 +104,7 @@ func TestOnDemand(t *testing.T) {
 		t.Errorf("the router drops packets above 1400 bytes to n0, but the fault is %v", f)
 	}
 	t.Log(f, st.Uplinks)
+	r.until(t, "a latency", func(st *status.Links) bool { return st.Uplinks[0].RoundTrip > 0 })
 	r.each(t, func(p *Prober) error { return p.Test(0) })
 	r.until(t, "no status", func(st *status.Links) bool { return st == nil })
 	if left := sandbox.In(t, r.netns[1], "sh", "-c", "nft list ruleset; cat /proc/net/netfilter/nfnetlink_log"); strings.TrimSpace(left) != "" {

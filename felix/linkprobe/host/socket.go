@@ -71,6 +71,8 @@ type Host struct {
 	sender int
 	log    *nlmsg.Socket
 	route  *nlmsg.Socket
+	// timestamps is set if sender has SO_TIMESTAMP.
+	timestamps bool
 
 	buf      []byte
 	zeros    [MaxMTU]byte
@@ -192,7 +194,7 @@ func (h *Host) Receive(r Receiver, now time.Time) (err error) {
 	for range 1024 { // ends a flood
 		failed := h.log.Receive(func(m nlmsg.Message) error {
 			if m.Type == logPacket && len(m.Body) > 4 {
-				deliver(m.Body[4:], r, now)
+				h.deliver(m.Body[4:], r, now)
 			}
 			return nil
 		})
@@ -206,7 +208,15 @@ func (h *Host) Receive(r Receiver, now time.Time) (err error) {
 	return errFull
 }
 
-func deliver(attributes []byte, r Receiver, now time.Time) {
+// requestTimestamps makes the kernel record the arrival time of all packets, until the socket is closed. Older kernels
+// log a packet without a time otherwise.
+func (h *Host) requestTimestamps() {
+	if !h.timestamps {
+		h.timestamps = unix.SetsockoptInt(h.sender, unix.SOL_SOCKET, unix.SO_TIMESTAMP, 1) == nil
+	}
+}
+
+func (h *Host) deliver(attributes []byte, r Receiver, now time.Time) {
 	var a exchange.Arrival
 	var packet []byte
 	for typ, value := range nlmsg.Attributes(attributes) {
@@ -221,6 +231,9 @@ func deliver(attributes []byte, r Receiver, now time.Time) {
 		case typ == attrPayload:
 			packet = value
 		}
+	}
+	if a.Time.IsZero() {
+		h.requestTimestamps()
 	}
 	ip, ok := parseIP(packet)
 	switch {
