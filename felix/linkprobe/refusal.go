@@ -1,13 +1,10 @@
 package linkprobe
 
 import (
-	"cmp"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -39,7 +36,7 @@ func (l *leaver) refusal(f *status.LinkFault, st *status.Links) string {
 		return "no other uplink has BGP sessions and clean probes in both directions"
 	case slices.ContainsFunc(own.Sessions, indistinct):
 		return "its router has the same link-local address as another one"
-	case slices.ContainsFunc(st.Uplinks, func(u status.Uplink) bool { return strictReversePath(l.cfg.ProcSys, u.Interface) }):
+	case slices.ContainsFunc(st.Uplinks, func(u status.Uplink) bool { return sysctl.Dir{Root: l.cfg.ProcSys}.StrictReversePath(u.Interface) }):
 		return "a strict rp_filter would drop the packets that still arrive on it; set net.ipv4.conf.all.rp_filter=2"
 	case slices.ContainsFunc(st.Uplinks, func(u status.Uplink) bool { return len(u.Sessions) > 0 && l.nat.Masquerades(u.Interface) }):
 		return "the connections of natOutgoing would break; advertise the node's address from a loopback, or set natOutgoingAddress"
@@ -86,13 +83,4 @@ func suspected(u *status.Uplink, node string, st *status.Links) bool {
 	return slices.ContainsFunc(st.Faults, func(f status.LinkFault) bool {
 		return affects(f.LinkCause) || slices.ContainsFunc(f.Alternatives, affects)
 	})
-}
-
-// strictReversePath reports whether a link has rp_filter 1. Linux uses the higher value of the link and of "all".
-func strictReversePath(procSys, link string) bool {
-	read := func(name string) string {
-		text, _ := os.ReadFile(filepath.Join(cmp.Or(procSys, "/proc/sys"), "net/ipv4/conf", name, "rp_filter"))
-		return strings.TrimSpace(string(text))
-	}
-	return max(read("all"), read(link)) == "1"
 }
