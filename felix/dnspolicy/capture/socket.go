@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"os"
 	"syscall"
 	"time"
@@ -24,16 +23,13 @@ const (
 	logConfig    = logPacket | 1
 
 	configCommand = 1 // of both
-	configMode    = 2 // of both
 	queueLength   = 3
 	queueMask     = 4
 	queueFlags    = 5
 	logThreshold  = 5
 	attrVerdict   = 2
 
-	commandBind   = 1
 	commandUnbind = 2
-	copyPacket    = 2
 	flagFailOpen  = 1
 )
 
@@ -41,6 +37,7 @@ const (
 	// maxQueued is higher than the number of packets that fit into the socket, whose overrun the kernel reports.
 	maxQueued     = 65535
 	receiveBuffer = 8 << 20
+	maxPacket     = 65535
 	maxMessage    = 68 << 10
 	// MaxBatch is the highest number of packets of one Receive.
 	MaxBatch = 16
@@ -66,16 +63,10 @@ func Open(ctx context.Context) (*Socket, error) {
 	s := &Socket{sock: sock, dropped: newResender(), file: os.NewFile(uintptr(sock.FD), "nfnetlink_queue")}
 	s.raw, err = s.file.SyscallConn()
 	if err == nil {
-		err = s.bind("NFLOG group", "nfnetlink_log", logConfig, LogGroup, func(e *nlmsg.Encoder) {
-			e.Bytes(configCommand, commandBind)
-			e.Bytes(configMode, 0, 0, 0xff, 0xff, copyPacket, 0)
-			e.Big32(logThreshold, 1)
-		})
+		err = sock.BindLog(LogGroup, maxPacket, func(e *nlmsg.Encoder) { e.Big32(logThreshold, 1) })
 	}
 	if err == nil {
-		err = s.bind("NFQUEUE", "nfnetlink_queue", queueConfig, Queue, func(e *nlmsg.Encoder) {
-			e.Bytes(configCommand, commandBind, 0, 0, 0)
-			e.Bytes(configMode, 0, 0, 0xff, 0xff, copyPacket)
+		err = sock.BindQueue(Queue, maxPacket, func(e *nlmsg.Encoder) {
 			e.Big32(queueLength, maxQueued)
 			e.Big32(queueMask, flagFailOpen)
 			e.Big32(queueFlags, flagFailOpen)
@@ -86,21 +77,6 @@ func Open(ctx context.Context) (*Socket, error) {
 		return nil, err
 	}
 	return s, nil
-}
-
-func (s *Socket) bind(object, module string, msg, number uint16, attrs func(*nlmsg.Encoder)) error {
-	var e nlmsg.Encoder
-	appendMessage(&e, msg, number, attrs)
-	e.RequestAck(0)
-	switch err := s.sock.Request(e.Buf, func(nlmsg.Message) {}); { // the kernel responds during the write
-	case errors.Is(err, unix.EINVAL):
-		return fmt.Errorf("the kernel lacks %s: load the module", module)
-	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EBUSY):
-		return fmt.Errorf("another process is bound to %s %d: give it another number", object, number)
-	case err != nil:
-		return fmt.Errorf("bind %s %d: %w", object, number, err)
-	}
-	return nil
 }
 
 func begin(e *nlmsg.Encoder, msg, number uint16, seq uint32) (at int) {

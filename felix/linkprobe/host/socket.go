@@ -33,14 +33,9 @@ const (
 // The messages and attributes of include/uapi/linux/netfilter/nfnetlink_log.h.
 const (
 	logPacket = unix.NFNL_SUBSYS_ULOG << 8
-	logConfig = logPacket | 1
 
-	configCommand = 1
-	configMode    = 2
 	configBuffer  = 3
 	configTimeout = 4
-	commandBind   = 1
-	copyPacket    = 2
 
 	attrTimestamp = 3
 	attrLink      = 4
@@ -117,22 +112,10 @@ func (h *Host) bindLog() (err error) {
 	if err != nil {
 		return err
 	}
-	var e nlmsg.Encoder
-	at := e.Begin(logConfig, unix.NLM_F_ACK, 0)
-	e.Buf = be.AppendUint16(append(e.Buf, unix.AF_UNSPEC, unix.NFNETLINK_V0), logGroup)
-	e.Bytes(configCommand, commandBind)
-	e.Bytes(configMode, append(be.AppendUint32(nil, ipv6Header+udpHeader+exchange.MaxDatagram), copyPacket, 0)...)
-	e.Big32(configBuffer, logBatch-1024) // leaves room for the kernel's overhead within a power of two
-	e.Big32(configTimeout, 10)           // hundredths of a second
-	e.End(at)
-	switch err := h.log.Request(e.Buf, func(nlmsg.Message) {}); {
-	case errors.Is(err, unix.EINVAL):
-		return errors.New("the kernel lacks nfnetlink_log: load the module")
-	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EBUSY):
-		return fmt.Errorf("another process is bound to NFLOG group %d: give it another number", logGroup)
-	default:
-		return err
-	}
+	return h.log.BindLog(logGroup, ipv6Header+udpHeader+exchange.MaxDatagram, func(e *nlmsg.Encoder) {
+		e.Big32(configBuffer, logBatch-1024) // leaves room for the kernel's overhead within a power of two
+		e.Big32(configTimeout, 10)           // hundredths of a second
+	})
 }
 
 // Close closes the sockets.
