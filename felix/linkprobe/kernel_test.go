@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -159,6 +160,34 @@ func TestLeftoverTable(t *testing.T) {
 	r.until(t, "no table", func(*status.Links) bool {
 		return !strings.Contains(sandbox.In(t, r.netns[0], "nft", "list tables"), "links")
 	})
+}
+
+// TestUnknownConfiguration starts an agent with a left uplink and source NAT, but without a valid BGPConfiguration.
+func TestUnknownConfiguration(t *testing.T) {
+	r := newRouted(t)
+	var left []netip.Addr
+	cfg := testConfig(t, "n0")
+	cfg.NATFile = cfg.File + "-nat"
+	cfg.Leave = func(sessions []netip.Addr) { left = sessions }
+	for file, text := range map[string]string{
+		cfg.File:    `{"fault":{"interface":"eth1"},"sessions":["10.0.9.1"]}`,
+		cfg.NATFile: `{"10.0.0.2":["eth0","eth1"]}`,
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.probers[0] = New(cfg)
+	t.Cleanup(r.probers[0].close)
+	for _, unknown := range []bool{true, true, false} {
+		r.snap.BGP.Unknown = unknown
+		r.publish(t)
+		r.until(t, "one step", func(*status.Links) bool { return true })
+		hasNAT := strings.Contains(sandbox.In(t, r.netns[0], "nft", "list ruleset"), "snat")
+		if hasNAT != unknown || (len(left) > 0) != unknown {
+			t.Errorf("unknown configuration: %t, source NAT: %t, left sessions: %v", unknown, hasNAT, left)
+		}
+	}
 }
 
 func TestRisenCounters(t *testing.T) {

@@ -61,6 +61,8 @@ type Prober struct {
 	task    task.OnDemand
 	wake    chan struct{}
 	nat     *snat.Table
+	// wasLeaving is set if the last known configuration enabled leaving. Only Set uses it.
+	wasLeaving bool
 
 	inMu sync.Mutex // guards in
 	in   input
@@ -89,6 +91,7 @@ func New(cfg Config) *Prober {
 	p.table = owned.New(owned.Links, cfg.Log, p.poke)
 	p.nat = snat.New(cfg.Log, cfg.NATFile, p.poke)
 	p.leaver = loadLeaver(cfg, p.nat)
+	p.wasLeaving = p.leaver.left() || p.nat.InUse()
 	return p
 }
 
@@ -113,6 +116,7 @@ func (p *Prober) Set(snap *model.Snapshot) {
 	if snap.Node(p.cfg.Node) == nil {
 		return
 	}
+	snap = p.keepLeaving(snap)
 	p.nat.Set(snap, snap.Node(p.cfg.Node))
 	leftovers := p.input().snap == nil && p.restore()
 	p.inMu.Lock()
@@ -123,6 +127,18 @@ func (p *Prober) Set(snap *model.Snapshot) {
 		p.task.Start()
 		p.poke()
 	}
+}
+
+// keepLeaving returns a snapshot that enables leaving, if no valid BGPConfiguration is known and the previous agent had
+// it enabled (I4).
+func (p *Prober) keepLeaving(snap *model.Snapshot) *model.Snapshot {
+	if !p.wasLeaving || !snap.BGP.Unknown || snap.BGP.LinkProbes.Continuous {
+		p.wasLeaving = snap.BGP.LinkProbes.MaxLeft > 0
+		return snap
+	}
+	kept := *snap
+	kept.BGP.LinkProbes = model.LinkProbes{Continuous: true, MaxLeft: model.DefaultMaxLeftUplinks}
+	return &kept
 }
 
 // restore applies the previous agent's state, and reports whether there is any.

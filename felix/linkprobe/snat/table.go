@@ -96,6 +96,13 @@ func (t *Table) save() {
 	}
 }
 
+// InUse reports whether any uplink has source NAT.
+func (t *Table) InUse() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.uplinks) > 0
+}
+
 // Err returns the error of the last write.
 func (t *Table) Err() error {
 	t.mu.Lock()
