@@ -96,6 +96,8 @@ func TestSuggest(t *testing.T) {
 		c.visits(t, other)
 		b.previewFlows(t, suggested, "[[other.example.com] [] []]")
 		b.apply(t, "shop", suggested)
+		// The recorder evaluates the same rules as explain. They follow the kernel's a moment later.
+		b.prints(t, "explain shop/web "+other+":443", "does not arrive")
 
 		b.publish("next.cdn.test", 3600)
 		b.mock.Alias(api, 3600, "next.cdn.test")
