@@ -96,6 +96,8 @@ const hostAffinity = "host:"
 type Slot struct {
 	Handle string            // who has it; empty: free
 	Attrs  map[string]string // immutable; nil when free
+	// Alternate are the attributes of a virtual machine's second pod during a live migration. They are immutable.
+	Alternate map[string]string
 	// ReleasedAt is when a free address was given back; zero once it has rested for the
 	// cooldown, and for one that was never used. One that was asked for by name while it
 	// rested keeps it beside the stash mark.

@@ -34,6 +34,10 @@ type AddressRequest struct {
 	EachFamily bool
 	// PodCIDR limits the automatic choice to pools that take their blocks from the Node's podCIDRs.
 	PodCIDR bool
+	// Owner requests that workload's persistent addresses.
+	Owner AddressOwner
+	// MigrationTarget shares the owner's addresses with the pod that holds them.
+	MigrationTarget bool
 }
 
 // Endpoint is one attached pod interface on this node: what was promised to the pod (the
@@ -51,6 +55,11 @@ type Endpoint struct {
 	NetNSInode     uint64        `json:"netnsInode,omitempty"`     // inode of the pod's network namespace, to recognise it
 	NetNSHandle    string        `json:"netnsHandle,omitempty"`    // of that namespace; see internal/kernel/podns
 	SettingsDigest string        `json:"settingsDigest,omitempty"` // of the network configuration it was wired with
+
+	// Owner is set if the addresses are persistent.
+	Owner AddressOwner `json:"owner,omitzero"`
+	// Standby is set while the virtual machine runs in another pod with the same addresses. The pod has no route.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // Wired reports whether the endpoint's link was set up and ADD got as far as answering.

@@ -74,10 +74,12 @@ type Felix struct {
 	LogLevel slog.Level `json:"LogLevel,omitzero"`
 	Metrics  Metrics    `json:"Metrics,omitzero"`
 
-	WireGuard WireGuard    `json:"WireGuard,omitzero"`
-	Egress    EgressConfig `json:"Egress,omitzero"`
-	FlowLogs  FlowLogs     `json:"FlowLogs,omitzero"`
-	DNS       DNS          `json:"DNS,omitzero"`
+	WireGuard WireGuard `json:"WireGuard,omitzero"`
+
+	LiveMigration LiveMigration `json:"LiveMigration,omitzero"`
+	Egress        EgressConfig  `json:"Egress,omitzero"`
+	FlowLogs      FlowLogs      `json:"FlowLogs,omitzero"`
+	DNS           DNS           `json:"DNS,omitzero"`
 }
 
 // FlowLogs holds the flowLogs fields of a FelixConfiguration.

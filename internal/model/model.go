@@ -277,6 +277,8 @@ type Block struct {
 	// Stranger is the generation of the block's object if no agent wrote it, else 0: another client of Calico's
 	// IPAM may have taken or freed addresses. Known of blocks that are read in full.
 	Stranger int64 `json:"Stranger"`
+	// Shared are the addresses of migrating virtual machines, sorted. Only blocks that are read in full have them.
+	Shared []SharedAddress `json:"Shared,omitempty"`
 }
 
 // NodeMark returns what stands for a node in labels: 16 hex digits, whatever the length of
@@ -298,6 +300,8 @@ type IPAMConfig struct {
 	AutoAllocateBlocks bool          `json:"AutoAllocateBlocks"`
 	MaxBlocksPerHost   int           `json:"MaxBlocksPerHost"` // never 0: defaulted to 20
 	Cooldown           time.Duration `json:"Cooldown"`         // how long a released address is not reused
+	// NoVMPersistence is set by kubeVirtVMAddressPersistence: Disabled.
+	NoVMPersistence bool `json:"NoVMPersistence,omitempty"`
 }
 
 // BGPConfig is the BGPConfiguration "default" merged with "node.<name>" for this node.

@@ -60,7 +60,8 @@ type Status struct {
 	WireGuard   *WireGuard   `json:"wireGuard,omitempty"`   // nil: disabled
 	Balancer    *Balancer    `json:"balancer,omitempty"`    // nil: disabled
 	Links       *Links       `json:"links,omitempty"`       // nil: no link probes run
-	Egress      *Egress      `json:"egress,omitempty"`      // nil: disabled
+	Migrations  []Migration  `json:"migrations,omitempty"`
+	Egress      *Egress      `json:"egress,omitempty"` // nil: disabled
 
 	Takeover *takeover.NodeStatus `json:"takeover,omitempty"` // nil: no takeover from Calico is in progress
 	// Passive is set while the agent only observes a node of Calico. It then has no speaker, routes or rules.
