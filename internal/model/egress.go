@@ -103,6 +103,8 @@ type EgressPod struct {
 type EgressClient struct {
 	Node      string
 	Addresses []netip.Addr // the egress addresses, sorted; this node holds each
+	// OtherNodes have pods with the same address and selection, as in a live migration. They are sorted.
+	OtherNodes []string
 }
 
 // EgressRange selects the local pods within Source. A directory datastore uses it, because it has no Pod objects.

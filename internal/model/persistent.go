@@ -29,6 +29,14 @@ type AddressOwner struct {
 	MigrationUID string `json:"migrationUID,omitempty"`
 }
 
+// Ref returns KIND/NAME, or "" for the zero value.
+func (o AddressOwner) Ref() string {
+	if o.Kind == "" {
+		return ""
+	}
+	return o.Kind + "/" + o.Name
+}
+
 // SharedAddress is a virtual machine's address with an alternate holder in its block. That is the target of a live
 // migration before the switch, and the source after it.
 type SharedAddress struct {

@@ -307,6 +307,9 @@ type PolicyEndpoint struct {
 	// Unknown: the pod is attached here and its object was never seen. Nothing passes; no
 	// selector selects it.
 	Unknown bool `json:"unknown,omitempty"`
+	// Standby and Owner are those of an attached pod's Endpoint. Owner is KIND/NAME, and policies do not use it.
+	Standby bool   `json:"standby,omitempty"`
+	Owner   string `json:"owner,omitempty"`
 	// AllowedSources are prefixes that a workload may send from beside its addresses
 	// (cni.projectcalico.org/allowedSourcePrefixes).
 	AllowedSources []netip.Prefix `json:"sources,omitempty"`
