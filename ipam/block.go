@@ -50,6 +50,7 @@ type Store interface {
 type Query struct {
 	Owner    string // those that this node owns
 	Borrower string // those of others in which this node has addresses, or waits for one
+	Handle   string // those with an address of this persistent handle
 }
 
 // Selects reports whether q selects b.
@@ -59,6 +60,8 @@ func (q Query) Selects(b *Block) bool {
 		return b.Node() == q.Owner
 	case q.Borrower != "":
 		return slices.Contains(b.Borrowers(), q.Borrower) || slices.Contains(b.Waiting, model.NodeMark(q.Borrower))
+	case q.Handle != "":
+		return slices.ContainsFunc(b.Slots, func(s Slot) bool { return s.Handle == q.Handle })
 	}
 	return true
 }
@@ -142,17 +145,18 @@ func (b *Block) Node() string {
 	return n
 }
 
-// Borrowers returns the nodes that have addresses in the block and do not own it, sorted.
+// Borrowers returns the nodes that have addresses in the block and do not own it, sorted. Alternate holders count.
 func (b *Block) Borrowers() []string {
 	var out []string
 	owner := b.Node()
 	for _, s := range b.Slots {
-		node := s.Attrs[AttrNode]
-		if s.Handle == "" || node == "" || node == owner {
-			continue
-		}
-		if i, ok := slices.BinarySearch(out, node); !ok {
-			out = slices.Insert(out, i, node)
+		for _, node := range [...]string{s.Attrs[AttrNode], s.Alternate[AttrNode]} {
+			if s.Handle == "" || node == "" || node == owner {
+				continue
+			}
+			if i, ok := slices.BinarySearch(out, node); !ok {
+				out = slices.Insert(out, i, node)
+			}
 		}
 	}
 	return out
@@ -211,7 +215,7 @@ func (b *Block) Equal(o *Block) bool {
 	return b.CIDR == o.CIDR && b.Affinity == o.Affinity && b.ClaimTime.Equal(o.ClaimTime) &&
 		slices.Equal(b.Unallocated, o.Unallocated) && slices.Equal(b.Waiting, o.Waiting) &&
 		slices.EqualFunc(b.Slots, o.Slots, func(x, y Slot) bool {
-			return x.Handle == y.Handle && x.ReleasedAt.Equal(y.ReleasedAt) && maps.Equal(x.Attrs, y.Attrs)
+			return x.Handle == y.Handle && x.ReleasedAt.Equal(y.ReleasedAt) && maps.Equal(x.Attrs, y.Attrs) && maps.Equal(x.Alternate, y.Alternate)
 		})
 }
 

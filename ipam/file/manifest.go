@@ -87,6 +87,14 @@ func encode(b *ipam.Block, seq uint64) []byte {
 		line("  attributes: []")
 		return out
 	}
+	holder := func(field string, attrs map[string]string) {
+		if len(attrs) > 0 {
+			line("    ", field, ":")
+		}
+		for _, k := range slices.Sorted(maps.Keys(attrs)) {
+			line("      ", quote(k), ": ", quote(attrs[k]))
+		}
+	}
 	line("  attributes:")
 	for _, a := range m.Spec.Attributes {
 		bullet := "  - "
@@ -97,12 +105,8 @@ func encode(b *ipam.Block, seq uint64) []byte {
 		if a.ReleasedAt != nil {
 			line(bullet, "releasedAt: ", quote(a.ReleasedAt.Format(time.RFC3339)))
 		}
-		if len(a.ActiveOwnerAttrs) > 0 {
-			line("    secondary:")
-			for _, k := range slices.Sorted(maps.Keys(a.ActiveOwnerAttrs)) {
-				line("      ", quote(k), ": ", quote(a.ActiveOwnerAttrs[k]))
-			}
-		}
+		holder("secondary", a.ActiveOwnerAttrs)
+		holder("alternateOwnerAttrs", a.AlternateOwnerAttrs)
 	}
 	return out
 }

@@ -14,7 +14,7 @@ import (
 // returns the object as it then is. Nothing else of the block changes. What cannot be
 // written is tried again at the next list.
 func (s *Store) mend(ctx context.Context, o *object) *object {
-	if !s.mends(o.block) || blockroutes.Noted(o.annotations, o.cidr, &o.typed, o.generation) {
+	if !s.mends(o.block) || blockroutes.Noted(o.annotations, o.cidr, &o.typed, o.generation) && Indexed(o.block) {
 		return o
 	}
 	written, err := s.write(ctx, o.block, o)

@@ -136,8 +136,11 @@ func (s *Store) encode(b *ipam.Block, old *object, annotate bool) ([]byte, error
 // with its first address in the block, or when it begins to wait for one, and goes with its
 // last, or when it waits no longer.
 func (s *Store) labels(b *ipam.Block, old map[string]string) map[string]string {
-	out := map[string]string{}
+	out := HandleLabels(b)
 	for k, v := range old {
+		if strings.HasPrefix(k, HandlePrefix) {
+			continue
+		}
 		mark, borrower := strings.CutPrefix(k, BorrowerPrefix)
 		if borrower && (s.cfg.Node == "" || k == BorrowerLabel(s.cfg.Node)) && !slices.Contains(b.Waiting, mark) {
 			continue
@@ -212,5 +215,6 @@ func sameHolder(old, now *v3.AllocationAttribute) bool {
 		}
 		return ""
 	}
-	return handle(old) == handle(now) && maps.Equal(old.ActiveOwnerAttrs, now.ActiveOwnerAttrs) && old.ReleasedAt.Equal(now.ReleasedAt)
+	return handle(old) == handle(now) && maps.Equal(old.ActiveOwnerAttrs, now.ActiveOwnerAttrs) &&
+		maps.Equal(old.AlternateOwnerAttrs, now.AlternateOwnerAttrs) && old.ReleasedAt.Equal(now.ReleasedAt)
 }

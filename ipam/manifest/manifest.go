@@ -14,6 +14,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
 )
 
@@ -70,7 +71,8 @@ func ToV3(b *ipam.Block, seq uint64) *v3.IPAMBlock {
 			continue
 		}
 		at := slices.IndexFunc(index[s.Handle], func(k int) bool {
-			return maps.Equal(out.Spec.Attributes[k].ActiveOwnerAttrs, s.Attrs) && out.Spec.Attributes[k].ReleasedAt == nil
+			a := &out.Spec.Attributes[k]
+			return maps.Equal(a.ActiveOwnerAttrs, s.Attrs) && maps.Equal(a.AlternateOwnerAttrs, s.Alternate) && a.ReleasedAt == nil
 		})
 		if at >= 0 && s.ReleasedAt.IsZero() {
 			out.Spec.Allocations[i] = &index[s.Handle][at]
@@ -78,7 +80,7 @@ func ToV3(b *ipam.Block, seq uint64) *v3.IPAMBlock {
 		}
 		n := len(out.Spec.Attributes)
 		handle := s.Handle
-		out.Spec.Attributes = append(out.Spec.Attributes, v3.AllocationAttribute{HandleID: &handle, ActiveOwnerAttrs: s.Attrs, ReleasedAt: released(s)})
+		out.Spec.Attributes = append(out.Spec.Attributes, v3.AllocationAttribute{HandleID: &handle, ActiveOwnerAttrs: s.Attrs, AlternateOwnerAttrs: s.Alternate, ReleasedAt: released(s)})
 		index[s.Handle] = append(index[s.Handle], n)
 		out.Spec.Allocations[i] = &n
 	}
@@ -129,7 +131,7 @@ func FromV3(in *v3.IPAMBlock) (*ipam.Block, error) {
 		attr := &in.Spec.Attributes[*n]
 		switch {
 		case attr.HandleID != nil && *attr.HandleID != "":
-			b.Slots[i] = ipam.Slot{Handle: *attr.HandleID, Attrs: attr.ActiveOwnerAttrs}
+			b.Slots[i] = ipam.Slot{Handle: *attr.HandleID, Attrs: attr.ActiveOwnerAttrs, Alternate: attr.AlternateOwnerAttrs}
 			if attr.ReleasedAt != nil {
 				b.Slots[i].ReleasedAt = attr.ReleasedAt.UTC()
 			}
@@ -137,7 +139,7 @@ func FromV3(in *v3.IPAMBlock) (*ipam.Block, error) {
 			b.Slots[i] = ipam.Slot{ReleasedAt: attr.ReleasedAt.UTC()}
 			resting[*n] = append(resting[*n], i)
 		default: // allocated by something that keeps no handles: not ours to give
-			b.Slots[i] = ipam.Slot{Handle: "unknown", Attrs: attr.ActiveOwnerAttrs}
+			b.Slots[i] = ipam.Slot{Handle: "unknown", Attrs: attr.ActiveOwnerAttrs, Alternate: attr.AlternateOwnerAttrs}
 		}
 	}
 	seen := make([]bool, len(b.Slots))
@@ -162,7 +164,13 @@ func FromV3(in *v3.IPAMBlock) (*ipam.Block, error) {
 		return nil, err
 	}
 	if len(in.Labels) > 0 {
-		b.Waiting = blockroutes.Waiting(in.Labels, blockroutes.Of(cidr, &in.Spec))
+		routes := blockroutes.Of(cidr, &in.Spec)
+		for i, s := range b.Slots {
+			if node := s.Alternate[ipam.AttrNode]; node != "" { // it has a borrower's label, and does not wait
+				routes.Lent = append(routes.Lent, model.Loan{Addr: b.Addr(i), Node: node})
+			}
+		}
+		b.Waiting = blockroutes.Waiting(in.Labels, routes)
 	}
 	return b, nil
 }
