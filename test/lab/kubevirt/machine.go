@@ -169,6 +169,7 @@ func (m *Machine) newPod(node string) *corev1.Pod {
 		"kubevirt.io":            "virt-launcher",
 		"kubevirt.io/created-by": m.InstanceUID,
 		"vm.kubevirt.io/name":    fmt.Sprintf("%.63s", m.Name),
+		"vmi.kubevirt.io/id":     fmt.Sprintf("%.63s", m.Name),
 	})
 	if m.EditPod != nil {
 		m.EditPod(pod)

@@ -106,7 +106,7 @@ func (g *Migration) enter(ctx context.Context, phase Phase) error {
 	case Pending:
 		return g.setStatus(ctx, fields{"phase": phase, "migrationState": fields{"sourcePod": g.Source.Name}})
 	case DomainReady:
-		return g.machine.markPod(ctx, g.Target, "annotations", "kubevirt.io/migration-target-start-timestamp", metav1.Now().String())
+		return g.machine.markPod(ctx, g.Target, "annotations", "kubevirt.io/migration-target-ready-timestamp", metav1.Now().String())
 	case Moved:
 		return nil
 	case Succeeded:
