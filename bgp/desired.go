@@ -32,6 +32,8 @@ type Input struct {
 	Workloads []model.Workload
 	// Egress are the egress addresses for which this node translates.
 	Egress []model.EgressHold
+	// Migrating are the addresses of migrating virtual machines that this node advertises.
+	Migrating map[netip.Addr]model.Preference
 }
 
 // Desired returns the speaker that this node should run, without routes to Services, and what in the datastore keeps it
@@ -83,6 +85,7 @@ func Desired(in Input) (*Speaker, []model.Problem) {
 	slices.SortFunc(s.Peers, func(a, b Peer) int { return a.Addr.Compare(b.Addr) })
 	s.Awaited = b.awaited
 	s.Adverts = b.adverts()
+	b.addMigrating(s)
 	b.addEgress(s)
 	s.Own = addresses(b.self)
 	s.Near = b.near()

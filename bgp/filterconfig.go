@@ -30,6 +30,7 @@ func (b *builder) filter(s *Speaker) {
 	b.priorities(s)
 	if len(s.Filters) > 0 {
 		s.Priority4, s.Priority6 = b.Snapshot.BGP.RoutePriority4, b.Snapshot.BGP.RoutePriority6
+		s.ElevatedPriorities = b.elevatedPriorities(s.Filters)
 	}
 }
 

@@ -75,6 +75,8 @@ type Speaker struct {
 	Links []Link
 	// Priority4 and Priority6 are those that filters see of what this node originates.
 	Priority4, Priority6 int
+	// ElevatedPriorities are those of migrated virtual machines. They are set only if an export rule has a priority.
+	ElevatedPriorities []int
 }
 
 // Direct are the nodes, by their addresses, that have a session of their own with an external peer.

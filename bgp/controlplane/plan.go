@@ -41,6 +41,7 @@ type plan struct {
 	snap       *model.Snapshot // nil before the first
 	links      []bgp.Link      // read only if a BGPFilter names an interface
 	hostRoutes []netip.Addr
+	migrating  map[netip.Addr]model.Preference
 	peering    []model.Workload // the pods that are peers
 	pools      pastPools
 	down       downSessions
@@ -148,7 +149,7 @@ func (p *plan) update() {
 	speaker, problems := bgp.Desired(bgp.Input{
 		Snapshot: p.snap, Node: p.node, Local: p.hostRoutes, Known: p.pools.known, Links: p.links,
 		Routers: p.parts.discovered(), Addresses: p.host.Addresses(), Workloads: p.peering, Egress: p.egress,
-		Gateways: p.parts.defaultGateways(),
+		Gateways: p.parts.defaultGateways(), Migrating: p.migrating,
 	})
 	for _, problem := range problems {
 		if !slices.Contains(p.problems, problem) {

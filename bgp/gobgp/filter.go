@@ -53,7 +53,7 @@ func (f filterGroup) sameFilters(o filterGroup) bool {
 }
 
 func filters(s *bgp.Speaker) filterConfig {
-	f := filterConfig{speaker: bgp.Speaker{Filters: s.Filters, Links: s.Links, Priority4: s.Priority4, Priority6: s.Priority6}}
+	f := filterConfig{speaker: bgp.Speaker{Filters: s.Filters, Links: s.Links, Priority4: s.Priority4, Priority6: s.Priority6, ElevatedPriorities: s.ElevatedPriorities}}
 	links := map[string][]string{}
 	for _, p := range s.Peers {
 		if z := p.Addr.Zone(); z != "" {
@@ -338,8 +338,8 @@ func (w *policyBuilder) sourceCases(x filterGroup, v6 bool, r model.FilterRule) 
 	if v6 {
 		normal = w.speaker.Priority6
 	}
-	if w.export && !r.Remote && (r.Priority == 0 || r.Priority == normal) { // the caller matches the interface by its tag
-		out = append(out, sourceCase{route: api.Conditions_ROUTE_TYPE_LOCAL})
+	if w.export && !r.Remote { // the caller matches the interface by its tag
+		out = append(out, w.ownCases(r.Priority, normal)...)
 	}
 	for _, external := range []bool{true, false} {
 		if !w.export && external != x.external {

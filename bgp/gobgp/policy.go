@@ -335,6 +335,7 @@ func (l *life) applyPolicy(ctx context.Context, want *bgp.Speaker) error {
 	name := exportName(p.generation)
 	sets, export := c.filters.addFilters(exportPolicy(p.generation, c))
 	sets = append(sets, addExportChecks(export, c.localPrefs)...)
+	sets = append(sets, addElevatedTags(export, c.filters.speaker.ElevatedPriorities)...)
 	more, imports := c.filters.addFilters(importPolicy(p.generation, c))
 	more = append(more, addImportChecks(imports, c.own)...)
 	linkSets, links := linkPolicy(p.generation, c.filters.linkTags)

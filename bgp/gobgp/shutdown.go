@@ -26,7 +26,7 @@ import (
 // (pkg/server/server.go).
 
 // gracefulShutdown is the community GRACEFUL_SHUTDOWN (RFC 8326).
-const gracefulShutdown = "65535:0"
+const gracefulShutdown = bgp.GracefulShutdown
 
 // shutdownLocalPref is the LOCAL_PREF of routes that are about to be withdrawn. RFC 8326 recommends 0, but GoBGP v3's
 // policies treat 0 as "do not change" (internal/pkg/table/policy.go, NewLocalPrefAction). The difference matters only

@@ -1,0 +1,46 @@
+package bgp
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// GracefulShutdown is the community GRACEFUL_SHUTDOWN (RFC 8326).
+const GracefulShutdown = "65535:0"
+
+// addMigrating adds or replaces the host routes of migrating virtual machines. Every router must prefer the target's
+// route to the source's, without a route policy.
+func (b *builder) addMigrating(s *Speaker) {
+	for addr, preference := range b.Migrating {
+		prefix := netip.PrefixFrom(addr, addr.BitLen())
+		if pool := b.pool(prefix); pool != nil && pool.DisableBGPExport {
+			continue
+		}
+		a := b.described(Advert{Prefix: prefix})
+		switch preference {
+		case model.PreferenceDemoted:
+			// Some routers ignore the community, and some remove private AS numbers.
+			a = a.with(GracefulShutdown)
+			a.Padding = rankPadding
+			a.LocalPref = 1
+		case model.PreferenceElevated:
+			// Calico's nodes turn this value into the kernel's metric.
+			a.LocalPref = uint32(model.FilterPriority - b.Snapshot.Felix.LiveMigration.ElevatedPriority(addr))
+		}
+		s.Adverts = Apply(s.Adverts, []Change{{Advert: a}})
+	}
+}
+
+// elevatedPriorities returns the priorities of elevated routes, if an export rule of the filters matches on priority.
+func (b *builder) elevatedPriorities(filters []model.BGPFilter) (out []int) {
+	hasPriority := func(r model.FilterRule) bool { return r.Priority != 0 }
+	for _, family := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		matches := func(f model.BGPFilter) bool { return slices.ContainsFunc(f.Rules(true, family.Is6()), hasPriority) }
+		if slices.ContainsFunc(filters, matches) {
+			out = append(out, b.Snapshot.Felix.LiveMigration.ElevatedPriority(family))
+		}
+	}
+	return slices.Compact(out)
+}
