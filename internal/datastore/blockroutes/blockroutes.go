@@ -67,6 +67,7 @@ func Of(cidr netip.Prefix, s *v3.IPAMBlockSpec) model.Block {
 			if node := a.ActiveOwnerAttrs[attrNode]; node != out.Node && !free && nodeName.MatchString(node) {
 				out.Lent = append(out.Lent, model.Loan{Addr: addr, Node: node})
 			}
+			out.Shared = appendShared(out.Shared, addr, a)
 		}
 		addr = addr.Next()
 	}

@@ -38,6 +38,9 @@ func Waiting(labels map[string]string, b model.Block) []string {
 	for _, l := range b.Lent {
 		holds[model.NodeMark(l.Node)] = true
 	}
+	for _, s := range b.Shared {
+		holds[model.NodeMark(s.Alternate.Node)] = true
+	}
 	out = slices.DeleteFunc(out, func(mark string) bool { return holds[mark] })
 	if len(out) == 0 {
 		return nil

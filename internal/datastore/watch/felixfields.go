@@ -70,6 +70,10 @@ func felixFields(s *v3.FelixConfigurationSpec, out *felixSettings) []felixField 
 		bind("egressIPVXLANVNI", s.EgressIPVXLANVNI, intParser(1, maxEgressVNI, "4097"), &d.Egress.VNI),
 		bind("egressIPRoutingRulePriority", s.EgressIPRoutingRulePriority, intParser(1, 32765, "100"), &d.Egress.RulePriority),
 
+		bind("ipv4ElevatedRoutePriority", s.IPv4ElevatedRoutePriority, parseElevatedPriority, &d.LiveMigration.Priority4),
+		bind("ipv6ElevatedRoutePriority", s.IPv6ElevatedRoutePriority, parseElevatedPriority, &d.LiveMigration.Priority6),
+		bind("liveMigrationRouteConvergenceTime", s.LiveMigrationRouteConvergenceTime, parseConvergenceTime, &d.LiveMigration.Convergence),
+
 		bind("flowLogsLocalReporter", s.FlowLogsLocalReporter, parseLocalReporter, &d.FlowLogs.Enabled),
 		bind("flowLogsGoldmaneServer", s.FlowLogsGoldmaneServer, parseGoldmaneServer, &out.goldmane),
 		bind("flowLogsFileEnabled", s.FlowLogsFileEnabled, parseBool, &d.FlowLogs.File),
