@@ -33,7 +33,10 @@ func (a *Allocator) compareHolds(b *Block) (dirty bool) {
 	for addr, h := range a.state.byBlock[b.CIDR] {
 		s := b.Slots[b.Ordinal(addr)]
 		stash := s.Handle == a.stashHandle()
+		persistent, write := a.comparePersistent(b, h)
 		switch {
+		case persistent:
+			dirty = dirty || write
 		case h.state == freeing && (stash || s.Handle == h.handle && h.handle != ""):
 			dirty = dirty || !h.taken
 		case h.state == freeing && !h.taken:
@@ -86,6 +89,8 @@ func (a *Allocator) adoptMarks(b *Block) (dirty bool) {
 			continue
 		}
 		addr := b.Addr(i)
+		persistent := s.Persistent()
+		s = a.localView(s)
 		switch {
 		case a.state.holds[addr] != nil:
 			delete(a.orphans, addr)
@@ -97,11 +102,11 @@ func (a *Allocator) adoptMarks(b *Block) (dirty bool) {
 		case s.Handle == a.stashHandle() && s.ReleasedAt.Add(a.cooldown()).After(a.cfg.Now()):
 			a.record(record{Kind: recFree, Addrs: []netip.Addr{addr}, Block: b.CIDR, At: s.ReleasedAt})
 			dirty = true
-		case s.Handle == a.stashHandle() && a.adopt:
+		case s.Handle == a.stashHandle() && a.adopt && s.Attrs[AttrClaim] == "":
 			found = append(found, addr)
 		case s.Handle == a.stashHandle():
 			used = append(used, addr)
-		case s.Attrs[AttrNode] == a.cfg.Node && a.abandoned(addr, s):
+		case s.Attrs[AttrNode] == a.cfg.Node && (persistent && a.unlinked(addr) || a.abandoned(addr, s)):
 			a.log.Info("address released: the pod's link is gone", "address", addr.String(), "handle", s.Handle)
 			a.record(record{Kind: recFree, Addrs: []netip.Addr{addr}, Block: b.CIDR, Handle: s.Handle, At: a.cfg.Now()})
 			dirty = true
@@ -120,7 +125,7 @@ func (a *Allocator) adoptMarks(b *Block) (dirty bool) {
 		delete(a.orphans, addr)
 	}
 	for addr, o := range a.orphans {
-		if o.block == b.CIDR && b.Slots[b.Ordinal(addr)].Handle != o.handle {
+		if o.block == b.CIDR && a.localView(b.Slots[b.Ordinal(addr)]).Handle != o.handle {
 			delete(a.orphans, addr)
 		}
 	}

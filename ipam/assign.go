@@ -35,7 +35,8 @@ func (a *Allocator) lock(ctx context.Context, container string) (unlock func(), 
 
 // Assign gives addresses to an attachment. When it returns they are in the journal, on
 // disk. The same key gets the same addresses again, whatever else the request says. In
-// the usual case the addresses come out of the stash and the Store is not called.
+// the usual case the addresses come out of the stash and the Store is not called. A request with an
+// Owner always needs the Store.
 //
 // Errors: ErrNotReady, ErrNoPool, ErrExhausted, and for requested addresses
 // ErrAddressInUse, ErrNotInPool and ErrReserved; anything else is the Store's or the
@@ -80,6 +81,15 @@ func (a *Allocator) assign(ctx context.Context, req model.AddressRequest) (model
 	if len(req.NoIPAM) > 0 {
 		a.mu.Unlock()
 		return a.assignOutside(req)
+	}
+	if req.Owner.Kind != "" {
+		a.mu.Unlock()
+		ep, err := a.assignPersistent(ctx, req)
+		if !errors.Is(err, errOrdinary) {
+			return ep, err
+		}
+		a.log.Warn("the pod gets ordinary addresses", "pod", req.Namespace+"/"+req.Pod, "reason", err)
+		a.mu.Lock()
 	}
 	wants, err := a.wants(req)
 	a.mu.Unlock()
@@ -152,6 +162,16 @@ func (a *Allocator) recordEndpoint(ep model.Endpoint, blocks []netip.Prefix) *ba
 	return b
 }
 
+// deleteEndpoint releases an endpoint and makes its blocks dirty. a.mu is held.
+func (a *Allocator) deleteEndpoint(key model.AttachmentKey) {
+	at := a.state.endpoints[key]
+	for _, block := range at.blocks {
+		a.touch(block)
+	}
+	a.urgent = a.urgent || at.ep.Owner.Kind != "" // the owner's next pod waits for the write
+	a.record(record{Kind: recDel, Key: &key, At: a.cfg.Now()})
+}
+
 // touch notes that a block has to be written. An address without a block, which was given
 // without IPAM, has nothing to write. a.mu is held.
 func (a *Allocator) touch(block netip.Prefix) {
@@ -207,6 +227,7 @@ func (a *Allocator) Wired(ctx context.Context, ep model.Endpoint) error {
 		return fmt.Errorf("wired %s: there is no such endpoint with addresses %v", ep.Key, ep.Addresses)
 	}
 	ep.Addresses = slices.Clone(ep.Addresses)
+	ep.Owner, ep.Standby = at.ep.Owner, at.ep.Standby // SetStandby may have been called since Assign
 	b := a.record(record{Kind: recSet, Endpoint: &ep, Blocks: at.blocks, At: at.at})
 	a.mu.Unlock()
 	if err := a.journal.commit(b, false); err != nil {
@@ -253,12 +274,8 @@ func (a *Allocator) release(ctx context.Context, network, containerID, ifName st
 	}
 
 	a.mu.Lock()
-	now := a.cfg.Now()
 	for _, ep := range out {
-		for _, block := range a.state.endpoints[ep.Key].blocks {
-			a.touch(block)
-		}
-		a.record(record{Kind: recDel, Key: &ep.Key, At: now})
+		a.deleteEndpoint(ep.Key)
 	}
 	out = append(out, a.releaseOrphans(network, containerID, ifName)...)
 	a.mu.Unlock()

@@ -50,7 +50,7 @@ type Store interface {
 type Query struct {
 	Owner    string // those that this node owns
 	Borrower string // those of others in which this node has addresses, or waits for one
-	Handle   string // those with an address of this persistent handle
+	Handle   string // those with this persistent handle, or a claim on it
 }
 
 // Selects reports whether q selects b.
@@ -61,7 +61,7 @@ func (q Query) Selects(b *Block) bool {
 	case q.Borrower != "":
 		return slices.Contains(b.Borrowers(), q.Borrower) || slices.Contains(b.Waiting, model.NodeMark(q.Borrower))
 	case q.Handle != "":
-		return slices.ContainsFunc(b.Slots, func(s Slot) bool { return s.Handle == q.Handle })
+		return slices.ContainsFunc(b.Slots, func(s Slot) bool { return s.IndexedHandle() == q.Handle })
 	}
 	return true
 }
@@ -214,9 +214,11 @@ func (b *Block) Check() error {
 func (b *Block) Equal(o *Block) bool {
 	return b.CIDR == o.CIDR && b.Affinity == o.Affinity && b.ClaimTime.Equal(o.ClaimTime) &&
 		slices.Equal(b.Unallocated, o.Unallocated) && slices.Equal(b.Waiting, o.Waiting) &&
-		slices.EqualFunc(b.Slots, o.Slots, func(x, y Slot) bool {
-			return x.Handle == y.Handle && x.ReleasedAt.Equal(y.ReleasedAt) && maps.Equal(x.Attrs, y.Attrs) && maps.Equal(x.Alternate, y.Alternate)
-		})
+		slices.EqualFunc(b.Slots, o.Slots, Slot.equal)
+}
+
+func (s Slot) equal(o Slot) bool {
+	return s.Handle == o.Handle && s.ReleasedAt.Equal(o.ReleasedAt) && maps.Equal(s.Attrs, o.Attrs) && maps.Equal(s.Alternate, o.Alternate)
 }
 
 // set gives slot i to a handle.

@@ -128,7 +128,11 @@ func (a *Allocator) settle(b *Block) int {
 	for addr, h := range a.state.byBlock[b.CIDR] {
 		i := b.Ordinal(addr)
 		s := b.Slots[i]
+		persistent, changed := a.settlePersistent(b, h)
 		switch {
+		case changed:
+			n++
+		case persistent:
 		case h.state == inUse && !h.written && (s.Handle == "" || s.Handle == a.stashHandle() || s.Handle == h.handle || a.superseded(addr, s)):
 			b.set(i, h.handle, a.attributes(h))
 			n++

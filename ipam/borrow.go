@@ -37,7 +37,7 @@ func (a *Allocator) borrow(ctx context.Context, mp *model.Pool, m marks) (int, e
 	strict := a.snap.IPAM.StrictAffinity
 	since := a.cfg.Now().Sub(a.poolState(mp.Name).searched)
 	a.mu.Unlock()
-	s := search{a: a, pool: mp, marks: m, strict: strict, claims: a.mayClaim(mp, model.UseWorkload, thisPool) == nil}
+	s := search{a: a, pool: mp, marks: m, strict: strict, vacant: vacancies{}, claims: a.mayClaim(mp, model.UseWorkload, thisPool) == nil}
 	why := because(ErrExhausted, "no block of another node has a free address")
 	if strict {
 		why = because(ErrExhausted, "IPAMConfiguration strictAffinity forbids borrowing from other nodes' blocks")
@@ -58,6 +58,7 @@ func (a *Allocator) borrow(ctx context.Context, mp *model.Pool, m marks) (int, e
 	}
 	a.mu.Lock()
 	a.poolState(mp.Name).searched = a.cfg.Now()
+	a.poolState(mp.Name).vacant = s.vacant
 	a.mu.Unlock()
 	return 0, a.requestRelease(ctx, s.offer, s.lends, why)
 }
@@ -73,12 +74,16 @@ type search struct {
 	errs   reasons
 	offer  *Block // one of those that lends, as it was read
 	offers int    // how many there were
+	vacant vacancies
 }
 
 func (s *search) run(ctx context.Context) error {
 	own, err := Collect(s.a.cfg.Store.List(ctx, Query{Owner: s.a.cfg.Node}))
 	if err != nil {
 		return err
+	}
+	for _, b := range own {
+		s.vacant.add(s.pool.CIDR, b)
 	}
 	s.try(ctx, own)
 	if s.got >= s.marks.n || s.strict && !s.claims {
@@ -105,6 +110,7 @@ func (s *search) run(ctx context.Context) error {
 			return err
 		}
 		s.consider(b)
+		s.vacant.add(s.pool.CIDR, b)
 		if s.strict || b.Free() == 0 || !fits(s.pool, b.CIDR) {
 			continue
 		}

@@ -64,7 +64,7 @@ type Config struct {
 	BlockIdle time.Duration
 
 	// Patience is how long an ADD waits for what other nodes have put by, once they were asked
-	// for it; default 5 s.
+	// for it, and for the holder of a persistent address to leave; default 5 s.
 	Patience time.Duration
 
 	// Known, if set, says whose addresses somebody knows: a pod in the API or a link in the
@@ -164,6 +164,7 @@ type Allocator struct {
 	adopt           bool      // an unknown stash mark of ours can be believed to be unused
 	closed          bool
 	handedBack      bool // HandBack was called
+	urgent          bool // a holder of a persistent address has changed; Run does not linger
 	tunnels         tunnels
 
 	backup     backup
@@ -259,6 +260,7 @@ func (a *Allocator) Set(s *model.Snapshot) {
 		a.log.Warn("this Node or a block with its addresses was deleted; reading its blocks again before the next allocation")
 	}
 	a.revisit(old, s)
+	a.revisitHolders(old, s)
 	a.noteWaiting(s)
 	if !sameRules(old, s, a.cfg.Node) {
 		a.sortStash()

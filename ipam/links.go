@@ -54,6 +54,11 @@ func (at *attached) equal(o *attached) bool {
 	return o != nil && reflect.DeepEqual(at.ep, o.ep) && slices.Equal(at.blocks, o.blocks)
 }
 
+// olderThan reports whether the journal's record is missing, or lacks a change that the backup has.
+func (at *attached) olderThan(copied *attached) bool {
+	return at == nil || !at.ep.Wired() && copied.ep.Wired() || at.ep.Standby != copied.ep.Standby || !slices.Equal(at.ep.Addresses, copied.ep.Addresses)
+}
+
 // routedBy reports whether the link's routes, if it has any, lead to one of the endpoint's addresses.
 func (at *attached) routedBy(link model.Endpoint) bool {
 	return at != nil && (len(link.Addresses) == 0 ||
@@ -73,7 +78,7 @@ func (a *Allocator) reconcile() error {
 	for key, copied := range saved {
 		link, ok := a.links.of(&copied.ep)
 		at := a.state.endpoints[key]
-		if ok && copied.routedBy(link) && (at == nil || !at.ep.Wired() && copied.ep.Wired() || !slices.Equal(at.ep.Addresses, copied.ep.Addresses)) {
+		if ok && copied.routedBy(link) && at.olderThan(copied) {
 			a.log.Warn("journal lacks a running pod; restored from the backup", "attachment", key.String(), "addresses", copied.ep.Addresses)
 			a.state.set(copied)
 			a.state.whole = false

@@ -61,7 +61,7 @@ func (a *Allocator) withheld(addr netip.Addr) bool {
 // reassigned the address between a revert and the next takeover. a.mu is held.
 func (a *Allocator) superseded(addr netip.Addr, s Slot) bool {
 	_, ok := a.podCIDROf(addr)
-	return ok && s.Attrs[AttrNode] == a.cfg.Node
+	return ok && s.Attrs[AttrNode] == a.cfg.Node && !s.Persistent()
 }
 
 // markGateway gives the podCIDR's gateway address to the IPIP tunnel, as Calico does. It returns false and no error if the

@@ -37,6 +37,7 @@ type pool struct {
 	errAt    time.Time
 	// searched is when all nodes' blocks were last searched, if nothing was found.
 	searched time.Time
+	vacant   vacancies // found by that search
 }
 
 // grow doubles what is put by, once for each refill that ADDs had to wait for. Half of a

@@ -51,9 +51,13 @@ func (a *Allocator) contested() []model.Problem {
 			continue
 		}
 		ep := a.state.endpoints[h.key].ep
+		remedy := "delete one of the two pods"
+		if ep.Owner.Kind != "" { // both pods may have the same name
+			remedy = "stop this sandbox with crictl stopp on node " + a.cfg.Node
+		}
 		out = append(out, model.Problem{
 			Object:  model.Object{Kind: "Pod", Namespace: ep.Namespace, Name: ep.Pod},
-			Message: fmt.Sprintf("(container %s) has the address %s, which block %s allocates to %s; delete one of the two pods", h.key.ContainerID, h.addr, h.block, h.lost),
+			Message: fmt.Sprintf("(container %s) has the address %s, which block %s allocates to %s; %s", h.key.ContainerID, h.addr, h.block, h.lost, remedy),
 		})
 	}
 	slices.SortFunc(out, func(x, y model.Problem) int {

@@ -72,9 +72,13 @@ func (a *Allocator) complete(ep *model.Endpoint, blocks []*Block) {
 	var candidates []netip.Addr
 	for _, b := range blocks {
 		for i, s := range b.Slots {
+			shared := s.Alternate[AttrNode] != ""
+			s = a.localView(s)
 			if s.Handle == handle && s.Attrs[AttrInterface] == ep.Key.IfName && s.Attrs[AttrNode] == a.cfg.Node {
 				candidates = append(candidates, b.Addr(i))
 				ep.Namespace, ep.Pod = s.Attrs[AttrNamespace], s.Attrs[AttrPod]
+				ep.Owner = OwnerOf(s.Attrs)
+				ep.Standby = ep.Standby || shared && len(ep.Addresses) == 0 // its link has no route
 			}
 		}
 	}

@@ -168,6 +168,9 @@ func (a *Allocator) refill(ctx context.Context, name string, urgent bool) error 
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if errors.Is(err, ErrExhausted) {
+		err = p.vacant.explain(err)
+	}
 	switch {
 	case got > 0 || err == nil:
 		p.err = nil

@@ -109,7 +109,7 @@ func (a *Allocator) gather(ctx context.Context, timer *time.Timer) {
 func (a *Allocator) patience() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.sure() || len(a.lowPools()) > 0 || a.tunnels.hurry {
+	if !a.sure() || len(a.lowPools()) > 0 || a.tunnels.hurry || a.urgent {
 		return a.cfg.Batch
 	}
 	for name, p := range a.pools {
@@ -258,6 +258,7 @@ func (a *Allocator) tidy(ctx context.Context) error {
 		}
 	}
 	clear(a.relent)
+	a.urgent = false
 	a.endWaits()
 	a.returnStash()
 	refills := a.lowPools()

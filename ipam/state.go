@@ -35,6 +35,8 @@ type hold struct {
 	queued  bool   // stashed: stands in its pool's stash
 	written bool   // inUse: the block says so
 	lost    string // inUse: to whom else the block gives the address
+
+	revision string // freeing a persistent address: of its block when the release began
 }
 
 // ofTunnel reports whether the address is that of a tunnel.

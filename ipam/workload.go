@@ -18,7 +18,13 @@ const (
 	AttrMigrationUID   = "vmim-uid"
 	AttrStatefulSet    = "statefulset"
 	AttrStatefulSetUID = "statefulset-uid"
+	AttrContainer      = "container" // the sandbox; Calico writes neither this nor AttrInterface
 )
+
+// AttrClaim marks a stash entry that is about to get a persistent handle. Its value is that handle.
+const AttrClaim = "claim"
+
+const attrRetired = "retired"
 
 const (
 	machineInfix     = ".vmi."
@@ -97,8 +103,9 @@ func (s Slot) Workload() (Workload, bool) {
 	if !ok || len(attrs) > 0 && attrs[AttrVMIName] == "" && attrs[AttrStatefulSet] == "" {
 		return Workload{}, false
 	}
-	if w.Name == "" {
-		w.Namespace, w.Name = attrs[AttrNamespace], attrs[AttrVMIName]
+	named := Workload{w.Network, w.Kind, attrs[AttrNamespace], attrs[AttrVMIName]}
+	if w.Name == "" && named.Handle() == s.Handle {
+		return named, true
 	}
 	return w, true
 }
@@ -112,6 +119,17 @@ func (s Slot) Persistent() bool {
 // Vacant reports whether the address is persistent and no pod holds it.
 func (s Slot) Vacant() bool {
 	return s.Attrs[AttrNode] == "" && s.Alternate[AttrNode] == "" && s.Persistent()
+}
+
+// Retired reports whether a vacant address is to be freed at once, because its workload has requested another one.
+func (s Slot) Retired() bool { return s.Attrs[attrRetired] != "" && s.Vacant() }
+
+// IndexedHandle returns the persistent handle that the slot has or claims, or "". Query.Handle selects by it.
+func (s Slot) IndexedHandle() string {
+	if s.Persistent() {
+		return s.Handle
+	}
+	return s.Attrs[AttrClaim]
 }
 
 // HolderOn returns the attributes of the active or alternate holder on a node, or nil.

@@ -14,8 +14,8 @@ func handleLabel(handle string) string { return HandlePrefix + model.NodeMark(ha
 func HandleLabels(b *ipam.Block) map[string]string {
 	out := map[string]string{}
 	for _, s := range b.Slots {
-		if s.Persistent() {
-			out[handleLabel(s.Handle)] = ""
+		if handle := s.IndexedHandle(); handle != "" {
+			out[handleLabel(handle)] = ""
 		}
 	}
 	return out

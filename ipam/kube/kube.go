@@ -317,6 +317,9 @@ func (s *Store) page(ctx context.Context, q ipam.Query, next string) ([]*ipam.Bl
 	objects := make([]*object, 0, len(list.Items))
 	for _, item := range list.Items {
 		o, err := decode(item)
+		if _, has := o.labels[handleLabel(q.Handle)]; has && err != nil {
+			return nil, "", err // or else the workload would get a second address
+		}
 		if err != nil {
 			s.complain(o.name, err.Error(), "ignoring an unreadable block")
 			continue

@@ -1,0 +1,206 @@
+package ipam
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// This file decides which persistent addresses an ADD gets. join.go writes them, and holders.go maintains them.
+
+// errOrdinary makes assign continue with addresses that end with the pod.
+var errOrdinary = errors.New("the addresses are not persistent")
+
+// maxNetworkName leaves 22 characters (132 bits) for the hash in a machine's handle.
+const maxNetworkName = 100
+
+// placedSlot is a slot with its address and block.
+type placedSlot struct {
+	Slot
+	addr  netip.Addr
+	block netip.Prefix
+}
+
+// plan is the work of one attempt to assign persistent addresses.
+type plan struct {
+	standby bool
+	reuse   []placedSlot
+	create  []want
+	retire  []placedSlot // the pod requests other addresses
+}
+
+// assignPersistent gives a pod its owner's addresses. It waits up to Config.Patience for another holder to leave.
+func (a *Allocator) assignPersistent(ctx context.Context, req model.AddressRequest) (model.Endpoint, error) {
+	ep := newEndpoint(req)
+	ep.Owner = req.Owner
+	if err := a.checkNetwork(ep); err != nil {
+		return model.Endpoint{}, err
+	}
+	_, err := a.retryWhilePending(ctx, func() (*hold, error) {
+		j := join{a: a, ep: ep, workload: WorkloadOf(ep)}
+		defer j.finish()
+		return nil, j.run(ctx, req)
+	})
+	if err != nil {
+		return model.Endpoint{}, fmt.Errorf("persistent addresses of %s: %w", WorkloadOf(ep), err)
+	}
+	ep, _ = a.Endpoint(req.Key)
+	return ep, nil
+}
+
+// checkNetwork returns an error if the endpoint's handle could also be that of another workload or interface.
+func (a *Allocator) checkNetwork(ep model.Endpoint) error {
+	parsed, _ := parseHandle(WorkloadOf(ep).Handle())
+	if parsed.Network != ep.Network || len(ep.Network) > maxNetworkName {
+		return unsupported(ep.Owner, fmt.Sprintf("the network name %q has a part .vmi or .sts, or more than %d characters; rename the network", ep.Network, maxNetworkName))
+	}
+	for _, other := range a.Endpoints() {
+		if other.Key.ContainerID == ep.Key.ContainerID && other.Network == ep.Network {
+			return fmt.Errorf("%w: the pod's interface %s is on the same network", errOrdinary, other.Key.IfName)
+		}
+	}
+	return nil
+}
+
+// unsupported fails the ADD of a StatefulSet, which has requested persistence. Machines have it by default, so they
+// fall back to ordinary addresses.
+func unsupported(owner model.AddressOwner, reason string) error {
+	if owner.Kind == model.KindVirtualMachine {
+		return fmt.Errorf("%w: %s", errOrdinary, reason)
+	}
+	return because(ErrNoPool, "%s, or remove the annotation %s", reason, model.AnnotationPersistentAddresses)
+}
+
+// find returns the slots that have the handle or a claim on it, in the order of their addresses.
+func (a *Allocator) find(ctx context.Context, handle string) ([]placedSlot, error) {
+	var out []placedSlot
+	for b, err := range a.cfg.Store.List(ctx, Query{Handle: handle}) {
+		if err != nil {
+			return nil, err
+		}
+		for i, s := range b.Slots {
+			if s.IndexedHandle() == handle {
+				out = append(out, placedSlot{s, b.Addr(i), b.CIDR})
+			}
+		}
+	}
+	slices.SortFunc(out, func(x, y placedSlot) int { return x.addr.Compare(y.addr) })
+	return out, nil
+}
+
+// planFor compares a request with its workload's slots. The rules of pools apply to new addresses only.
+func (a *Allocator) planFor(req model.AddressRequest, slots []placedSlot) (plan, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if _, err := a.node(); err != nil {
+		return plan{}, err
+	}
+	var p plan
+	for _, s := range slots {
+		if req.MigrationTarget && a.runsElsewhere(s.Slot, req.Owner) {
+			p.standby = true
+			p.reuse = append(p.reuse, s)
+		}
+	}
+	if p.standby { // a running guest cannot change its addresses
+		return p, nil
+	}
+	for _, s := range slots {
+		if err := a.checkHolders(s, req.Owner, false); err != nil {
+			return p, err
+		}
+		requested, wanted := requestFor(req, s.addr.Is4())
+		switch {
+		case !wanted || hasFamily(p.reuse, s.addr.Is4()): // a block that was restored may have a second address
+		case requested.IsValid() && requested != s.addr:
+			p.retire = append(p.retire, s)
+		case a.poolOf(s.addr) == nil: // a new address would be a second one if the snapshot is stale
+			return p, releasePendingError{because(ErrNotInPool, "%s is in no IPPool; restore the pool, or wait for the controller to free the address", s.addr)}
+		default:
+			p.reuse = append(p.reuse, s)
+		}
+	}
+	var err error
+	p.create, err = a.missing(req, p.reuse)
+	return p, err
+}
+
+// requestFor returns the address of a family that req names, if any, and whether req includes the family.
+func requestFor(req model.AddressRequest, is4 bool) (addr netip.Addr, wanted bool) {
+	for _, addr := range req.Addresses {
+		if addr.Unmap().Is4() == is4 {
+			return addr.Unmap().WithZone(""), true
+		}
+	}
+	skipped := is4 && req.SkipIPv4 || !is4 && req.SkipIPv6
+	return netip.Addr{}, len(req.Addresses) == 0 && !skipped
+}
+
+func hasFamily(slots []placedSlot, is4 bool) bool {
+	return slices.ContainsFunc(slots, func(s placedSlot) bool { return s.addr.Is4() == is4 })
+}
+
+// missing returns the addresses that req needs in addition to have. a.mu is held.
+func (a *Allocator) missing(req model.AddressRequest, have []placedSlot) ([]want, error) {
+	_, want4 := requestFor(req, true)
+	_, want6 := requestFor(req, false)
+	req.SkipIPv4 = !want4 || hasFamily(have, true)
+	req.SkipIPv6 = !want6 || hasFamily(have, false)
+	if req.SkipIPv4 && req.SkipIPv6 && len(have) > 0 {
+		return nil, nil
+	}
+	req.Addresses = slices.DeleteFunc(slices.Clone(req.Addresses), func(addr netip.Addr) bool { return hasFamily(have, addr.Unmap().Is4()) })
+	wants, err := a.wants(req)
+	required := req.EachFamily || !req.SkipIPv4 && len(req.IPv4Pools) > 0 || !req.SkipIPv6 && len(req.IPv6Pools) > 0
+	if errors.Is(err, ErrNoPool) && len(have) > 0 && !required {
+		return nil, nil
+	}
+	for i := range wants {
+		w := &wants[i]
+		w.pools = slices.DeleteFunc(w.pools, func(name string) bool { return a.poolNamed(name).UsePodCIDR })
+		if len(w.pools) > 0 || w.addr.IsValid() && !a.poolOf(w.addr).UsePodCIDR {
+			continue
+		}
+		if len(have) > 0 && !required && !w.addr.IsValid() {
+			return nil, nil
+		}
+		return nil, unsupported(req.Owner, "an address of a podCIDR cannot move to another node; use an IPPool without "+model.AnnotationUsePodCIDR)
+	}
+	return wants, err
+}
+
+// runsElsewhere reports whether the slot's active holder is the owner's instance, on another node.
+func (a *Allocator) runsElsewhere(s Slot, owner model.AddressOwner) bool {
+	return a.isRemote(s.Attrs) && s.Attrs[AttrVMIName] != "" && s.Attrs[AttrVMIUID] == owner.UID
+}
+
+func (a *Allocator) isRemote(holder map[string]string) bool {
+	return holder[AttrNode] != "" && holder[AttrNode] != a.cfg.Node
+}
+
+// checkHolders returns an error if a claim or another node's pod keeps a new local pod from holding the slot.
+func (a *Allocator) checkHolders(s placedSlot, owner model.AddressOwner, standby bool) error {
+	switch {
+	case !s.Persistent():
+		return errPending("node %s is allocating %s to another of its pods; if that node is down, delete its Node", s.Attrs[AttrNode], s.addr)
+	case a.isRemote(s.Alternate):
+		return errHeld(s.addr, s.Alternate)
+	case a.isRemote(s.Attrs) && (!standby || !a.runsElsewhere(s.Slot, owner)):
+		return errHeld(s.addr, s.Attrs)
+	}
+	return nil
+}
+
+func errHeld(addr netip.Addr, holder map[string]string) error {
+	return errPending("Pod %s/%s on node %s still holds %s; delete that pod. If the node is down, power it off, then delete its Node or taint it node.kubernetes.io/out-of-service",
+		holder[AttrNamespace], holder[AttrPod], holder[AttrNode], addr)
+}
+
+// errPending returns an ErrAddressInUse that retryWhilePending retries.
+func errPending(format string, args ...any) error {
+	return releasePendingError{because(ErrAddressInUse, format, args...)}
+}
