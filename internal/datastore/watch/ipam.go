@@ -195,9 +195,7 @@ func (c *checker) ipamConfiguration(i *v3.IPAMConfiguration) model.IPAMConfig {
 	}
 	if p := s.KubeVirtVMAddressPersistence; p != nil {
 		enum(c, ".spec.kubeVirtVMAddressPersistence", *p, v3.VMAddressPersistenceEnabled, v3.VMAddressPersistenceDisabled)
-		if *p == v3.VMAddressPersistenceEnabled {
-			c.ignored(".spec.kubeVirtVMAddressPersistence", notYet+": a virtual machine gets a new address when its pod is replaced")
-		}
+		out.NoVMPersistence = *p == v3.VMAddressPersistenceDisabled
 	}
 	return out
 }

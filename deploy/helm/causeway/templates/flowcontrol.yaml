@@ -48,4 +48,5 @@ spec:
       resourceRules:
         - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
         - {verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]} # the watches list all namespaces at once
+        - {verbs: [list, watch], apiGroups: [kubevirt.io], resources: ["*"], namespaces: ["*"]} # a live migration waits for these
 {{- end }}

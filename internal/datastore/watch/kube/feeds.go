@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
+	"github.com/causeway-net/causeway/internal/datastore/owner"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
 
@@ -171,6 +172,7 @@ func stripPod(obj any) (any, error) {
 		}
 		out.Annotations[annotationStatic] = hash
 	}
+	owner.KeepClaim(&out.ObjectMeta, p)
 	return out, nil
 }
 

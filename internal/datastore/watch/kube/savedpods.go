@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/datastore/owner"
 	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
@@ -24,6 +25,7 @@ type savedPod struct {
 	Annotations          map[string]string `json:"annotations,omitempty"`
 	NamespaceAnnotations map[string]string `json:"namespaceAnnotations,omitempty"`
 	NamespaceLabels      map[string]string `json:"namespaceLabels"`
+	Claim                *owner.Claim      `json:"claim,omitempty"`
 }
 
 // savePods writes the file after each change, and when ctx is cancelled.
@@ -64,7 +66,7 @@ func (s *Source) encodePods() (data []byte, changed <-chan struct{}) {
 	for key, p := range s.pods.rows {
 		name, _, _ := strings.Cut(key, "/")
 		if n, ok := s.namespaces.rows[name]; ok {
-			pods[key] = savedPod{UID: p.uid, StaticUID: p.static, Annotations: p.annotations, NamespaceAnnotations: n.annotations, NamespaceLabels: n.labels}
+			pods[key] = savedPod{UID: p.uid, StaticUID: p.static, Annotations: p.annotations, NamespaceAnnotations: n.annotations, NamespaceLabels: n.labels, Claim: p.claim}
 		}
 	}
 	data, _ = json.Marshal(pods) // strings cannot fail
@@ -89,8 +91,11 @@ func (s *Source) savedWorkload(ns, name, uid string) Workload {
 		return Workload{}
 	}
 	saved, ok := pods[rowKey(ns, name)]
-	p := pod{uid: saved.UID, static: saved.StaticUID, annotations: saved.Annotations}
+	p := pod{uid: saved.UID, static: saved.StaticUID, annotations: saved.Annotations, claim: saved.Claim}
 	if !ok || !p.is(uid) {
+		return Workload{}
+	}
+	if p.claim == nil && strings.HasPrefix(name, owner.LauncherPrefix) { // agents up to 0.5 save no claims
 		return Workload{}
 	}
 	return workload(p, namespace{labels: saved.NamespaceLabels, annotations: saved.NamespaceAnnotations})

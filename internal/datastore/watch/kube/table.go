@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/causeway-net/causeway/internal/datastore/owner"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/datastore/watch/egressresolver"
 	"github.com/causeway-net/causeway/internal/model"
@@ -154,6 +155,7 @@ type pod struct {
 	annotations map[string]string   // those of CNI; nil when there are none
 	policy      *watch.Pod          // nil: policy has nothing to do with it, or is not asked for
 	egress      *egressresolver.Pod // nil whenever policy is
+	claim       *owner.Claim        // nil for an ordinary pod
 }
 
 // readPodForPolicy is readPod where there is policy.
@@ -166,8 +168,8 @@ func readPodForPolicy(old pod, obj metav1.Object) (pod, bool) {
 }
 
 func readPod(old pod, obj metav1.Object) (pod, bool) {
-	p := pod{uid: string(obj.GetUID()), static: obj.GetAnnotations()[annotationStatic], annotations: pick(obj.GetAnnotations())}
-	return p, p.uid != old.uid || p.static != old.static || !maps.Equal(p.annotations, old.annotations)
+	p := pod{uid: string(obj.GetUID()), static: obj.GetAnnotations()[annotationStatic], annotations: pick(obj.GetAnnotations()), claim: owner.ReadClaim(obj)}
+	return p, p.uid != old.uid || p.static != old.static || !maps.Equal(p.annotations, old.annotations) || !p.claim.Equal(old.claim)
 }
 
 // is reports whether a pod is the one that the runtime means by uid; empty means any.

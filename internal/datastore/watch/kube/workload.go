@@ -7,11 +7,15 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/internal/datastore/owner"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // Workload is the metadata of a pod and its namespace.
-type Workload = model.PodMetadata
+type Workload struct {
+	model.PodMetadata
+	Claim *owner.Claim // nil for an ordinary pod
+}
 
 // Workload returns the metadata of a pod of this node. uid is the runtime's K8S_POD_UID; empty means any. A pod of the
 // same name with another UID is another pod, as when a StatefulSet replaces one.
@@ -78,10 +82,10 @@ func (s *Source) lookup(ns, name, uid string) Workload {
 }
 
 func workload(p pod, n namespace) Workload {
-	return Workload{
+	return Workload{Claim: p.claim, PodMetadata: model.PodMetadata{
 		Known: true, UID: p.uid, Annotations: maps.Clone(p.annotations),
 		NamespaceAnnotations: maps.Clone(n.annotations), NamespaceLabels: maps.Clone(n.labels),
-	}
+	}}
 }
 
 // ask reads the pod and its namespace from the API server, by lists narrowed to their

@@ -169,7 +169,7 @@ func (s *Source) HasPods() bool { return s.kube != nil }
 
 // Pod returns the metadata of a pod of this node, and may wait for the pod to appear. When it returns, the subscriber
 // has received the pod's labels, so that the CNI ADD that follows can apply the pod's policy and egress address.
-// With the Kubernetes datastore an unknown pod is an error.
+// With the Kubernetes datastore an unknown pod is an error, and so is an owner of persistent addresses that cannot be verified.
 func (s *Source) Pod(ctx context.Context, namespace, name, uid string) (model.PodMetadata, error) {
 	if s.kube == nil {
 		return model.PodMetadata{}, nil
@@ -177,7 +177,10 @@ func (s *Source) Pod(ctx context.Context, namespace, name, uid string) (model.Po
 	pod, err := s.kube.Workload(ctx, namespace, name, uid)
 	s.kube.FlushEgress()
 	s.policies.Flush()
-	return pod, err
+	if err != nil || pod.Claim == nil {
+		return pod.PodMetadata, err
+	}
+	return s.withOwner(ctx, namespace, name, pod)
 }
 
 // Needs starts or stops the watches of other nodes' pods and of Services, as the applied policies require. It reports
