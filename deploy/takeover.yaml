@@ -834,6 +834,10 @@ rules:
     verbs: [list, watch]
   - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list, watch]}
   - {apiGroups: [policy.networking.k8s.io], resources: [clusternetworkpolicies], verbs: [list, watch]}
+  # The owners of persistent addresses, only for pods that have one.
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get]}
+  - {apiGroups: [kubevirt.io], resources: [virtualmachineinstances], verbs: [get, watch]}
+  - {apiGroups: [kubevirt.io], resources: [virtualmachineinstancemigrations], verbs: [list, watch]}
 ---
 # internal/controller/doc.go lists these.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -1292,6 +1296,7 @@ spec:
       resourceRules:
         - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
         - {verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]} # the watches list all namespaces at once
+        - {verbs: [list, watch], apiGroups: [kubevirt.io], resources: ["*"], namespaces: ["*"]} # a live migration waits for these
 ---
 # API priority and fairness. By default the agents share one queue with the controller, and in kube-system one priority
 # level with kube-controller-manager and the scheduler. After a restart of the API server all agents list at once, so
