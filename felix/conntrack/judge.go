@@ -40,6 +40,7 @@ type Judge struct {
 
 	// Made from prog's endpoints.
 	owners  map[netip.Addr]string // interface of the workload with that address
+	standby map[netip.Addr]string // the same for standby workloads, which are not in owners
 	granted []netip.Prefix        // that workloads send from beside their addresses
 	hosts   bool                  // there are host endpoints
 	links   bool                  // and some on one interface alone
@@ -64,6 +65,7 @@ func (j *Judge) Reset() {
 	j.prog, j.lost = policy.NewProgram(), false
 	j.named = map[policy.SetID]map[policy.ChainID]struct{}{}
 	j.owners, j.granted, j.hosts, j.links = map[netip.Addr]string{}, nil, false, false
+	j.standby = map[netip.Addr]string{}
 	j.routes = map[netip.Addr]string{}
 }
 
@@ -199,7 +201,13 @@ func (j *Judge) Verdict(f *Flow) Verdict {
 	if j.Resolved != nil {
 		p.Names = j.Resolved(p.Src, p.Dst).All() // a connection outlives the TTL
 	}
-	if trace.Allowed(j.prog, p) {
+	allowed := trace.Allowed(j.prog, p)
+	// A flow of a standby workload either leads to the active one, or is a copy that waits for the switch.
+	p.In, p.Out = cmp.Or(j.standby[p.Src], in), cmp.Or(j.standby[p.Dst], out)
+	if (p.In != in || p.Out != out) && trace.Allowed(j.prog, p) != allowed {
+		return Leave
+	}
+	if allowed {
 		return Pass
 	}
 	return Cut
@@ -248,6 +256,7 @@ func (j *Judge) unname(id policy.ChainID) {
 
 func (j *Judge) index() {
 	clear(j.owners)
+	clear(j.standby)
 	j.granted, j.hosts, j.links = nil, false, false
 	for link, e := range j.prog.Endpoints {
 		if e.ID.Kind == model.EndpointHost {
@@ -256,7 +265,9 @@ func (j *Judge) index() {
 			continue
 		}
 		for _, a := range e.Addresses {
-			if other, twice := j.owners[a]; !twice || link < other {
+			if e.Standby {
+				j.standby[a] = link
+			} else if other, twice := j.owners[a]; !twice || link < other {
 				j.owners[a] = link
 			}
 		}

@@ -34,6 +34,7 @@ func (e *Enforcer) SetBlocks(own []netip.Prefix, lent []netip.Addr) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.addrs.setBlocks(routed)
+	e.lent = lent
 	e.addrs.taken(lent)
 	signal(e.dirty)
 }
@@ -51,6 +52,9 @@ func (e *Enforcer) Taken(addrs ...netip.Addr) {
 func (e *Enforcer) forget(ctx context.Context, ep model.Endpoint) error {
 	e.mu.Lock()
 	e.addrs.attach(ep.Key, ep.Addresses)
+	if ep.Standby { // the connections are those of its own machine
+		e.addrs.clear(ep.Addresses)
+	}
 	due := e.addrs.dirty(ep.Addresses)
 	e.mu.Unlock()
 	if len(due) == 0 {
@@ -75,6 +79,7 @@ func (e *Enforcer) clear(addrs []netip.Addr) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.addrs.clear(addrs)
+	e.addrs.taken(e.lent) // a persistent address can be on another node already
 }
 
 // clean forgets connections that nobody waits for to be forgotten, until ctx is cancelled.

@@ -118,6 +118,13 @@ func (c *clearance) leave(key model.AttachmentKey, a netip.Addr) {
 	c.leaving[a] = struct{}{}
 }
 
+// spare excludes detached addresses from the next sweep. They stay dirty for their next pod.
+func (c *clearance) spare(addrs []netip.Addr) {
+	for _, a := range addrs {
+		delete(c.leaving, a)
+	}
+}
+
 // taken notes that others than pods of this node have addresses, unless pods have them.
 func (c *clearance) taken(addrs []netip.Addr) {
 	for _, a := range addrs {

@@ -102,8 +102,9 @@ type Enforcer struct {
 	standing []*policy.Delta // handed to the backend, not to the judge yet
 	urgent   bool            // standing or the gate has a change other than a pod's ADD or DEL
 	addrs    *clearance
-	began    time.Time // of the last change of engine
-	since    time.Time // that of the first change in standing
+	lent     []netip.Addr // as of the last SetBlocks
+	began    time.Time    // of the last change of engine
+	since    time.Time    // that of the first change in standing
 	changes  Changes
 	failure  error     // the backend's last result
 	writing  time.Time // when the backend began the change that it has not finished; zero: none
@@ -347,7 +348,7 @@ func (e *Enforcer) Attach(ctx context.Context, ep model.Endpoint) error {
 }
 
 // Detach takes the pod's rules away, and the connections of its addresses: whoever gets them next
-// has nothing to do with those. It does not wait.
+// has nothing to do with those. With ep.Standby the connections stay, because another pod continues them. It does not wait.
 func (e *Enforcer) Detach(ep model.Endpoint) {
 	defer e.moved()
 	e.mu.Lock()
@@ -356,6 +357,9 @@ func (e *Enforcer) Detach(ep model.Endpoint) {
 	e.pods.detach(ep.Key)
 	e.flushAttachment()
 	e.addrs.detach(ep.Key, ep.Addresses)
+	if ep.Standby {
+		e.addrs.spare(ep.Addresses)
+	}
 	signal(e.dirty)
 }
 

@@ -107,7 +107,7 @@ func (e *Enforcer) addresses(which string, end End) ([]netip.Addr, error) {
 // this node has it.
 func (e *Enforcer) side(endpoints []policy.Endpoint, own map[netip.Addr]struct{}, a netip.Addr) (iface string, id model.PolicyEndpointID) {
 	for i := range endpoints {
-		if endpoints[i].ID.Kind == model.EndpointWorkload && slices.Contains(endpoints[i].Addresses, a) {
+		if endpoints[i].ID.Kind == model.EndpointWorkload && !endpoints[i].Standby && slices.Contains(endpoints[i].Addresses, a) {
 			return endpoints[i].Interface, endpoints[i].ID
 		}
 	}

@@ -241,6 +241,10 @@ func (p *pods) endpoints(id model.PolicyEndpointID, x *localPod) []model.PolicyE
 		if more := p.granted[a.HostInterface]; len(more) > 0 {
 			ep.AllowedSources = slices.Concat(ep.AllowedSources, more)
 		}
+		ep.Standby, ep.Owner = a.Standby, a.Owner.Ref()
+		if a.Standby {
+			ep.AllowedSources = nil
+		}
 		out = append(out, ep)
 	}
 	return out

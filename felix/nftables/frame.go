@@ -17,14 +17,14 @@ func (s *ruleset) frame() *frame.Frame {
 	}
 }
 
-// constant makes the chains that never change.
+// constant makes the chains that all workloads share. Only standby workloads change them.
 func (s *ruleset) constant() {
 	f := s.frame()
 	messages := "icmpv6 type " + numbers(frame.WorkloadMessages)
 	s.put("/workloads", append(s.printChains([]frame.Chain{f.ToHost(), f.Apply(frame.WorkloadIngress), f.Apply(frame.WorkloadEgress)}),
 		// An address is all that tells a workload from others. What a link needs comes from addresses of the link, or
 		// from none; never from the host's own.
-		&chain{name: frameChains[frame.SourceCheck].name, rules: []rule{
+		&chain{name: frameChains[frame.SourceCheck].name, rules: append(s.standby(), []rule{
 			{text: "iifname . ip saddr @" + sources4 + " return"},
 			{text: "iifname . ip6 saddr @" + sources6 + " return"},
 			{text: "iifname . ip saddr @" + grants4 + " return"},
@@ -32,7 +32,7 @@ func (s *ruleset) constant() {
 			{text: "ip6 saddr fe80::/10 fib saddr . iif type != local " + messages + " return"},
 			{text: "ip6 saddr :: " + messages + " return"},
 			{"counter drop", "a source that is not the workload's"},
-		}}))
+		}...)}))
 }
 
 // hosts makes the chains of host endpoints, and the base chains, which depend on whether there are any. Until all

@@ -162,6 +162,7 @@ func (s *ruleset) inSync() {
 		s.forget(name)
 	}
 	clear(s.kept)
+	s.constant()
 	s.ipvsWorkloads()
 	s.hosts()
 	s.t.all()
@@ -180,7 +181,7 @@ func (s *ruleset) encapsulation(guards [2]model.EncapGuard) {
 
 // apply takes in a delta.
 func (s *ruleset) apply(d *policy.Delta) {
-	hosts := d.Host != nil
+	hosts, standby := d.Host != nil, false
 	if d.Host != nil {
 		s.host = d.Host
 	}
@@ -210,6 +211,7 @@ func (s *ruleset) apply(d *policy.Delta) {
 	for _, ep := range d.Endpoints {
 		was, known := s.endpoints[ep.Interface]
 		s.endpoints[ep.Interface] = ep
+		standby = standby || was.Standby || ep.Standby
 		delete(s.unsayable, ep.Interface)
 		if ep.Interface != "*" && !expressible(ep.Interface) {
 			s.unsayable[ep.Interface] = fmt.Errorf("interface %q: the name cannot be used in an nftables rule; use letters and digits", ep.Interface)
@@ -224,6 +226,7 @@ func (s *ruleset) apply(d *policy.Delta) {
 		}
 	}
 	for _, name := range d.GoneEndpoints {
+		standby = standby || s.endpoints[name].Standby
 		delete(s.endpoints, name)
 		delete(s.unsayable, name)
 		if s.workloads(name) {
@@ -239,6 +242,9 @@ func (s *ruleset) apply(d *policy.Delta) {
 	}
 	if len(d.Endpoints)+len(d.GoneEndpoints) > 0 {
 		s.ipvsWorkloads()
+	}
+	if standby {
+		s.constant()
 	}
 	if hosts {
 		s.hosts()
@@ -347,6 +353,7 @@ func (s *ruleset) needs(ep *policy.Endpoint) map[string]bool {
 			out[name] = true
 		}
 		maps.Copy(out, s.groups[ipvsGroup])
+		maps.Copy(out, s.groups[standbyGroup])
 		for id := range s.fans.Of(ep.Interface) {
 			maps.Copy(out, s.groups[fanGroup+id])
 		}

@@ -82,11 +82,14 @@ func (s *ruleset) light(d *policy.Delta) bool {
 	}
 	chainless := func(name string) bool {
 		_, has := s.groups[name]
-		return s.workloads(name) && !has
+		return s.workloads(name) && !has && !s.endpoints[name].Standby
 	}
 	for i := range d.Endpoints {
 		ep := &d.Endpoints[i]
 		was, ok := s.endpoints[ep.Interface]
+		if ep.Standby || was.Standby {
+			return false
+		}
 		if !(ep.Open() && chainless(ep.Interface)) && !(ok && s.workloads(ep.Interface) && sameChains(&was, ep)) {
 			return false
 		}

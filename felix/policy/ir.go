@@ -225,6 +225,9 @@ type Endpoint struct {
 	// chains are made ahead, so that to attach it changes sets alone.
 	Addresses []netip.Addr
 	Sources   []netip.Prefix
+	// Standby is set while a pod of another node uses the addresses. The workload may send from an address only when
+	// that is routed to its interface, so the switch needs no change of rules.
+	Standby bool
 
 	// Ingress and Egress decide in the filter table: for a workload on all packets to and
 	// from it (but what its own host sends to it, which always passes); for a host on those
@@ -304,7 +307,7 @@ func (p *Path) Equal(o *Path) bool {
 // Equal reports whether both are the same.
 func (e *Endpoint) Equal(o *Endpoint) bool {
 	return e.ID == o.ID && e.Interface == o.Interface && slices.Equal(e.Addresses, o.Addresses) && slices.Equal(e.Sources, o.Sources) &&
-		e.Ingress.Equal(&o.Ingress) && e.Egress.Equal(&o.Egress) &&
+		e.Standby == o.Standby && e.Ingress.Equal(&o.Ingress) && e.Egress.Equal(&o.Egress) &&
 		e.ForwardIngress.Equal(&o.ForwardIngress) && e.ForwardEgress.Equal(&o.ForwardEgress) &&
 		e.UntrackedIngress.Equal(&o.UntrackedIngress) && e.UntrackedEgress.Equal(&o.UntrackedEgress) && e.PreDNAT.Equal(&o.PreDNAT)
 }

@@ -120,6 +120,7 @@ func (e *Engine) attach(ep *endpoint, m *model.PolicyEndpoint, key groupKey) {
 		return
 	}
 	ep.unknown = m.Unknown
+	ep.standby = m.Standby
 	ep.profiles = e.profilesAllow(m.Profiles)
 	ep.sources = sources(ep.item.prefixes, m.AllowedSources)
 	if ep.here == nil {

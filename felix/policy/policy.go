@@ -108,6 +108,7 @@ type endpoint struct {
 	id       model.PolicyEndpointID
 	ifaces   []string // of a local one; only a host endpoint can have several
 	unknown  bool
+	standby  bool
 	profiles bool           // of a host: they allow what no tier decides
 	sources  []netip.Prefix // local ones
 	item     item           // in peers

@@ -112,7 +112,7 @@ type paths struct {
 
 // endpoint makes a local endpoint's dispatch for one of its interfaces.
 func (e *Engine) endpoint(ep *endpoint, iface string) *Endpoint {
-	out := &Endpoint{ID: ep.id, Interface: iface}
+	out := &Endpoint{ID: ep.id, Interface: iface, Standby: ep.standby}
 	host := ep.id.Kind == model.EndpointHost
 	if !host {
 		for _, p := range ep.item.prefixes {

@@ -84,7 +84,7 @@ func (e *Engine) Endpoints() []Endpoint {
 func (e *Engine) Workloads() []model.Workload {
 	var out []model.Workload
 	for _, ep := range e.endpoints {
-		if ep.here == nil || ep.here.group == nil || ep.id.Kind != model.EndpointWorkload || len(ep.item.prefixes) == 0 {
+		if ep.here == nil || ep.here.group == nil || ep.id.Kind != model.EndpointWorkload || len(ep.item.prefixes) == 0 || ep.standby {
 			continue
 		}
 		w := model.Workload{Name: strings.TrimPrefix(ep.id.Namespace+"/"+ep.id.Name, "/"), Interface: ep.ifaces[0], Labels: map[string]string{}}
@@ -114,7 +114,7 @@ func (e *Engine) Addresses(id model.PolicyEndpointID) (addrs []netip.Addr, known
 // Name gives addresses the names of the workloads that have them, anywhere, if they are known here.
 func (e *Engine) Name(names map[netip.Addr]string) {
 	for id, ep := range e.endpoints {
-		if id.Kind != model.EndpointWorkload {
+		if id.Kind != model.EndpointWorkload || ep.here != nil && ep.standby {
 			continue
 		}
 		for _, p := range ep.item.prefixes {
