@@ -92,6 +92,14 @@ func (w *Wirer) Check(s Spec, routes []Route) ([]Difference, error) {
 	} else if err := w.checkHost(&d, host, &s, hostEnd); err != nil {
 		return nil, fmt.Errorf("link %s: %w", s.HostName, err)
 	}
+	port, err := bridgePort(pod, &s, hostEnd)
+	if err != nil {
+		return nil, fmt.Errorf("link %s in the pod: %w", s.PodName, err)
+	}
+	if port != nil {
+		checkLink(&d, PodLink, "pod interface "+port.Attrs().Name, port, nil)
+		return d, nil
+	}
 	if podEnd == nil {
 		d.want(PodLink, "pod interface "+s.PodName, "there", "missing")
 		return d, nil

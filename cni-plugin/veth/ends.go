@@ -103,6 +103,9 @@ func (w *Wirer) setIPv6(s *socket, name string, index int, want []setting) error
 
 // setPod brings the pod end to what s says.
 func (w *Wirer) setPod(s *Spec, hostEnd netlink.Link, l *Link) error {
+	if l.guest {
+		return nil
+	}
 	var (
 		pod       *socket
 		end       netlink.Link

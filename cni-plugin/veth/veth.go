@@ -8,6 +8,7 @@
 package veth
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -66,6 +67,8 @@ type Link struct {
 	MAC     net.HardwareAddr // of the pod end
 	Routes  []Route          // the default routes that lead through the link
 	Created bool             // false: it was there and has been mended
+
+	guest bool // the pod end belongs to a virtual machine; see bridgePort
 }
 
 // Route is a route of the pod through its link.
@@ -121,7 +124,7 @@ func (w *Wirer) Wire(s Spec) (Link, error) {
 	var l Link
 	hostEnd, err := w.create(host, &s)
 	if errors.Is(err, unix.EEXIST) {
-		if hostEnd, err = w.reuse(host, &s); hostEnd == nil && err == nil {
+		if hostEnd, err = w.reuse(host, &s, &l); hostEnd == nil && err == nil {
 			hostEnd, err = w.create(host, &s)
 			l.Created = true
 		}
@@ -188,7 +191,7 @@ func (w *Wirer) create(host *socket, s *Spec) (netlink.Link, error) {
 
 // reuse finds out why a pair could not be created. It returns the host end when the link
 // of s exists, and nil when whatever had its name has been removed.
-func (w *Wirer) reuse(host *socket, s *Spec) (netlink.Link, error) {
+func (w *Wirer) reuse(host *socket, s *Spec, l *Link) (netlink.Link, error) {
 	pod, err := w.podSocket(s.NetNS)
 	if err != nil {
 		return nil, err
@@ -202,7 +205,14 @@ func (w *Wirer) reuse(host *socket, s *Spec) (netlink.Link, error) {
 	if err != nil {
 		return nil, err
 	}
+	port, err := bridgePort(pod, s, hostEnd)
+	if err != nil {
+		return nil, err
+	}
 	switch {
+	case port != nil && hostEnd.Attrs().Alias == s.Owner.String():
+		l.describeGuest(s, cmp.Or(podEnd, port))
+		return hostEnd, nil
 	case hostEnd != nil && podEnd != nil && hostEnd.Attrs().Alias == s.Owner.String() && arePair(hostEnd, podEnd):
 		return hostEnd, nil
 	case hostEnd != nil:
