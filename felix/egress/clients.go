@@ -46,6 +46,12 @@ func (c *clients) setLocal(source netip.Addr, self string, addrs []netip.Addr) {
 
 func (c *clients) merge(source netip.Prefix) {
 	next := cmp.Or(c.local[source], c.remote[source])
+	if local, remote := c.local[source], c.remote[source]; local != nil && remote != nil && slices.Equal(local.Addresses, remote.Addresses) {
+		// A virtual machine can be migrating from or to this node.
+		next = &model.EgressClient{Node: local.Node, Addresses: local.Addresses}
+		next.OtherNodes = append(slices.Clone(remote.OtherNodes), remote.Node)
+		slices.Sort(next.OtherNodes)
+	}
 	c.count(next, 1)
 	c.count(c.all[source], -1)
 	setOrDelete(c.all, source, next)
@@ -57,18 +63,25 @@ func (c *clients) count(client *model.EgressClient, delta int) {
 	if client == nil {
 		return
 	}
-	counts := c.permitted[client.Node]
+	c.countNode(client.Node, client.Addresses, delta)
+	for _, node := range client.OtherNodes {
+		c.countNode(node, client.Addresses, delta)
+	}
+}
+
+func (c *clients) countNode(node string, addrs []netip.Addr, delta int) {
+	counts := c.permitted[node]
 	if counts == nil {
 		counts = map[netip.Addr]int{}
 	}
-	for _, a := range client.Addresses {
+	for _, a := range addrs {
 		c.nodesChanged = c.nodesChanged || counts[a] == 0 || counts[a]+delta == 0
 		if counts[a] += delta; counts[a] == 0 {
 			delete(counts, a)
 		}
 	}
-	if c.permitted[client.Node] = counts; len(counts) == 0 {
-		delete(c.permitted, client.Node)
+	if c.permitted[node] = counts; len(counts) == 0 {
+		delete(c.permitted, node)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -48,6 +49,13 @@ func (r *Resolver) owner(a netip.Addr) *pod {
 	return slices.MaxFunc(r.claims[a], func(x, y *pod) int {
 		return cmp.Or(rank(y.Terminating)-rank(x.Terminating), x.Created.Compare(y.Created), rank(x.announced != nil)-rank(y.announced != nil), cmp.Compare(x.UID, y.UID))
 	})
+}
+
+// sharesWith reports whether two pods with one address can belong to one virtual machine. A forged name gains nothing,
+// because the pods of a group have the same namespace and selection.
+func (p *pod) sharesWith(o *pod) bool {
+	const launcher = "virt-launcher-"
+	return p.group == o.group && strings.HasPrefix(p.Name, launcher) && strings.HasPrefix(o.Name, launcher)
 }
 
 // Announced sets the addresses of another node's new pod before its status has them. They apply only to a pod with that

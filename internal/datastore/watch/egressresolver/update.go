@@ -96,10 +96,27 @@ func (r *Resolver) entry(name model.PodName) *model.EgressPod {
 // client returns the entry of a pod address, or nil if its pod may use no address of this node.
 func (r *Resolver) client(a netip.Addr) *model.EgressClient {
 	p := r.owner(a)
-	if p == nil || p.Node == r.node || p.group == nil || len(p.group.plan.held[family(a)]) == 0 {
+	if p == nil || p.group == nil || len(p.group.plan.held[family(a)]) == 0 {
 		return nil
 	}
-	return &model.EgressClient{Node: p.Node, Addresses: p.group.plan.held[family(a)]}
+	// The objects do not show in which of its pods a migrating virtual machine runs, so each pod's node may send.
+	var nodes []string
+	for _, other := range r.claims[a] {
+		if other.sharesWith(p) && other.Node != p.Node && other.Node != r.node {
+			nodes = append(nodes, other.Node)
+		}
+	}
+	slices.Sort(nodes)
+	nodes = slices.Compact(nodes)
+	if p.Node != r.node {
+		nodes = slices.Insert(nodes, 0, p.Node)
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	c := &model.EgressClient{Node: nodes[0], Addresses: p.group.plan.held[family(a)]}
+	c.OtherNodes = append(c.OtherNodes, nodes[1:]...)
+	return c
 }
 
 func podObject(p *pod) model.Object {
