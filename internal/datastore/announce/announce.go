@@ -61,6 +61,7 @@ type Announcer struct {
 	sequence uint64
 	senders  map[string]*sender // by node
 	sockets  [2]socketState
+	early    []earlyPod         // oldest first
 	counts   counts
 	refusals map[string]refusal // of nodes' datagrams, by node
 }
@@ -165,7 +166,8 @@ func (a *Announcer) SetKey(key []byte) {
 // a pod's first.
 func (a *Announcer) Announce(ep model.Endpoint) {
 	p := Pod{Namespace: ep.Namespace, Name: ep.Pod, UID: ep.PodUID, Addresses: ep.Addresses}
-	if ep.Key.IfName != podInterface || !p.tellable() {
+	// A standby pod's addresses belong to another node, and the active pod has put them into the selectors' sets.
+	if ep.Standby || ep.Key.IfName != podInterface || !p.tellable() {
 		return
 	}
 	a.mu.Lock()
@@ -204,6 +206,7 @@ func (a *Announcer) Run(ctx context.Context) error {
 			sockets[f] = a.listen(f, sockets[f], &receiving)
 		}
 		a.tell(sockets)
+		a.deliverEarly(time.Now())
 		if next, ok := a.next(); ok {
 			timer.Reset(time.Until(next))
 		} else {
@@ -324,6 +327,7 @@ func (a *Announcer) believed(b []byte, from netip.Addr, now time.Time) (node str
 	for _, p := range all {
 		if err := a.place.admits(node, &p); err != nil {
 			a.refuse(node, err, now)
+			a.keepEarly(earlyPod{node, p, err, now})
 			continue
 		}
 		pods = append(pods, p)
