@@ -94,6 +94,7 @@ func TestFindings(t *testing.T) {
 		felix    = "floatingIPs: Disabled"
 		allow    = "ingress: [{action: Allow}]"
 		deny     = "ingress: [{action: Deny}]"
+		target   = "pod: db}, alternateOwnerAttrs: {node: n2, namespace: default, pod: target}"
 		cnp      = "{apiVersion: policy.networking.k8s.io/v1alpha2, kind: ClusterNetworkPolicy, metadata: {name: c}, spec: {tier: Admin, priority: 1, subject: {namespaces: {}}, egress: [{action: Accept, to: [{%s}]}]}}"
 	)
 	env := func(variable string) string { return firstEnv + "            - {name: " + variable + "}\n" }
@@ -149,7 +150,9 @@ func TestFindings(t *testing.T) {
 		"bad AS number":    {old: `"64513"`, new: `"AS1"`, blocks: "Node n2"},
 
 		"gateway":               {installer: "operator", add: "{apiVersion: operator.tigera.io/v1, kind: GatewayAPI, metadata: {name: default}}", blocks: "GatewayAPI default"},
-		"virtual machine":       {installer: "operator", old: "handle_id: cni0.2", new: "handle_id: k8s-pod-network.vmi.default.db", blocks: "IPAMHandle k8s-pod-network.vmi.default.db"},
+		"virtual machine":       {installer: "operator", old: "handle_id: cni0.2", new: "handle_id: k8s-pod-network.vmi.default.db"},
+		"live migration":        {old: "pod: db}", new: target, add: pod("target", "", "10.244.0.2")},
+		"third pod":             {old: "pod: db}", new: target, add: pod("target", "", "10.244.0.2") + pod("copy", "", "10.244.0.2"), blocks: "Pod default/db Pod default/copy"},
 		"MAC of flannel":        {old: "projectcalico.org/ASNumber", new: "projectcalico.org/VXLANTunnelMACAddr: '56:1d:8d:30:79:97', projectcalico.org/ASNumber", differs: "Node n2: 56:1d:8d:30:79:97"},
 		"variable enables":      {add: controllers("enabled", ""), blocks: "AUTO_HOST_ENDPOINTS=enabled"},
 		"variable disables":     {add: controllers("disabled", "autoCreate: Enabled"), blocks: "AUTO_HOST_ENDPOINTS=disabled"},

@@ -40,7 +40,6 @@ func (c *checker) checkIPAM(ctx context.Context) error {
 			owners[block.Spec.CIDR] = node
 		}
 		c.noteAllocations(&block.Spec, allocated)
-		c.checkVirtualMachines(&block.Spec)
 	})
 	if err != nil {
 		return err
@@ -67,16 +66,6 @@ func (c *checker) checkIPAM(ctx context.Context) error {
 	return nil
 }
 
-// checkVirtualMachines finds the handles NETWORK.vmi.NAMESPACE.NAME of Calico 3.32. They belong to no container.
-func (c *checker) checkVirtualMachines(block *v3.IPAMBlockSpec) {
-	for _, a := range block.Attributes {
-		if a.HandleID != nil && strings.HasPrefix(*a.HandleID, c.Calico.CNI.Network+".vmi.") {
-			c.block("KubeVirt's virtual machines have persistent addresses, which Causeway would not keep in a restart or a live migration.",
-				"If they can change addresses, set kubeVirtVMAddressPersistence: Disabled in the IPAMConfiguration, and recreate them.", "IPAMHandle "+*a.HandleID)
-		}
-	}
-}
-
 func (c *checker) noteAllocations(block *v3.IPAMBlockSpec, allocated map[netip.Addr]string) {
 	cidr, err := netip.ParsePrefix(block.CIDR)
 	if err != nil {
@@ -86,7 +75,9 @@ func (c *checker) noteAllocations(block *v3.IPAMBlockSpec, allocated map[netip.A
 	for _, i := range block.Allocations {
 		if i != nil && *i >= 0 && *i < len(block.Attributes) && c.addresses[addr] != nil {
 			attribute := &block.Attributes[*i]
-			switch owner := attribute.ActiveOwnerAttrs; {
+			owner := attribute.ActiveOwnerAttrs
+			c.dropAlternate(addr, attribute.AlternateOwnerAttrs)
+			switch {
 			case attribute.ReleasedAt != nil:
 			case owner["pod"] != "":
 				allocated[addr] = (&pod{namespace: owner["namespace"], name: owner["pod"]}).String()
@@ -97,6 +88,16 @@ func (c *checker) noteAllocations(block *v3.IPAMBlockSpec, allocated map[netip.A
 			}
 		}
 		addr = addr.Next()
+	}
+}
+
+// dropAlternate exempts the second pod of a migrating virtual machine from the search for duplicate addresses.
+func (c *checker) dropAlternate(addr netip.Addr, holder map[string]string) {
+	c.addresses[addr] = slices.DeleteFunc(c.addresses[addr], func(p *pod) bool {
+		return p.namespace == holder["namespace"] && p.name == holder["pod"]
+	})
+	if len(c.addresses[addr]) == 0 {
+		delete(c.addresses, addr)
 	}
 }
 

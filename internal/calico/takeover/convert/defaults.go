@@ -20,8 +20,6 @@ var ownDefaults = map[string]map[string][]string{
 		// Kubespray repeats this one, also without eBPF.
 		"bpfExternalServiceMode": {"Tunnel"},
 	},
-	// libcalico-go/lib/ipam, GetIPAMConfig. `takeover check` blocks if a virtual machine has a persistent address.
-	v3.KindIPAMConfiguration: {"kubeVirtVMAddressPersistence": {"Enabled"}},
 }
 
 func dropOwnDefaults(o *unstructured.Unstructured) {
