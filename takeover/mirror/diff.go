@@ -62,7 +62,7 @@ func diffHandle(name string, have *handle, blocks []*block) *change {
 		if !ok {
 			continue
 		}
-		if h.node == "" {
+		if h.node == "" && !h.persistent {
 			return nil // of a LoadBalancer Service, or assigned by hand
 		}
 		want.ID, want.Blocks[b.cidr.String()] = h.id, h.addresses

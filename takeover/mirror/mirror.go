@@ -1,6 +1,6 @@
 // Package mirror is the controller loop that makes Calico's BlockAffinities and IPAMHandles match the IPAMBlocks during
 // a takeover. Agents write only blocks. After a revert Calico needs the affinities to advertise a node's blocks, and
-// the handles to release its pods' addresses.
+// the handles to release its pods' addresses. A virtual machine that starts on Calico's node also needs its handle.
 //
 // The loop waits until a mismatch is too old to be a step of one of Calico's operations:
 //

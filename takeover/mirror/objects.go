@@ -17,6 +17,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
+	"github.com/causeway-net/causeway/ipam"
 )
 
 // This file has the formats of libcalico-go/lib/backend/k8s/resources.
@@ -32,8 +33,8 @@ const (
 	kindHandle   = "IPAMHandle"
 	hostType     = "host" // the affinity type of nodes
 
-	// stashPrefix equals ipam.StashPrefix. Calico never releases a stash, so a stash needs no IPAMHandle.
-	stashPrefix = "causeway-stash-"
+	// Calico never releases a stash, so a stash needs no IPAMHandle.
+	stashPrefix = ipam.StashPrefix
 	// noHandle is what ipam/manifest writes for an allocation that had no handle.
 	noHandle = "unknown"
 )
@@ -49,8 +50,9 @@ type block struct {
 
 // holder describes the allocations of one handle in one block.
 type holder struct {
-	id, node  string
-	addresses int
+	id, node   string
+	addresses  int
+	persistent bool // it has no node while its machine is stopped
 }
 
 type affinity struct {
@@ -127,7 +129,8 @@ func parseBlock(u *unstructured.Unstructured) *block {
 		if id == noHandle || strings.HasPrefix(id, stashPrefix) || validation.IsDNS1123Subdomain(name) != nil {
 			continue
 		}
-		b.holders[name] = holder{id, attr.Secondary["node"], b.holders[name].addresses + 1}
+		persistent := ipam.Slot{Handle: id, Attrs: attr.Secondary}.Persistent()
+		b.holders[name] = holder{id, attr.Secondary["node"], b.holders[name].addresses + 1, persistent}
 	}
 	return b
 }

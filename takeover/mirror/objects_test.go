@@ -67,3 +67,16 @@ func TestUnusualBlocks(t *testing.T) {
 		}
 	}
 }
+
+// Calico finds a stopped machine's address only through its IPAMHandle.
+func TestHandleWithoutNode(t *testing.T) {
+	for id, created := range map[string]bool{"net.vmi.ns.db": true, "assigned-by-hand": false} {
+		u := &unstructured.Unstructured{}
+		if err := u.UnmarshalJSON([]byte(`{"kind":"IPAMBlock","spec":{"cidr":"10.0.0.0/31","allocations":[0,null],"attributes":[{"handle_id":"` + id + `"}]}}`)); err != nil {
+			t.Fatal(err)
+		}
+		if c := diffHandle(id, nil, []*block{parseBlock(u)}); (c != nil) != created {
+			t.Errorf("%s: change %+v", id, c)
+		}
+	}
+}
