@@ -229,7 +229,7 @@ func (o *Overlay) addEnds(snap *model.Snapshot, t model.Tunnel) {
 		taken[own.Tunnels[t].Addr] = struct{}{}
 		taken[LinkLocal(t.MAC(o.node))] = struct{}{}
 	}
-	others := 0
+	others, duplicates := 0, o.duplicateAddresses(f)
 	for i := range snap.Nodes {
 		if snap.Nodes[i].Name == o.node {
 			continue
@@ -240,6 +240,9 @@ func (o *Overlay) addEnds(snap *model.Snapshot, t model.Tunnel) {
 			continue
 		}
 		w.hop[t], w.mac[t] = w.addr[f], end.MAC
+		if t == model.TunnelVXLAN4 && duplicates[w.addr[f]] {
+			w.hop[t] = reservedHop(t.MAC(w.name))
+		}
 		a := end.Addr
 		if t == model.TunnelVXLAN6 {
 			w.hop[t] = LinkLocal(t.MAC(w.name))
@@ -257,6 +260,25 @@ func (o *Overlay) addEnds(snap *model.Snapshot, t model.Tunnel) {
 		}
 		w.tunnel[t] = []model.NextHop{{Addr: w.hop[t], Device: t.Device(), OnLink: true}}
 	}
+}
+
+// duplicateAddresses returns the addresses of a family that several other nodes have, as when the Node of a replaced
+// machine remains.
+func (o *Overlay) duplicateAddresses(f int) map[netip.Addr]bool {
+	duplicates := map[netip.Addr]bool{}
+	for i := range o.nodes {
+		a := o.nodes[i].addr[f]
+		if a.IsValid() && o.byAddr[a] != int32(i) {
+			duplicates[a] = true
+		}
+	}
+	return duplicates
+}
+
+// reservedHop returns a next hop in 240.0.0.0/8 (reserved, RFC 1112) for a VXLAN device. A next hop only selects the
+// neighbour entry with the device's MAC, so Nodes with one address need different ones. It appears in no packet.
+func reservedHop(mac net.HardwareAddr) netip.Addr {
+	return netip.AddrFrom4([4]byte{240, mac[1], mac[2], mac[3]})
 }
 
 // parseMAC reads an Ethernet address; nil: s is none.

@@ -218,6 +218,28 @@ func TestOverlayClaims(t *testing.T) {
 	}
 }
 
+// TestOverlayStaleNode gives b the address of c. Both have blocks, and neither has a tunnel address.
+func TestOverlayStaleNode(t *testing.T) {
+	snap := overlaySnapshot(model.Felix{}, pool4(model.EncapNever, model.EncapAlways))
+	shared := snap.Nodes[2].IPv4
+	snap.Nodes[1] = model.Node{Name: "b", IPv4: shared}
+	o := NewOverlay(snap, "a")
+	peers := o.Devices(1500, [model.Tunnels]netip.Addr{})[0].Peers
+	if len(peers) != 2 || peers[0].Addr == peers[1].Addr {
+		t.Fatalf("got the peers %v, want two with different next hops", peers)
+	}
+	for i, block := range []string{"10.1.1.0/26", "10.1.2.0/26"} {
+		// Routes from before the second Node use the shared address, so its neighbour entry must not change.
+		if peers[i].Underlay != shared.Addr() || peers[i].Addr == shared.Addr() {
+			t.Errorf("peer %v", peers[i])
+		}
+		got, want := routesText(o.Routes()), fmt.Sprintf("%s>%s@", block, peers[i].Addr)
+		if !strings.Contains(got, want) {
+			t.Errorf("the routes %s lack %s", got, want)
+		}
+	}
+}
+
 // TestOverlayMAC: over IPv6 the next hop is made of the MAC that a node announces, and of its
 // name where that is none, another node's or ours.
 func TestOverlayMAC(t *testing.T) {
@@ -350,7 +372,14 @@ func naiveTo(s *model.Snapshot, own *model.Node, pool *model.Pool, peer *model.N
 	if tunnel != model.TunnelIPIP && s.Felix.VXLANOff || mode == model.EncapNever || mode == model.EncapCrossSubnet && mine.Masked().Contains(theirs.Addr()) {
 		return h
 	}
-	to := theirs.Addr()
+	fallback := theirs.Addr()
+	for _, n := range s.Nodes {
+		if tunnel == model.TunnelVXLAN4 && n.Name != peer.Name && n.IPv4.Addr() == theirs.Addr() {
+			sum := sha1.Sum([]byte(peer.Name))
+			fallback = netip.AddrFrom4([4]byte{240, sum[0], sum[1], sum[2]})
+		}
+	}
+	to := fallback
 	if six {
 		sum := sha1.Sum([]byte(peer.Name + "-v6"))
 		to = addr(fmt.Sprintf("fe80::%02x%02x:%02xff:fe%02x:%02x%02x", 'f'^2, sum[0], sum[1], sum[2], sum[3], sum[4]))
@@ -359,7 +388,7 @@ func naiveTo(s *model.Snapshot, own *model.Node, pool *model.Pool, peer *model.N
 		for i := range s.Nodes {
 			n := &s.Nodes[i]
 			if (n.IPv4.Addr() == end || n.IPv6.Addr() == end) || n.Name != peer.Name && n.Tunnels[tunnel].Addr == end && (n.Name == own.Name || n.Name < peer.Name && n.Address(six).IsValid() && n.Address(six) != mine.Addr()) {
-				to = theirs.Addr()
+				to = fallback
 			}
 		}
 	}
