@@ -15,6 +15,7 @@ func (f *fault) edit(ctx context.Context, change func(*settings) (o object, deta
 	o, detail := change(&f.settings)
 	pause := choose(f.variant%3 == 0, f.length(time.Second), 0)
 	defer f.begin(ctx, nil, "%s %s, written in %s: %s", o.kind, o.name, pause, detail)()
+	f.writtenFilter.Store(int64(f.settings.filter % filterVariants))
 	return f.store.apply(ctx, o, pause)
 }
 

@@ -24,6 +24,7 @@ type excuse struct {
 	forbidden bool      // forbidden packets may pass
 	scope     scope
 	hosts     bool // it also applies to packets between hosts
+	onlyIPv4  bool
 	until     level
 	grace     time.Duration
 	quiet     time.Duration // 0: it never ends earlier
@@ -130,6 +131,9 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		}) {
 			return convergence(statedDrainedStop), true
 		}
+		if x, ok := staleDetour(e, others); ok {
+			return x, true
+		}
 		// A move loses packets to the holders' own addresses. The two ToRs pass on a new
 		// preference at different times, so a route lacks one uplink for a moment.
 		return excuse{stated: choose(e.strict, statedStrictDrain, statedEgressMove), loss: true, scope: choose(e.strict, reversePathScope, holderScope), until: converged, grace: repairTime}, true
@@ -155,6 +159,25 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return excuse{stated: statedFlush, loss: true, forbidden: true, scope: policyScope, hosts: true, until: converged, grace: time.Second / 2, quiet: nodeQuiet}, true
 	}
 	return excuse{}, false
+}
+
+// staleDetour returns the excuse of a drain during which another node could not withdraw its route between the ToRs.
+func staleDetour(e event, others []event) (excuse, bool) {
+	filters := map[int]bool{}
+	stale := false
+	for _, o := range others {
+		if o.begin.After(e.end) {
+			continue
+		}
+		filters[o.filter] = true
+		if o.host != nil && o.host != e.host && interruptsBGP(o) {
+			stale = true
+		}
+	}
+	x := convergence(statedStaleDetour)
+	x.hosts = false
+	x.onlyIPv4 = !filters[transitFilter]
+	return x, stale && (filters[transitFilter] || filters[transitFilterIPv4])
 }
 
 // repliesToVXLANPort reports whether a request arrived from VXLAN's port, which masquerading can select. The reply is

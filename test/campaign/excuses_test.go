@@ -28,7 +28,7 @@ func TestManualStatesEachExcuse(t *testing.T) {
 	users := map[statement]string{statedTunnelPort: "vxlan-port", statedLostMember: "a moved flow", statedRepeatedSYN: "a lost handshake"}
 	for _, kind := range append(Kinds(), queueLost, answersUnread, namesForgotten, upgrade, downgrade, openingDowngrade, freshAgent, processExit) {
 		for _, e := range []event{{kind: kind}, {kind: kind, strict: true}, {kind: kind, silent: time.Millisecond}} {
-			for _, others := range [][]event{nil, stop} {
+			for _, others := range [][]event{nil, stop, {{kind: agentKill, host: &host{}, filter: transitFilter}}} {
 				if x, _ := excuseFor(e, others); x.loss || x.forbidden {
 					users[x.stated] = kind
 				}
@@ -78,6 +78,27 @@ func TestConditionsOfExcuses(t *testing.T) {
 	} {
 		if _, got := excuseFor(c.fault, []event{c.fault, c.other}); got != c.want {
 			t.Errorf("%s: excused %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestStaleDetour(t *testing.T) {
+	n1, n2 := &host{}, &host{}
+	drained := event{kind: drain, host: n1, begin: at(1), end: at(7)}
+	for name, c := range map[string]struct {
+		other             event
+		excused, onlyIPv4 bool
+	}{
+		"transit":          {event{kind: agentKill, host: n2, filter: transitFilter}, true, false},
+		"transit for IPv4": {event{kind: speakerStall, host: n2, filter: transitFilterIPv4}, true, true},
+		"no transit":       {other: event{kind: agentKill, host: n2}},
+		"no restart":       {other: event{kind: stateFull, host: n2, filter: transitFilter}},
+		"the drained node": {other: event{kind: agentKill, host: n1, filter: transitFilter}},
+		"after the drain":  {other: event{kind: agentKill, host: n2, filter: transitFilter, begin: at(8)}},
+	} {
+		x, _ := excuseFor(drained, []event{drained, c.other})
+		if (x.stated == statedStaleDetour) != c.excused || x.onlyIPv4 != c.onlyIPv4 {
+			t.Errorf("%s: got %+v", name, x)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func (f *fault) begin(ctx context.Context, on *host, format string, args ...any)
 	f.cni.Go(func() { f.failed.add(f.replacePod(ctx, f.host)) })
 	return f.history.record(event{
 		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent,
-		terminates: f.terminates, family: f.family, strict: f.has(strictRPFilter), podStream: f.PodStream,
+		terminates: f.terminates, family: f.family, strict: f.has(strictRPFilter), podStream: f.PodStream, filter: int(f.writtenFilter.Load()),
 	})
 }
 

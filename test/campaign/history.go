@@ -25,6 +25,7 @@ type event struct {
 	// strict is set if the nodes have a strict rp_filter.
 	strict    bool
 	podStream bool // Setup.PodStream
+	filter    int  // the variant of the BGPFilter before the fault
 }
 
 type family int

@@ -121,15 +121,17 @@ func (s settings) felix() object {
 
 const filterVariants = 4
 
+// These variants re-advertise one ToR's routes to the other, with a longer AS path.
+const transitFilter, transitFilterIPv4 = 2, 3
+
 // bgpFilter returns a filter that passes the routes of pods and nodes in every variant.
 func (s settings) bgpFilter() object {
 	const in = "matchOperator: In, action"
 	variants := [filterVariants]string{
 		"exportV4: [{cidr: 192.0.2.0/24, " + in + ": Reject}]",
 		`importV4: [{cidr: 10.0.0.0/8, ` + in + `: Accept}, {action: Reject}], importV6: [{cidr: "fd00::/16", ` + in + `: Accept}, {action: Reject}]`,
-		// Accept also re-advertises one ToR's routes to the other, with a longer AS path.
-		`exportV4: [{cidr: 10.244.0.0/16, ` + in + `: Accept}], exportV6: [{cidr: "fd00:244::/64", ` + in + `: Accept}]`,
-		"exportV4: [{cidr: 10.244.0.0/16, " + in + `: Accept, operations: [{addCommunity: {value: "65000:1"}}]}]`,
+		transitFilter:     `exportV4: [{cidr: 10.244.0.0/16, ` + in + `: Accept}], exportV6: [{cidr: "fd00:244::/64", ` + in + `: Accept}]`,
+		transitFilterIPv4: "exportV4: [{cidr: 10.244.0.0/16, " + in + `: Accept, operations: [{addCommunity: {value: "65000:1"}}]}]`,
 	}
 	return newObject("BGPFilter", "tor", "", "%s", variants[s.filter%len(variants)])
 }

@@ -12,6 +12,7 @@ var (
 	statedRouterRestart  = statement{"bgp.md", "When the agent or the speaker restarts", "can be lost if a router's restart overlaps"}
 	statedCarrierLoss    = statement{"bgp.md", "Advertised and accepted routes", "are lost until the router's withdrawal"}
 	statedDrainedStop    = statement{"bgp.md", "When a node leaves", "unreachable until the next agent"}
+	statedStaleDetour    = statement{"bgp.md", "When a node leaves", "can loop until the restart or the drain ends"}
 	statedBFDAbsence     = statement{"bfd.md", "BFD", "loses packets until BGP is back"}
 	statedFlush          = statement{"hosts.md", "Flushed rules", "forbidden packets pass. After a partial flush, allowed packets can also be lost"}
 	statedSetFlush       = statement{"hosts.md", "Flushed rules", "sets match nothing: pods lose traffic"}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"text/template"
 	"time"
 
@@ -83,6 +84,8 @@ type testbed struct {
 
 	settingsMu sync.Mutex
 	settings   settings
+	// writtenFilter is the variant of the BGPFilter in the datastore.
+	writtenFilter atomic.Int64
 
 	torMu, datastoreMu sync.Mutex // held by the fault that has taken down a ToR or the datastore
 	namesMu            sync.Mutex // held by the fault that has removed the rule with names

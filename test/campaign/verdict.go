@@ -31,8 +31,9 @@ func (w *window) covers(p packet, allowed bool) bool {
 		return false
 	}
 	h, path := w.fault.host, p.probe
+	damaged := choose(w.onlyIPv4, ipv4, w.fault.family)
 	// The tunnel to a holder may use the other family.
-	otherFamily := w.fault.family == choose(path.Target.Addr().Is4(), ipv6, ipv4) && !path.steered
+	otherFamily := damaged == choose(path.Target.Addr().Is4(), ipv6, ipv4) && !path.steered
 	if otherFamily || path.noPods && !w.hosts || w.remote && path.local() {
 		return false
 	}
