@@ -32,11 +32,15 @@ type Model struct {
 	owner    map[netip.Addr]Holder
 	released map[netip.Addr]time.Time
 	last     map[netip.Addr]Holder // which tunnel had a released address; no pod
+	kept     map[netip.Addr]string // the handles of persistent addresses, which are not in owner
 }
 
 // NewModel returns a Model without pods.
 func NewModel() *Model {
-	return &Model{live: map[Holder]model.Endpoint{}, tunnels: map[string][model.AddressedTunnels]netip.Addr{}, owner: map[netip.Addr]Holder{}, released: map[netip.Addr]time.Time{}, last: map[netip.Addr]Holder{}}
+	return &Model{
+		live: map[Holder]model.Endpoint{}, tunnels: map[string][model.AddressedTunnels]netip.Addr{}, owner: map[netip.Addr]Holder{},
+		released: map[netip.Addr]time.Time{}, last: map[netip.Addr]Holder{}, kept: map[netip.Addr]string{},
+	}
 }
 
 // Assigned is told of an answer to an ADD: the pod lives from now on.
@@ -53,8 +57,14 @@ func (m *Model) Assigned(node string, req model.AddressRequest, ep model.Endpoin
 		}
 		return nil
 	}
+	if req.Owner.Kind != "" {
+		return m.assignedPersistent(h, req, ep)
+	}
 	families := map[bool]int{}
 	for _, a := range ep.Addresses {
+		if m.kept[a] != "" {
+			return fmt.Errorf("I1: %v got %s, which belongs to %s", h, a, m.kept[a])
+		}
 		if other, ok := m.owner[a]; ok {
 			return fmt.Errorf("I1: %s has two owners: %v and %v", a, other, h)
 		}
@@ -128,7 +138,7 @@ func (m *Model) Holds(node string, a netip.Addr) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	h, ok := m.owner[a]
-	return ok && h.Node == node
+	return ok && h.Node == node || slices.ContainsFunc(m.holders(a), func(h Holder) bool { return h.Node == node })
 }
 
 // Dead is told of a pod that ended, before its DEL is sent.
@@ -223,7 +233,7 @@ func (m *Model) Settled(blocks []*ipam.Block, endpoints map[string][]model.Endpo
 				return fmt.Errorf("block %s gives %s to %q %v, want %v", b.CIDR, a, s.Handle, s.Attrs, h)
 			case ok:
 				marked++
-			case s.Handle != "" && !stash:
+			case s.Handle != "" && !stash && !s.Persistent():
 				return fmt.Errorf("leak: block %s gives %s to %q %v, which is no pod and no tunnel", b.CIDR, a, s.Handle, s.Attrs)
 			}
 		}
@@ -231,7 +241,7 @@ func (m *Model) Settled(blocks []*ipam.Block, endpoints map[string][]model.Endpo
 	if marked != len(m.owner) {
 		return fmt.Errorf("blocks have %d addresses of pods and tunnels, want %d", marked, len(m.owner))
 	}
-	return nil
+	return m.settledPersistent(blocks)
 }
 
 // Exhausted returns an error if a pool that a node may use has an address that it could

@@ -26,6 +26,7 @@ import (
 const leakGrace = 30 * time.Second
 
 // Walk is a random walk of several nodes over one Store: ADDs and DELs in parallel, GC,
+// pods that compete for persistent addresses, live migrations,
 // machines that are installed again under their name,
 // tunnels that come and go and that pools begin and cease to serve,
 // agents that are killed at any point and come back with the journal that a disk would
@@ -322,6 +323,7 @@ func (x *walk) step() {
 	switch {
 	case r < 52:
 		x.burst()
+		x.promote()
 	case r < 59:
 		x.note("gc %s", n.name)
 		x.gc(n)
@@ -348,6 +350,7 @@ func (x *walk) step() {
 		d := x.rng.Int64N(60)
 		x.note("clock +%d", d)
 		x.now.Add(d)
+		x.collect(0.5)
 	case r < 93:
 		x.note("ghosts")
 		x.ghosts.Strike(x.rng, 0.5)
@@ -432,6 +435,12 @@ func (x *walk) burst() {
 			x.model.Dead(h, x.clock())
 			x.owe(n, h.Key)
 			wg.Go(func() { x.del(n, h.Key) })
+		case x.rng.IntN(3) == 0:
+			for _, req := range x.persistentRequests() {
+				on := x.pick()
+				busy[Holder{on.name, req.Key}] = true
+				wg.Go(func() { x.add(on, req) })
+			}
 		default:
 			req := x.request()
 			busy[Holder{n.name, req.Key}] = true
@@ -657,6 +666,7 @@ func (x *walk) drain() {
 	}
 	for range 6 { // what a borrower gives back rests, and only then its owner's minute begins
 		x.settle()
+		x.collect(1)
 		for _, n := range x.nodes {
 			for _, h := range x.model.Live(n.name) { // settle's own
 				x.model.Dead(h, x.clock())
