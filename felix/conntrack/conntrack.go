@@ -1,6 +1,7 @@
 // Package conntrack owns what Causeway does to the kernel's table of connections: it cuts
 // established flows that policy has come to forbid, and only those, and it forgets the
 // flows of an address that changes hands. Nothing else of an entry is touched; of its mark, one bit.
+// The exception is the Editor, which writes the entries of a migrating virtual machine.
 //
 // A forbidden flow is marked, not deleted: a deleted one would come back, since the kernel picks
 // up TCP in the middle (nf_conntrack_tcp_loose) and then takes a reply for an opening. The rules drop
@@ -38,6 +39,7 @@ type Flow struct {
 	Mark               uint32 // the connection's mark
 	Zone               uint16 // conntrack zone
 	Offloaded          bool   // the connection is in a flowtable
+	Edited             bool   // a program has caused the event, not a packet
 	// FromHost and ToHost say that Source, or Destination, is an address of this host. Only
 	// the Cutter fills them in.
 	FromHost, ToHost bool

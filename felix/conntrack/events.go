@@ -38,16 +38,25 @@ type Events struct {
 }
 
 // Subscribe opens the sockets in the calling thread's network namespace.
-func Subscribe() (_ *Events, err error) {
+func Subscribe() (*Events, error) {
+	return subscribe([2][]uint{Started: {unix.NFNLGRP_CONNTRACK_NEW}, Ended: {unix.NFNLGRP_CONNTRACK_DESTROY}})
+}
+
+// SubscribeChanges is Subscribe for NEW and UPDATE events. Both have the kind Started, which keeps their order.
+func SubscribeChanges() (*Events, error) {
+	return subscribe([2][]uint{Started: {unix.NFNLGRP_CONNTRACK_NEW, unix.NFNLGRP_CONNTRACK_UPDATE}})
+}
+
+func subscribe(groups [2][]uint) (_ *Events, err error) {
 	e := new(Events)
 	if e.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
 		return nil, fmt.Errorf("conntrack events: %w", err)
 	}
-	for kind, group := range [...]uint{Started: unix.NFNLGRP_CONNTRACK_NEW, Ended: unix.NFNLGRP_CONNTRACK_DESTROY} {
+	for kind := range groups {
 		// Without NETLINK_NO_ENOBUFS, a socket that overflowed drops all events until it is empty.
 		e.sockets[kind], err = nlmsg.Open(nlmsg.Config{
 			Protocol: unix.NETLINK_NETFILTER, Nonblock: true, Receive: eventBuffer, Read: eventSize * eventBatch,
-			Groups: []uint{group}, Options: []int{unix.NETLINK_NO_ENOBUFS},
+			Groups: groups[kind], Options: []int{unix.NETLINK_NO_ENOBUFS},
 		})
 		if err != nil {
 			e.Close()
@@ -94,6 +103,7 @@ func (e *Events) Receive(kind EventKind, each func(*Flow)) (lost uint64, err err
 				return nil
 			}
 			f.started = kind == Started
+			f.Edited = m.Port != 0
 			each(&f)
 			return nil
 		})
