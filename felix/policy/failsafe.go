@@ -45,3 +45,12 @@ func (e *Engine) SetExemptMark(mark uint32) {
 		e.SetHost(*e.givenHost)
 	}
 }
+
+// SetMigrationPorts adds failsafe ports for the sessions of live migrations, and replaces those of the previous call.
+func (e *Engine) SetMigrationPorts(in, out []model.FailsafePort) {
+	e.migrationIn = in
+	e.migrationOut = out
+	if e.givenHost != nil {
+		e.SetHost(*e.givenHost)
+	}
+}

@@ -67,6 +67,8 @@ type Engine struct {
 	flushes         uint64
 
 	ties tieIndex
+
+	migrationIn, migrationOut []model.FailsafePort // see SetMigrationPorts
 }
 
 type tier struct {
@@ -352,6 +354,8 @@ func (e *Engine) SetHost(h model.HostPolicy) {
 	given := h
 	e.givenHost = &given
 	h.FailsafeIn, h.FailsafeOut = append(withBFD(h.FailsafeIn), e.tunnelPorts...), append(withBFD(h.FailsafeOut), e.tunnelPorts...)
+	h.FailsafeIn = append(h.FailsafeIn, e.migrationIn...)
+	h.FailsafeOut = append(h.FailsafeOut, e.migrationOut...)
 	h.ExemptMark = e.exemptMark
 	if slices.Equal(h.FailsafeIn, e.host.FailsafeIn) && slices.Equal(h.FailsafeOut, e.host.FailsafeOut) && h.EndpointToHost == e.host.EndpointToHost &&
 		h.LogLimit == e.host.LogLimit && h.LogBurst == e.host.LogBurst && h.ExemptMark == e.host.ExemptMark &&
