@@ -1,0 +1,248 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// The least timeouts of written entries, in seconds. The next packet applies the node's own settings.
+const (
+	minTimeout = 30 // exceeds maxRefresh
+	// establishedTimeout is kube-proxy's default. The kernel's value is only 5 minutes while data seems unacknowledged.
+	establishedTimeout = 24 * 60 * 60
+)
+
+// hostLink is the result of linkTo for the node's own addresses.
+const hostLink = "lo"
+
+// entries edits the machine's conntrack entries on this node.
+//
+// The guest's node translates its connections to Services. The backend's node therefore needs an entry with DNAT while
+// it has the guest, and one without DNAT otherwise. Both have the same reply tuple, so the future entry waits as a
+// one-way entry. It already passes the guest's packets, and replaces the other entry when the route changes.
+type entries struct {
+	x          *transfer
+	handedOver atomic.Bool // the source has sent its last full copy
+	warned     sync.Once
+	pinned     map[conntrack.Tuples]bool // belongs to scan
+
+	mu     sync.Mutex
+	editor *conntrack.Editor
+	routes *netlink.Handle
+	links  map[int]string                       // names by index
+	oneWay map[conntrack.Tuples]conntrack.Entry // wait for complete
+}
+
+// openEntries sets x.entries, unless it is set.
+func (x *transfer) openEntries() error {
+	if x.entries != nil {
+		return nil
+	}
+	editor, err := x.node.table.Editor()
+	if err != nil {
+		return fmt.Errorf("conntrack: %w", err)
+	}
+	n := &entries{x: x, editor: editor, links: map[int]string{}, oneWay: map[conntrack.Tuples]conntrack.Entry{}}
+	err = x.node.cfg.Enter(func() (err error) {
+		n.routes, err = netlink.NewHandle(unix.NETLINK_ROUTE)
+		return err
+	})
+	if err != nil {
+		editor.Close()
+		return fmt.Errorf("routes: %w", err)
+	}
+	x.node.mu.Lock()
+	defer x.node.mu.Unlock()
+	x.entries = n
+	return nil
+}
+
+// close leaves the copies in the kernel, because the next agent may need them (I3).
+func (n *entries) close(ctx context.Context) {
+	if n.switched() {
+		if _, err := n.scan(ctx); err != nil {
+			n.x.log.Warn("cannot read the connections of a migrated machine", "error", err)
+		}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.editor.Close()
+	n.routes.Close()
+	clear(n.oneWay) // a late Arrive then does nothing
+}
+
+func (n *entries) switched() bool { return closed(n.x.live) || n.handedOver.Load() }
+
+// linkTo returns the link of the route to an address, or "". It is called with mu held.
+func (n *entries) linkTo(addr netip.Addr) string {
+	routes, err := n.routes.RouteGet(addr.AsSlice())
+	if err != nil || len(routes) == 0 {
+		return ""
+	}
+	if routes[0].Type == unix.RTN_LOCAL {
+		return hostLink
+	}
+	index := routes[0].LinkIndex
+	if n.links[index] == "" {
+		if link, err := n.routes.LinkByIndex(index); err == nil {
+			n.links[index] = link.Attrs().Name
+		}
+	}
+	return n.links[index]
+}
+
+// isLocal reports whether a link leads to the node itself or to one of its pods.
+func isLocal(link string) bool {
+	return link == hostLink || strings.HasPrefix(link, model.WorkloadPrefix)
+}
+
+// lasting raises the timeout of an entry that will be written.
+func lasting(e conntrack.Entry) conntrack.Entry {
+	e.Timeout = max(e.Timeout, minTimeout)
+	if e.Established() && e.Assured {
+		e.Timeout = max(e.Timeout, establishedTimeout)
+	}
+	return e
+}
+
+// scan prepares the machine's entries for the switch, and returns them.
+func (n *entries) scan(ctx context.Context) ([]conntrack.Entry, error) {
+	n.mu.Lock()
+	expired := maps.Clone(n.oneWay)
+	n.mu.Unlock()
+	var all []conntrack.Entry
+	err := n.x.node.table.Flows(ctx, n.x.Endpoint.Addresses, func(f *conntrack.Flow) {
+		if e, ok := f.Entry(); ok {
+			all = append(all, e)
+			delete(expired, e.Tuples)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	n.mu.Lock()
+	for tuples := range expired {
+		delete(n.oneWay, tuples)
+	}
+	n.mu.Unlock()
+	pinned := map[conntrack.Tuples]bool{}
+	for part := range slices.Chunk(all, batchSize) {
+		n.prepare(ctx, part)
+		n.pin(ctx, part, pinned)
+	}
+	n.pinned = pinned
+	n.complete(ctx)
+	return slices.DeleteFunc(all, func(e conntrack.Entry) bool { return e.OneWay }), nil
+}
+
+// prepare adapts this node's own entries. During the relay each node sees only one direction of a connection, so its
+// TCP windows are wrong and its data seems unacknowledged.
+func (n *entries) prepare(ctx context.Context, found []conntrack.Entry) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var edits []conntrack.Edit
+	for _, e := range found {
+		switch {
+		case e.OneWay:
+			if n.x.isTarget() && e.DNAT() { // possibly of the previous agent
+				n.oneWay[e.Tuples] = e
+			}
+			continue
+		case n.switched() && e.Established() && e.Assured && e.Timeout < establishedTimeout/2:
+			edits = append(edits, conntrack.Edit{Do: conntrack.Extend, Entry: lasting(e)})
+		case e.Strict:
+			edits = append(edits, conntrack.Edit{Do: conntrack.Loosen, Entry: e})
+		}
+		toService := n.x.has(e.Source.Addr()) && e.DNAT() && !n.x.masqueraded(e.Tuples)
+		if toService && !n.x.isTarget() && isLocal(n.linkTo(e.Destination.Addr())) {
+			e = lasting(translated(e))
+			e.OneWay = true
+			n.oneWay[e.Tuples] = e
+			edits = append(edits, conntrack.Edit{Do: conntrack.Create, Entry: e}, conntrack.Edit{Do: conntrack.Update, Entry: e})
+		}
+	}
+	n.apply(ctx, edits)
+}
+
+// pin replaces the masquerading of connections to the guest, as through a NodePort, by the same fixed SNAT. The kernel
+// deletes a masqueraded entry when its outgoing link changes (nf_nat_oif_changed). It adds the entries to pinned.
+func (n *entries) pin(ctx context.Context, found []conntrack.Entry, pinned map[conntrack.Tuples]bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var wanted []conntrack.Entry
+	for _, e := range found {
+		if n.switched() || n.x.has(e.Source.Addr()) || !e.SNAT() || !e.Assured {
+			continue
+		}
+		pinned[e.Tuples] = true
+		if !n.pinned[e.Tuples] {
+			wanted = append(wanted, e)
+		}
+	}
+	n.rewrite(ctx, wanted, func(e *conntrack.Entry) bool { return e.Established() || e.Protocol != unix.IPPROTO_TCP })
+}
+
+// complete turns the one-way entries into ordinary ones if the guest has moved. It reports whether none is left.
+func (n *entries) complete(ctx context.Context) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.oneWay) == 0 {
+		return true
+	}
+	// The source translates the replies for as long as it relays them.
+	routed := func(a netip.Addr) bool { return n.linkTo(a) == n.x.Endpoint.HostInterface }
+	if !n.switched() || !n.x.isTarget() && slices.ContainsFunc(n.x.Endpoint.Addresses, routed) {
+		return false
+	}
+	n.rewrite(ctx, slices.Collect(maps.Values(n.oneWay)), func(e *conntrack.Entry) bool { return e.OneWay })
+	clear(n.oneWay)
+	return true
+}
+
+// rewrite creates entries again as ordinary ones, from their current state, if that is due. It is called with mu held.
+func (n *entries) rewrite(ctx context.Context, wanted []conntrack.Entry, due func(*conntrack.Entry) bool) {
+	current, err := n.editor.Lookup(ctx, wanted)
+	n.warn(ctx, err)
+	var edits []conntrack.Edit
+	for i, e := range current {
+		if e != nil && e.Tuples == wanted[i].Tuples && due(e) {
+			e.OneWay = false
+			edits = append(edits, conntrack.Edit{Do: conntrack.Replace, Entry: lasting(*e)})
+		}
+	}
+	n.apply(ctx, edits)
+}
+
+// apply is write for the node's own entries. A failure affects single connections and does not end the session.
+func (n *entries) apply(ctx context.Context, edits []conntrack.Edit) {
+	_, err := n.write(ctx, edits)
+	n.warn(ctx, err)
+}
+
+func (n *entries) warn(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		n.warned.Do(func() { n.x.log.Warn("cannot prepare a connection for a live migration", "error", err) })
+	}
+}
+
+// write is called with mu held.
+func (n *entries) write(ctx context.Context, edits []conntrack.Edit) (failed int, err error) {
+	failed, err = n.editor.Apply(ctx, edits)
+	setsMark := func(e conntrack.Edit) bool { return e.Do != conntrack.Loosen && e.Do != conntrack.Extend }
+	if slices.ContainsFunc(edits, setsMark) { // policy may have changed since the mark was chosen
+		n.x.node.cfg.Policy.ReconsiderCopies(n.x.Endpoint.Addresses)
+	}
+	return failed, err
+}
