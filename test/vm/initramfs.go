@@ -23,23 +23,32 @@ func initramfs(ctx context.Context, k kernel) ([]byte, error) {
 	if err := static(self); err != nil {
 		return nil, err
 	}
-	files, err := k.moduleFiles(ctx, bootModules...)
-	if err != nil {
-		return nil, err
-	}
 	var a archive
-	for _, dir := range []string{"proc", "sys", "dev", "modules", lowerDir, writeDir, rootDir} {
+	for _, dir := range []string{"proc", "sys", "dev", lowerDir, writeDir, rootDir} {
 		a.add(dir, 0o040755, nil)
 	}
 	a.add("init", 0o100755, self)
+	if err := a.addModules(ctx, k, bootModules); err != nil {
+		return nil, err
+	}
+	return a.end(), nil
+}
+
+// addModules adds the named modules and their dependencies to /modules, numbered in the order in which to load them.
+func (a *archive) addModules(ctx context.Context, k kernel, names []string) error {
+	files, err := k.moduleFiles(ctx, names...)
+	if err != nil {
+		return err
+	}
+	a.add("modules", 0o040755, nil)
 	for i, file := range files {
 		b, err := os.ReadFile(file)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		a.add(fmt.Sprintf("modules/%03d-%s", i, filepath.Base(file)), 0o100644, b)
 	}
-	return a.end(), nil
+	return nil
 }
 
 // static refuses a program that needs a library: there are none beside it.
