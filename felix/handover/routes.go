@@ -40,7 +40,11 @@ func Adopt(cfg Config) error {
 	if k, err = readKernel(); err != nil {
 		return err
 	}
-	s.record(calico(k), len(causewayRoutes(k)) > 0)
+	// Return must not give a whole class the temporary metric of a virtual machine that has just migrated.
+	normal := slices.DeleteFunc(calico(k), func(r *kernelRoute) bool {
+		return r.prefix.IsSingleIP() && r.Priority == cfg.Snapshot.Felix.LiveMigration.ElevatedPriority(r.prefix.Addr())
+	})
+	s.record(normal, len(causewayRoutes(k)) > 0)
 	if err := s.save(cfg.StateDir); err != nil {
 		return err
 	}

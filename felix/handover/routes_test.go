@@ -33,6 +33,12 @@ func TestRoutes(t *testing.T) {
 			adopted:  "10.1.0.2 dev cali1 proto 82 scope link metric 1024",
 			returned: "10.1.0.2 dev cali1 scope link",
 		},
+		"one machine has arrived, and one has left": {
+			calico:   takeover.Calico{Version: "v3.32.1"},
+			before:   "10.1.0.2 dev cali1 scope link metric 512; 10.1.0.3 dev cali1 scope link metric 1024; 10.1.0.3 via 192.0.2.2 dev eth0 proto bird metric 512",
+			adopted:  "10.1.0.2 dev cali1 proto 82 scope link metric 1024; 10.1.0.3 via 192.0.2.2 dev eth0 proto 82 metric 1024",
+			returned: "10.1.0.2 dev cali1 scope link metric 1024; 10.1.0.3 via 192.0.2.2 dev eth0 proto bird metric 1024",
+		},
 		"interrupted Return": {
 			before:  "10.1.1.0/26 via 192.0.2.2 dev eth0 proto bird",
 			adopted: "10.1.1.0/26 via 192.0.2.2 dev eth0 proto 82 metric 1024",
