@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -136,6 +137,8 @@ func (h *host) compare(ctx context.Context, r record, v view, hurried bool) (res
 			result.pending = "checking whether a disagreement lasts: " + text
 		}
 	}
+	// While the node moves, no program would add the route of an arriving machine.
+	result.pending = cmp.Or(m.migration, result.pending)
 	result.notes = slices.DeleteFunc(m.notes, func(text string) bool { return !slices.Contains(old, text) })
 	result.pods, result.sessions = len(m.Endpoints), h.sessions(r.State.Calico)
 	return result, m.Endpoints
@@ -170,7 +173,7 @@ func (h *host) readBlocks(ctx context.Context, state *takeover.State, snap *mode
 		return inventory{}, err
 	}
 	inv := inventory{Pods: v.pods}
-	for _, cidr := range blocksToRead(h.Node, snap, links) {
+	for _, cidr := range blocksToRead(h.Node, snap, links, v.pods) {
 		b, err := store.Get(ctx, cidr)
 		if errors.Is(err, ipam.ErrNotFound) {
 			continue
@@ -178,13 +181,27 @@ func (h *host) readBlocks(ctx context.Context, state *takeover.State, snap *mode
 		if err != nil {
 			return inventory{}, fmt.Errorf("cannot read the IPAMBlock %s: %w", cidr, err)
 		}
-		for i, s := range b.Slots {
-			if node := s.Attrs[ipam.AttrNode]; s.Handle != "" && (node == h.Node || node == "" && b.Node() == h.Node) {
-				inv.Allocations = append(inv.Allocations, allocation{b.Addr(i), cidr, s.Handle, s.Attrs[ipam.AttrNamespace], s.Attrs[ipam.AttrPod], s.Attrs[ipam.AttrTimestamp]})
-			}
-		}
+		inv.Allocations = append(inv.Allocations, allocationsOf(b, h.Node)...)
 	}
 	return inv, nil
+}
+
+// allocationsOf returns a node's allocations in a block.
+func allocationsOf(b *ipam.Block, node string) (out []allocation) {
+	for i, s := range b.Slots {
+		attrs := s.HolderOn(node)
+		if attrs == nil {
+			attrs = s.Attrs
+		}
+		if s.Handle == "" || cmp.Or(attrs[ipam.AttrNode], b.Node()) != node {
+			continue
+		}
+		out = append(out, allocation{
+			Addr: b.Addr(i), Block: b.CIDR, Handle: s.Handle, Launcher: launcherOf(s, node),
+			Namespace: attrs[ipam.AttrNamespace], Pod: attrs[ipam.AttrPod], Timestamp: attrs[ipam.AttrTimestamp],
+		})
+	}
+	return out
 }
 
 // readInventory reads this node's allocations, and saves them.
@@ -210,7 +227,7 @@ func (h *host) readInventory(ctx context.Context, state *takeover.State, snap *m
 	return inv, nil
 }
 
-func blocksToRead(node string, snap *model.Snapshot, links []link) (out []netip.Prefix) {
+func blocksToRead(node string, snap *model.Snapshot, links []link, pods []pod) (out []netip.Prefix) {
 	for i := range snap.Blocks {
 		if snap.Blocks[i].Node == node {
 			out = append(out, snap.Blocks[i].CIDR)
@@ -219,6 +236,11 @@ func blocksToRead(node string, snap *model.Snapshot, links []link) (out []netip.
 	var addrs []netip.Addr
 	for _, l := range links {
 		addrs = append(addrs, l.addresses...)
+	}
+	// A migration's target has no route. The annotation precedes the status, and has one address of each family.
+	for _, p := range pods {
+		addrs = append(addrs, p.Addresses...)
+		addrs = append(addrs, p.Annotated[:min(len(p.Annotated), 2)]...)
 	}
 	tunnels := tunnelAddresses(snap.Node(node))
 	for _, addr := range append(addrs, tunnels[:]...) {

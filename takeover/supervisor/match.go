@@ -18,7 +18,8 @@ type allocation struct {
 	Block          netip.Prefix
 	Handle         string
 	Namespace, Pod string
-	Timestamp      string // in UTC, so it sorts as text
+	Timestamp      string    // in UTC, so it sorts as text
+	Launcher       *launcher `json:",omitempty"` // set for a persistent address
 }
 
 // inventory is the API server's record of this node's pods.
@@ -40,6 +41,7 @@ type matching struct {
 	// problems are the disagreements that a takeover could turn into an outage. notes are the harmless ones.
 	problems, notes []string
 	unidentified    int    // links without an endpoint
+	migration       string // the problem of a pod in a live migration, if any
 	source          string // of the allocations, for messages
 }
 
@@ -95,8 +97,9 @@ func match(node string, calico takeover.Calico, snap *model.Snapshot, links []li
 			m.problemf("pod %s has no link; delete the pod", p)
 		}
 	}
+	m.dropAmbiguousLaunchers()
 	for _, a := range inv.Allocations {
-		if a.Pod != "" && !used[a.Addr] && !calico.UsesPodCIDR() {
+		if a.Pod != "" && a.Launcher == nil && !used[a.Addr] && !calico.UsesPodCIDR() {
 			m.notes = append(m.notes, fmt.Sprintf("address %s is allocated to pod %s/%s, which has no link with it; calico-kube-controllers frees leaked addresses", a.Addr, a.Namespace, a.Pod))
 		}
 	}
@@ -154,6 +157,9 @@ func fromAllocations(l link, p *pod, allocations []allocation) (ep model.Endpoin
 			ep.Addresses[i] = a.Addr
 		}
 	}
+	if best.Launcher != nil {
+		ok = best.Launcher.describe(&ep, l, p)
+	}
 	return ep, ok
 }
 
@@ -207,6 +213,11 @@ func (m *matching) compare(ep *model.Endpoint, l link, p *pod) {
 		ep.PodUID = p.UID
 	}
 	if p.Deleting {
+		return
+	}
+	if ep.Standby {
+		m.migration = fmt.Sprintf("pod %s is in a live migration; wait for its end, or restart the machine if none runs", p)
+		m.problems = append(m.problems, m.migration)
 		return
 	}
 	if !slices.Equal(slices.SortedFunc(slices.Values(l.addresses), netip.Addr.Compare), ep.Addresses) {

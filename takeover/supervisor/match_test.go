@@ -30,7 +30,7 @@ func testSnapshot() *model.Snapshot {
 // allocated returns an allocation of a sandbox of the pod ns/NAME.
 func allocated(addr, name, container, timestamp string) allocation {
 	a := netip.MustParseAddr(addr)
-	return allocation{a, blockOf(testSnapshot(), a), "calico.net." + container, "ns", name, timestamp}
+	return allocation{a, blockOf(testSnapshot(), a), "calico.net." + container, "ns", name, timestamp, nil}
 }
 
 func TestMatch(t *testing.T) {
