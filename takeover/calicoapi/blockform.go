@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
+	ipamkube "github.com/causeway-net/causeway/ipam/kube"
 )
 
 // cooldownMinor is the first minor version of Calico 3 whose CRD keeps releasedAt.
@@ -35,7 +36,8 @@ func toStored(o, stored *unstructured.Unstructured, minor int) error {
 	maps.DeleteFunc(labels, func(key, _ string) bool {
 		mark, borrower := strings.CutPrefix(key, blockroutes.BorrowerPrefix)
 		_, isStored := had[key]
-		return !isStored && (key == blockroutes.LabelFamily || key == blockroutes.LabelSize || borrower && !slices.Contains(waiting, mark))
+		derived := key == blockroutes.LabelFamily || key == blockroutes.LabelSize || strings.HasPrefix(key, ipamkube.HandlePrefix)
+		return !isStored && (derived || borrower && !slices.Contains(waiting, mark))
 	})
 	o.SetLabels(labels)
 
@@ -103,7 +105,7 @@ func keepAttributes(attributes, stored []any) {
 	for i, item := range attributes {
 		attribute, _ := item.(map[string]any)
 		for _, old := range byHandle[attribute["handle_id"]] {
-			if reflect.DeepEqual(old["secondary"], attribute["secondary"]) {
+			if reflect.DeepEqual(old["secondary"], attribute["secondary"]) && reflect.DeepEqual(old["alternateOwnerAttrs"], attribute["alternateOwnerAttrs"]) {
 				attributes[i] = old
 				break
 			}

@@ -110,7 +110,7 @@ func TestToStored(t *testing.T) {
 	}
 	const (
 		released = `"releasedAt":"2026-01-01T00:00:00Z"`
-		vm       = `{"alternateOwnerAttrs":{"pod":"b"},"handle_id":"vm"}`
+		vm       = `{"handle_id":"vm","later":1}`
 		rest     = `],"cidr":"10.0.0.0/30","later":1,"unallocated":`
 	)
 	for minor, want := range map[int]string{

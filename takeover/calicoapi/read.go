@@ -23,6 +23,7 @@ import (
 func (r *request) present(o *unstructured.Unstructured) {
 	o.SetKind(r.kind.CalicoKind)
 	convert.View(o)
+	LabelHandles(o)
 	r.overrides.Apply(o)
 	if r.kind.Kind == v3.KindCalicoNodeStatus {
 		o.SetGeneration(specGeneration(o))

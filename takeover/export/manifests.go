@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/takeover/calicoapi"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 
@@ -91,6 +92,7 @@ func Convert(ctx context.Context, cfg *rest.Config, opt Options) (*Manifests, er
 		if err != nil {
 			return nil, err
 		}
+		calicoapi.LabelHandles(converted)
 		key := model.Object{Kind: converted.GetKind(), Namespace: converted.GetNamespace(), Name: converted.GetName()}
 		if first, ok := names[key]; ok {
 			return nil, fmt.Errorf("%s is stored twice, as %s and as %s; rename or delete one of them", key, first, o.GetName())

@@ -14,6 +14,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
+	"github.com/causeway-net/causeway/takeover/calicoapi"
 	"github.com/causeway-net/causeway/takeover/detect"
 	"github.com/causeway-net/causeway/takeover/export"
 )
@@ -52,6 +53,7 @@ func Read(ctx context.Context, client *detect.Client, calico takeover.Calico) ([
 		if err != nil {
 			return nil, err
 		}
+		calicoapi.LabelHandles(c)
 		c.SetOwnerReferences(owners(o, calico))
 		converted, originals[keyOf(c)] = append(converted, c), Object{created: o.GetCreationTimestamp().Time, managers: managers(o)}
 	}

@@ -36,8 +36,14 @@ func describeBlock(o *unstructured.Unstructured, generation int64) {
 		labels = map[string]string{}
 	}
 	labels[blockroutes.LabelFamily], labels[blockroutes.LabelSize] = blockroutes.Family(cidr), strconv.Itoa(cidr.Bits())
-	for _, loan := range blockroutes.Of(cidr, spec).Lent {
+	routes := blockroutes.Of(cidr, spec)
+	for _, loan := range routes.Lent {
 		labels[blockroutes.BorrowerLabel(loan.Node)] = blockroutes.BorrowerValue(loan.Node)
+	}
+	for _, shared := range routes.Shared {
+		if node := shared.Alternate.Node; node != routes.Node {
+			labels[blockroutes.BorrowerLabel(node)] = blockroutes.BorrowerValue(node)
+		}
 	}
 	o.SetLabels(labels)
 	o.SetAnnotations(blockroutes.Note(o.GetAnnotations(), cidr, spec, generation))
