@@ -37,6 +37,7 @@ func (d *Dataplane) apply() {
 	d.routes.SetSource(d.links.Sources(snap.Felix))
 	// Blocks, NAT and encryption come before the consumers, so that IPAM assigns no address of a new pool without them.
 	d.workloads.Set(snap)
+	d.migrations.Set(snap)
 	d.wireguard.Set(snap)
 	d.egress.Set(snap)
 	d.balancer.Set(snap)
@@ -95,6 +96,7 @@ func (d *Dataplane) Attach(ctx context.Context, ep model.Endpoint) error {
 	if err := d.workloads.Attach(ctx, ep); err != nil {
 		return err
 	}
+	d.migrations.Attach(ep)
 	// A borrowed address needs a route that keeps it out of the tunnel.
 	if err := d.wireguard.Wait(ctx); err != nil {
 		return err
@@ -110,6 +112,9 @@ func (d *Dataplane) Attach(ctx context.Context, ep model.Endpoint) error {
 
 // Detach removes a pod's routes and policy. It does not wait for the kernel.
 func (d *Dataplane) Detach(ctx context.Context, ep model.Endpoint) error {
+	if d.migrations.Detach(ep.Key) {
+		ep.Standby = true
+	}
 	return d.workloads.Detach(ctx, ep)
 }
 
@@ -119,7 +124,10 @@ func (d *Dataplane) Check(ctx context.Context, ep model.Endpoint) error {
 }
 
 // Recovered replaces the endpoints of IPAM.Lost by their complete records, and removes those without one.
-func (d *Dataplane) Recovered(eps []model.Endpoint) { d.workloads.Recovered(eps) }
+func (d *Dataplane) Recovered(eps []model.Endpoint) {
+	d.workloads.Recovered(eps)
+	d.migrations.Attach(eps...)
+}
 
 // PodMTU returns the MTU of new pods, in bytes.
 func (d *Dataplane) PodMTU() int { return dataplane.PodMTU(d.Snapshot(), d.links.MTU()) }

@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/link"
 	"github.com/causeway-net/causeway/felix/linkprobe"
+	"github.com/causeway-net/causeway/felix/migration"
 	"github.com/causeway-net/causeway/felix/overlay"
 	"github.com/causeway-net/causeway/felix/packetfilter"
 	"github.com/causeway-net/causeway/felix/route"
@@ -63,6 +64,9 @@ type Config struct {
 
 	IPAM      IPAM
 	Datastore Datastore
+	// Holders and Machines are required if pods can belong to virtual machines.
+	Holders  migration.Holders
+	Machines migration.Machines
 }
 
 // IPAM is the address allocator.
@@ -127,6 +131,8 @@ type Consumers struct {
 	EgressPorts func(claim string) error
 	// Unadvertised returns why no router receives the route of a held egress address, or "". Optional.
 	Unadvertised func(netip.Addr) string
+	// Migrating sets the host routes of migrating virtual machines. It is required with Config.Machines.
+	Migrating func(map[netip.Addr]model.Preference)
 	// Attached is called when a pod's routes and policy are in the kernel. Optional.
 	Attached func(model.Endpoint)
 }
@@ -162,6 +168,8 @@ type Dataplane struct {
 	firewall  hostFirewall
 
 	exemptions exemptions
+	migrations *migration.Migrations
+	sharedKey  atomic.Pointer[[]byte]
 
 	applying sync.Mutex                     // held while a snapshot is applied; guards received
 	received *model.Snapshot                // as the datastore delivered it
@@ -201,7 +209,9 @@ func New(cfg Config) (*Dataplane, error) {
 			d.wireguard.SetLocal(addrs)
 			d.to.BGP.SetHostRoutes(addrs)
 		},
+		Preferences: func(routes map[netip.Addr]model.Preference) { d.to.Migrating(routes) },
 	}, restored, lost...)
+	d.buildMigrations(restored)
 	return d, nil
 }
 
@@ -283,5 +293,5 @@ func (d *Dataplane) DNSPolicy() task.Task { return d.names }
 
 // Tasks returns the dataplane's other long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
-	return append(d.filter.Tasks(), d.routes, d.prober.Beside(d.links), d.peering, d.limits, d.dscp, d.offload, d.balancer.Beside(d.guard), d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
+	return append(d.filter.Tasks(), d.routes, d.prober.Beside(d.links), d.migrations.Beside(d.peering), d.limits, d.dscp, d.offload, d.balancer.Beside(d.guard), d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
 }

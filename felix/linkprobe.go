@@ -33,5 +33,8 @@ func (d *Dataplane) probeSize() int {
 	return d.links.MTU()
 }
 
-// SetSharedKey sets the key that authenticates link probes.
-func (d *Dataplane) SetSharedKey(key []byte) { d.prober.SetKey(key) }
+// SetSharedKey sets the key that authenticates link probes and the transfers of live migrations.
+func (d *Dataplane) SetSharedKey(key []byte) {
+	d.sharedKey.Store(&key)
+	d.prober.SetKey(key)
+}

@@ -89,7 +89,7 @@ func (d *Dataplane) Warnings() []string {
 		status.Messages(d.PolicyErr(), d.connectionsErr(), nflogErr, named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
 		union(d.diag.Warnings(), d.firewall.warnings(d.Snapshot(), d.cfg.Node, d.links.Names(), d.filter.Guards())),
 		status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
-		d.egress.Warnings(), d.balancerWarnings(), d.names.Warnings(), d.prober.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
+		d.egress.Warnings(), d.balancerWarnings(), d.names.Warnings(), d.prober.Warnings(), d.migrations.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
 	)
 }
 
@@ -142,6 +142,7 @@ func (d *Dataplane) AddStatus(st *status.Status, detailed bool) {
 	st.FlowOffload, st.DNSPolicy = d.offload.Status(), d.names.Status()
 	d.wireguard.AddStatus(st, detailed)
 	d.egress.AddStatus(st, detailed)
+	st.Migrations = d.migrations.Status()
 	st.Links = d.prober.Status()
 	st.Balancer = d.balancer.Status(detailed)
 	if !detailed {

@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/migration"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -53,6 +54,8 @@ type workloadsConfig struct {
 	// Outside is called when the set of pod addresses outside this node's advertised blocks changes. BGP advertises
 	// each of them as a host route.
 	Outside func([]netip.Addr)
+	// Preferences is called when the host routes of migrating virtual machines may have changed.
+	Preferences func(map[netip.Addr]model.Preference)
 	// NAT is called with the outgoing NAT of the first snapshot, and whenever that changes.
 	NAT func(v4, v6 model.OutgoingNAT)
 }
@@ -66,6 +69,7 @@ type workloads struct {
 	podCIDRs   []netip.Prefix // those that have a blackhole route
 	advertised []netip.Prefix // the blocks that are advertised as a whole
 	endpoints  map[model.AttachmentKey]model.Endpoint
+	migrating  map[model.AttachmentKey]migration.Route
 	lost       map[model.AttachmentKey]bool // endpoints that wait for Recovered
 	outside    []netip.Addr                 // sorted
 	nat        *[2]model.OutgoingNAT        // nil before the first snapshot
@@ -75,6 +79,7 @@ type workloads struct {
 // pods that the journal lacks; they keep their routes and rules until Recovered.
 func newWorkloads(cfg workloadsConfig, restored []model.Endpoint, lost ...model.Endpoint) *workloads {
 	w := &workloads{cfg: cfg, endpoints: map[model.AttachmentKey]model.Endpoint{}, lost: map[model.AttachmentKey]bool{}}
+	w.migrating = map[model.AttachmentKey]migration.Route{}
 	for _, ep := range lost {
 		w.lost[ep.Key] = true
 	}
@@ -121,7 +126,7 @@ func (w *workloads) Recovered(eps []model.Endpoint) {
 func (w *workloads) findOutside() {
 	var outside []netip.Addr
 	for _, ep := range w.endpoints {
-		outside = append(outside, dataplane.Outside(w.advertised, ep)...)
+		outside = append(outside, w.hostRoutes(ep)...)
 	}
 	slices.SortFunc(outside, netip.Addr.Compare)
 	w.setOutside(slices.Compact(outside))
@@ -163,12 +168,15 @@ func (w *workloads) Attach(ctx context.Context, ep model.Endpoint) error {
 	if err := w.cfg.Policy.Attach(ctx, ep); err != nil {
 		return err
 	}
-	routes := dataplane.WorkloadRoutes(ep)
 	w.mu.Lock()
+	if r, ok := w.migrating[ep.Key]; ok { // a repeated ADD may have read the journal before the switch
+		ep.Standby = r.Standby
+	}
+	routes := dataplane.WorkloadRoutes(ep)
 	w.endpoints[ep.Key] = ep
 	w.cfg.Routes.Update(model.OwnerWorkload, model.RouteUpdate{Set: routes})
 	outside := slices.Clone(w.outside)
-	for _, a := range dataplane.Outside(w.advertised, ep) {
+	for _, a := range w.hostRoutes(ep) {
 		if i, there := slices.BinarySearchFunc(outside, a, netip.Addr.Compare); !there {
 			outside = slices.Insert(outside, i, a)
 		}
@@ -192,6 +200,11 @@ func (w *workloads) Detach(_ context.Context, ep model.Endpoint) error {
 	delete(w.lost, ep.Key)
 	w.cfg.Routes.Update(model.OwnerWorkload, model.RouteUpdate{Delete: dataplane.Prefixes(dataplane.WorkloadRoutes(known))})
 	w.setOutside(slices.DeleteFunc(slices.Clone(w.outside), func(a netip.Addr) bool { return slices.Contains(known.Addresses, a) }))
+	if _, ok := w.migrating[ep.Key]; ok {
+		delete(w.migrating, ep.Key)
+		w.publishPreferences()
+	}
+	known.Standby = ep.Standby // policy keeps the connections of a machine that has another pod
 	w.cfg.Policy.Detach(known)
 	return nil
 }

@@ -69,7 +69,7 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 		Policy: policy, Names: policy, Denials: denials, ForbiddenMark: policy.Marks().Forbidden,
 	})
 	a.metrics = status.NewExporter(log, o.metricsAddress)
-	consumers := felix.Consumers{BGP: a.bgp, Services: a.bgp, Sessions: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress}
+	consumers := felix.Consumers{BGP: a.bgp, Services: a.bgp, Sessions: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress, Migrating: a.bgp.SetMigrating}
 	subscriber := source.Subscriber{Dataplane: a.felix, Services: a.felix}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)
@@ -103,7 +103,7 @@ func (a *agent) newDataplane() (err error) {
 	cfg := felix.Config{
 		Log: a.log, Node: a.o.nodeName, RunDir: a.run, StateDir: a.o.stateDir, ProcSys: a.o.procSys, Resync: a.o.resync,
 		ServiceProxy: a.data.clients != nil || a.o.proxyURL() != "", IPAM: a.ipam, Datastore: a.data.Source, Unidentified: veth.Unidentified,
-		Takeover: a.o.takeoverOpen(), FlowOffload: a.o.flowOffload,
+		Takeover: a.o.takeoverOpen(), FlowOffload: a.o.flowOffload, Holders: a.ipam, Machines: a.data.Source,
 	}
 	if a.o.iptablesBackend != "auto" {
 		cfg.IPTablesBackend = a.o.iptablesBackend

@@ -11,9 +11,9 @@ import (
 )
 
 // WorkloadRoutes are the routes to a pod of this node: each of its addresses on its link.
-// An endpoint that is not wired yet has none.
+// An endpoint that is not wired yet, or a standby, has none.
 func WorkloadRoutes(ep model.Endpoint) []model.Route {
-	if !ep.Wired() {
+	if !ep.Wired() || ep.Standby {
 		return nil
 	}
 	routes := make([]model.Route, 0, len(ep.Addresses))
@@ -94,9 +94,9 @@ func BlockRoutes(own []netip.Prefix, lent []netip.Addr) []model.Route {
 
 // Outside lists the addresses of a pod that none of the node's own blocks covers (borrowed
 // or asked for by name): nobody would find them by the blocks' adverts. An endpoint that is
-// not wired yet has none.
+// not wired yet, or a standby, has none.
 func Outside(own []netip.Prefix, ep model.Endpoint) []netip.Addr {
-	if !ep.Wired() {
+	if !ep.Wired() || ep.Standby {
 		return nil
 	}
 	var out []netip.Addr

@@ -1,0 +1,85 @@
+package felix
+
+import (
+	"net/netip"
+
+	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/migration"
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+func (d *Dataplane) buildMigrations(restored []model.Endpoint) {
+	d.migrations = migration.New(migration.Config{
+		Log: d.cfg.Log, Node: d.cfg.Node, Holders: d.cfg.Holders, Machines: d.cfg.Machines, Transfers: d.newTransfers(d.currentKey),
+		SetRoute: d.setPodRoute,
+	})
+	d.migrations.Attach(restored...)
+}
+
+// Supersede removes the routes of a pod whose persistent addresses went to another pod while this node was fenced.
+func (d *Dataplane) Supersede(key model.AttachmentKey) {
+	d.migrations.Detach(key)
+	d.setPodRoute(key, migration.Route{Standby: true})
+}
+
+func (d *Dataplane) setPodRoute(key model.AttachmentKey, r migration.Route) {
+	d.workloads.SetRoute(key, r)
+	d.policy.SetStandby(key, r.Standby)
+}
+
+func (d *Dataplane) currentKey() []byte {
+	if key := d.sharedKey.Load(); key != nil {
+		return *key
+	}
+	return nil
+}
+
+// SetRoute changes the routes of a migrating virtual machine's pod.
+func (w *workloads) SetRoute(key model.AttachmentKey, r migration.Route) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	ep, ok := w.endpoints[key]
+	if !ok {
+		return
+	}
+	if ep.Standby != r.Standby {
+		stale := dataplane.Prefixes(dataplane.WorkloadRoutes(ep))
+		ep.Standby = r.Standby
+		w.endpoints[key] = ep
+		w.cfg.Routes.Update(model.OwnerWorkload, model.RouteUpdate{Set: dataplane.WorkloadRoutes(ep), Delete: stale})
+	}
+	w.migrating[key] = r
+	// In this order, a host route is never advertised with the normal preference in between.
+	if r.Preference == "" {
+		w.findOutside()
+		w.publishPreferences()
+	} else {
+		w.publishPreferences()
+		w.findOutside()
+	}
+}
+
+// hostRoutes returns the addresses of a pod that other nodes do not find by this node's blocks. mu is held.
+func (w *workloads) hostRoutes(ep model.Endpoint) []netip.Addr {
+	switch r := w.migrating[ep.Key]; {
+	case r.Withdrawn:
+		return nil
+	case r.Preference != "": // an own block may still lend the addresses to the other node
+		return ep.Addresses
+	}
+	return dataplane.Outside(w.advertised, ep)
+}
+
+// publishPreferences is called with mu held.
+func (w *workloads) publishPreferences() {
+	all := map[netip.Addr]model.Preference{}
+	for key, r := range w.migrating {
+		if r.Preference == "" {
+			continue
+		}
+		for _, addr := range w.endpoints[key].Addresses {
+			all[addr] = r.Preference
+		}
+	}
+	w.cfg.Preferences(all)
+}

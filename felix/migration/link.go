@@ -1,0 +1,112 @@
+package migration
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// guestLink is the host's end of a machine's pod link.
+type guestLink interface {
+	// listen calls announced for each announcement of the guest, until ctx ends.
+	listen(ctx context.Context, ep model.Endpoint, announced func()) error
+	// forgetNeighbours deletes the neighbour entries of the pod. The guest has another hardware address than its pod.
+	forgetNeighbours(ep model.Endpoint) error
+}
+
+type kernelLink struct{}
+
+// Offsets in an Ethernet frame with an ARP packet (RFC 826).
+const (
+	etherTypeOffset = 12
+	senderOffset    = 28
+	targetOffset    = 38
+	arpFrameSize    = 42
+)
+
+// arpFilter passes ARP and RARP.
+var arpFilter = []unix.SockFilter{
+	{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: etherTypeOffset},
+	{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.ETH_P_RARP, Jt: 1},
+	{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.ETH_P_ARP, Jf: 1},
+	{Code: unix.BPF_RET | unix.BPF_K, K: arpFrameSize},
+	{Code: unix.BPF_RET | unix.BPF_K, K: 0},
+}
+
+// isAnnouncement reports whether a frame that passed arpFilter is QEMU's RARP, or a gratuitous ARP for one of addrs.
+func isAnnouncement(frame []byte, addrs []netip.Addr) bool {
+	if len(frame) < arpFrameSize {
+		return false
+	}
+	if binary.BigEndian.Uint16(frame[etherTypeOffset:]) == unix.ETH_P_RARP {
+		return true
+	}
+	sender := netip.AddrFrom4([4]byte(frame[senderOffset:]))
+	target := netip.AddrFrom4([4]byte(frame[targetOffset:]))
+	return sender == target && slices.Contains(addrs, sender)
+}
+
+func (kernelLink) listen(ctx context.Context, ep model.Endpoint, announced func()) error {
+	socket, err := openARPSocket(ep.HostInterface)
+	if err != nil {
+		return fmt.Errorf("link %s: %w", ep.HostInterface, err)
+	}
+	defer socket.Close()
+	stop := context.AfterFunc(ctx, func() { socket.Close() })
+	defer stop()
+	frame := make([]byte, arpFrameSize)
+	for {
+		n, err := socket.Read(frame)
+		if err != nil {
+			return err
+		}
+		if isAnnouncement(frame[:n], ep.Addresses) {
+			announced()
+		}
+	}
+}
+
+func openARPSocket(name string) (*os.File, error) {
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return nil, err
+	}
+	// With protocol 0 the socket receives nothing before it is bound, so no frame of another link is queued.
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	allProtocols := binary.NativeEndian.Uint16([]byte{0, unix.ETH_P_ALL})
+	err = errors.Join(
+		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(arpFilter)), Filter: &arpFilter[0]}),
+		unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: allProtocols, Ifindex: link.Attrs().Index}),
+	)
+	if err != nil {
+		unix.Close(fd)
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), name), nil
+}
+
+func (kernelLink) forgetNeighbours(ep model.Endpoint) error {
+	link, err := netlink.LinkByName(ep.HostInterface)
+	if err != nil {
+		return fmt.Errorf("link %s: %w", ep.HostInterface, err)
+	}
+	for _, addr := range ep.Addresses {
+		err := netlink.NeighDel(&netlink.Neigh{LinkIndex: link.Attrs().Index, IP: addr.AsSlice()})
+		if err != nil && !errors.Is(err, unix.ENOENT) {
+			return fmt.Errorf("neighbour %s: %w", addr, err)
+		}
+	}
+	return nil
+}
