@@ -34,6 +34,7 @@ type Machines interface {
 type Transfers interface {
 	Send(ctx context.Context, m transfer.Machine, switched func())
 	Receive(ctx context.Context, m transfer.Machine, live <-chan struct{})
+	Arrive(context.Context, model.AttachmentKey)
 	Status(model.AttachmentKey) (connections int, err error)
 }
 
@@ -179,19 +180,25 @@ func (m *Migrations) update(vm *machine) {
 
 func (m *Migrations) applyRoute(vm *machine, old Route) {
 	log := m.cfg.Log.With("machine", vm.ep.Namespace+"/"+vm.ep.Owner.Name, "pod", vm.ep.Pod)
-	activated := old.Standby && !vm.route.Standby
-	if activated {
-		if err := m.link.forgetNeighbours(vm.ep); err != nil {
-			log.Warn("cannot delete the pod's neighbour entries; packets may miss the guest until they expire", "error", err)
-		}
+	switch {
+	case vm.route.Standby:
+		vm.live = make(chan struct{})
+	case old.Standby:
+		m.activate(vm, log)
 	}
 	m.cfg.SetRoute(vm.ep.Key, vm.route)
-	if activated {
-		close(vm.live)
-	} else if vm.route.Standby {
-		vm.live = make(chan struct{})
-	}
 	log.Info("route of a virtual machine changed", "route", vm.route.String(), "location", vm.location(), "announced", vm.announced, "otherNode", vm.peer.Node)
+}
+
+// activate prepares the neighbour and conntrack entries that the guest's first packets need.
+func (m *Migrations) activate(vm *machine, log *slog.Logger) {
+	if err := m.link.forgetNeighbours(vm.ep); err != nil {
+		log.Warn("cannot delete the pod's neighbour entries; packets may miss the guest until they expire", "error", err)
+	}
+	close(vm.live)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	m.cfg.Transfers.Arrive(ctx, vm.ep.Key)
 }
 
 // updateAfter replaces the machine's timer. A late timer is harmless, because it carries no input.
