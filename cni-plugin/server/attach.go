@@ -114,7 +114,6 @@ func (s *Server) addressRequest(ctx context.Context, r *request) (model.AddressR
 	ask, mac, err := r.conf.request(r.args, of)
 	ask.Key, ask.Network = r.key, r.conf.Name
 	ask.Namespace, ask.Pod, ask.PodUID, ask.NamespaceLabels = r.args.namespace, r.args.pod, cmp.Or(of.UID, r.args.uid), of.NamespaceLabels
-	ask.Owner, ask.MigrationTarget = of.Owner, of.MigrationTarget
 	return ask, mac, err
 }
 

@@ -403,6 +403,8 @@ func TestRequests(t *testing.T) {
 		"the pod's MAC":        {of: pod(annotationMAC, "02:00:00:00:00:09"), mac: "02:00:00:00:00:09"},
 		"the namespace's pools": {of: Workload{NamespaceAnnotations: map[string]string{annotationPools4: `["ns"]`, annotationAddrs: `["10.0.0.1"]`}},
 			want: model.AddressRequest{IPv4Pools: []string{"ns"}}},
+		"a migration's target": {of: Workload{Owner: model.AddressOwner{Kind: model.KindVirtualMachine}, MigrationTarget: true},
+			want: model.AddressRequest{Owner: model.AddressOwner{Kind: model.KindVirtualMachine}, MigrationTarget: true}},
 		"the pod's over the namespace's": {of: Workload{Annotations: map[string]string{annotationPools4: `["pod"]`}, NamespaceAnnotations: map[string]string{annotationPools4: `["ns"]`}},
 			want: model.AddressRequest{IPv4Pools: []string{"pod"}}},
 		"capability over args":  {keys: `"runtimeConfig":{"ips":["10.0.0.5"]},"args":{"cni":{"ips":["10.0.0.6"]}}`, want: model.AddressRequest{Addresses: a("10.0.0.5")}},
