@@ -3,7 +3,7 @@
 {{- $takeover := include "causeway.takeover" . }}
 {{- if .Values.policies.nodeBinding }}
 {{- $methods := list (.Values.agent.ipAutodetectionMethod | default "") (.Values.agent.ip6AutodetectionMethod | default "") }}
-{{- range $name := without (list "node-binding" "controller-binding" "tiers") (and $takeover "tiers") }}
+{{- range $name := without (list "node-binding" "controller-binding" "address-owners" "tiers") (and $takeover "tiers") }}
 {{- $text := $.Files.Get (printf "files/policies/%s.yaml" $name) }}
 {{- if $takeover }}
 {{- $text = replace "variables.changed.all(k, k in [\n" "variables.changed.all(k, k in [\n          'causeway-net.github.io/takeover-status',\n" $text }}
