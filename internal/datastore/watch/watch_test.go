@@ -573,11 +573,11 @@ func TestIPAM(t *testing.T) {
 		{"all", conf("default", func(s *v3.IPAMConfigurationSpec) {
 			s.StrictAffinity, s.AutoAllocateBlocks, s.MaxBlocksPerHost, s.IPCooldownSeconds = true, ptr(false), 3, ptr(int32(30))
 			s.KubeVirtVMAddressPersistence = ptr(v3.VMAddressPersistenceDisabled)
-		}), model.IPAMConfig{StrictAffinity: true, MaxBlocksPerHost: 3, Cooldown: 30 * time.Second}, nil},
+		}), model.IPAMConfig{StrictAffinity: true, MaxBlocksPerHost: 3, Cooldown: 30 * time.Second, NoVMPersistence: true}, nil},
 		{"virtual machines", conf("default", func(s *v3.IPAMConfigurationSpec) {
 			s.KubeVirtVMAddressPersistence = ptr(v3.VMAddressPersistenceEnabled)
 		}),
-			defaults, []string{"ignored .spec.kubeVirtVMAddressPersistence"}},
+			defaults, nil},
 		{"another name", conf("mine", func(s *v3.IPAMConfigurationSpec) { s.StrictAffinity = true }), defaults, []string{"bad .metadata.name"}},
 		{"ranges", conf("default", func(s *v3.IPAMConfigurationSpec) { s.MaxBlocksPerHost, s.IPCooldownSeconds = -1, ptr(int32(1201)) }),
 			defaults, []string{"bad .spec.ipCooldownSeconds", "bad .spec.maxBlocksPerHost"}},

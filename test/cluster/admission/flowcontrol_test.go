@@ -21,6 +21,7 @@ func TestFlowControl(t *testing.T) {
 		blocks + "?watch=true": "causeway-agent-watches",
 		blocks:                 "workload-high",
 		blocks + "/one":        "workload-high",
+		"/apis/kubevirt.io/v1/namespaces/a/virtualmachineinstancemigrations": "workload-high",
 	} {
 		level, err := c.admin.Core.FlowcontrolV1().PriorityLevelConfigurations().Get(t.Context(), name, metav1.GetOptions{})
 		must(t, err)
