@@ -37,6 +37,7 @@ type controllerOptions struct {
 	metricsAddress string
 	logLevel       string
 	nodeGrace      time.Duration
+	ownerGrace     time.Duration
 	defaults       ipamcontroller.Defaults
 	configurations defaultconfig.Loop
 	podStream      podserver.Options
@@ -72,6 +73,7 @@ func newControllerCommand() (*controllerOptions, *cobra.Command) {
 	f.StringVar(&o.metricsAddress, "metrics-address", "", "serve /metrics (Prometheus) on this address; empty: disabled")
 	f.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
 	f.DurationVar(&o.nodeGrace, "node-grace", 5*time.Minute, "time after a Node's deletion until its addresses and blocks are released")
+	f.DurationVar(&o.ownerGrace, "persistent-address-grace", 0, "time after a workload's deletion until its persistent addresses are released; 0: leakGracePeriod, but at least 5m")
 	f.StringVar(&o.podStream.Address, "pod-stream-address", "", "serve all pods to the agents on this IP address and port; empty: disabled")
 	f.IntVar(&o.podStream.MinNodes, "pod-stream-min-nodes", podserver.DefaultMinNodes, "number of nodes from which the pods are served")
 	f.BoolVar(&o.defaults.None, "no-default-pools", false, "create no IPPool in a new cluster")
@@ -105,6 +107,8 @@ func (o controllerOptions) check() error {
 	switch {
 	case o.namespace == "":
 		return errors.New("--namespace: must not be empty")
+	case o.ownerGrace != 0 && o.ownerGrace < time.Second:
+		return fmt.Errorf("--persistent-address-grace %s: want 0, or 1s or more", o.ownerGrace)
 	case o.nodeGrace < time.Second:
 		return fmt.Errorf("--node-grace %s: want 1s or more", o.nodeGrace)
 	}
@@ -153,7 +157,7 @@ func runController(ctx context.Context, o controllerOptions) error {
 	if err != nil {
 		return err
 	}
-	ipamLoop, err := ipamcontroller.New(ipamcontroller.Config{Defaults: o.defaults, NodeGrace: o.nodeGrace})
+	ipamLoop, err := ipamcontroller.New(ipamcontroller.Config{Defaults: o.defaults, NodeGrace: o.nodeGrace, PersistentGrace: o.ownerGrace})
 	if err != nil {
 		return err
 	}

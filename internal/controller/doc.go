@@ -22,6 +22,9 @@
 //	  core                 pods                               list, watch
 //	  core                 services                           list, watch
 //	  core                 services/status                    patch
+//	  apps                 statefulsets                       get
+//	  kubevirt.io          virtualmachines                    get
+//	  kubevirt.io          virtualmachineinstances            get
 //	  causeway-net.github.io  egressgateways                  list, watch
 //	  causeway-net.github.io  egressgateways/status           update
 //	  causeway-net.github.io  nodeshards                      list, watch, create, update, delete

@@ -25,7 +25,7 @@ func (t *Term) Informer(resource string, example runtime.Object, transform cache
 	return t.informers[resource]
 }
 
-// Nodes returns the shared Node informer. To save memory it caches only a Node's identity, pod CIDRs and addresses,
+// Nodes returns the shared Node informer. To save memory it caches only a Node's identity, pod CIDRs, taints and addresses,
 // and the annotations whose keys any loop passes here.
 func (t *Term) Nodes(annotations ...string) cache.SharedIndexInformer {
 	t.nodeAnnotations = append(t.nodeAnnotations, annotations...)
@@ -51,6 +51,7 @@ func (t *Term) trimNode(obj any) (any, error) {
 		}
 	}
 	out.Spec.PodCIDRs = n.Spec.PodCIDRs
+	out.Spec.Taints = n.Spec.Taints
 	out.Status.Addresses = n.Status.Addresses
 	return out, nil
 }

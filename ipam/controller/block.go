@@ -100,15 +100,21 @@ func compose(old *v3.IPAMBlock, b *ipam.Block) *v3.IPAMBlock {
 }
 
 // relabel removes the borrower label of each node that has no address in the block. A node that is still waiting for
-// an address sets its label again. Only agents add these labels.
+// an address sets its label again. Only agents add these labels. It also updates the labels of persistent handles.
 func relabel(o *v3.IPAMBlock, b *ipam.Block) {
 	hold := map[string]bool{}
 	for _, s := range b.Slots {
-		if node := holderNode(s); node != "" && node != b.Node() {
-			hold[kube.BorrowerLabel(node)] = true
+		for _, node := range []string{holderNode(s), s.Alternate[ipam.AttrNode]} {
+			if node != "" && node != b.Node() {
+				hold[kube.BorrowerLabel(node)] = true
+			}
 		}
 	}
 	maps.DeleteFunc(o.Labels, func(k, _ string) bool { return strings.HasPrefix(k, kube.BorrowerPrefix) && !hold[k] })
+	maps.DeleteFunc(o.Labels, func(k, _ string) bool { return strings.HasPrefix(k, kube.HandlePrefix) })
+	for label, value := range kube.HandleLabels(b) {
+		metav1.SetMetaDataLabel(&o.ObjectMeta, label, value)
+	}
 }
 
 // blockClient writes blocks.

@@ -27,12 +27,13 @@ type entry struct {
 	nodes         []string               // the owner and all nodes with an address in the block
 	services      []types.NamespacedName // Services with an address in the block
 	egress        bool                   // an EgressGateway has an address in the block
+	vacant        map[int]string         // the handles of persistent addresses that no pod holds, by slot
 	addressCounts addressCounts
 	wrote         time.Time // when this controller wrote this version; zero if it came from the watch
 }
 
-// blockCache holds all IPAMBlocks, from the watch and from the controller's own writes. It indexes them by node and
-// by Service, so the cost of a change does not depend on the number of blocks.
+// blockCache holds all IPAMBlocks, from the watch and from the controller's own writes. It indexes them by node, Service
+// and vacant handle, so the cost of a change does not depend on the number of blocks.
 type blockCache struct {
 	log *slog.Logger
 	now func() time.Time
@@ -44,12 +45,13 @@ type blockCache struct {
 	entries   map[string]*entry // by object name
 	byNode    map[string]map[string]bool
 	byService map[types.NamespacedName]map[string]bool
+	byVacant  map[string]map[string]bool
 }
 
 func newBlockCache(log *slog.Logger, now func() time.Time, changed func(old, now *entry)) *blockCache {
 	return &blockCache{
 		log: log, now: now, changed: changed, entries: map[string]*entry{},
-		byNode: map[string]map[string]bool{}, byService: map[types.NamespacedName]map[string]bool{},
+		byNode: map[string]map[string]bool{}, byService: map[types.NamespacedName]map[string]bool{}, byVacant: map[string]map[string]bool{},
 	}
 }
 
@@ -69,9 +71,18 @@ func newEntry(o *v3.IPAMBlock) (*entry, error) {
 	if n := b.Node(); n != "" {
 		e.nodes = append(e.nodes, n)
 	}
-	for _, s := range b.Slots {
+	for i, s := range b.Slots {
 		if n := holderNode(s); n != "" {
 			e.nodes = append(e.nodes, n)
+		}
+		if n := s.Alternate[ipam.AttrNode]; n != "" {
+			e.nodes = append(e.nodes, n)
+		}
+		if s.Vacant() {
+			if e.vacant == nil {
+				e.vacant = map[int]string{}
+			}
+			e.vacant[i] = s.Handle
 		}
 		e.egress = e.egress || isEgress(s)
 		if name := s.Attrs[attrService]; name != "" && strings.HasPrefix(s.Handle, handlePrefix) {
@@ -123,6 +134,9 @@ func (l *blockCache) store(o *v3.IPAMBlock, wrote time.Time) {
 	for _, s := range e.services {
 		index(l.byService, s, o.Name)
 	}
+	for _, handle := range e.vacant {
+		index(l.byVacant, handle, o.Name)
+	}
 	l.changed(old, e)
 }
 
@@ -148,6 +162,9 @@ func (l *blockCache) unindex(e *entry) {
 	}
 	for _, s := range e.services {
 		unindex(l.byService, s, e.obj.Name)
+	}
+	for _, handle := range e.vacant {
+		unindex(l.byVacant, handle, e.obj.Name)
 	}
 }
 
@@ -184,6 +201,27 @@ func (l *blockCache) ofService(key types.NamespacedName) []*entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.named(l.byService[key])
+}
+
+// vacantSlot is a persistent address that no pod holds.
+type vacantSlot struct {
+	*entry
+	index int
+}
+
+// vacantOf returns the vacant addresses of a handle.
+func (l *blockCache) vacantOf(handle string) []vacantSlot {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var out []vacantSlot
+	for _, e := range l.named(l.byVacant[handle]) {
+		for i, other := range e.vacant {
+			if other == handle {
+				out = append(out, vacantSlot{e, i})
+			}
+		}
+	}
+	return out
 }
 
 func (l *blockCache) named(names map[string]bool) []*entry {

@@ -46,7 +46,12 @@ func claimsOf(pods []corev1.Pod) claims {
 
 // hold reports whether the slot s with address a may still be in use by a pod or a tunnel of the node.
 func (c claims) hold(a netip.Addr, s ipam.Slot) bool {
-	return c.addrs[a] || isTunnel(s) && len(c.pods) > 0 || s.Attrs[ipam.AttrPod] != "" && c.pods[s.Attrs[ipam.AttrNamespace]+"/"+s.Attrs[ipam.AttrPod]]
+	return c.holdsAs(a, s.Attrs) || isTunnel(s) && len(c.pods) > 0
+}
+
+// holdsAs reports whether a pod has the address a, or the name in attrs.
+func (c claims) holdsAs(a netip.Addr, attrs map[string]string) bool {
+	return c.addrs[a] || attrs[ipam.AttrPod] != "" && c.pods[attrs[ipam.AttrNamespace]+"/"+attrs[ipam.AttrPod]]
 }
 
 // isTunnel reports whether an allocated slot is a node's tunnel address.
@@ -78,6 +83,10 @@ func sweep(b *ipam.Block, node string, c claims, now time.Time, cooldown time.Du
 	var lost []int
 	for i, s := range b.Slots {
 		switch {
+		case holdsPersistent(s, node): // never freed here; see holders.go
+			if c.holdsAs(b.Addr(i), s.HolderOn(node)) {
+				out.held++
+			}
 		case !allocatedTo(s, node):
 		case c.hold(b.Addr(i), s):
 			out.held++

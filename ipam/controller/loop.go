@@ -1,5 +1,5 @@
 // Package controller is the IPAM loop of the cluster-wide controller (internal/controller). It releases the addresses
-// and blocks of deleted nodes, creates the default pools, maintains the status of pools, and assigns addresses to
+// and blocks of deleted nodes and workloads, creates the default pools, maintains the status of pools, and assigns addresses to
 // LoadBalancer Services and EgressGateways. All block writes are compare-and-swap, so even two concurrent leaders
 // cannot corrupt a block.
 package controller
@@ -32,6 +32,9 @@ type Config struct {
 
 	// NodeGrace is how long a Node must be deleted before its addresses and blocks are released; default 5 min.
 	NodeGrace time.Duration
+	// PersistentGrace is how long a workload must be deleted before its persistent addresses are released. The default
+	// is leakGracePeriod, but at least 5 min.
+	PersistentGrace time.Duration
 	// StatusInterval is the minimum time between two writes of one pool's status; default 10 s.
 	StatusInterval time.Duration
 }
@@ -65,6 +68,7 @@ type term struct {
 	configs, reservations, kcc     cache.SharedIndexInformer
 
 	sweeper     *sweeper
+	collector   *collector
 	reporter    *poolReporter
 	assigner    *assigner
 	poolCreator *poolCreator
@@ -97,12 +101,14 @@ func (l *Loop) Setup(shared *controller.Term) error {
 
 	t.blockCache = newBlockCache(t.Log, t.Now, func(old, now *entry) {
 		t.sweeper.blockChanged(old, now)
+		t.collector.blockChanged(old, now)
 		t.reporter.blockChanged(old, now)
 		t.assigner.blockChanged(old, now)
 		t.egress.blockChanged(old, now)
 	})
 	t.sweeper, t.reporter, t.assigner, t.poolCreator = newSweeper(t), newPoolReporter(t), newAssigner(t), newPoolCreator(t)
 	t.egress = newEgressAssigner(t)
+	t.collector = newCollector(t)
 
 	t.AddReadyCheck(t.poolCreator.problem)
 	t.AddMetrics(t.collect)
@@ -165,6 +171,9 @@ func (t *term) addSweeperHandlers() error {
 			case old == nil || old.UID != now.UID:
 				t.sweeper.nodeChanged(now.Name, true)
 			}
+			if now != nil && outOfService(now) {
+				t.sweeper.Add(holdersKey + now.Name)
+			}
 		}),
 		controller.OnChange(t.blocks, func(old, now *v3.IPAMBlock) {
 			if now == nil {
@@ -219,5 +228,5 @@ func (t *term) run(ctx context.Context) error {
 	t.refresh()
 	t.sweeper.start()
 	t.assigner.start()
-	return task.Run(ctx, t.Log, t.sweeper, t.reporter, t.assigner, t.poolCreator, t.egress)
+	return task.Run(ctx, t.Log, t.sweeper, t.collector, t.reporter, t.assigner, t.poolCreator, t.egress)
 }

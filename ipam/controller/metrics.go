@@ -8,13 +8,16 @@ import (
 
 // counters accumulate over all leadership terms of this process.
 type counters struct {
-	addressesFreed, blocksDeleted prometheus.Counter
+	addressesFreed, blocksDeleted   prometheus.Counter
+	persistentFreed, holdersCleared prometheus.Counter
 }
 
 func newCounters() *counters {
 	return &counters{
-		addressesFreed: prometheus.NewCounter(prometheus.CounterOpts{Name: "causeway_controller_addresses_freed_total", Help: "Addresses of deleted nodes that were released."}),
-		blocksDeleted:  prometheus.NewCounter(prometheus.CounterOpts{Name: "causeway_controller_blocks_deleted_total", Help: "Empty blocks without an owner that were deleted."}),
+		addressesFreed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "causeway_controller_addresses_freed_total", Help: "Addresses of deleted nodes that were released."}),
+		blocksDeleted:   prometheus.NewCounter(prometheus.CounterOpts{Name: "causeway_controller_blocks_deleted_total", Help: "Empty blocks without an owner that were deleted."}),
+		persistentFreed: prometheus.NewCounter(prometheus.CounterOpts{Name: "causeway_controller_persistent_addresses_freed_total", Help: "Persistent addresses that were released."}),
+		holdersCleared:  prometheus.NewCounter(prometheus.CounterOpts{Name: "causeway_controller_address_holders_removed_total", Help: "Holders of persistent addresses that were removed from deleted or out-of-service nodes."}),
 	}
 }
 
@@ -25,6 +28,8 @@ func (l *Loop) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByColle
 func (l *Loop) Collect(ch chan<- prometheus.Metric) {
 	l.counts.addressesFreed.Collect(ch)
 	l.counts.blocksDeleted.Collect(ch)
+	l.counts.persistentFreed.Collect(ch)
+	l.counts.holdersCleared.Collect(ch)
 }
 
 var (
@@ -34,6 +39,7 @@ var (
 	descExhausted  = controller.NewDesc("pool_exhausted", "1 when a pool has no free block and no free address.", "pool")
 	descNodeBlocks = controller.NewDesc("node_blocks", "Blocks that a node owns.", "node")
 	descPending    = controller.NewDesc("loadbalancer_services_lacking", "Services of type LoadBalancer that are missing an address.")
+	descVacant     = controller.NewDesc("controller_vacant_addresses", "Persistent addresses that no pod holds, by state.", "state")
 	descDeparted   = controller.NewDesc("controller_departed_nodes", "Deleted nodes that still have blocks or addresses.")
 )
 
@@ -56,6 +62,9 @@ func (t *term) collect(ch chan<- prometheus.Metric) {
 	}
 	for node, n := range owned {
 		ch <- controller.Gauge(descNodeBlocks, float64(n), node)
+	}
+	for state, n := range t.collector.count() {
+		ch <- controller.Gauge(descVacant, float64(n), state)
 	}
 	ch <- controller.Gauge(descPending, float64(t.assigner.pendingCount()))
 	ch <- controller.Gauge(descDeparted, float64(t.sweeper.departed()))

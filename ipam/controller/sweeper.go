@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
@@ -40,6 +41,7 @@ type sweeper struct {
 	cooldown   func() time.Duration
 	now        func() time.Time
 	counts     *counters
+	event      controller.EventFunc
 	// besideCalico limits the sweeper to the work that calico-kube-controllers does not do.
 	besideCalico bool
 
@@ -50,7 +52,7 @@ type sweeper struct {
 func newSweeper(t *term) *sweeper {
 	s := &sweeper{
 		log: t.Log, core: t.Clients.Core, blocks: t.blockClient, blockCache: t.blockCache, nodes: t.nodes.GetStore(),
-		grace: t.cfg.NodeGrace, cooldown: t.cooldown, now: t.Now, counts: t.counts, gone: map[string]time.Time{},
+		grace: t.cfg.NodeGrace, cooldown: t.cooldown, now: t.Now, counts: t.counts, event: t.Event, gone: map[string]time.Time{},
 	}
 	s.Worker = controller.NewWorker("departed nodes", t.Log, s.reconcile)
 	return s
@@ -76,15 +78,22 @@ func (s *sweeper) nodeChanged(name string, exists bool) {
 	}
 	s.mu.Unlock()
 	s.Add(nodeKey + name)
+	if !exists {
+		s.Add(holdersKey + name)
+	}
 }
 
-// blockChanged queues the deleted nodes that a block refers to, and the block itself if it is abandoned.
+// blockChanged queues a block's nodes that are deleted or out of service, and the block itself if it is abandoned.
 func (s *sweeper) blockChanged(_, now *entry) {
 	if now == nil || now.block == nil {
 		return
 	}
 	for _, n := range now.nodes {
-		if _, exists, _ := s.nodes.GetByKey(n); !exists { // an informer's store never returns an error
+		node, exists, _ := s.nodes.GetByKey(n) // an informer's store never returns an error
+		if !exists || outOfService(node.(*corev1.Node)) {
+			s.Add(holdersKey + n)
+		}
+		if !exists {
 			s.Add(nodeKey + n)
 		}
 	}
@@ -101,6 +110,9 @@ func abandoned(b *ipam.Block) bool {
 func (s *sweeper) reconcile(ctx context.Context, key string) (time.Duration, error) {
 	if name, ok := strings.CutPrefix(key, blockKey); ok {
 		return s.reconcileBlock(ctx, name)
+	}
+	if node, ok := strings.CutPrefix(key, holdersKey); ok {
+		return s.reconcileHolders(ctx, node)
 	}
 	return s.reconcileNode(ctx, strings.TrimPrefix(key, nodeKey))
 }

@@ -69,6 +69,7 @@ controller:
   healthAddress: 127.0.0.1:9098
   metricsAddress: ""
   nodeGrace: "" # delay between the deletion of a Node and the release of its addresses, such as 5m; empty: the controller's default
+  persistentAddressGrace: "" # the same for a virtual machine or a StatefulSet's replica; empty: leakGracePeriod, but at least 5m
   # From minNodes nodes, each replica serves all pods to the agents on this TCP port of its node (docs/reference/scale.md).
   podStream:
     enabled: true
@@ -92,7 +93,7 @@ controller:
       memory: 48Mi
 
 # ValidatingAdmissionPolicies. nodeBinding (keep it enabled) restricts each agent to its own node,
-# the controller to the objects that it manages, and users to the tiers that RBAC grants them. warnings makes
+# the controller to the objects that it manages, and users to the tiers and persistent addresses that RBAC grants them. warnings makes
 # `kubectl apply` print a warning for fields that Causeway ignores. tenants refuses the inputs with which one namespace
 # can affect another (SECURITY.md).
 policies:

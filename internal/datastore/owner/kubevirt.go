@@ -25,6 +25,7 @@ const (
 
 var (
 	kubeVirt   = schema.GroupVersion{Group: "kubevirt.io", Version: "v1"}
+	machines   = kubeVirt.WithResource("virtualmachines")
 	instances  = kubeVirt.WithResource("virtualmachineinstances")
 	migrations = kubeVirt.WithResource("virtualmachineinstancemigrations")
 )

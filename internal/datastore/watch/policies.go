@@ -81,7 +81,7 @@ type nodeIPs struct{ internal, others []netip.Addr }
 func NewPolicies(opt Options, publish func(*PolicyUpdate), noticed func()) *Policies {
 	p := &Policies{
 		node: opt.Node, iface: opt.Interface, publish: publish, noticed: noticed,
-		leakGrace: defaultLeakGrace, wake: make(chan struct{}, 1), changes: changeSet{},
+		leakGrace: DefaultLeakGrace, wake: make(chan struct{}, 1), changes: changeSet{},
 		refs: map[model.PolicyID]references{}, services: map[model.ServiceID]int{}, slices: map[model.ServiceID]map[string][]model.ServiceEndpoint{},
 		hosts: map[string]hostEndpoint{}, nodes: map[string]model.Node{}, nodeIPs: map[string]nodeIPs{}, felix: map[string]felixConfiguration{},
 		pods: map[podKey]*localPod{}, expected: map[podKey]*expectedPod{}, problems: map[model.Object]model.Problem{},
@@ -250,7 +250,7 @@ func (p *Policies) remove(key model.Object) {
 	case v3.KindKubeControllersConfiguration:
 		p.autoCreate = autoCreate{}
 		p.setAutoHost(false)
-		p.leakGrace = defaultLeakGrace
+		p.leakGrace = DefaultLeakGrace
 	case KindNode:
 		delete(p.nodes, key.Name)
 		p.showNode(key.Name)

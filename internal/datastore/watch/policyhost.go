@@ -151,14 +151,14 @@ type kubeControllers struct {
 	leakGrace  time.Duration
 }
 
-// defaultLeakGrace is Calico's .spec.controllers.node.leakGracePeriod.
-const defaultLeakGrace = 15 * time.Minute
+// DefaultLeakGrace is Calico's .spec.controllers.node.leakGracePeriod.
+const DefaultLeakGrace = 15 * time.Minute
 
 func (c *checker) kubeControllersConfiguration(k *v3.KubeControllersConfiguration) kubeControllers {
 	if k.Name != defaultConfiguration {
 		c.bad(".metadata.name", `is %q; must be "default"`, k.Name)
 	}
-	out := kubeControllers{leakGrace: defaultLeakGrace}
+	out := kubeControllers{leakGrace: DefaultLeakGrace}
 	if n := k.Spec.Controllers.Node; n != nil && n.LeakGracePeriod != nil {
 		if out.leakGrace = n.LeakGracePeriod.Duration; out.leakGrace < 0 {
 			c.bad(".spec.controllers.node.leakGracePeriod", "is %s; must be positive, or 0s to never release leaked addresses", out.leakGrace)

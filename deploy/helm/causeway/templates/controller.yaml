@@ -70,6 +70,9 @@ spec:
             {{- with .Values.controller.metricsAddress }}
             - --metrics-address={{ . }}
             {{- end }}
+            {{- with .Values.controller.persistentAddressGrace }}
+            - --persistent-address-grace={{ . }}
+            {{- end }}
             {{- with .Values.controller.nodeGrace }}
             - --node-grace={{ . }}
             {{- end }}

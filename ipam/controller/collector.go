@@ -1,0 +1,239 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/util/flowcontrol"
+
+	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/controller"
+	"github.com/causeway-net/causeway/internal/datastore/owner"
+	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/ipam"
+	"github.com/causeway-net/causeway/ipam/kube"
+)
+
+const (
+	// handleKey is the prefix of a queue key with a persistent handle.
+	handleKey = "handle/"
+	// minPersistentGrace is Calico's time in which a deleted machine can be created again.
+	minPersistentGrace = 5 * time.Minute
+	// checksPerGrace is how often a workload without a pod is read in one grace period.
+	checksPerGrace = 5
+	// checksPerSecond limits those reads. A check has at most two requests.
+	checksPerSecond = 10
+)
+
+// The states of a vacant address, as in the metric.
+const (
+	vacantKept     = "kept"
+	vacantExpiring = "expiring"
+	vacantUnknown  = "unknown"
+)
+
+// vacancy is the state of a persistent address that no pod holds.
+type vacancy struct {
+	state string
+	since time.Time
+}
+
+// collector frees the persistent addresses of deleted workloads. It reads only the workloads of vacant addresses, so
+// running ones cost no request. A new leader starts the grace periods again.
+type collector struct {
+	*controller.Worker
+	t       *term
+	limiter flowcontrol.RateLimiter
+
+	mu sync.Mutex
+	// vacancies has the vacant addresses of the cached blocks. The state is empty until the first check.
+	vacancies map[netip.Addr]vacancy
+}
+
+func newCollector(t *term) *collector {
+	c := &collector{t: t, limiter: flowcontrol.NewTokenBucketRateLimiter(checksPerSecond, checksPerSecond), vacancies: map[netip.Addr]vacancy{}}
+	c.Worker = controller.NewWorker("persistent addresses", t.Log, c.reconcile)
+	return c
+}
+
+// blockChanged queues the handles that became vacant, and a block that lacks labels.
+func (c *collector) blockChanged(old, now *entry) {
+	if old == nil {
+		old = &entry{}
+	}
+	if now == nil {
+		now = &entry{}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, handle := range old.vacant {
+		if now.vacant[i] != handle {
+			delete(c.vacancies, old.block.Addr(i))
+		}
+	}
+	for i, handle := range now.vacant {
+		if old.vacant[i] != handle {
+			c.vacancies[now.block.Addr(i)] = vacancy{}
+			c.Add(handleKey + handle)
+		}
+	}
+	if lacksHandleLabels(now) {
+		c.Add(blockKey + now.obj.Name)
+	}
+}
+
+// lacksHandleLabels reports whether an ADD would miss a persistent address of the block.
+func lacksHandleLabels(e *entry) bool {
+	if e == nil || e.block == nil {
+		return false
+	}
+	for label := range kube.HandleLabels(e.block) {
+		if _, ok := e.obj.Labels[label]; !ok {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *collector) reconcile(ctx context.Context, key string) (time.Duration, error) {
+	if handle, ok := strings.CutPrefix(key, handleKey); ok {
+		return c.reconcileHandle(ctx, handle)
+	}
+	if e := c.t.blockCache.get(strings.TrimPrefix(key, blockKey)); lacksHandleLabels(e) {
+		return 0, c.write(ctx, e, e.block)
+	}
+	return 0, nil
+}
+
+// reconcileHandle reads the blocks before the workload. An ADD after that read therefore makes the release conflict.
+func (c *collector) reconcileHandle(ctx context.Context, handle string) (time.Duration, error) {
+	if err := c.limiter.Wait(ctx); err != nil {
+		return 0, err
+	}
+	slots := c.t.blockCache.vacantOf(handle)
+	if len(slots) == 0 {
+		return 0, nil
+	}
+	workload, _ := slots[0].block.Slots[slots[0].index].Workload()
+	keeps, cause := c.keeps(ctx, workload)
+	if ctx.Err() != nil {
+		return 0, ctx.Err()
+	}
+	grace := c.grace()
+	for _, s := range slots {
+		addr := s.block.Addr(s.index)
+		state := vacantExpiring
+		switch {
+		case !c.inPool(addr): // ADD does not use it
+		case cause != nil:
+			state = vacantUnknown
+		case keeps:
+			state = vacantKept
+		}
+		age, entered := c.observe(addr, state)
+		if state == vacantUnknown && entered {
+			c.t.Log.Warn("keeping a persistent address whose owner cannot be checked", "address", addr, "owner", workload.String(), "error", cause)
+			c.t.Event(blockReference(s.obj), corev1.EventTypeWarning, "AddressOwnerUnknown", "Keep", fmt.Sprintf("%s stays with %s: %v", addr, workload, cause))
+		}
+		if state == vacantExpiring && age >= grace {
+			if err := c.release(ctx, s, workload); err != nil {
+				return 0, err
+			}
+		}
+	}
+	return grace / checksPerGrace, nil
+}
+
+// keeps reports whether the workload's next pod would use its persistent addresses.
+func (c *collector) keeps(ctx context.Context, w ipam.Workload) (bool, error) {
+	switch {
+	case w.Kind == model.KindStatefulSet:
+		return owner.ReplicaKeeps(ctx, c.t.Clients, w.Namespace, w.Name)
+	case c.t.view().snap.IPAM.NoVMPersistence:
+		return false, nil
+	case w.Name == "":
+		return false, errors.New("the block does not have the machine's name")
+	}
+	return owner.MachineKeeps(ctx, c.t.Clients, w.Namespace, w.Name)
+}
+
+// inPool also counts invalid pools, because they may be corrected.
+func (c *collector) inPool(addr netip.Addr) bool {
+	return slices.ContainsFunc(controller.Objects[*v3.IPPool](c.t.pools), func(p *v3.IPPool) bool {
+		cidr, err := netip.ParsePrefix(p.Spec.CIDR)
+		return err != nil || cidr.Contains(addr)
+	})
+}
+
+func (c *collector) grace() time.Duration {
+	if c.t.cfg.PersistentGrace > 0 {
+		return c.t.cfg.PersistentGrace
+	}
+	config := controller.Cached[v3.KubeControllersConfiguration](c.t.kcc, "default")
+	if config == nil || config.Spec.Controllers.Node == nil || config.Spec.Controllers.Node.LeakGracePeriod == nil {
+		return watch.DefaultLeakGrace
+	}
+	return max(minPersistentGrace, config.Spec.Controllers.Node.LeakGracePeriod.Duration)
+}
+
+// observe records the state of an address, and returns how long it has had that state.
+func (c *collector) observe(addr netip.Addr, state string) (age time.Duration, entered bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v, vacant := c.vacancies[addr]
+	switch {
+	case !vacant: // a pod has taken it during the check
+		return 0, false
+	case v.state == state:
+		return c.t.Now().Sub(v.since), false
+	}
+	c.vacancies[addr] = vacancy{state: state, since: c.t.Now()}
+	return 0, true
+}
+
+func (c *collector) release(ctx context.Context, s vacantSlot, w ipam.Workload) error {
+	next := s.block.Clone()
+	free(next, s.index, c.t.Now(), c.t.cooldown())
+	if err := c.write(ctx, s.entry, next); err != nil {
+		return err
+	}
+	addr := next.Addr(s.index)
+	c.t.counts.persistentFreed.Inc()
+	c.t.Log.Info("released a persistent address", "address", addr, "owner", w.String())
+	c.t.Event(blockReference(s.obj), corev1.EventTypeNormal, "AddressReleased", "Release", fmt.Sprintf("%s no longer belongs to %s", addr, w))
+	return nil
+}
+
+func (c *collector) write(ctx context.Context, e *entry, next *ipam.Block) error {
+	o, err := c.t.blockClient.update(ctx, e.obj, next)
+	if err == nil {
+		c.t.blockCache.written(o)
+	}
+	return err
+}
+
+// count returns the number of vacant addresses in each state.
+func (c *collector) count() map[string]int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := map[string]int{vacantKept: 0, vacantExpiring: 0, vacantUnknown: 0}
+	for _, v := range c.vacancies {
+		if v.state != "" {
+			out[v.state]++
+		}
+	}
+	return out
+}
+
+// blockReference includes the resource version, so that the events of two writes are not merged.
+func blockReference(o *v3.IPAMBlock) corev1.ObjectReference {
+	return corev1.ObjectReference{APIVersion: v3.SchemeGroupVersion.String(), Kind: v3.KindIPAMBlock, Name: o.Name, UID: o.UID, ResourceVersion: o.ResourceVersion}
+}

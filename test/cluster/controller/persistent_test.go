@@ -1,0 +1,248 @@
+package controller_test
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/ipam"
+	"github.com/causeway-net/causeway/ipam/kube"
+	"github.com/causeway-net/causeway/ipam/manifest"
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
+	"github.com/causeway-net/causeway/test/lab/kubevirt"
+)
+
+var machineCount = flag.Int("machines", 64, "the number of machines in TestPersistentLoad")
+
+func shortOwnerGrace(cfg *replicaConfig) { cfg.ipam.PersistentGrace = grace / 2 }
+
+// persistentBlock creates a block without handle labels. A slot is "NAME[,ACTIVE NODE[,ALTERNATE NODE]]". A name with
+// a dash is a replica's. The holder's pod is NAME-NODE.
+func (c *cluster) persistentBlock(cidr, node string, slots ...string) {
+	b := ipam.NewBlock(netip.MustParsePrefix(cidr), node, time.Now())
+	if node == "" {
+		b.Affinity = ""
+	}
+	b.Unallocated = nil
+	for i := len(slots); i < len(b.Slots); i++ {
+		b.Unallocated = append(b.Unallocated, i)
+	}
+	for i, text := range slots {
+		parts := strings.Split(text+",,", ",")
+		w := ipam.Workload{Network: "net", Kind: model.KindVirtualMachine, Namespace: c.namespace, Name: parts[0]}
+		if strings.Contains(w.Name, "-") {
+			w.Kind = model.KindStatefulSet
+		}
+		holder := func(node string) map[string]string {
+			if node == "" {
+				return nil
+			}
+			return map[string]string{ipam.AttrNode: node, ipam.AttrNamespace: c.namespace, ipam.AttrPod: w.Name + "-" + node, ipam.AttrVMIName: w.Name}
+		}
+		b.Slots[i] = ipam.Slot{Handle: w.Handle(), Attrs: holder(parts[1]), Alternate: holder(parts[2])}
+	}
+	o := manifest.ToV3(b, 1)
+	for _, node := range b.Borrowers() {
+		metav1.SetMetaDataLabel(&o.ObjectMeta, borrower(node), node)
+	}
+	_, err := c.blocks.Create(c.ctx, o, metav1.CreateOptions{})
+	c.must(err)
+}
+
+// hasSlots compares a block's owner and slots with want, and checks its labels.
+func (c *cluster) hasSlots(cidr, want string) func() error {
+	return func() error {
+		o, err := c.blocks.Get(c.ctx, name(cidr), metav1.GetOptions{})
+		c.must(err)
+		b, err := manifest.FromV3(o)
+		c.must(err)
+		got := b.Node() + ":"
+		for _, s := range b.Slots {
+			if w, ok := s.Workload(); ok {
+				got += strings.TrimRight(" "+w.Name+","+s.Attrs[ipam.AttrNode]+","+s.Alternate[ipam.AttrNode], ",")
+			}
+		}
+		labels := fmt.Sprint(o.Labels)
+		if got != want || strings.Count(labels, kube.HandlePrefix) != len(kube.HandleLabels(b)) || strings.Count(labels, kube.BorrowerPrefix) != len(b.Borrowers()) {
+			return fmt.Errorf("block %s is %q with the labels %s, want %q", cidr, got, labels, want)
+		}
+		return nil
+	}
+}
+
+func (c *cluster) applyf(format string, args ...any) {
+	c.Helper()
+	_, err := apiserver.ApplyYAML(c.ctx, server.Config, fmt.Appendf(nil, format, args...))
+	c.must(err)
+}
+
+func (c *cluster) statefulSet(name, annotation string, start, replicas int) {
+	c.applyf(`{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: %s, namespace: %s}, spec: {ordinals: {start: %d}, replicas: %d, selector: {matchLabels: {a: b}},
+ template: {metadata: {labels: {a: b}, annotations: {%s: %q}}, spec: {containers: [{name: c, image: none}]}}}}`,
+		name, c.namespace, start, replicas, model.AnnotationPersistentAddresses, annotation)
+}
+
+func (c *cluster) awaitEvent(reason, cidr string) {
+	c.Helper()
+	c.until(func() error { _, err := c.event("default", reason, name(cidr)); return err })
+}
+
+func (c *cluster) awaitVacant(r replica, state string, want float64) {
+	c.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(r.Collector())
+	c.until(func() error {
+		families, err := registry.Gather()
+		c.must(err)
+		for _, f := range families {
+			for _, m := range f.Metric {
+				if f.GetName() == "causeway_controller_vacant_addresses" && m.Label[0].GetValue() == state && m.Gauge.GetValue() == want {
+					return nil
+				}
+			}
+		}
+		return fmt.Errorf("want %v addresses in the state %s", want, state)
+	})
+}
+
+func TestPersistentReplicas(t *testing.T) {
+	const v4, v6, noPool = "10.66.0.0/28", "fd66::/124", "10.67.0.0/28"
+	c := newCluster(t)
+	c.pool("v4", "10.66.0.0/16")
+	c.pool("v6", "fd66::/64")
+	c.statefulSet("web", "true", 1, 2)
+	c.statefulSet("removed", "", 0, 1)
+	c.statefulSet("typo", "yes", 0, 1)
+	c.persistentBlock(v4, "", "web-0", "web-1", "web-2", "web-3", "removed-0", "typo-0", "deleted-0")
+	c.persistentBlock(v6, "", "web-0", "web-1")
+	c.persistentBlock(noPool, "", "web-1")
+
+	// The default grace period is 15 minutes.
+	r := c.replica()
+	c.awaitVacant(r, "expiring", 6)
+	c.until(c.hasSlots(v6, ": web-0 web-1"))
+	r.stop()
+
+	r = c.replica(shortOwnerGrace)
+	c.until(c.hasSlots(v4, ": web-1 web-2 typo-0"))
+	c.until(c.hasSlots(v6, ": web-1"))
+	c.become(map[string]string{noPool: ""})
+	c.awaitVacant(r, "kept", 3)
+	c.awaitVacant(r, "unknown", 1)
+	c.awaitEvent("AddressReleased", v6)
+}
+
+func TestPersistentMachines(t *testing.T) {
+	const early, cidr = "10.66.1.0/28", "10.66.0.0/28"
+	c := newCluster(t)
+	c.pool("v4", "10.66.0.0/16")
+	c.node("a")
+	c.persistentBlock(early, "a", "deleted")
+	r := c.replica(shortOwnerGrace)
+	c.awaitEvent("AddressOwnerUnknown", early) // KubeVirt is not installed yet
+	c.awaitVacant(r, "unknown", 1)
+
+	kv, err := kubevirt.Install(c.ctx, server.Config)
+	c.must(err)
+	create := func(spec kubevirt.Spec) *kubevirt.Machine {
+		spec.Namespace = c.namespace
+		m, err := kv.Create(c.ctx, spec)
+		c.must(err)
+		return m
+	}
+	create(kubevirt.Spec{Name: "stopped"})
+	create(kubevirt.Spec{Name: "out", Annotations: map[string]string{model.AnnotationPersistentAddresses: "false"}})
+	c.must(create(kubevirt.Spec{Name: "lone", Lone: true}).Schedule(c.ctx, "a"))
+	c.persistentBlock(cidr, "a", "stopped", "lone", "out", "held,a", "standby,,a")
+	c.until(c.hasSlots(early, "a:"))
+	c.until(c.hasSlots(cidr, "a: stopped lone held,a standby,,a"))
+	c.awaitVacant(r, "kept", 2)
+
+	c.applyf("{apiVersion: projectcalico.org/v3, kind: IPAMConfiguration, metadata: {name: default}, spec: {kubeVirtVMAddressPersistence: Disabled}}")
+	c.until(c.hasSlots(cidr, "a: held,a standby,,a"))
+}
+
+// TestPersistentHolders has no Pods on the node "cut", as after a forced deletion.
+func TestPersistentHolders(t *testing.T) {
+	const cidr = "10.66.0.0/28"
+	c := newCluster(t)
+	c.pool("v4", "10.66.0.0/16")
+	c.node("cut")
+	c.node("live")
+	c.pod("runs-gone", "gone", "10.66.0.3")
+	c.pod("waits-cut", "cut", "10.66.0.5")
+	c.persistentBlock(cidr, "gone", "only,gone", "source,gone,live", "target,cut,gone", "runs,cut,gone", "forced,cut", "waits,cut")
+	c.replica()
+	c.until(c.hasSlots(cidr, "gone: only source,,live target,cut runs,cut,gone forced,cut waits,cut"))
+
+	c.applyf("{apiVersion: v1, kind: Node, metadata: {name: cut}, spec: {taints: [{key: node.kubernetes.io/out-of-service, effect: NoExecute}]}}")
+	c.until(c.hasSlots(cidr, "gone: only source,,live target runs,,gone forced waits,cut"))
+	c.must(c.Core.CoreV1().Pods(c.namespace).DeleteCollection(c.ctx, *metav1.NewDeleteOptions(0), metav1.ListOptions{}))
+	c.until(c.hasSlots(cidr, ": only source,,live target runs forced waits"))
+	c.awaitEvent("AddressHolderRemoved", cidr)
+}
+
+// ownerReads counts the requests for virtual machines and StatefulSets.
+type ownerReads struct {
+	next http.RoundTripper
+	atomic.Int64
+}
+
+func (o *ownerReads) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.Contains(r.URL.Path, "kubevirt.io") || strings.Contains(r.URL.Path, "statefulsets") {
+		o.Add(1)
+	}
+	return o.next.RoundTrip(r)
+}
+
+func TestPersistentLoad(t *testing.T) {
+	c := newCluster(t)
+	c.pool("v4", "10.66.0.0/16")
+	c.node("a")
+	blocks := (*machineCount + 63) / 64
+	for i := range blocks {
+		var slots []string
+		for j := range 64 {
+			slots = append(slots, fmt.Sprintf("vm%d,a", i*64+j))
+		}
+		c.persistentBlock(fmt.Sprintf("10.66.%d.0/26", i), "a", slots...)
+	}
+	var reads ownerReads
+	rc := rest.CopyConfig(server.Config)
+	rc.Wrap(func(next http.RoundTripper) http.RoundTripper { reads.next = next; return &reads })
+	clients, err := kubeapi.New(rc)
+	c.must(err)
+	c.ready(c.replica(func(cfg *replicaConfig) { cfg.Clients = clients }))
+	c.stays(grace/2, func() error {
+		if n := reads.Load(); n > 0 {
+			return fmt.Errorf("running machines cost %d requests", n)
+		}
+		return nil
+	})
+
+	begin := time.Now()
+	c.must(c.Core.CoreV1().Nodes().Delete(c.ctx, "a", metav1.DeleteOptions{}))
+	c.until(func() error {
+		if n := reads.Load(); n < int64(20+2*blocks) {
+			return fmt.Errorf("only %d requests", n)
+		}
+		return nil
+	})
+	// A slow machine only lowers the rate.
+	n, elapsed := reads.Load(), time.Since(begin)
+	t.Logf("%d vacant addresses: %d requests in %s", blocks*64, n, elapsed)
+	if float64(n) > 20*(elapsed.Seconds()+1) {
+		t.Error("more than 20 requests per second")
+	}
+}
