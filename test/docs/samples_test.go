@@ -229,7 +229,7 @@ var samples = map[string]map[string]sample{
 		".spec.autoAllocateBlocks":           {set: `{spec: {autoAllocateBlocks: false}}`},
 		".spec.maxBlocksPerHost":             {set: `{spec: {maxBlocksPerHost: 4}}`},
 		".spec.ipCooldownSeconds":            {set: `{spec: {ipCooldownSeconds: 60}}`},
-		".spec.kubeVirtVMAddressPersistence": {set: `{spec: {kubeVirtVMAddressPersistence: Enabled}}`},
+		".spec.kubeVirtVMAddressPersistence": {set: `{spec: {kubeVirtVMAddressPersistence: Disabled}}`},
 	},
 	v3.KindIPReservation: {
 		".spec.reservedCIDRs": {set: `{spec: {reservedCIDRs: [10.244.0.0/28, 10.244.9.9]}}`},

@@ -33,7 +33,6 @@ var asksFor = map[string]string{
 	"FelixConfiguration .spec.ipv6Support":                                        "!value",
 	"FelixConfiguration .spec.bpfConnectTimeLoadBalancing":                        "value != 'TCP'",
 	"FelixConfiguration .spec.bpfHostNetworkedNATWithoutCTLB":                     "value != 'Enabled'",
-	"IPAMConfiguration .spec.kubeVirtVMAddressPersistence":                        "value != 'Disabled'",
 	"KubeControllersConfiguration .spec.healthChecks":                             "value != 'Enabled'",
 	"KubeControllersConfiguration .spec.logSeverityScreen":                        "!(value in ['', 'Info'])",
 	"KubeControllersConfiguration .spec.controllers.migration.policyNameMigrator": "value != 'Enabled'",

@@ -58,7 +58,6 @@ func ready(t *testing.T) {
 		// An admission policy takes effect about a second after it is stored. There is one probe for each policy.
 		for _, probe := range []string{
 			object("BGPConfiguration", "default", "spec: {programClusterRoutes: Disabled}"),
-			object("IPAMConfiguration", "default", "spec: {kubeVirtVMAddressPersistence: Enabled}"),
 			object("KubeControllersConfiguration", "default", "spec: {healthChecks: Disabled, controllers: {}}"),
 			object("ClusterInformation", "default", "spec: {datastoreReady: false}"),
 			object("FelixConfiguration", "probe", "spec: {logSeverityFile: Info}"),
