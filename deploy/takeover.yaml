@@ -851,6 +851,9 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services/status], verbs: [patch]}
+  # The owners of persistent addresses that no pod holds.
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get]}
+  - {apiGroups: [kubevirt.io], resources: [virtualmachineinstances, virtualmachines], verbs: [get]}
   - {apiGroups: [causeway-net.github.io], resources: [egressgateways], verbs: [list, watch]}
   - {apiGroups: [causeway-net.github.io], resources: [egressgateways/status], verbs: [update]}
   - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch, create, update, delete]}
@@ -1472,7 +1475,8 @@ spec:
 # Blocks. An address is free, or rests after its release (an attribute without a handle that
 # says since when), or is its attribute's. Writers may number attributes as they like, so
 # addresses are compared one by one, through their index. "Foreign" is an attribute of
-# another node, or of nobody who can be told.
+# another node, or of nobody who can be told. A persistent address is foreign to every agent: an
+# agent may change only its own node's holder, and only the controller frees the address.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -1504,15 +1508,33 @@ spec:
       expression: oldObject.spec.allocations
     - name: others
       expression: variables.oldAffinity != '' && variables.oldAffinity != variables.mine
+    # For each attribute, whether it is persistent (ipam.Slot.Persistent).
+    - name: persistent
+      expression: |-
+        object.spec.attributes.map(a,
+          (!has(a.secondary) || size(a.secondary) == 0 || a.secondary[?'vmi-name'].orValue('') != '' || a.secondary[?'statefulset'].orValue('') != '')
+          && has(a.handle_id) && (a.handle_id.contains('.vmi.') || a.handle_id.contains('.sts.')))
+    - name: oldPersistent
+      expression: |-
+        oldObject.spec.attributes.map(a,
+          (!has(a.secondary) || size(a.secondary) == 0 || a.secondary[?'vmi-name'].orValue('') != '' || a.secondary[?'statefulset'].orValue('') != '')
+          && has(a.handle_id) && (a.handle_id.contains('.vmi.') || a.handle_id.contains('.sts.')))
     # For each attribute, whether it is foreign.
     - name: foreign
       expression: |-
         object.spec.attributes.map(a, a.?secondary[?'node'].orValue('') != variables.node
-          && !(a.?handle_id.orValue('') == '' && has(a.releasedAt)))
+          && !(a.?handle_id.orValue('') == '' && has(a.releasedAt))
+          || has(a.alternateOwnerAttrs) || has(a.secondary) && ('vmi-name' in a.secondary || 'statefulset' in a.secondary))
     - name: oldForeign
       expression: |-
         oldObject.spec.attributes.map(a, a.?secondary[?'node'].orValue('') != variables.node
-          && !(a.?handle_id.orValue('') == '' && has(a.releasedAt)))
+          && !(a.?handle_id.orValue('') == '' && has(a.releasedAt))
+          || has(a.alternateOwnerAttrs) || has(a.secondary) && ('vmi-name' in a.secondary || 'statefulset' in a.secondary))
+    # For each attribute, whether this node has its only holder.
+    - name: heldAlone
+      expression: |-
+        object.spec.attributes.map(a, has(a.secondary) != has(a.alternateOwnerAttrs)
+          && a.?secondary.or(a.?alternateOwnerAttrs)[?'node'].orValue('') == variables.node)
     - name: oldHasForeign
       expression: oldObject.spec.allocations.exists(n, n != null && variables.oldForeign[n])
     - name: labels
@@ -1542,6 +1564,14 @@ spec:
         + variables.rows.map(first, variables.columns.map(n, first + n).map(i,
           i < size(variables.allocations) && variables.allocations[i] != null && variables.lent[variables.allocations[i]],
           ' ' + string(i) + '=' + variables.holders[variables.allocations[i]]).join('')).join('')
+    # By row, the addresses with a change that involves a foreign attribute.
+    - name: changed
+      expression: |-
+        variables.rows.map(first, variables.columns.map(n, first + n).filter(i, i < size(variables.allocations) && !(
+          variables.allocations[i] == null || !variables.foreign[variables.allocations[i]]
+          ? variables.oldAllocations[i] == null || !variables.oldForeign[variables.oldAllocations[i]]
+          : variables.oldAllocations[i] != null
+            && object.spec.attributes[variables.allocations[i]] == oldObject.spec.attributes[variables.oldAllocations[i]])))
     - name: annotations
       expression: object.metadata.?annotations.orValue({})
     - name: oldAnnotations
@@ -1565,7 +1595,7 @@ spec:
         request.operation != 'CREATE' || variables.hostBits <= 12
         && size(object.spec.allocations) == [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 4096][variables.hostBits]
       message: a block must have one element in .spec.allocations for each of its addresses, 4096 at most
-    - expression: request.operation != 'CREATE' || object.spec.allocations.all(n, n == null || !variables.foreign[n])
+    - expression: request.operation != 'CREATE' || object.spec.allocations.all(n, n == null || !variables.foreign[n] || variables.persistent[n] && variables.heldAlone[n])
       message: an agent may attribute addresses to its own node only (.spec.attributes[].secondary.node)
     - expression: |-
         request.operation != 'CREATE' || !object.spec.?deleted.orValue(false)
@@ -1583,11 +1613,12 @@ spec:
         variables.labels.all(k, variables.oldLabels[?k] == variables.labels[?k]
           || k.startsWith('causeway-net.github.io/borrower-') && variables.labels[k] == variables.borrower
             && variables.oldLabels[?k].orValue(variables.borrower) == variables.borrower
+          || k.startsWith('causeway-net.github.io/handle-') && variables.labels[k] == ''
           || k == 'causeway-net.github.io/ip-family' && variables.labels[k] == string(cidr(object.spec.cidr).ip().family())
           || k == 'causeway-net.github.io/block-size' && variables.labels[k] == string(cidr(object.spec.cidr).prefixLength()))
-        && variables.oldLabels.all(k, k in variables.labels
+        && variables.oldLabels.all(k, k in variables.labels || k.startsWith('causeway-net.github.io/handle-')
           || k.startsWith('causeway-net.github.io/borrower-') && variables.oldLabels[k] == variables.borrower)
-      message: an agent may set and remove the borrower label of its own node (its value is the node's name), set the labels for a block's IP family and size, and change no other label
+      message: an agent may set and remove the borrower label of its own node (its value is the node's name), set the labels for a block's IP family, size and persistent handles, and change no other label
 
     - expression: |-
         request.operation == 'DELETE' ||
@@ -1624,12 +1655,24 @@ spec:
       message: an agent may not change other annotations, finalizers or owners of a block
     - expression: |-
         request.operation != 'UPDATE' || size(variables.allocations) == size(variables.oldAllocations) && size(variables.allocations) <= 4096
-        && variables.rows.all(first, variables.columns.map(n, first + n).all(i, i >= size(variables.allocations) || (
-          variables.allocations[i] == null || !variables.foreign[variables.allocations[i]]
-          ? variables.oldAllocations[i] == null || !variables.oldForeign[variables.oldAllocations[i]]
-          : variables.oldAllocations[i] != null
-            && object.spec.attributes[variables.allocations[i]] == oldObject.spec.attributes[variables.oldAllocations[i]])))
-      message: an agent may change addresses that are free or attributed to its own node, and make them only free or its own (.spec.attributes[].secondary.node)
+        && variables.changed.all(row, row.all(i, variables.allocations[i] != null && variables.persistent[variables.allocations[i]] && (
+          variables.oldAllocations[i] == null || !variables.oldForeign[variables.oldAllocations[i]]
+          ? variables.heldAlone[variables.allocations[i]]
+          : variables.oldPersistent[variables.oldAllocations[i]])))
+      message: an agent may change addresses that are free or attributed to its own node, and make them only free or its own (.spec.attributes[].secondary.node); only the controller frees a persistent address
+    # "now" and "was" are the active and the alternate holder. Only a virtual machine has an alternate.
+    - expression: |-
+        request.operation != 'UPDATE' || size(variables.allocations) != size(variables.oldAllocations)
+        || variables.changed.all(row, row.all(i,
+          variables.allocations[i] == null || variables.oldAllocations[i] == null || !variables.oldPersistent[variables.oldAllocations[i]]
+          || [object.spec.attributes[variables.allocations[i]]].all(a, [oldObject.spec.attributes[variables.oldAllocations[i]]].all(old,
+            a.?handle_id == old.?handle_id && a.?releasedAt == old.?releasedAt
+            && (!has(a.alternateOwnerAttrs) || a.alternateOwnerAttrs[?'vmi-name'].orValue('') != '' && a.handle_id.contains('.vmi.'))
+            && [[a.?secondary.orValue({}), a.?alternateOwnerAttrs.orValue({})]].all(now,
+              [[old.?secondary.orValue({}), old.?alternateOwnerAttrs.orValue({})]].all(was,
+                [0, 1].all(k, now[k] == was[k] || [now[k], was[k]].all(h, h[?'node'].orValue(variables.node) == variables.node))
+                || now == [was[1], was[0]] && now[0][?'node'].orValue('') == variables.node))))))
+      message: an agent may only add, promote or remove its own node's holder of a persistent address
 
     # Delete.
     - expression: request.operation != 'DELETE' || !variables.others
@@ -1881,10 +1924,66 @@ spec:
         this IPAMBlock is older than the one in the cluster (.spec.sequenceNumber), and could give one address to two pods;
         omit IPAMBlocks from a restore
 ---
+# Keeps a user who may only write pods from taking a workload's persistent addresses. virt-controller accepts any pod with
+# an instance's UID in its ownerReferences, and a StatefulSet adopts any matching pod, so agents cannot detect a forged one.
+#
+# The policy applies only to pods of a VirtualMachineInstance, and to pods that request persistent addresses.
+# It checks rights instead of names, so controllers and backup tools pass with any identity.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-address-owners
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules: # a write of the status can change labels and annotations
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods, pods/status], operations: [CREATE, UPDATE]}
+  matchConditions:
+    - name: claims-addresses
+      expression: |-
+        object.metadata.?annotations[?'causeway-net.github.io/persistent-addresses'].orValue('') == 'true'
+        || object.metadata.?ownerReferences.orValue([]).exists(r,
+          r.kind == 'VirtualMachineInstance' && r.apiVersion == 'kubevirt.io/v1' && r.?controller.orValue(false))
+  variables:
+    # The new pod, and in an update the old one.
+    - name: pods
+      expression: "request.operation == 'CREATE' ? [object] : [object, oldObject]"
+    - name: instances
+      expression: |-
+        variables.pods.map(p, p.metadata.?ownerReferences.orValue([])
+          .filter(r, r.kind == 'VirtualMachineInstance' && r.apiVersion == 'kubevirt.io/v1' && r.?controller.orValue(false))
+          .map(r, r.name + '/' + r.uid))
+    - name: annotations
+      expression: variables.pods.map(p, p.metadata.?annotations[?'causeway-net.github.io/persistent-addresses'].orValue(''))
+    - name: migrations
+      expression: variables.pods.map(p, p.metadata.?labels[?'kubevirt.io/migrationJobUID'].orValue(''))
+    - name: unchanged
+      expression: |-
+        request.operation == 'UPDATE' && variables.instances[0] == variables.instances[1]
+        && variables.annotations[0] == variables.annotations[1] && variables.migrations[0] == variables.migrations[1]
+  validations:
+    - expression: |-
+        variables.unchanged || size(variables.instances[0]) == 0
+        || authorizer.group('kubevirt.io').resource('virtualmachineinstances').namespace(request.namespace).check('update').allowed()
+      reason: Forbidden
+      message: >-
+        a pod with a VirtualMachineInstance in metadata.ownerReferences gets that machine's addresses;
+        remove the reference, or obtain the right to update virtualmachineinstances in the namespace
+    - expression: |-
+        variables.unchanged || size(variables.instances[0]) > 0
+        || authorizer.group('apps').resource('statefulsets').subresource('status').namespace(request.namespace).check('update').allowed()
+        || authorizer.group('apps').resource('statefulsets').namespace(request.namespace).check('update').allowed()
+      reason: Forbidden
+      message: >-
+        the annotation causeway-net.github.io/persistent-addresses belongs in the pod template of a StatefulSet;
+        remove it, or obtain the right to update statefulsets in the namespace
+---
 # Blocks. An address is free, or rests after its release (an attribute without a handle that
 # says since when), or is its attribute's. Writers may number attributes as they like, so
 # addresses are compared one by one, through their index. "Foreign" is an attribute of
-# another node, or of nobody who can be told.
+# another node, or of nobody who can be told. A persistent address is foreign to every agent: an
+# agent may change only its own node's holder, and only the controller frees the address.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -1916,15 +2015,33 @@ spec:
       expression: oldObject.spec.allocations
     - name: others
       expression: variables.oldAffinity != '' && variables.oldAffinity != variables.mine
+    # For each attribute, whether it is persistent (ipam.Slot.Persistent).
+    - name: persistent
+      expression: |-
+        object.spec.attributes.map(a,
+          (!has(a.secondary) || size(a.secondary) == 0 || a.secondary[?'vmi-name'].orValue('') != '' || a.secondary[?'statefulset'].orValue('') != '')
+          && has(a.handle_id) && (a.handle_id.contains('.vmi.') || a.handle_id.contains('.sts.')))
+    - name: oldPersistent
+      expression: |-
+        oldObject.spec.attributes.map(a,
+          (!has(a.secondary) || size(a.secondary) == 0 || a.secondary[?'vmi-name'].orValue('') != '' || a.secondary[?'statefulset'].orValue('') != '')
+          && has(a.handle_id) && (a.handle_id.contains('.vmi.') || a.handle_id.contains('.sts.')))
     # For each attribute, whether it is foreign.
     - name: foreign
       expression: |-
         object.spec.attributes.map(a, a.?secondary[?'node'].orValue('') != variables.node
-          && !(a.?handle_id.orValue('') == '' && has(a.releasedAt)))
+          && !(a.?handle_id.orValue('') == '' && has(a.releasedAt))
+          || has(a.alternateOwnerAttrs) || has(a.secondary) && ('vmi-name' in a.secondary || 'statefulset' in a.secondary))
     - name: oldForeign
       expression: |-
         oldObject.spec.attributes.map(a, a.?secondary[?'node'].orValue('') != variables.node
-          && !(a.?handle_id.orValue('') == '' && has(a.releasedAt)))
+          && !(a.?handle_id.orValue('') == '' && has(a.releasedAt))
+          || has(a.alternateOwnerAttrs) || has(a.secondary) && ('vmi-name' in a.secondary || 'statefulset' in a.secondary))
+    # For each attribute, whether this node has its only holder.
+    - name: heldAlone
+      expression: |-
+        object.spec.attributes.map(a, has(a.secondary) != has(a.alternateOwnerAttrs)
+          && a.?secondary.or(a.?alternateOwnerAttrs)[?'node'].orValue('') == variables.node)
     - name: oldHasForeign
       expression: oldObject.spec.allocations.exists(n, n != null && variables.oldForeign[n])
     - name: labels
@@ -1954,6 +2071,14 @@ spec:
         + variables.rows.map(first, variables.columns.map(n, first + n).map(i,
           i < size(variables.allocations) && variables.allocations[i] != null && variables.lent[variables.allocations[i]],
           ' ' + string(i) + '=' + variables.holders[variables.allocations[i]]).join('')).join('')
+    # By row, the addresses with a change that involves a foreign attribute.
+    - name: changed
+      expression: |-
+        variables.rows.map(first, variables.columns.map(n, first + n).filter(i, i < size(variables.allocations) && !(
+          variables.allocations[i] == null || !variables.foreign[variables.allocations[i]]
+          ? variables.oldAllocations[i] == null || !variables.oldForeign[variables.oldAllocations[i]]
+          : variables.oldAllocations[i] != null
+            && object.spec.attributes[variables.allocations[i]] == oldObject.spec.attributes[variables.oldAllocations[i]])))
     - name: annotations
       expression: object.metadata.?annotations.orValue({})
     - name: oldAnnotations
@@ -1977,7 +2102,7 @@ spec:
         request.operation != 'CREATE' || variables.hostBits <= 12
         && size(object.spec.allocations) == [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 4096][variables.hostBits]
       message: a block must have one element in .spec.allocations for each of its addresses, 4096 at most
-    - expression: request.operation != 'CREATE' || object.spec.allocations.all(n, n == null || !variables.foreign[n])
+    - expression: request.operation != 'CREATE' || object.spec.allocations.all(n, n == null || !variables.foreign[n] || variables.persistent[n] && variables.heldAlone[n])
       message: an agent may attribute addresses to its own node only (.spec.attributes[].secondary.node)
     - expression: |-
         request.operation != 'CREATE' || !object.spec.?deleted.orValue(false)
@@ -1995,11 +2120,12 @@ spec:
         variables.labels.all(k, variables.oldLabels[?k] == variables.labels[?k]
           || k.startsWith('causeway-net.github.io/borrower-') && variables.labels[k] == variables.borrower
             && variables.oldLabels[?k].orValue(variables.borrower) == variables.borrower
+          || k.startsWith('causeway-net.github.io/handle-') && variables.labels[k] == ''
           || k == 'causeway-net.github.io/ip-family' && variables.labels[k] == string(cidr(object.spec.cidr).ip().family())
           || k == 'causeway-net.github.io/block-size' && variables.labels[k] == string(cidr(object.spec.cidr).prefixLength()))
-        && variables.oldLabels.all(k, k in variables.labels
+        && variables.oldLabels.all(k, k in variables.labels || k.startsWith('causeway-net.github.io/handle-')
           || k.startsWith('causeway-net.github.io/borrower-') && variables.oldLabels[k] == variables.borrower)
-      message: an agent may set and remove the borrower label of its own node (its value is the node's name), set the labels for a block's IP family and size, and change no other label
+      message: an agent may set and remove the borrower label of its own node (its value is the node's name), set the labels for a block's IP family, size and persistent handles, and change no other label
 
     - expression: |-
         request.operation == 'DELETE' ||
@@ -2038,12 +2164,24 @@ spec:
       message: an agent may not change other annotations, finalizers or owners of a block
     - expression: |-
         request.operation != 'UPDATE' || size(variables.allocations) == size(variables.oldAllocations) && size(variables.allocations) <= 4096
-        && variables.rows.all(first, variables.columns.map(n, first + n).all(i, i >= size(variables.allocations) || (
-          variables.allocations[i] == null || !variables.foreign[variables.allocations[i]]
-          ? variables.oldAllocations[i] == null || !variables.oldForeign[variables.oldAllocations[i]]
-          : variables.oldAllocations[i] != null
-            && object.spec.attributes[variables.allocations[i]] == oldObject.spec.attributes[variables.oldAllocations[i]])))
-      message: an agent may change addresses that are free or attributed to its own node, and make them only free or its own (.spec.attributes[].secondary.node)
+        && variables.changed.all(row, row.all(i, variables.allocations[i] != null && variables.persistent[variables.allocations[i]] && (
+          variables.oldAllocations[i] == null || !variables.oldForeign[variables.oldAllocations[i]]
+          ? variables.heldAlone[variables.allocations[i]]
+          : variables.oldPersistent[variables.oldAllocations[i]])))
+      message: an agent may change addresses that are free or attributed to its own node, and make them only free or its own (.spec.attributes[].secondary.node); only the controller frees a persistent address
+    # "now" and "was" are the active and the alternate holder. Only a virtual machine has an alternate.
+    - expression: |-
+        request.operation != 'UPDATE' || size(variables.allocations) != size(variables.oldAllocations)
+        || variables.changed.all(row, row.all(i,
+          variables.allocations[i] == null || variables.oldAllocations[i] == null || !variables.oldPersistent[variables.oldAllocations[i]]
+          || [object.spec.attributes[variables.allocations[i]]].all(a, [oldObject.spec.attributes[variables.oldAllocations[i]]].all(old,
+            a.?handle_id == old.?handle_id && a.?releasedAt == old.?releasedAt
+            && (!has(a.alternateOwnerAttrs) || a.alternateOwnerAttrs[?'vmi-name'].orValue('') != '' && a.handle_id.contains('.vmi.'))
+            && [[a.?secondary.orValue({}), a.?alternateOwnerAttrs.orValue({})]].all(now,
+              [[old.?secondary.orValue({}), old.?alternateOwnerAttrs.orValue({})]].all(was,
+                [0, 1].all(k, now[k] == was[k] || [now[k], was[k]].all(h, h[?'node'].orValue(variables.node) == variables.node))
+                || now == [was[1], was[0]] && now[0][?'node'].orValue('') == variables.node))))))
+      message: an agent may only add, promote or remove its own node's holder of a persistent address
 
     # Delete.
     - expression: request.operation != 'DELETE' || oldObject.spec.?deleted.orValue(false) || !variables.others
@@ -2194,6 +2332,15 @@ metadata:
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
 spec:
   policyName: causeway-ipamblocks-restore
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-address-owners
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+spec:
+  policyName: causeway-address-owners
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

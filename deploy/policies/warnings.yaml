@@ -8,35 +8,6 @@ kind: ValidatingAdmissionPolicy
 metadata:
   labels:
     app.kubernetes.io/name: causeway
-  name: causeway-warnings-ipamconfiguration
-spec:
-  failurePolicy: Ignore
-  matchConstraints:
-    resourceRules:
-      - apiGroups: [projectcalico.org]
-        apiVersions: [v3]
-        operations: [CREATE, UPDATE]
-        resources:
-          - ipamconfigurations
-  validations:
-    - expression: '!(has(object.spec) && has(object.spec.kubeVirtVMAddressPersistence) && object.spec.kubeVirtVMAddressPersistence != ''Disabled'')'
-      message: spec.kubeVirtVMAddressPersistence is stored, but Causeway ignores it (When Enabled)
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  labels:
-    app.kubernetes.io/name: causeway
-  name: causeway-warnings-ipamconfiguration
-spec:
-  policyName: causeway-warnings-ipamconfiguration
-  validationActions: [Warn]
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  labels:
-    app.kubernetes.io/name: causeway
   name: causeway-warnings-bgpconfiguration
 spec:
   failurePolicy: Ignore
@@ -163,14 +134,8 @@ spec:
       message: spec.deviceRouteProtocol is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.ipv4NormalRoutePriority))'
       message: spec.ipv4NormalRoutePriority is stored, but Causeway ignores it (Set it in the BGPConfiguration instead)
-    - expression: '!(has(object.spec) && has(object.spec.ipv4ElevatedRoutePriority))'
-      message: spec.ipv4ElevatedRoutePriority is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.ipv6NormalRoutePriority))'
       message: spec.ipv6NormalRoutePriority is stored, but Causeway ignores it (Set it in the BGPConfiguration instead)
-    - expression: '!(has(object.spec) && has(object.spec.ipv6ElevatedRoutePriority))'
-      message: spec.ipv6ElevatedRoutePriority is stored, but Causeway ignores it
-    - expression: '!(has(object.spec) && has(object.spec.liveMigrationRouteConvergenceTime))'
-      message: spec.liveMigrationRouteConvergenceTime is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.programClusterRoutes) && size(object.spec.programClusterRoutes) > 0)'
       message: spec.programClusterRoutes is stored, but Causeway ignores it
     - expression: '!(has(object.spec) && has(object.spec.localSubnetL2Reachability) && size(object.spec.localSubnetL2Reachability) > 0)'

@@ -80,6 +80,9 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services/status], verbs: [patch]}
+  # The owners of persistent addresses that no pod holds.
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get]}
+  - {apiGroups: [kubevirt.io], resources: [virtualmachineinstances, virtualmachines], verbs: [get]}
   - {apiGroups: [causeway-net.github.io], resources: [egressgateways], verbs: [list, watch]}
   - {apiGroups: [causeway-net.github.io], resources: [egressgateways/status], verbs: [update]}
   - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch, create, update, delete]}
