@@ -84,6 +84,7 @@ var Fields = []Field{
 	{Name: "Egress", InStatus: true, OnPage: true, Format: formatEgress},
 	{InStatus: true, Fault: Warned, Format: formatEgressFaults},
 	{Name: "Balancer", InStatus: true, OnPage: true, Format: formatBalancer},
+	{Name: "Migration", InStatus: true, Format: formatMigrations},
 	{Name: "Link probes", InStatus: true, OnPage: true, Format: formatLinkProbes},
 	{Name: "Uplink", InStatus: true, Format: formatUplinks},
 	{Name: "Packet loss", InStatus: true, Format: ofLinkFaults(LinkFault.String)},

@@ -52,7 +52,7 @@ var (
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descReady, descWarnings, descProblems, descEndpoints, descBlocks, descAddresses, descRoutes,
 		descUnresolved, descConflicts, descLeftOut, descRouteErrs, descRestarts, descSourceUp, descNetwork, descMoved, descDropped, descPeerUp, descPeerHeld, descTunnelUp, descTunnelGone, descTunnelErrs, descStrangers, descServices, descDrained, descPeerRoutes,
-		descWeighted, descSelected,
+		descWeighted, descSelected, descMigrationPods,
 		descBFDUp, descBFDLosses, descBFDDetection} {
 		ch <- d
 	}
@@ -133,6 +133,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collectFlowRecords(ch, st.FlowRecords)
 	collectDNSPolicy(ch, st.DNSPolicy)
 	collectBalancer(ch, st.Balancer)
+	collectMigrations(ch, st.Migrations)
 	collectLinks(ch, st.Links)
 	collectHostAddresses(ch, st.HostAddresses)
 	collectEgress(ch, st.Node, st.Egress)

@@ -95,6 +95,9 @@ type PolicyEndpoint struct {
 	Interface string       `json:"interface"` // "*": all that are nobody else's
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Paths     []PolicyPath `json:"paths"`
+	// Owner is KIND/NAME of the workload that keeps the addresses. Standby is set while its other pod uses them.
+	Owner   string `json:"owner,omitempty"`
+	Standby bool   `json:"standby,omitempty"`
 }
 
 // PolicyPath is what decides on an endpoint's packets at one place.
