@@ -41,6 +41,8 @@ type Identity struct {
 	Labels         map[string]string    `json:"labels,omitempty"`
 	ServiceAccount string               `json:"serviceAccount,omitempty"`
 	Ports          []model.EndpointPort `json:"ports,omitempty"`
+	// Owner is KIND/NAME of the workload that keeps the addresses, if they are persistent.
+	Owner string `json:"owner,omitempty"`
 	// Domains has the DNS names of an outside destination; see DNS.Domains.
 	Domains []string `json:"domains,omitempty"`
 }

@@ -23,11 +23,13 @@ type logLine struct {
 	SourceType      string       `json:"source_type"`
 	SourceLabels    []string     `json:"source_labels,omitempty"`
 	SourceIPs       []netip.Addr `json:"source_ips,omitempty"`
+	SourceOwner     string       `json:"source_owner,omitempty"`
 	DestName        string       `json:"dest_name"`
 	DestNamespace   string       `json:"dest_namespace"`
 	DestType        string       `json:"dest_type"`
 	DestLabels      []string     `json:"dest_labels,omitempty"`
 	DestIPs         []netip.Addr `json:"dest_ips,omitempty"`
+	DestOwner       string       `json:"dest_owner,omitempty"`
 
 	DestDomains []string `json:"dest_domains,omitempty"` // as in Calico Enterprise's flow logs
 	Stale       bool     `json:"dest_domains_stale,omitempty"`
@@ -93,9 +95,9 @@ func lineOf(r *Record) *logLine {
 	l := &logLine{
 		StartTime: r.First.Unix(), EndTime: r.Last.Unix(), Host: r.Node, Reporter: r.Reporter, Action: calicoActions[r.Denied],
 		SourceName: r.Source.Name, SourceNamespace: r.Source.Namespace, SourceType: calicoTypes[r.Source.Type],
-		SourceLabels: labelList(r.Source.Labels), SourceIPs: r.Source.Addresses,
+		SourceLabels: labelList(r.Source.Labels), SourceIPs: r.Source.Addresses, SourceOwner: r.Source.Owner,
 		DestName: r.Dest.Name, DestNamespace: r.Dest.Namespace, DestType: calicoTypes[r.Dest.Type],
-		DestLabels: labelList(r.Dest.Labels), DestIPs: r.Dest.Addresses,
+		DestLabels: labelList(r.Dest.Labels), DestIPs: r.Dest.Addresses, DestOwner: r.Dest.Owner,
 		DestDomains: r.DNS.Domains(), Stale: r.DNS.Expired, Expiry: r.Expiry,
 		Proto: r.Port.ProtocolName(), DestPort: r.Port.Number,
 		ServiceName: r.Service.Name, ServiceNamespace: r.Service.Namespace, ServicePortName: r.Service.PortName,

@@ -133,6 +133,9 @@ func (t target) selects(e flows.End) bool {
 	if t.isNet() || t.names(e.Namespace, e.Name) || t.namespace == "" && (t.name == e.Namespace || t.name+" network" == network.Title() || slices.Contains(e.Domains, t.name)) {
 		return true
 	}
+	if _, owner, ok := strings.Cut(e.Owner, "/"); ok && t.names(e.Namespace, owner) {
+		return true
+	}
 	suffix, ok := strings.CutPrefix(t.name, e.Name)
 	if !ok || e.Type != flows.Workload || !t.names(e.Namespace, t.name) {
 		return false

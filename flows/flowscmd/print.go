@@ -135,8 +135,12 @@ func (p *printer) row(f *flows.Flow, now time.Time) row {
 	}
 }
 
-// endText returns the title of an end, with its first addresses unless it is a workload or a node.
+// endText returns the title of an end, with its first addresses unless it is a workload or a node. The owner of
+// persistent addresses follows a workload.
 func endText(e flows.End) string {
+	if e.Owner != "" {
+		return e.Title() + " (" + e.Owner + ")"
+	}
 	if e.Type == flows.Workload || e.Type == flows.Node || len(e.Addresses) == 0 {
 		return e.Title()
 	}

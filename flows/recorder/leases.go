@@ -47,16 +47,16 @@ func newLeases() *leases {
 	return &leases{byAddr: map[netip.Addr][]*lease{}, byOwner: map[model.PolicyEndpointID][]*lease{}}
 }
 
-// setPod records the attached endpoints of a pod.
+// setPod records the attached endpoints of a pod. A standby pod has no lease.
 func (l *leases) setPod(pod model.PolicyEndpointID, endpoints []model.PolicyEndpoint, now flows.Millis) {
 	addrs := map[netip.Addr]local{}
 	for _, ep := range endpoints {
-		if ep.Interface == "" || len(ep.Addresses) == 0 {
+		if ep.Interface == "" || len(ep.Addresses) == 0 || ep.Standby {
 			continue
 		}
 		identity := &flows.Identity{
 			Type: flows.Workload, Namespace: pod.Namespace, Name: flows.WorkloadName(pod.Name, ep.Labels),
-			Labels: maps.Clone(ep.Labels), ServiceAccount: ep.ServiceAccount, Ports: slices.Clone(ep.Ports),
+			Labels: maps.Clone(ep.Labels), ServiceAccount: ep.ServiceAccount, Ports: slices.Clone(ep.Ports), Owner: ep.Owner,
 		}
 		owner := local{flows.IDOf(identity), identity}
 		for _, a := range ep.Addresses {
@@ -120,12 +120,15 @@ func (l *leases) backdate(from flows.Millis) {
 	}
 }
 
-// owner returns the owner of an address at a time. The oldest lease also covers the time before it.
+// owner returns the owner of an address at a time. The oldest lease also covers the time before it. So does that of
+// a virtual machine that has returned, because its connections are copied before it arrives.
 func (l *leases) owner(a netip.Addr, at flows.Millis) local {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i, x := range slices.Backward(l.byAddr[a]) {
-		if (x.from <= at || i == 0) && at-lateEvent <= x.to {
+	history := l.byAddr[a]
+	for i, x := range slices.Backward(history) {
+		returned := i > 0 && x.Owner != "" && x.Owner == history[i-1].Owner && at-lateEvent > history[i-1].to
+		if (x.from <= at || i == 0 || returned) && at-lateEvent <= x.to {
 			return x.local
 		}
 	}
