@@ -19,6 +19,9 @@ func (d *Diagnostics) Denied() status.Denied {
 		out.Error = err.Error()
 	}
 	for _, ep := range d.cfg.Host.Endpoints() {
+		if ep.Standby {
+			continue
+		}
 		for _, addr := range ep.Addresses {
 			out.Pods[addr] = strings.TrimPrefix(ep.Namespace+"/"+ep.Pod, "/")
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"time"
 
 	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/capacity"
@@ -62,6 +63,7 @@ type Diagnostics struct {
 	firewall firewall.Checker
 	bypasses firewall.Cache[[]string]
 	drops    reversePathDrops
+	loans    unroutedLoans
 }
 
 // New returns the diagnostics of a dataplane.
@@ -79,8 +81,20 @@ func (d *Diagnostics) HasNFLOG() bool { return d.listener.Supported() }
 // Listener returns the task that receives denied packets.
 func (d *Diagnostics) Listener() *denied.Listener { return d.listener }
 
-// DropWatcher returns the task that watches the drops of a strict rp_filter.
-func (d *Diagnostics) DropWatcher() task.Task { return &d.drops }
+// DropWatcher returns the task that watches the drops of a strict rp_filter, and of the blocks' blackhole routes.
+func (d *Diagnostics) DropWatcher() task.Task {
+	return task.Func("felix/diag/drops", func(ctx context.Context) error {
+		for {
+			d.drops.sample()
+			d.sampleLoans()
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(dropsInterval):
+			}
+		}
+	})
+}
 
 // AddHandlers sets the status server's handlers of /policy, /trace, /denied, /dns, /hop and /find.
 func (d *Diagnostics) AddHandlers(to *status.Config) {

@@ -26,7 +26,7 @@ func (d *Diagnostics) Warnings() []string {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	routing, err := routingWarnings(d.cfg.Host.Snapshot(), d.cfg.Node, d.cfg.Host.Endpoints())
-	return slices.Concat(out, d.bypassWarnings(ctx), d.ipvsWarnings(), d.clusterCIDRWarnings(ctx), routing, status.Messages(err), d.reversePathWarnings(), d.sourceGrantWarnings(), d.drops.warnings())
+	return slices.Concat(out, d.bypassWarnings(ctx), d.ipvsWarnings(), d.clusterCIDRWarnings(ctx), routing, status.Messages(err), d.reversePathWarnings(), d.sourceGrantWarnings(), d.drops.warnings(), d.loans.warnings())
 }
 
 // blockedTraffic describes each kind of required traffic that the host's firewall drops.

@@ -87,7 +87,7 @@ func routingWarnings(snap *model.Snapshot, self string, pods []model.Endpoint) (
 func samplePod(pods []model.Endpoint, family int) (*model.Endpoint, netip.Addr) {
 	for i := range pods {
 		for _, a := range pods[i].Addresses {
-			if pods[i].Wired() && model.FamilyIndex(a.Is6()) == family {
+			if pods[i].Wired() && !pods[i].Standby && model.FamilyIndex(a.Is6()) == family {
 				return &pods[i], a
 			}
 		}

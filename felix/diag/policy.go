@@ -51,8 +51,14 @@ func (d *Diagnostics) Policies(ctx context.Context) status.PolicyDetail {
 		}
 		out.Policies = append(out.Policies, to)
 	}
+	owners := map[string]string{}
+	for _, ep := range d.cfg.Host.Endpoints() {
+		owners[ep.HostInterface] = ep.Owner.Ref()
+	}
 	for _, ep := range d.cfg.Policy.Endpoints() {
-		out.Endpoints = append(out.Endpoints, endpointStatus(&ep))
+		st := endpointStatus(&ep)
+		st.Owner, st.Standby = owners[ep.Interface], ep.Standby
+		out.Endpoints = append(out.Endpoints, st)
 	}
 	return out
 }

@@ -1,7 +1,6 @@
 package diag
 
 import (
-	"context"
 	"fmt"
 	"math/bits"
 	"os"
@@ -28,20 +27,6 @@ type reversePathDrops struct {
 	strict []string // the uplinks with a strict filter
 	count  string   // the last value of the counter; empty if it is not watched
 	rises  uint     // one bit for each interval in which the counter rose; bit 0 is the latest
-}
-
-func (r *reversePathDrops) String() string { return "felix/diag/reversepath" }
-
-// Run samples the counter until ctx is canceled.
-func (r *reversePathDrops) Run(ctx context.Context) error {
-	for {
-		r.sample()
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(dropsInterval):
-		}
-	}
 }
 
 func (r *reversePathDrops) sample() {

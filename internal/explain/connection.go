@@ -28,6 +28,9 @@ type Place struct {
 	External []netip.Addr `json:"external,omitempty"`
 	// Pending is set for a LoadBalancer Service that has no such address yet.
 	Pending bool `json:"pending,omitempty"`
+	// Owner is the workload that keeps the addresses, if they are persistent. Absent is set while it has no pod.
+	Owner  string `json:"owner,omitempty"`
+	Absent bool   `json:"absent,omitempty"`
 }
 
 // Port is a port of a Service.
@@ -78,6 +81,9 @@ func TraceConnection(ctx context.Context, f Fabric, c Connection) ([]*Answer, er
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.From, err)
 	}
+	if from.Absent {
+		return nil, fmt.Errorf("%s: the address is kept for %s, which has no pod: start it first", c.From, from.Owner)
+	}
 	to, name, err := findDestination(ctx, f, from, c.To)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.To, err)
@@ -106,10 +112,15 @@ func TraceConnection(ctx context.Context, f Fabric, c Connection) ([]*Answer, er
 		case p.Protocol == 0:
 			p.Protocol = model.ProtocolICMP
 		}
+		if to.Absent {
+			out = append(out, absentDestination(p, to))
+			continue
+		}
 		answer, err := Follow(ctx, f, from.Node, p)
 		if err != nil {
 			return nil, err
 		}
+		answer.FromOwner, answer.ToOwner = from.Owner, to.Owner
 		if len(to.Ports) > 0 {
 			answer.checkService(cmp.Or(from.Node, answer.Trips[0].Entry), to)
 		}

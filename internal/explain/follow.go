@@ -30,6 +30,9 @@ type Answer struct {
 	// Name is set if the destination was given as a DNS name. MoreAddresses counts its untraced addresses of this family.
 	Name          string `json:"name,omitempty"`
 	MoreAddresses int    `json:"moreAddresses,omitempty"`
+	// FromOwner and ToOwner are Place.Owner of the ends.
+	FromOwner string `json:"fromOwner,omitempty"`
+	ToOwner   string `json:"toOwner,omitempty"`
 }
 
 // Trip has the paths of the first packet and of the reply. Back is nil if the first packet does not arrive.

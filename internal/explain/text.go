@@ -36,7 +36,7 @@ type Line struct {
 
 // Text formats the answer for display.
 func (a *Answer) Text() Text {
-	out := Text{Connection: a.Packet.String(), Verdict: a.Verdict, Summary: a.headline(), More: a.More}
+	out := Text{Connection: a.Packet.String() + a.owners(), Verdict: a.Verdict, Summary: a.headline(), More: a.More}
 	if a.Name != "" {
 		out.Connection += " (" + a.Name + ")"
 	}

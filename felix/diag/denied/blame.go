@@ -122,7 +122,7 @@ func workload(prog *policy.Program, link string) model.PolicyEndpointID {
 // owner returns the interface of the local pod that has the packet's source address, or "".
 func owner(prog *policy.Program, p trace.Packet) string {
 	for link, ep := range prog.Endpoints {
-		if ep.ID.Kind == model.EndpointWorkload && slices.Contains(ep.Addresses, p.Src) {
+		if ep.ID.Kind == model.EndpointWorkload && !ep.Standby && slices.Contains(ep.Addresses, p.Src) {
 			return link
 		}
 	}

@@ -136,6 +136,9 @@ func (p *packet) reportUnroutable(prefix netip.Prefix, known *model.KernelRoute)
 		what, remedy = fmt.Sprintf("%s, in Causeway's table %d", what, c.Rule.Table), "run causewayctl problems to see the faults of WireGuard and of egress addresses"
 	case known == nil && p.inAnyPool(p.q.To):
 		what, remedy = fmt.Sprintf("%s: the node has no BGP route to %s", what, p.q.To), p.noRouteRemedy()
+	case owner == model.OwnerBlock.String() && p.remoteHolder(p.q.To) != "":
+		what = fmt.Sprintf("the address is on %s, but this node has no host route to it, and the blackhole route of its block %s drops the packet", p.remoteHolder(p.q.To), prefix)
+		remedy = "check that the other node is up, and let the routers advertise the pools' /32 and /128 routes to the nodes"
 	case owner == model.OwnerBlock.String():
 		what, remedy = fmt.Sprintf("no pod of this node has the address, which is in its block %s", prefix), "use the address of a running pod; see causewayctl addresses"
 	case owner == model.OwnerService.String():

@@ -35,7 +35,10 @@ func (n *Node) Find(name string) (p explain.Place, ok bool) {
 
 // place converts a local pod to a Place. If a is valid, the Place has only that address.
 func (n *Node) place(ep policy.Endpoint, a netip.Addr) explain.Place {
-	p := explain.Place{Name: ep.ID.String(), Node: n.cfg.Name, Addresses: ep.Addresses}
+	p := explain.Place{Name: ep.ID.String(), Node: n.cfg.Name, Addresses: ep.Addresses, Owner: n.owner(&ep)}
+	if ep.Standby {
+		p.Node = n.remoteHolder(ep.Addresses...)
+	}
 	if a.IsValid() {
 		p.Addresses = []netip.Addr{a}
 	}

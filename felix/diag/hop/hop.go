@@ -131,7 +131,7 @@ func (p *packet) run(ctx context.Context, steps ...func(context.Context) error) 
 // pod returns the local pod that has an address, or nil.
 func (p *packet) pod(a netip.Addr) *policy.Endpoint {
 	i := slices.IndexFunc(p.endpoints, func(ep policy.Endpoint) bool {
-		return ep.ID.Kind == model.EndpointWorkload && slices.Contains(ep.Addresses, a)
+		return ep.ID.Kind == model.EndpointWorkload && !ep.Standby && slices.Contains(ep.Addresses, a)
 	})
 	if i < 0 {
 		return nil

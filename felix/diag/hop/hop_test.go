@@ -81,8 +81,9 @@ ip rule add to 10.2.0.8 fwmark 1 prohibit priority 50`)
 		Name: "n1", Policy: rules{}, Routes: table{}, ReceivedFrom: func(context.Context, netip.Prefix) []netip.Addr { return []netip.Addr{addr("10.0.0.2")} },
 		Snapshot: func() *model.Snapshot {
 			return &model.Snapshot{
-				Nodes: []model.Node{{Name: "n1", IPv4: prefix("10.0.0.1/24")}, {Name: "n2", IPv4: prefix("10.0.0.2/24")}},
-				Pools: []model.Pool{{Name: "pods", CIDR: prefix("10.0.0.0/8"), NATOutgoing: true}},
+				Nodes:  []model.Node{{Name: "n1", IPv4: prefix("10.0.0.1/24")}, {Name: "n2", IPv4: prefix("10.0.0.2/24")}},
+				Blocks: []model.Block{{CIDR: prefix("10.1.0.0/26"), Node: "n1", Lent: []model.Loan{{Addr: addr("10.1.0.6"), Node: "n2"}}}},
+				Pools:  []model.Pool{{Name: "pods", CIDR: prefix("10.0.0.0/8"), NATOutgoing: true}},
 			}
 		},
 		Guards: func() [2]model.EncapGuard {
@@ -102,6 +103,7 @@ ip rule add to 10.2.0.8 fwmark 1 prohibit priority 50`)
 		{"to a pod without a BGP route", "10.1.0.1", "10.5.0.9", 80, "unknown the node has no BGP route to 10.5.0.9: the router 10.0.0.254 needs a route to it|to check the sessions"},
 		{"to a pod without a BGP route, without a default route", "10.1.0.1", "10.6.0.9", 80, "stops |: the node has no BGP route to 10.6.0.9|advertised or rejected|as-override"},
 		{"to a pod that is gone", "10.0.0.2", "10.1.0.5", 80, "stops no pod of this node has the address, which is in its block 10.1.0.0/26"},
+		{"to a lent address without a route", "10.1.0.1", "10.1.0.6", 80, "stops the address is on n2, but this node has no host route|let the routers advertise"},
 		{"a route that is not in the kernel", "10.1.0.1", "10.3.0.9", 80, "0.0.0.0/0 via 10.0.0.254 dev eth0, not installed by Causeway; 10.3.0.0/26 is not in the kernel: no next hop is reachable"},
 		{"a foreign route", "10.1.0.1", "10.4.0.9", 80, "stops |unreachable 10.4.0.0/26|Causeway did not install it|if the route 10.4.0.0/26 is not meant for this traffic"},
 		{"a foreign route to a router", "10.1.0.1", "10.7.0.9", 80, "unknown a foreign route sends the packet to the router 10.0.0.254"},
@@ -140,8 +142,8 @@ func TestFind(t *testing.T) {
 		return &model.Snapshot{Nodes: []model.Node{{Name: "n2", IPv4: prefix("10.0.0.2/24")}}}
 	}})
 	for name, want := range map[string]string{
-		"shop/web": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false} true", "10.1.0.1": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false} true", "n2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false} true",
-		"10.0.0.2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false} true", "10.0.0.3": "{10.0.0.3  [10.0.0.3] [] [] <nil> [] false} true", "shop/nobody": "{shop/nobody  [invalid IP] [] [] <nil> [] false} false",
+		"shop/web": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false  false} true", "10.1.0.1": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false} true", "n2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false} true",
+		"10.0.0.2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false  false} true", "10.0.0.3": "{10.0.0.3  [10.0.0.3] [] [] <nil> [] false} true", "shop/nobody": "{shop/nobody  [invalid IP] [] [] <nil> [] false} false",
 	} {
 		if p, ok := n.Find(name); fmt.Sprint(p, ok) != want {
 			t.Errorf("%s: %v %t, want %s", name, p, ok, want)

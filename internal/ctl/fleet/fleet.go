@@ -20,7 +20,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/explain"
 )
 
 // Config selects the cluster and the nodes to query.
@@ -30,6 +32,8 @@ type Config struct {
 	Node                string // the only node to query; empty means all
 	// Each is the timeout for one node; required.
 	Each time.Duration
+	// Persistent returns the persistent addresses of blocks, for Find; optional.
+	Persistent func([]v3.IPAMBlock) []explain.Place
 }
 
 // Fleet is a client for the agents of one cluster.

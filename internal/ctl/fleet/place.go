@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,7 +19,8 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// Find resolves an address, a node name, or NAMESPACE/NAME. A pod takes precedence over a Service of the same name.
+// Find resolves an address, a node name, or NAMESPACE/NAME. A pod takes precedence over a Service of the same name, and
+// that over the owner of a persistent address.
 func (f *Fleet) Find(ctx context.Context, name string) (explain.Place, error) {
 	if a, err := netip.ParseAddr(name); err == nil {
 		return f.findAddress(ctx, a)
@@ -32,7 +34,11 @@ func (f *Fleet) Find(ctx context.Context, name string) (explain.Place, error) {
 	}
 	p, err := f.clients.Core.CoreV1().Pods(namespace).Get(ctx, pod, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return f.service(ctx, namespace, pod)
+		service, err := f.service(ctx, namespace, pod)
+		if errors.Is(err, explain.ErrNotFound) {
+			return f.findOwner(ctx, name)
+		}
+		return service, err
 	}
 	if err != nil {
 		return explain.Place{}, withRBACHint(err)
@@ -46,7 +52,7 @@ func (f *Fleet) Find(ctx context.Context, name string) (explain.Place, error) {
 	if len(out.Addresses) == 0 {
 		return out, fmt.Errorf("the pod has no address yet: kubectl -n %s describe pod %s", namespace, pod)
 	}
-	return out, nil
+	return f.followOwner(ctx, p, out)
 }
 
 // NodeOf returns the node of the pod NAMESPACE/NAME.
@@ -190,6 +196,11 @@ func (f *Fleet) findAddress(ctx context.Context, a netip.Addr) (explain.Place, e
 	}
 	for i := range blocks {
 		if cidr, err := netip.ParsePrefix(blocks[i].Spec.CIDR); err == nil && cidr.Contains(a) {
+			for _, p := range f.persistent(blocks[i : i+1]) {
+				if p.Addresses[0] == a {
+					return p, nil
+				}
+			}
 			out.Node = nodeOf(&blocks[i].Spec, cidr.Addr(), a)
 			return out, nil
 		}

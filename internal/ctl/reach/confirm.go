@@ -56,7 +56,7 @@ func (c *Cluster) node(name string) *node {
 
 func (c *Cluster) podIn(owner string, block netip.Prefix) netip.Addr {
 	for _, ep := range c.node(owner).Endpoints {
-		if i := slices.IndexFunc(ep.Addresses, block.Contains); i >= 0 {
+		if i := slices.IndexFunc(ep.Addresses, block.Contains); i >= 0 && !ep.Standby {
 			return ep.Addresses[i]
 		}
 	}
