@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/text/plural"
+	"github.com/causeway-net/causeway/ipam/audit"
 	"github.com/causeway-net/causeway/takeover/rollout"
 )
 
@@ -199,11 +200,11 @@ func clusterPeers(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*clusterTa
 
 // clusterAddresses lists pod addresses, duplicates first.
 func clusterAddresses(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*clusterTable, error) {
-	holders := map[netip.Addr]int{}
+	holders := map[netip.Addr][]model.Endpoint{}
 	out, err := queryAll(cmd, f, "NODE\tADDRESSES\tPOD\tLINK\tNOTE", statusArgs, func(_ string, st status.Status, _ func(int, string)) {
 		for _, ep := range st.Endpoints {
 			for _, a := range ep.Addresses {
-				holders[a]++
+				holders[a] = append(holders[a], ep)
 			}
 		}
 	})
@@ -213,8 +214,8 @@ func clusterAddresses(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*clust
 	index := map[string]int{}
 	for _, node := range sortedNodes(out.Nodes) {
 		for _, ep := range out.Nodes[node].(status.Status).Endpoints {
-			severity, note := 0, "-"
-			if slices.ContainsFunc(ep.Addresses, func(a netip.Addr) bool { return holders[a] > 1 }) {
+			severity, note := 0, cmp.Or(status.OwnerNote(ep.Owner.Ref(), ep.Standby), "-")
+			if slices.ContainsFunc(ep.Addresses, func(a netip.Addr) bool { return audit.Duplicate(holders[a]) }) {
 				severity, note = 1, "another pod has the same address"
 			}
 			out.add(index, severity, node, fmt.Sprintf("%s\t%s\t%s\t%s\t%s", node, endpointAddresses(ep), podName(ep), ep.HostInterface, note))

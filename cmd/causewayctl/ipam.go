@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/text/plural"
 	"github.com/causeway-net/causeway/ipam/audit"
+	"github.com/causeway-net/causeway/ipam/ipamcmd"
 	"github.com/causeway-net/causeway/ipam/manifest"
 )
 
@@ -65,7 +66,16 @@ the controller free leaked addresses automatically.`,
 		},
 	}
 	check.Flags().DurationVar(&wait, "settle", defaultSettleTime, "how long an inconsistency must persist to be reported")
-	parent.AddCommand(check)
+	persistent := ipamcmd.Config{
+		Open: func() (ipamcmd.Cluster, error) {
+			if c.Node != "" {
+				return nil, errors.New("persistent addresses belong to no node: remove --node")
+			}
+			return fleet.Open(c.Config, "causewayctl/"+release.Version(version))
+		},
+		Print: func(to io.Writer, value any, text func(io.Writer)) error { return show(to, *c.json, value, text) },
+	}
+	parent.AddCommand(check, ipamcmd.Show(persistent), ipamcmd.Release(persistent))
 	return parent
 }
 
@@ -137,6 +147,11 @@ func printAudit(w io.Writer, a *audited) {
 	fmt.Fprintln(w, "POOL\tRANGE\tBLOCKS\tADDRESSES\tIN USE\tSTASHED\tCOOLDOWN\tUNCLAIMED")
 	for _, p := range a.Pools {
 		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%s %%\n", p.Name, p.CIDR, p.Blocks, p.Addresses, p.InUse, p.Preallocated, p.CoolingDown, unclaimedPercent(p))
+	}
+	for _, p := range a.Pools {
+		if p.Absent > 0 {
+			fmt.Fprintf(w, "%s keeps %s for absent workloads; see ipam show\n", p.Name, plural.Count(p.Absent, "address", "addresses"))
+		}
 	}
 	if len(a.Findings) > 0 {
 		fmt.Fprintln(w, "FINDING\tADDRESS\tWHY")

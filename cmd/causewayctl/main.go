@@ -33,6 +33,7 @@ import (
 	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/text/plural"
+	"github.com/causeway-net/causeway/ipam/ipamcmd"
 )
 
 var version string // set by the linker
@@ -89,6 +90,7 @@ func command(plugin bool) *cobra.Command {
 	root.AddCommand(serviceCommand(&socket, &asJSON), deniedCommand(&socket, &asJSON), routesCommand(&socket, &asJSON))
 	root.AddCommand(drainCommand(&socket, &asJSON), rotateKeyCommand(&socket, &asJSON), nodesCommand())
 	fleet := &cluster{socket: &socket, json: &asJSON, plugin: plugin}
+	fleet.Persistent = ipamcmd.Places
 	fleet.flags(root.PersistentFlags())
 	fleet.wrap(root.Commands()...)
 	root.AddCommand(testCommand(fleet), probeCommand(), links.AgentCommand(&socket), exportCommand(fleet))
@@ -244,7 +246,7 @@ func printAddresses(w io.Writer, st status.Status) {
 	}
 	fmt.Fprintln(w, "ADDRESSES\tPOD\tLINK\tCONTAINER")
 	for _, ep := range st.Endpoints {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", endpointAddresses(ep), podName(ep), ep.HostInterface, ep.Key)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s%s\n", endpointAddresses(ep), podName(ep), ep.HostInterface, ep.Key, status.OwnerCell(ep.Owner.Ref(), ep.Standby))
 	}
 }
 

@@ -247,7 +247,7 @@ func printEndpoints(w io.Writer, eps []status.PolicyEndpoint) {
 		for _, p := range ep.Paths {
 			n[p.Place] = pathText(p)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", endpointName(ep), ep.Interface, addressList(ep), n["ingress"], n["egress"])
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s%s\n", endpointName(ep), ep.Interface, addressList(ep), n["ingress"], n["egress"], status.OwnerCell(ep.Owner, ep.Standby))
 	}
 }
 
@@ -267,7 +267,7 @@ func pathText(p status.PolicyPath) string {
 }
 
 func printEndpoint(w io.Writer, ep status.PolicyEndpoint) {
-	fmt.Fprintf(w, "%s %s\t%s\t%s\n", ep.Kind, endpointName(ep), ep.Interface, addressList(ep))
+	fmt.Fprintf(w, "%s %s\t%s\t%s%s\n", ep.Kind, endpointName(ep), ep.Interface, addressList(ep), status.OwnerCell(ep.Owner, ep.Standby))
 	for _, p := range ep.Paths {
 		fmt.Fprintf(w, "%s\n", p.Place)
 		ends := false

@@ -48,6 +48,8 @@ type Pool struct {
 	InUse        int `json:"inUse"`
 	Preallocated int `json:"putBy"`
 	CoolingDown  int `json:"resting"`
+	// Absent counts the addresses of InUse that are kept for workloads without a pod.
+	Absent int `json:"absent,omitempty"`
 	// Unclaimed is the percentage of the pool that is in no block.
 	Unclaimed float64 `json:"unclaimed"`
 }
@@ -64,16 +66,17 @@ func Check(in Input) []Finding {
 	add := func(kind string, a netip.Addr, format string, args ...any) {
 		out = append(out, Finding{kind, a, fmt.Sprintf(format, args...)})
 	}
-	held := map[netip.Addr]holder{}
+	held := map[netip.Addr][]holder{}
+	endpoints := map[netip.Addr][]model.Endpoint{}
 	for _, node := range sorted(in.Held) {
 		for _, ep := range in.Held[node] {
 			h := holder{node, strings.Trim(ep.Namespace+"/"+ep.Pod, "/"), ep.Key.ContainerID}
 			for _, a := range ep.Addresses {
-				if other, twice := held[a]; twice {
-					add(Twice, a, "%s, and %s", other, h)
-					continue
+				held[a] = append(held[a], h)
+				endpoints[a] = append(endpoints[a], ep)
+				if Duplicate(endpoints[a]) {
+					add(Twice, a, "%s, and %s", held[a][0], h)
 				}
-				held[a] = h
 			}
 		}
 	}
@@ -81,17 +84,20 @@ func Check(in Input) []Finding {
 	for _, b := range in.Blocks {
 		a := b.CIDR.Addr()
 		for _, s := range b.Slots {
-			h, used := held[a]
+			users, used := held[a]
 			node := s.Attrs[ipam.AttrNode]
 			_, responded := in.Held[node]
 			stash, stashed := strings.CutPrefix(s.Handle, ipam.StashPrefix)
 			switch {
 			case s.Handle == "" || !s.ReleasedAt.IsZero(): // free
+			case s.Persistent():
+				recorded[a] = true
+				out = append(out, in.checkPersistent(a, s, users)...)
 			case stashed: // a new pod's address stays in its node's stash until the block is written
-				recorded[a] = !used || h.node == stash
+				recorded[a] = !used || users[0].node == stash
 			case used:
 				recorded[a] = true
-				if !strings.HasSuffix(s.Handle, "."+h.container) {
+				if h := users[0]; !strings.HasSuffix(s.Handle, "."+h.container) {
 					add(Unrecorded, a, "%s uses it, but block %s allocates it to %s", h, b.CIDR, s.Handle)
 				}
 			case strings.Contains(s.Handle, "-tunnel-addr-"): // a node's tunnel address
@@ -103,9 +109,9 @@ func Check(in Input) []Finding {
 			a = a.Next()
 		}
 	}
-	for a, h := range held {
+	for a, users := range held {
 		if !recorded[a] && in.pool(a) != "" {
-			add(Unrecorded, a, "%s uses it, but no block records that: another pod may get it", h)
+			add(Unrecorded, a, "%s uses it, but no block records that: another pod may get it", users[0])
 		}
 	}
 	rank := []string{Twice, Unrecorded, Leaked}
@@ -154,6 +160,9 @@ func Usage(in Input) []Pool {
 				p.CoolingDown++
 			case strings.HasPrefix(s.Handle, ipam.StashPrefix):
 				p.Preallocated++
+			case s.Vacant():
+				p.InUse++
+				p.Absent++
 			case s.Handle != "":
 				p.InUse++
 			}
