@@ -142,8 +142,8 @@ func TestFind(t *testing.T) {
 		return &model.Snapshot{Nodes: []model.Node{{Name: "n2", IPv4: prefix("10.0.0.2/24")}}}
 	}})
 	for name, want := range map[string]string{
-		"shop/web": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false  false} true", "10.1.0.1": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false} true", "n2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false} true",
-		"10.0.0.2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false  false} true", "10.0.0.3": "{10.0.0.3  [10.0.0.3] [] [] <nil> [] false} true", "shop/nobody": "{shop/nobody  [invalid IP] [] [] <nil> [] false} false",
+		"shop/web": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false  false} true", "10.1.0.1": "{Pod shop/web n1 [10.1.0.1] [] [] <nil> [] false  false} true", "n2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false  false} true",
+		"10.0.0.2": "{Node n2 n2 [10.0.0.2] [] [] <nil> [] false  false} true", "10.0.0.3": "{10.0.0.3  [10.0.0.3] [] [] <nil> [] false  false} true", "shop/nobody": "{shop/nobody  [invalid IP] [] [] <nil> [] false  false} false",
 	} {
 		if p, ok := n.Find(name); fmt.Sprint(p, ok) != want {
 			t.Errorf("%s: %v %t, want %s", name, p, ok, want)

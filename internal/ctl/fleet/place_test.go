@@ -70,8 +70,8 @@ func TestUnserved(t *testing.T) {
 func TestFind(t *testing.T) {
 	f := open(t, places(), time.Minute)
 	for name, want := range map[string]string{
-		"shop/web": "{Pod shop/web a [10.1.0.1 fd01::1] [] [] <nil> [] false  false}", "shop/front": "{Service shop/front  [10.96.0.1] [{6 80} {17 53}] [10.1.0.9] <nil> [] false}", "a": "{Node a a [192.0.2.1 fd00::1] [] [] <nil> [] false}",
-		"192.0.2.2": "{Node b b [192.0.2.2] [] [] <nil> [] false  false}", "10.1.0.1": "{10.1.0.1 a [10.1.0.1] [] [] <nil> [] false}", "10.1.0.2": "{10.1.0.2 b [10.1.0.2] [] [] <nil> [] false}", "203.0.113.1": "{203.0.113.1  [203.0.113.1] [] [] <nil> [] false}",
+		"shop/web": "{Pod shop/web a [10.1.0.1 fd01::1] [] [] <nil> [] false  false}", "shop/front": "{Service shop/front  [10.96.0.1] [{6 80} {17 53}] [10.1.0.9] <nil> [] false  false}", "a": "{Node a a [192.0.2.1 fd00::1] [] [] <nil> [] false  false}",
+		"192.0.2.2": "{Node b b [192.0.2.2] [] [] <nil> [] false  false}", "10.1.0.1": "{10.1.0.1 a [10.1.0.1] [] [] <nil> [] false  false}", "10.1.0.2": "{10.1.0.2 b [10.1.0.2] [] [] <nil> [] false  false}", "203.0.113.1": "{203.0.113.1  [203.0.113.1] [] [] <nil> [] false  false}",
 	} {
 		if p, err := f.Find(t.Context(), name); err != nil || fmt.Sprint(p) != want {
 			t.Errorf("%s: %v %v, want %s", name, p, err, want)
