@@ -12,6 +12,10 @@ import (
 
 // withOwner verifies a pod's claim of persistent addresses.
 func (s *Source) withOwner(ctx context.Context, namespace, name string, pod kube.Workload) (model.PodMetadata, error) {
+	if calicoFrees(s.cfg.Clients.CalicoMinor, pod.Claim.Kind) {
+		s.cfg.Log.Warn("the pod's addresses are not persistent, because the takeover of Calico is not finished", "pod", namespace+"/"+name)
+		return pod.PodMetadata, nil
+	}
 	snap := s.latest.Load()
 	if snap == nil {
 		return model.PodMetadata{}, fmt.Errorf("persistent addresses of pod %s/%s: the IPAMConfiguration was not read yet", namespace, name)
@@ -23,6 +27,13 @@ func (s *Source) withOwner(ctx context.Context, namespace, name string, pod kube
 	pod.Owner = verified.Owner
 	pod.MigrationTarget = verified.MigrationTarget
 	return pod.PodMetadata, nil
+}
+
+// calicoFrees reports whether calico-kube-controllers runs, and could free a persistent address of that kind while it is
+// in use. It remembers the first pod and node of each allocation. Since 3.32 it checks a virtual machine instead.
+func calicoFrees(minor int, kind string) bool {
+	const firstWithMachines = 32
+	return minor != 0 && (kind != model.KindVirtualMachine || minor < firstWithMachines)
 }
 
 // WatchMachine calls changed with the placement of ep's virtual machine, and again after each change. It blocks until
