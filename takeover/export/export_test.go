@@ -67,6 +67,20 @@ func TestConvert(t *testing.T) {
 	}
 }
 
+// Without its label, the address of a stopped machine would not be found.
+func TestConvertStoppedMachine(t *testing.T) {
+	objects := strings.Replace(detecttest.Fixture(t, "cluster", "manifest"), "cni0.2, secondary: {node: n1, namespace: default, pod: db}", "cni0.vmi.default.db", 1)
+	m, err := export.Convert(t.Context(), detecttest.NewServer(t, objects).Config, export.Options{Blocks: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	if err := m.Write(&text); err != nil {
+		t.Fatal(err)
+	}
+	inOrder(t, text.String(), "causeway-net.github.io/handle-", "handle_id: cni0.vmi.default.db")
+}
+
 // TestConvertEgress converts the objects that Calico Enterprise stores for egress gateways.
 func TestConvertEgress(t *testing.T) {
 	s := detecttest.NewServer(t, detecttest.Fixture(t, "cluster", "manifest")+

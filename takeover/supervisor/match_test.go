@@ -116,7 +116,7 @@ func TestOnlyLastingDisagreementsCount(t *testing.T) {
 func TestMatchBorrowedWireGuardAddress(t *testing.T) {
 	addr, block := netip.MustParseAddr("fd01::1"), netip.MustParsePrefix("fd01::/122")
 	snap := &model.Snapshot{Nodes: []model.Node{{Name: "n1", WireGuard: [2]model.WireGuardEnd{1: {Addr: addr}}}}, Blocks: []model.Block{{CIDR: block, Node: "n2"}}}
-	if got := blocksToRead("n1", snap, nil); len(got) != 1 || got[0] != block {
+	if got := blocksToRead("n1", snap, nil, nil); len(got) != 1 || got[0] != block {
 		t.Errorf("the blocks to read are %v", got)
 	}
 	inv := inventory{Allocations: []allocation{{Addr: addr, Block: block, Handle: "wireguard-v6-tunnel-addr-n1"}}}

@@ -25,6 +25,7 @@ func TestOwnDefaultsAreNoProblems(t *testing.T) {
 		{"FelixConfiguration", "xdpEnabled: true, bpfExternalServiceMode: Tunnel", &v3.FelixConfiguration{}, 0},
 		{"FelixConfiguration", "bpfExternalServiceMode: DSR", &v3.FelixConfiguration{}, 1},
 		{"FelixConfiguration", "programClusterRoutes: Enabled", &v3.FelixConfiguration{}, 1},
+		{"FelixConfiguration", "ipv4ElevatedRoutePriority: 400, ipv6ElevatedRoutePriority: 400, liveMigrationRouteConvergenceTime: 10s", &v3.FelixConfiguration{}, 0},
 		{"BGPConfiguration", "logSeverityScreen: Info, serviceLoadBalancerAggregation: Enabled, programClusterRoutes: Enabled", &v3.BGPConfiguration{}, 0},
 		{"IPAMConfig", "autoAllocateBlocks: true, strictAffinity: false, kubeVirtVMAddressPersistence: Enabled", &v3.IPAMConfiguration{}, 0},
 	} {
