@@ -15,6 +15,9 @@ import (
 // conflictTries bounds how often a block is read again because another node was faster.
 const conflictTries = 16
 
+// timestampLayout is the format of AttrTimestamp.
+const timestampLayout = "2006-01-02 15:04:05.999999999 -0700 MST"
+
 // marks is what a write of a block marks beside what the state says; the zero marks is
 // nothing.
 type marks struct {
@@ -204,7 +207,7 @@ func (a *Allocator) attributes(h *hold) map[string]string {
 		return a.tunnelAttributes(h.tunnel)
 	}
 	at := a.state.endpoints[h.key]
-	m := map[string]string{AttrNode: a.cfg.Node, AttrInterface: h.key.IfName, AttrTimestamp: at.at.UTC().Format("2006-01-02 15:04:05.999999999 -0700 MST")}
+	m := map[string]string{AttrNode: a.cfg.Node, AttrInterface: h.key.IfName, AttrTimestamp: at.at.UTC().Format(timestampLayout)}
 	if at.ep.Pod != "" {
 		m[AttrPod], m[AttrNamespace] = at.ep.Pod, at.ep.Namespace
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -28,7 +29,7 @@ func (a *Allocator) holderAttributes(ep model.Endpoint) map[string]string {
 	attrs := ownerAttributes(ep)
 	attrs[AttrNode] = a.cfg.Node
 	attrs[AttrPod] = ep.Pod
-	attrs[AttrTimestamp] = a.cfg.Now().UTC().String()
+	attrs[AttrTimestamp] = a.cfg.Now().UTC().Format(timestampLayout)
 	attrs[AttrContainer] = ep.Key.ContainerID
 	attrs[AttrInterface] = ep.Key.IfName
 	return attrs
@@ -161,6 +162,30 @@ func (a *Allocator) recoverOwner(h *hold, s Slot) {
 	ep.Owner = OwnerOf(s.HolderOn(a.cfg.Node))
 	ep.Standby = s.Attrs[AttrNode] != a.cfg.Node
 	a.record(record{Kind: recSet, Endpoint: &ep, Blocks: at.blocks, At: at.at})
+}
+
+// notifySuperseded calls Config.Superseded. An older holder does not count: it comes from a restored backup of the
+// block, and its own agent removes it.
+func (a *Allocator) notifySuperseded() {
+	if a.cfg.Superseded == nil {
+		return
+	}
+	keys := map[model.AttachmentKey]bool{}
+	a.mu.Lock()
+	for _, h := range a.state.holds {
+		b := a.blocks[h.block]
+		if _, persistent := a.persistentEndpoint(h); !persistent || h.lost == "" || b == nil {
+			continue
+		}
+		since, err := time.Parse(timestampLayout, b.Slots[b.Ordinal(h.addr)].Attrs[AttrTimestamp])
+		if err == nil && since.After(a.state.endpoints[h.key].at) {
+			keys[h.key] = true
+		}
+	}
+	a.mu.Unlock()
+	for key := range keys {
+		a.cfg.Superseded(key)
+	}
 }
 
 // revisitHolders schedules a read of the blocks in which the holders of local pods may have changed. That keeps the

@@ -82,6 +82,9 @@ type Config struct {
 	Identify func(context.Context, []model.Endpoint) error
 	// Recovered, if set, is called once with those endpoints: see Lost. It must not call Assign or Release.
 	Recovered func([]model.Endpoint)
+	// Superseded, if set, is called for an endpoint whose persistent address a newer pod has, as after this node was
+	// fenced. Calls may repeat. It must not call Assign or Release.
+	Superseded func(model.AttachmentKey)
 
 	// Tunnels, if set, hears of this node's tunnel addresses, by model.Tunnel: of those that
 	// the journal has when Run begins, once when it is known which there are, and of every

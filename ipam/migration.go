@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"slices"
 	"sync"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -61,15 +59,4 @@ func (a *Allocator) Promote(ctx context.Context, key model.AttachmentKey) error 
 		return fmt.Errorf("promote %s: %w", key, err)
 	}
 	return nil
-}
-
-// Superseded reports whether a block, as last read, gives one of the endpoint's addresses to another pod.
-func (a *Allocator) Superseded(key model.AttachmentKey) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	at := a.state.endpoints[key]
-	return at != nil && slices.ContainsFunc(at.ep.Addresses, func(addr netip.Addr) bool {
-		h := a.state.holds[addr]
-		return h != nil && h.lost != ""
-	})
 }

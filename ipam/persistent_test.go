@@ -248,6 +248,9 @@ func TestPersistentHandOff(t *testing.T) {
 
 func TestPersistentFenced(t *testing.T) {
 	n1, n2 := pair(t, pool(t, "a", "10.0.0.0/24", 28))
+	var superseded model.AttachmentKey
+	n1.cfg.Superseded = func(key model.AttachmentKey) { superseded = key }
+	n1.reopen(nil)
 	watch := func() {
 		snap := snapshot(pool(t, "a", "10.0.0.0/24", 28))
 		for _, b := range blocks(t, n1.client.Store) {
@@ -257,14 +260,30 @@ func TestPersistentFenced(t *testing.T) {
 		n1.ok(n1.Flush(ctx, false))
 	}
 	addrs := n2.add(replica("first"))
+	backup := blocks(t, n1.client)
 	n2.leave("first")
+	n1.now.Add(10)
+	n2.now.Add(20)
+	watch()
 	key := n1.gets(replica("a"), addrs).Key
 	watch()
+
+	// A restored block names the previous pod.
+	n1.controller(func(b *ipam.Block, i int) { b.Slots[i] = backup[b.CIDR.String()].Slots[i] })
+	watch()
+	if superseded == key || len(n1.Problems()) != 1 {
+		t.Errorf("an older holder: superseded %v, problems %v", superseded, n1.Problems())
+	}
+	n1.controller(func(b *ipam.Block, i int) { b.Slots[i] = b.Slots[i].WithoutHolder("n2") })
+	n1.flush()
+	n1.holders(1, "n1/")
+	watch()
+
 	n1.controller(func(b *ipam.Block, i int) { b.Slots[i] = b.Slots[i].WithoutHolder("n1") })
 	n2.gets(replica("b"), addrs)
 	watch()
-	if p := n1.Problems(); len(p) != 1 || !strings.Contains(p[0].Message, "Pod ns/db-0 of node n2") || !n1.Superseded(key) {
-		t.Errorf("problems %v, superseded %t", p, n1.Superseded(key))
+	if p := n1.Problems(); len(p) != 1 || !strings.Contains(p[0].Message, "Pod ns/db-0 of node n2") || superseded != key {
+		t.Errorf("problems %v, superseded %v", p, superseded)
 	}
 	if err := n1.Promote(ctx, key); !errors.Is(err, ipam.ErrNotHolder) {
 		t.Errorf("Promote: %v", err)

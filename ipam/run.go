@@ -250,6 +250,7 @@ func (a *Allocator) ensureRead(ctx context.Context) error {
 // tidy sees to the tunnels' addresses, returns stashed addresses that are of no use, refills
 // the stash, writes what is dirty and gives back empty blocks. The writer's token is held.
 func (a *Allocator) tidy(ctx context.Context) error {
+	defer a.notifySuperseded()
 	errs := []error{a.tidyTunnels(ctx), a.refreshFullPools(ctx)}
 	a.mu.Lock()
 	for cidr := range a.relent {

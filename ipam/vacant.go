@@ -31,6 +31,6 @@ func (v vacancies) explain(err error) error {
 		return err
 	}
 	addrs := slices.SortedFunc(maps.Keys(v), netip.Addr.Compare)
-	return fmt.Errorf("%w; stopped virtual machines or StatefulSet replicas keep %d of its addresses, such as %v (causewayctl ipam check names them)",
+	return fmt.Errorf("%w; stopped virtual machines or StatefulSet replicas keep %d of its addresses, such as %v (kubectl causeway ipam show lists them, and ipam release ADDRESS frees one)",
 		err, len(addrs), addrs[:min(len(addrs), maxVacantNamed)])
 }

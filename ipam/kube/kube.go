@@ -93,8 +93,6 @@ type Config struct {
 	// Empty in the controller, which keeps the labels of all.
 	Node string
 	Log  *slog.Logger // required
-	// Unindexed, if set, reports whether Calico may write blocks, without HandleLabels. A query by handle then reads all.
-	Unindexed func() bool
 }
 
 // Store keeps blocks as IPAMBlocks. It implements ipam.Store.
@@ -297,7 +295,7 @@ func (s *Store) page(ctx context.Context, q ipam.Query, next string) ([]*ipam.Bl
 		r.Param("fieldSelector", "spec.affinity=host:"+q.Owner)
 	case q.Borrower != "":
 		r.Param("labelSelector", BorrowerLabel(q.Borrower))
-	case q.Handle != "" && (s.cfg.Unindexed == nil || !s.cfg.Unindexed()):
+	case q.Handle != "":
 		r.Param("labelSelector", handleLabel(q.Handle))
 	}
 	if next != "" {

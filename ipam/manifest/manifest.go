@@ -14,7 +14,6 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
-	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
 )
 
@@ -164,13 +163,7 @@ func FromV3(in *v3.IPAMBlock) (*ipam.Block, error) {
 		return nil, err
 	}
 	if len(in.Labels) > 0 {
-		routes := blockroutes.Of(cidr, &in.Spec)
-		for i, s := range b.Slots {
-			if node := s.Alternate[ipam.AttrNode]; node != "" { // it has a borrower's label, and does not wait
-				routes.Lent = append(routes.Lent, model.Loan{Addr: b.Addr(i), Node: node})
-			}
-		}
-		b.Waiting = blockroutes.Waiting(in.Labels, routes)
+		b.Waiting = blockroutes.Waiting(in.Labels, blockroutes.Of(cidr, &in.Spec))
 	}
 	return b, nil
 }
