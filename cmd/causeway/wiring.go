@@ -95,6 +95,7 @@ func (a *agent) newIPAM() (err error) {
 	// The dataplane is built from the allocator's journal, so it does not exist yet.
 	cfg.Tunnels = func(addrs [model.AddressedTunnels]netip.Addr) { a.felix.SetTunnelAddresses(addrs) }
 	cfg.Recovered = func(eps []model.Endpoint) { a.felix.Recovered(eps) }
+	cfg.Superseded = func(key model.AttachmentKey) { a.felix.Supersede(key) }
 	a.ipam, err = ipam.New(cfg)
 	return err
 }
