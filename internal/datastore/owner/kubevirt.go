@@ -134,31 +134,36 @@ func (m *machine) readInstance(ctx context.Context, api *kubeapi.Clients) error 
 	return nil
 }
 
-// readMigrations lists the migrations consistently, and returns the list's resource version.
-func (m *machine) readMigrations(ctx context.Context, api *kubeapi.Clients) (string, error) {
+// readMigrations lists the migrations consistently, and returns the options of a watch that continues the list.
+func (m *machine) readMigrations(ctx context.Context, api *kubeapi.Clients) (metav1.ListOptions, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	list, err := api.Dynamic.Resource(migrations).Namespace(m.pod.Namespace).List(ctx, metav1.ListOptions{LabelSelector: m.selector()})
+	var options metav1.ListOptions
+	if len(m.owner.Name) <= validation.LabelValueMaxLength {
+		options.LabelSelector = labelInstance + "=" + m.owner.Name
+	}
+	client := api.Dynamic.Resource(migrations).Namespace(m.pod.Namespace)
+	list, err := client.List(ctx, options)
+	if err == nil && len(list.Items) == 0 { // without KubeVirt's webhooks, migrations lack the label
+		options.LabelSelector = ""
+		list, err = client.List(ctx, options)
+	}
 	if err != nil {
-		return "", fmt.Errorf("cannot list the migrations of %s: %w", m, err)
+		return options, fmt.Errorf("cannot list the migrations of %s: %w", m, err)
 	}
 	m.forgetRunning()
 	for i := range list.Items {
 		m.setMigration(&list.Items[i])
 	}
-	return list.GetResourceVersion(), nil
+	options.ResourceVersion = list.GetResourceVersion()
+	return options, nil
 }
 
-func (m *machine) setMigration(obj *unstructured.Unstructured) {
-	if text(obj, "spec", "vmiName") == m.owner.Name {
-		m.merge(parseMigration(obj))
+// setMigration records a migration, and returns false for that of another machine.
+func (m *machine) setMigration(obj *unstructured.Unstructured) bool {
+	if text(obj, "spec", "vmiName") != m.owner.Name {
+		return false
 	}
-}
-
-// selector narrows requests to the machine's migrations, if its name fits into a label.
-func (m *machine) selector() string {
-	if len(m.owner.Name) > validation.LabelValueMaxLength {
-		return ""
-	}
-	return labelInstance + "=" + m.owner.Name
+	m.merge(parseMigration(obj))
+	return true
 }

@@ -46,7 +46,7 @@ func WatchMachine(ctx context.Context, api *kubeapi.Clients, pod Pod, owner mode
 
 // follow lists and watches the machine's objects. It returns nil when a watch ends.
 func (m *machine) follow(ctx context.Context, api *kubeapi.Clients, report func(model.Placement)) error {
-	version, err := m.readMigrations(ctx, api)
+	options, err := m.readMigrations(ctx, api)
 	if err != nil {
 		return err
 	}
@@ -57,8 +57,7 @@ func (m *machine) follow(ctx context.Context, api *kubeapi.Clients, report func(
 
 	watching, cancel := context.WithTimeout(ctx, watchLifetime)
 	defer cancel()
-	migrationEvents, err := api.Dynamic.Resource(migrations).Namespace(m.pod.Namespace).
-		Watch(watching, metav1.ListOptions{LabelSelector: m.selector(), ResourceVersion: version})
+	migrationEvents, err := api.Dynamic.Resource(migrations).Namespace(m.pod.Namespace).Watch(watching, options)
 	if err != nil {
 		return fmt.Errorf("cannot watch the migrations of %s: %w", m, err)
 	}
@@ -81,8 +80,8 @@ func (m *machine) follow(ctx context.Context, api *kubeapi.Clients, report func(
 			return nil
 		}
 		obj, isMigration := event.Object.(*unstructured.Unstructured)
-		if isMigration {
-			m.setMigration(obj)
+		if isMigration && !m.setMigration(obj) {
+			continue
 		}
 		if err := m.readInstance(ctx, api); err != nil {
 			return err

@@ -259,8 +259,10 @@ func TestWatchMachine(t *testing.T) {
 		})
 	}
 
-	// The migration succeeds and is deleted during an outage.
-	g := startMigration(t, m, other)
+	// A migration without the webhook's label succeeds and is deleted during an outage.
+	g := startMigration(t, startMachine(t, kv, "unlabelled", own), other)
+	_, err = kv.Dynamic.Resource(kubevirt.Migrations).Namespace("default").Patch(ctx, g.Name, mergePatch, []byte(`{"metadata":{"labels":null}}`), metav1.PatchOptions{})
+	must(t, err)
 	from, to := follow(t, g.Source), follow(t, g.Target)
 	from("leaving")
 	to("arriving")
