@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,12 +18,9 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
-	"github.com/causeway-net/causeway/ipam/kube"
 )
 
 const (
-	// handleKey is the prefix of a queue key with a persistent handle.
-	handleKey = "handle/"
 	// minPersistentGrace is Calico's time in which a deleted machine can be created again.
 	minPersistentGrace = 5 * time.Minute
 	// checksPerGrace is how often a workload without a pod is read in one grace period.
@@ -64,7 +60,7 @@ func newCollector(t *term) *collector {
 	return c
 }
 
-// blockChanged queues the handles that became vacant, and a block that lacks labels.
+// blockChanged queues the handles that became vacant.
 func (c *collector) blockChanged(old, now *entry) {
 	if old == nil {
 		old = &entry{}
@@ -82,39 +78,13 @@ func (c *collector) blockChanged(old, now *entry) {
 	for i, handle := range now.vacant {
 		if old.vacant[i] != handle {
 			c.vacancies[now.block.Addr(i)] = vacancy{}
-			c.Add(handleKey + handle)
+			c.Add(handle)
 		}
 	}
-	if lacksHandleLabels(now) {
-		c.Add(blockKey + now.obj.Name)
-	}
 }
 
-// lacksHandleLabels reports whether an ADD would miss a persistent address of the block.
-func lacksHandleLabels(e *entry) bool {
-	if e == nil || e.block == nil {
-		return false
-	}
-	for label := range kube.HandleLabels(e.block) {
-		if _, ok := e.obj.Labels[label]; !ok {
-			return true
-		}
-	}
-	return false
-}
-
-func (c *collector) reconcile(ctx context.Context, key string) (time.Duration, error) {
-	if handle, ok := strings.CutPrefix(key, handleKey); ok {
-		return c.reconcileHandle(ctx, handle)
-	}
-	if e := c.t.blockCache.get(strings.TrimPrefix(key, blockKey)); lacksHandleLabels(e) {
-		return 0, c.write(ctx, e, e.block)
-	}
-	return 0, nil
-}
-
-// reconcileHandle reads the blocks before the workload. An ADD after that read therefore makes the release conflict.
-func (c *collector) reconcileHandle(ctx context.Context, handle string) (time.Duration, error) {
+// reconcile reads the blocks before the workload. An ADD after that read therefore makes the release conflict.
+func (c *collector) reconcile(ctx context.Context, handle string) (time.Duration, error) {
 	if err := c.limiter.Wait(ctx); err != nil {
 		return 0, err
 	}
@@ -202,22 +172,16 @@ func (c *collector) observe(addr netip.Addr, state string) (age time.Duration, e
 func (c *collector) release(ctx context.Context, s vacantSlot, w ipam.Workload) error {
 	next := s.block.Clone()
 	free(next, s.index, c.t.Now(), c.t.cooldown())
-	if err := c.write(ctx, s.entry, next); err != nil {
+	o, err := c.t.blockClient.update(ctx, s.obj, next)
+	if err != nil {
 		return err
 	}
+	c.t.blockCache.written(o)
 	addr := next.Addr(s.index)
 	c.t.counts.persistentFreed.Inc()
 	c.t.Log.Info("released a persistent address", "address", addr, "owner", w.String())
 	c.t.Event(blockReference(s.obj), corev1.EventTypeNormal, "AddressReleased", "Release", fmt.Sprintf("%s no longer belongs to %s", addr, w))
 	return nil
-}
-
-func (c *collector) write(ctx context.Context, e *entry, next *ipam.Block) error {
-	o, err := c.t.blockClient.update(ctx, e.obj, next)
-	if err == nil {
-		c.t.blockCache.written(o)
-	}
-	return err
 }
 
 // count returns the number of vacant addresses in each state.

@@ -44,6 +44,8 @@ type sweeper struct {
 	event      controller.EventFunc
 	// besideCalico limits the sweeper to the work that calico-kube-controllers does not do.
 	besideCalico bool
+	// storesLabels is false during a takeover, because Calico's blocks have no labels.
+	storesLabels bool
 
 	mu   sync.Mutex
 	gone map[string]time.Time // when each deleted node was first seen to be missing
@@ -52,7 +54,7 @@ type sweeper struct {
 func newSweeper(t *term) *sweeper {
 	s := &sweeper{
 		log: t.Log, core: t.Clients.Core, blocks: t.blockClient, blockCache: t.blockCache, nodes: t.nodes.GetStore(),
-		grace: t.cfg.NodeGrace, cooldown: t.cooldown, now: t.Now, counts: t.counts, event: t.Event, gone: map[string]time.Time{},
+		grace: t.cfg.NodeGrace, cooldown: t.cooldown, now: t.Now, counts: t.counts, event: t.Event, storesLabels: true, gone: map[string]time.Time{},
 	}
 	s.Worker = controller.NewWorker("departed nodes", t.Log, s.reconcile)
 	return s
@@ -83,7 +85,7 @@ func (s *sweeper) nodeChanged(name string, exists bool) {
 	}
 }
 
-// blockChanged queues a block's nodes that are deleted or out of service, and the block itself if it is abandoned.
+// blockChanged queues a block's nodes that are deleted or out of service, and the block itself if it needs a write.
 func (s *sweeper) blockChanged(_, now *entry) {
 	if now == nil || now.block == nil {
 		return
@@ -97,7 +99,7 @@ func (s *sweeper) blockChanged(_, now *entry) {
 			s.Add(nodeKey + n)
 		}
 	}
-	if abandoned(now.block) {
+	if abandoned(now.block) || s.needsRepair(now) {
 		s.Add(blockKey + now.obj.Name)
 	}
 }
@@ -117,10 +119,16 @@ func (s *sweeper) reconcile(ctx context.Context, key string) (time.Duration, err
 	return s.reconcileNode(ctx, strings.TrimPrefix(key, nodeKey))
 }
 
-// reconcileBlock deletes an abandoned block once the cooldown of all its addresses has expired.
+// reconcileBlock repairs a block, or deletes an abandoned one once the cooldown of all its addresses has expired.
 func (s *sweeper) reconcileBlock(ctx context.Context, name string) (time.Duration, error) {
 	e := s.blockCache.get(name)
-	if e == nil || e.block == nil || !abandoned(e.block) {
+	if e == nil || e.block == nil {
+		return 0, nil
+	}
+	if s.needsRepair(e) {
+		return 0, s.repair(ctx, e)
+	}
+	if !abandoned(e.block) {
 		return 0, nil
 	}
 	if wait := cooldownEnd(e.block, s.cooldown()).Sub(s.now()); wait > 0 && s.cooldown() > 0 {

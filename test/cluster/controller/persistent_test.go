@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
@@ -125,12 +126,16 @@ func TestPersistentReplicas(t *testing.T) {
 	c.statefulSet("removed", "", 0, 1)
 	c.statefulSet("typo", "yes", 0, 1)
 	c.persistentBlock(v4, "", "web-0", "web-1", "web-2", "web-3", "removed-0", "typo-0", "deleted-0")
-	c.persistentBlock(v6, "", "web-0", "web-1")
+	c.persistentBlock(v6, "", "web-0", "web-1", "web-2")
 	c.persistentBlock(noPool, "", "web-1")
 
-	// The default grace period is 15 minutes.
+	// The default grace period is 15 minutes. A retired address has none.
 	r := c.replica()
 	c.awaitVacant(r, "expiring", 6)
+	c.until(c.hasSlots(v6, ": web-0 web-1 web-2"))
+	retire := `[{"op": "add", "path": "/spec/attributes/2/secondary", "value": {"retired": "true", "statefulset": "web"}}]`
+	_, err := c.blocks.Patch(c.ctx, name(v6), types.JSONPatchType, []byte(retire), metav1.PatchOptions{})
+	c.must(err)
 	c.until(c.hasSlots(v6, ": web-0 web-1"))
 	r.stop()
 
