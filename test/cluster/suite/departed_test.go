@@ -110,12 +110,12 @@ func restore(t *testing.T, n *cluster.Node) {
 // shortGrace tells the controllers to wait nodeGrace, until the test ends.
 func shortGrace(t *testing.T) {
 	t.Helper()
-	kubectl(t, "-n", "kube-system", "set", "env", "deployment/causeway-controller", "CAUSEWAY_NODE_GRACE="+nodeGrace.String())
+	kubectl(t, "-n", "kube-system", "set", "env", "deployment/causeway-controller", "CAUSEWAY_NODE_GRACE="+nodeGrace.String(), "CAUSEWAY_PERSISTENT_ADDRESS_GRACE="+nodeGrace.String())
 	rollout(t, "kube-system", "deployment/causeway-controller")
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 		defer cancel()
-		_, err := c.Kubectl(ctx, "-n", "kube-system", "set", "env", "deployment/causeway-controller", "CAUSEWAY_NODE_GRACE-")
+		_, err := c.Kubectl(ctx, "-n", "kube-system", "set", "env", "deployment/causeway-controller", "CAUSEWAY_NODE_GRACE-", "CAUSEWAY_PERSISTENT_ADDRESS_GRACE-")
 		if err == nil {
 			_, err = c.Kubectl(ctx, "-n", "kube-system", "rollout", "status", "--timeout=110s", "deployment/causeway-controller")
 		}
