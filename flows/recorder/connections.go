@@ -77,6 +77,7 @@ type connections struct {
 	establishedTimeout  flows.Millis // nf_conntrack_tcp_timeout_established
 
 	midstream map[int64]struct{} // by eventID
+	copies    map[int64]struct{} // by eventID; see unusedCopy
 	tracked   map[uint64]tracked
 	dump      uint16
 	postponed bool                // the last dump had no room for a connection, whose packets count only when it ends
@@ -103,6 +104,13 @@ func startOf(u *conntrack.Usage, now flows.Millis) flows.Millis {
 
 // started handles a NEW event.
 func (c *connections) started(f *conntrack.Flow, u conntrack.Usage, now flows.Millis) {
+	if f.Edited {
+		if c.copies == nil || len(c.copies) >= maxTracked {
+			c.copies = map[int64]struct{}{}
+		}
+		c.copies[eventID(f, &u)] = struct{}{}
+		return
+	}
 	o := observeConnection(f, startOf(&u, now))
 	if u.Open && f.Protocol == model.ProtocolTCP { // nf_conntrack_tcp_loose has picked it up
 		if c.midstream == nil || len(c.midstream) >= maxTracked {
@@ -117,6 +125,13 @@ func (c *connections) started(f *conntrack.Flow, u conntrack.Usage, now flows.Mi
 	c.record(o)
 }
 
+// unusedCopy reports whether a program has created the entry, and no packet has used it. A live migration copies a
+// machine's entries, whose start the source's node has counted.
+func (c *connections) unusedCopy(f *conntrack.Flow, u *conntrack.Usage) bool {
+	_, copied := c.copies[eventID(f, u)]
+	return copied && u.Packets == [2]uint64{}
+}
+
 // destroyed handles a DESTROY event.
 func (c *connections) destroyed(f *conntrack.Flow, u conntrack.Usage, now flows.Millis) {
 	id := identify(f, &u)
@@ -126,6 +141,10 @@ func (c *connections) destroyed(f *conntrack.Flow, u conntrack.Usage, now flows.
 	before, known := c.tracked[id]
 	delete(c.tracked, id)
 	defer delete(c.midstream, eventID(f, &u)) // increment still reads it
+	defer delete(c.copies, eventID(f, &u))
+	if c.unusedCopy(f, &u) {
+		return
+	}
 	if !known && c.inherited(&u) {
 		return // its packets would be counted twice
 	}

@@ -29,7 +29,7 @@ func (c *connections) beginDump() {
 // dumped handles an entry of a dump.
 func (c *connections) dumped(f *conntrack.Flow, u conntrack.Usage, now flows.Millis) {
 	id := identify(f, &u)
-	if _, ended := c.ended[id]; ended {
+	if _, ended := c.ended[id]; ended || c.unusedCopy(f, &u) {
 		return
 	}
 	before, known := c.tracked[id]

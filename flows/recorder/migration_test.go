@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -26,5 +27,25 @@ func TestLeasesOfAMigration(t *testing.T) {
 		if got := l.owner(a, at); got.id == 0 || got.Name != want || got.Owner != "VirtualMachine/vm" {
 			t.Errorf("a connection of %d ms belongs to %+v, want %s", at, got.Identity, want)
 		}
+	}
+}
+
+func TestCopiedConnections(t *testing.T) {
+	c, copied := newCounting(), *flow
+	copied.Edited = true
+	used := conntrack.Usage{ID: 1, Start: int64(epoch) * 1e6, Open: true, Answered: true}
+	unused := used
+	unused.ID = 2
+	c.started(&copied, used, epoch)
+	c.started(&copied, unused, epoch)
+	c.dumpAll(epoch+1000, used, unused)
+	c.destroyed(flow, unused, epoch+2000)
+	if c.observations != 0 {
+		t.Errorf("copies without packets are recorded: %+v", c.total)
+	}
+	used.Packets = [2]uint64{3, 3}
+	c.destroyed(flow, used, epoch+3000)
+	if c.total.Started != 0 || c.total.Packets != 3 || len(c.copies) != 0 {
+		t.Errorf("got %+v and %d copies, want only 3 packets", c.total, len(c.copies))
 	}
 }
