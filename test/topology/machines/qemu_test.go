@@ -1,0 +1,151 @@
+package machines
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/lab/kubevirt"
+	"github.com/causeway-net/causeway/test/sandbox"
+	"github.com/causeway-net/causeway/test/vm"
+)
+
+// realQEMU migrates a Linux guest between the racks. It does not wait for the agents before a switch.
+func realQEMU(t *testing.T) {
+	i := slices.IndexFunc(variants, func(v variant) bool { return v.name == *qemuFabric })
+	if i < 0 || *migrations < 1 {
+		t.Fatal("-fabric needs the name of a fabric in README.md, and -migrations a positive number")
+	}
+	t.Logf("fabric: %s; KubeVirt's CRDs: %s", *qemuFabric, cmp.Or(os.Getenv(kubevirt.CRDsVar), "stand-ins"))
+	m := up(t, variants[i]).start(t, &qemu{dir: t.TempDir(), processes: map[*kubevirt.Binding]*process{}}, nil)
+	var pauses []time.Duration
+	for i := range *migrations {
+		g := m.begin(t, []string{"n3", "n2", "n3", "n1"}[i%4])
+		g.advance(t, kubevirt.Running)
+		pauses = append(pauses, g.measure(t))
+	}
+	t.Logf("%d connections survived %d migrations; none of %d forbidden probes passed", len(m.flows), *migrations, m.probes)
+	t.Logf("QEMU's pause, median/maximum in ms: %s", medianAndMax(pauses))
+	t.Log(m.figures)
+}
+
+// qemu is the hypervisor with a process for each pod. The memory travels through a Unix socket.
+type qemu struct {
+	dir       string
+	args      []string
+	processes map[*kubevirt.Binding]*process
+}
+
+// process is a QEMU with its monitor.
+type process struct {
+	cmd      *exec.Cmd
+	monitor  net.Conn
+	messages *json.Decoder
+	events   map[string]time.Time
+}
+
+func (q *qemu) boot(t *testing.T, in *kubevirt.Binding) {
+	programs := map[string][]byte{"init": render(t, "init", in)}
+	for _, path := range []string{"/bin/busybox", filepath.Join(sandbox.Bin(), "guest")} {
+		content, err := os.ReadFile(path)
+		must(t, err)
+		programs[filepath.Base(path)] = content
+	}
+	args, err := vm.Standalone(t.Context(), q.dir, programs, "virtio_pci", "virtio_net")
+	must(t, err)
+	console := filepath.Join(q.dir, "console")
+	q.args = append(args, "-m", "160",
+		"-chardev", "file,id=console,append=on,path="+console, "-serial", "chardev:console",
+		"-netdev", "tap,id=tap,fd=3", "-device", "virtio-net-pci,netdev=tap,romfile=,mac="+in.MAC.String())
+	t.Cleanup(func() {
+		if text, err := os.ReadFile(console); err == nil && t.Failed() {
+			t.Logf("the guest's console:\n%s", text)
+		}
+	})
+	must(t, in.ServeDHCP(t.Context()))
+	q.start(t, in)
+}
+
+func (q *qemu) uri() string { return "unix:" + filepath.Join(q.dir, "memory") }
+
+func (q *qemu) plug(t *testing.T, target *kubevirt.Binding) { q.start(t, target, "-incoming", q.uri()) }
+
+func (q *qemu) start(t *testing.T, in *kubevirt.Binding, args ...string) {
+	tap, err := in.OpenTap(t.Context())
+	must(t, err)
+	defer tap.Close()
+	socket := filepath.Join(t.TempDir(), "qmp")
+	p := &process{events: map[string]time.Time{}}
+	p.cmd = exec.Command("qemu-system-x86_64", slices.Concat(q.args, args, []string{"-qmp", "unix:" + socket + ",server=on,wait=off"})...)
+	p.cmd.ExtraFiles = []*os.File{tap}
+	p.cmd.Stderr = os.Stderr
+	sandbox.Isolate(p.cmd)
+	runtime.LockOSThread() // QEMU ends with this thread, and so with the test
+	must(t, p.cmd.Start())
+	eventually(t, "QEMU starts", func() (err error) {
+		p.monitor, err = net.Dial("unix", socket)
+		return err
+	})
+	q.processes[in] = p
+	p.messages = json.NewDecoder(p.monitor)
+	p.execute(t, "qmp_capabilities", "{}")
+}
+
+func (q *qemu) move(t *testing.T, g *migration) time.Duration {
+	source, target := q.processes[g.from], q.processes[g.to]
+	source.execute(t, "migrate", fmt.Sprintf(`{"uri": %q}`, q.uri()))
+	return target.await(t, "RESUME").Sub(source.await(t, "STOP"))
+}
+
+func (q *qemu) unplug(from *kubevirt.Binding) {
+	p := q.processes[from]
+	kill(p.cmd)
+	p.monitor.Close()
+	delete(q.processes, from)
+}
+
+func (q *qemu) halt() {
+	for binding := range q.processes {
+		q.unplug(binding)
+	}
+}
+
+func (p *process) execute(t *testing.T, command, arguments string) {
+	_, err := fmt.Fprintf(p.monitor, `{"execute": %q, "arguments": %s}`, command, arguments)
+	must(t, err)
+	for !p.read(t) {
+	}
+}
+
+// await returns the time of an event.
+func (p *process) await(t *testing.T, event string) time.Time {
+	for p.events[event].IsZero() {
+		p.read(t)
+	}
+	return p.events[event]
+}
+
+// read reads a message of the monitor, and reports whether it is the result of a command.
+func (p *process) read(t *testing.T) bool {
+	var message struct {
+		Return, Error json.RawMessage
+		Event         string
+		Timestamp     struct{ Seconds, Microseconds int64 }
+	}
+	must(t, p.monitor.SetReadDeadline(time.Now().Add(lab.Slow(5*time.Minute))))
+	must(t, p.messages.Decode(&message))
+	if message.Error != nil {
+		t.Fatalf("QEMU: %s", message.Error)
+	}
+	p.events[message.Event] = time.Unix(message.Timestamp.Seconds, 1000*message.Timestamp.Microseconds)
+	return message.Return != nil
+}
