@@ -153,7 +153,7 @@ func (v firewallView) balancerProbes() (out []firewallProbe) {
 }
 
 // hostFirewall finds the rules of the host's firewall that drop a probe. It reads no rules unless the host has firewalld,
-// or WireGuard, egress addresses or the balancer are enabled.
+// a machine migrates, or WireGuard, egress addresses or the balancer are enabled.
 type hostFirewall struct{ cache firewall.Cache[[]string] }
 
 var firewalldTable = nft.Table{Family: nft.INet, Name: "firewalld"}
@@ -163,7 +163,7 @@ func (f *hostFirewall) warnings(snap *model.Snapshot, self string, uplinks []str
 		firewalld, _ := firewalldTable.Exists() // felix/diag reports rules that cannot be read
 		for family, guard := range guards {
 			v := firewallView{snap, self, append(slices.Clip(uplinks), "*")[0], family, guard}
-			probes := slices.Concat(v.featureProbes(), v.balancerProbes(), v.strayProbes())
+			probes := slices.Concat(v.featureProbes(), v.balancerProbes(), v.strayProbes(), v.transferProbes())
 			if firewalld {
 				probes = append(v.podProbes(), probes...)
 			}

@@ -57,4 +57,9 @@ func TestHostFirewall(t *testing.T) {
 	want("chain in drops the balancer's tunnel", "IPv6_rpfilter=no") // the tunnel is untracked
 	sandbox.Run(t, "nft", "insert rule inet firewalld in udp dport 7181 accept; flush chain inet firewalld pre")
 	want()
+
+	snap.Blocks[0].Shared = []model.SharedAddress{{Active: model.Holder{Node: "b"}, Alternate: model.Holder{Node: "a"}}}
+	want("chain in drops the sessions of live migrations (TCP port 7179)")
+	sandbox.Run(t, "nft", "insert rule inet firewalld in ip saddr 192.0.2.2 tcp dport 7179 accept")
+	want()
 }

@@ -1,9 +1,11 @@
 package conntrack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -63,6 +65,16 @@ func (ed *Editor) Lookup(ctx context.Context, entries []Entry) ([]*Entry, error)
 
 // Apply runs the edits in order. It returns the number of failed edits, and one of their errors.
 func (ed *Editor) Apply(ctx context.Context, edits []Edit) (failed int, err error) {
+	// One system call carries the three messages of a Replace, so that the connection has no entry only briefly.
+	for part := range slices.Chunk(edits, burst/3) {
+		n, cause := ed.applyBurst(ctx, part)
+		failed += n
+		err = cmp.Or(err, cause)
+	}
+	return failed, err
+}
+
+func (ed *Editor) applyBurst(ctx context.Context, edits []Edit) (failed int, err error) {
 	for try := 1; len(edits) > 0; try++ {
 		var steps []Edit
 		for _, x := range edits {

@@ -31,6 +31,9 @@ const (
 
 	statusConfirmed = 1 << 3
 
+	tcpSynSent     = 1
+	tcpSynReceived = 2
+
 	tcpWindowScale = 0x01 // IP_CT_TCP_FLAG_WINDOW_SCALE
 	tcpMaxAckSet   = 0x20 // IP_CT_TCP_FLAG_MAXACK_SET
 )
@@ -98,6 +101,17 @@ type Entry struct {
 // Established reports whether the entry is a TCP connection in the state ESTABLISHED.
 func (e *Entry) Established() bool {
 	return e.Protocol == unix.IPPROTO_TCP && e.State == tcpEstablished
+}
+
+// Opening reports whether the entry is a TCP connection in the state SYN_SENT.
+func (e *Entry) Opening() bool { return e.Protocol == unix.IPPROTO_TCP && e.State == tcpSynSent }
+
+// Answered returns an opening entry as it would be after the SYN-ACK.
+func (e *Entry) Answered() Entry {
+	next := *e
+	next.State = tcpSynReceived
+	next.Replied = true
+	return next
 }
 
 // Entry returns the flow's state. ok is false for other zones, for ICMP other than echoes, and for an event that lacks

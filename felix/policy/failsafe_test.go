@@ -31,3 +31,15 @@ func TestFailsafeBGPIncludesBFD(t *testing.T) {
 		}
 	}
 }
+
+func TestMigrationPorts(t *testing.T) {
+	ports := []model.FailsafePort{{Protocol: model.ProtocolTCP, Port: 7179, Net: netip.MustParsePrefix("192.0.2.1/32")}}
+	e := New(Config{})
+	e.SetHost(model.HostPolicy{})
+	for _, c := range []struct{ in, out []model.FailsafePort }{{in: ports}, {out: ports}, {}} {
+		e.SetMigrationPorts(c.in, c.out)
+		if got := e.Flush().Host; !slices.Equal(got.FailsafeIn, c.in) || !slices.Equal(got.FailsafeOut, c.out) {
+			t.Errorf("inbound %v, outbound %v, want %v", got.FailsafeIn, got.FailsafeOut, c)
+		}
+	}
+}

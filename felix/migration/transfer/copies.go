@@ -28,7 +28,7 @@ func translated(e conntrack.Entry) conntrack.Entry {
 func (n *entries) export(b *batch, found []conntrack.Entry) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	forbidden := n.x.node.cfg.Policy.Marks().Forbidden
+	forbidden := n.x.node.cfg.Forbidden
 	for _, e := range found {
 		switch {
 		case n.x.masqueraded(e.Tuples):
@@ -66,7 +66,7 @@ func (n *entries) store(ctx context.Context, connections []connection) (stored i
 			continue
 		}
 		if c.Forbidden {
-			c.Mark = n.x.node.cfg.Policy.Marks().Forbidden
+			c.Mark = n.x.node.cfg.Forbidden
 		}
 		copies = append(copies, lasting(c.Entry))
 	}
@@ -121,7 +121,7 @@ func (n *entries) plan(e conntrack.Entry, old *conntrack.Entry) (_ conntrack.Edi
 		do = conntrack.Update
 	}
 	if !n.allows(e.Tuples, outbound, peerLink == hostLink) {
-		e.Mark = n.x.node.cfg.Policy.Marks().Forbidden
+		e.Mark = n.x.node.cfg.Forbidden
 	}
 	if e.OneWay {
 		n.oneWay[e.Tuples] = e

@@ -34,7 +34,8 @@ const hostLink = "lo"
 // one-way entry. It already passes the guest's packets, and replaces the other entry when the route changes.
 type entries struct {
 	x          *transfer
-	handedOver atomic.Bool // the source has sent its last full copy
+	signalled  atomic.Bool // the source has received the signal
+	handedOver atomic.Bool // the source sends no further full copy
 	warned     sync.Once
 	pinned     map[conntrack.Tuples]bool // belongs to scan
 
@@ -71,6 +72,7 @@ func (x *transfer) openEntries() error {
 
 // close leaves the copies in the kernel, because the next agent may need them (I3).
 func (n *entries) close(ctx context.Context) {
+	n.handedOver.Store(n.signalled.Load())
 	if n.switched() {
 		if _, err := n.scan(ctx); err != nil {
 			n.x.log.Warn("cannot read the connections of a migrated machine", "error", err)
@@ -83,7 +85,7 @@ func (n *entries) close(ctx context.Context) {
 	clear(n.oneWay) // a late Arrive then does nothing
 }
 
-func (n *entries) switched() bool { return closed(n.x.live) || n.handedOver.Load() }
+func (n *entries) switched() bool { return closed(n.x.live) || n.signalled.Load() }
 
 // linkTo returns the link of the route to an address, or "". It is called with mu held.
 func (n *entries) linkTo(addr netip.Addr) string {
@@ -162,6 +164,9 @@ func (n *entries) prepare(ctx context.Context, found []conntrack.Entry) {
 			continue
 		case n.switched() && e.Established() && e.Assured && e.Timeout < establishedTimeout/2:
 			edits = append(edits, conntrack.Edit{Do: conntrack.Extend, Entry: lasting(e)})
+		case n.signalled.Load() && e.Opening() && n.x.has(e.Destination.Addr()):
+			// This node will not see the guest's SYN-ACK, and would drop the client's ACK as invalid.
+			edits = append(edits, conntrack.Edit{Do: conntrack.Update, Entry: e.Answered()})
 		case e.Strict:
 			edits = append(edits, conntrack.Edit{Do: conntrack.Loosen, Entry: e})
 		}
@@ -181,17 +186,18 @@ func (n *entries) prepare(ctx context.Context, found []conntrack.Entry) {
 func (n *entries) pin(ctx context.Context, found []conntrack.Entry, pinned map[conntrack.Tuples]bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	stable := func(e *conntrack.Entry) bool { return e.Established() || e.Protocol != unix.IPPROTO_TCP }
 	var wanted []conntrack.Entry
 	for _, e := range found {
-		if n.switched() || n.x.has(e.Source.Addr()) || !e.SNAT() || !e.Assured {
+		if n.switched() || n.x.has(e.Source.Addr()) || !e.SNAT() || !e.Replied {
 			continue
 		}
-		pinned[e.Tuples] = true
+		pinned[e.Tuples] = stable(&e)
 		if !n.pinned[e.Tuples] {
 			wanted = append(wanted, e)
 		}
 	}
-	n.rewrite(ctx, wanted, func(e *conntrack.Entry) bool { return e.Established() || e.Protocol != unix.IPPROTO_TCP })
+	n.rewrite(ctx, wanted, stable)
 }
 
 // complete turns the one-way entries into ordinary ones if the guest has moved. It reports whether none is left.
@@ -203,7 +209,8 @@ func (n *entries) complete(ctx context.Context) bool {
 	}
 	// The source translates the replies for as long as it relays them.
 	routed := func(a netip.Addr) bool { return n.linkTo(a) == n.x.Endpoint.HostInterface }
-	if !n.switched() || !n.x.isTarget() && slices.ContainsFunc(n.x.Endpoint.Addresses, routed) {
+	left := n.handedOver.Load() && !slices.ContainsFunc(n.x.Endpoint.Addresses, routed)
+	if !left && !closed(n.x.live) {
 		return false
 	}
 	n.rewrite(ctx, slices.Collect(maps.Values(n.oneWay)), func(e *conntrack.Entry) bool { return e.OneWay })

@@ -21,6 +21,7 @@ const (
 	maxResets     = 1 << 16
 	probes        = 3
 	probeInterval = 600 * time.Millisecond // exceeds Linux's tcp_invalid_ratelimit
+	burstInterval = 10 * time.Millisecond  // leaves room in the queue of the guest's tap
 
 	flagRST = 0x04
 	flagACK = 0x10
@@ -107,8 +108,11 @@ func (r *receiver) reset(ctx context.Context) error {
 	wg.Go(func() {
 		defer cancel()
 		for range probes {
-			for c := range lost {
-				link.write(segment(job.ethernet, c, 0, flagACK))
+			for part := range slices.Chunk(job.lost, batchSize) {
+				for _, t := range part {
+					link.write(segment(job.ethernet, ends{t.Source, t.First}, 0, flagACK))
+				}
+				sleep(ctx, burstInterval, nil)
 			}
 			sleep(ctx, probeInterval, nil)
 		}

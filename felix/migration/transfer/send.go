@@ -19,6 +19,7 @@ import (
 
 const (
 	dialTimeout = time.Second
+	cutInterval = 20 * time.Millisecond
 	// routeInterval is the time between checks of the pod's route, while one-way entries wait for its removal.
 	routeInterval = 5 * time.Millisecond
 )
@@ -110,6 +111,7 @@ func (s *sender) readMessages(ctx context.Context) error {
 		case err != nil:
 			return err
 		case kind == kindSwitch && !closed(s.signalled):
+			s.entries.signalled.Store(true)
 			close(s.signalled)
 			s.switched()
 		case kind == kindResult:
@@ -131,19 +133,31 @@ func (s *sender) refresh(ctx context.Context) error {
 	for {
 		last := closed(s.signalled)
 		began := time.Now()
+		cut := s.node.cfg.Policy.Cut()
 		if err := s.copyAll(ctx, last); err != nil {
 			return err
 		}
 		if last {
 			break
 		}
-		sleep(ctx, refreshPause(began), s.signalled)
+		s.pause(ctx, refreshPause(began), cut)
 	}
 	s.entries.handedOver.Store(true)
 	for ctx.Err() == nil && !s.entries.complete(ctx) {
 		sleep(ctx, routeInterval, nil)
 	}
 	return nil
+}
+
+// pause waits for the next full copy. It ends early at the signal, and when Policy.Cut exceeds cut: a connection that
+// policy has just forbidden must not resume at the switch.
+func (s *sender) pause(ctx context.Context, d time.Duration, cut uint64) {
+	for range d / cutInterval {
+		sleep(ctx, cutInterval, s.signalled)
+		if ctx.Err() != nil || closed(s.signalled) || s.node.cfg.Policy.Cut() > cut {
+			return
+		}
+	}
 }
 
 // copyAll sends all entries. It waits for the result of each batch, so that no queue builds up before relayed packets.

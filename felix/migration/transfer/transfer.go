@@ -17,7 +17,6 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
-	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -35,7 +34,7 @@ const (
 // Policy is the node's policy. felix/enforce implements it.
 type Policy interface {
 	Programmed() <-chan struct{}
-	Marks() policy.Marks
+	Cut() uint64
 	AllowsCopy(p trace.Packet, fromHost, toHost bool) bool
 	ReconsiderCopies([]netip.Addr)
 	SetMigrationPorts(in, out []model.FailsafePort)
@@ -49,10 +48,11 @@ type Names interface {
 
 // Config holds the dependencies of Transfers.
 type Config struct {
-	Log    *slog.Logger  // required
-	Key    func() []byte // required: the agents' shared key, which may be empty or change
-	Policy Policy        // required
-	Names  Names         // required
+	Log       *slog.Logger  // required
+	Key       func() []byte // required: the agents' shared key, which may be empty or change
+	Policy    Policy        // required
+	Names     Names         // required
+	Forbidden uint32        // required: policy.Marks.Forbidden
 	// Enter runs a function in the node's network namespace. Optional.
 	Enter func(func() error) error
 }
