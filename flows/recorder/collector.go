@@ -1,7 +1,10 @@
 package recorder
 
 import (
+	"strings"
+
 	"cmp"
+	"github.com/causeway-net/causeway/internal/model"
 	"maps"
 	"slices"
 
@@ -58,6 +61,9 @@ func (c *collector) record(o observation) bool {
 	if !always && len(verdict.Decisions) == 0 {
 		return false
 	}
+	if missedMachine(&o, dest, verdict.Decisions) {
+		return true
+	}
 	o.Verdict = verdict.id
 	c.current.Add(&o.Row, &verdict.Verdict)
 	if c.recent.Table != nil {
@@ -70,6 +76,15 @@ func (c *collector) record(o observation) bool {
 		c.count(dest, "ingress", o.Denied, &o.Counters)
 	}
 	return true
+}
+
+// missedMachine reports whether an unanswered connection to a local virtual machine contradicts the rules. It has left
+// this node while the machine was on another, which has recorded its denial. It must not appear as allowed here.
+func missedMachine(o *observation, dest local, decisions []flows.Decision) bool {
+	if o.Answered || o.Denied || !dest.is(flows.Workload) || !strings.HasPrefix(dest.Owner, model.KindVirtualMachine) {
+		return false
+	}
+	return len(decisions) == 1 && decisions[0].Reason == flows.ByChangedRules
 }
 
 func deniesEgress(decisions []flows.Decision) bool {
