@@ -142,6 +142,8 @@ func newRig(t *testing.T, v6 bool) *rig {
 			chain outgoing { type nat hook postrouting priority 100
 				$ip daddr @42 masquerade; ct original $ip daddr @54 masquerade fully-random; }
 		}'`)
+		// Idle UDP flows must outlast a slow run.
+		r.sh(n.ns, i, "cd /proc/sys/net/netfilter; echo 3600 >nf_conntrack_udp_timeout; echo 3600 >nf_conntrack_udp_timeout_stream")
 		n.key.Store(bytes.Repeat([]byte{1}, minKey))
 		n.machine = Machine{
 			Endpoint: model.Endpoint{Namespace: "vms", HostInterface: "calivm", Addresses: []netip.Addr{r.addr(netGuest, 0)}},
