@@ -131,8 +131,8 @@ type Consumers struct {
 	EgressPorts func(claim string) error
 	// Unadvertised returns why no router receives the route of a held egress address, or "". Optional.
 	Unadvertised func(netip.Addr) string
-	// Migrating sets the host routes of migrating virtual machines. It is required with Config.Machines.
-	Migrating func(map[netip.Addr]model.Preference)
+	// MachineRoutes is required with Config.Machines.
+	MachineRoutes MachineRoutes
 	// Attached is called when a pod's routes and policy are in the kernel. Optional.
 	Attached func(model.Endpoint)
 }
@@ -209,7 +209,7 @@ func New(cfg Config) (*Dataplane, error) {
 			d.wireguard.SetLocal(addrs)
 			d.to.BGP.SetHostRoutes(addrs)
 		},
-		Preferences: func(routes map[netip.Addr]model.Preference) { d.to.Migrating(routes) },
+		Preferences: func(routes map[netip.Addr]model.Preference) { d.to.MachineRoutes.SetMigrating(routes) },
 	}, restored, lost...)
 	d.buildMigrations(restored)
 	return d, nil

@@ -1,6 +1,7 @@
 package felix
 
 import (
+	"context"
 	"net/netip"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
@@ -8,10 +9,17 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
+// MachineRoutes are the BGP routes of migrating virtual machines.
+type MachineRoutes interface {
+	SetMigrating(map[netip.Addr]model.Preference)
+	HasTargetRoute(context.Context, netip.Addr) bool
+}
+
 func (d *Dataplane) buildMigrations(restored []model.Endpoint) {
 	d.migrations = migration.New(migration.Config{
 		Log: d.cfg.Log, Node: d.cfg.Node, Holders: d.cfg.Holders, Machines: d.cfg.Machines, Transfers: d.newTransfers(d.currentKey),
-		SetRoute: d.setPodRoute,
+		SetRoute:       d.setPodRoute,
+		HasTargetRoute: func(ctx context.Context, addr netip.Addr) bool { return d.to.MachineRoutes.HasTargetRoute(ctx, addr) },
 	})
 	d.migrations.Attach(restored...)
 }

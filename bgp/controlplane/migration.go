@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"context"
 	"maps"
 	"net/netip"
 
@@ -15,4 +16,10 @@ func (c *ControlPlane) SetMigrating(routes map[netip.Addr]model.Preference) {
 		c.plan.migrating = routes
 		c.plan.update()
 	}
+}
+
+// HasTargetRoute reports whether this node has received the route of a migration's target.
+func (c *ControlPlane) HasTargetRoute(ctx context.Context, addr netip.Addr) bool {
+	found, err := c.speaker.HasTargetRoute(ctx, addr)
+	return err == nil && found
 }

@@ -45,8 +45,18 @@ func TestMigrationOrder(t *testing.T) {
 			second.start()
 			c.start(tor, c.option, first, second)
 			tor.awaitDelivery(first, "before the switch")
+			learned := func() bool {
+				found, err := first.node.HasTargetRoute(t.Context(), egressPrefixes[0].Addr())
+				return err == nil && found
+			}
+			if learned() {
+				t.Error("the source takes its own route for the target's")
+			}
 			second.machine(model.PreferenceElevated)
 			tor.awaitDelivery(second, "after the switch")
+			if c.option != "" { // otherwise the ToR's path has the nodes' AS
+				first.eventually("the source has the target's route", learned)
+			}
 
 			second.machine(model.PreferenceDemoted)
 			first.want.GracefulShutdown = true

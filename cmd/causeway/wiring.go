@@ -69,7 +69,7 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 		Policy: policy, Names: policy, Denials: denials, ForbiddenMark: policy.Marks().Forbidden,
 	})
 	a.metrics = status.NewExporter(log, o.metricsAddress)
-	consumers := felix.Consumers{BGP: a.bgp, Services: a.bgp, Sessions: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress, Migrating: a.bgp.SetMigrating}
+	consumers := felix.Consumers{BGP: a.bgp, Services: a.bgp, Sessions: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress, MachineRoutes: a.bgp}
 	subscriber := source.Subscriber{Dataplane: a.felix, Services: a.felix}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)

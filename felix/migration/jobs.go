@@ -11,6 +11,7 @@ import (
 
 const (
 	retryInterval  = 500 * time.Millisecond
+	learnInterval  = 50 * time.Millisecond
 	promoteTimeout = 5 * time.Second
 )
 
@@ -34,7 +35,7 @@ func (j *job) stop() {
 }
 
 func (vm *machine) jobs() []*job {
-	return []*job{&vm.watch, &vm.listen, &vm.record, &vm.promote, &vm.transfer}
+	return []*job{&vm.watch, &vm.listen, &vm.record, &vm.promote, &vm.transfer, &vm.learn}
 }
 
 // keep starts, restarts or stops a job. Its goroutines never overlap.
@@ -81,11 +82,15 @@ func (m *Migrations) repeated(vm *machine, j *job, failure string, attempt func(
 				err = fmt.Errorf("%s: %w", failure, err)
 			}
 			m.deliver(ctx, vm, func() { j.err = err })
-			select {
-			case <-ctx.Done():
-			case <-time.After(retryInterval):
-			}
+			sleep(ctx, retryInterval)
 		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
 	}
 }
 
@@ -95,6 +100,7 @@ func (m *Migrations) updateJobs(vm *machine) {
 	m.keepListening(vm)
 	m.keepWatching(vm)
 	m.keepTransferring(vm)
+	m.keepLearning(vm)
 }
 
 // keepWatching starts a new watch for each peer. The migration's object is older than the peer, so the watch has it.
@@ -149,6 +155,20 @@ func (m *Migrations) keepPromoting(vm *machine) {
 		defer cancel()
 		return m.cfg.Holders.Promote(ctx, key)
 	}))
+}
+
+// keepLearning polls, because the speaker reports no event for a path that loses against the node's own.
+func (m *Migrations) keepLearning(vm *machine) {
+	needed := vm.switched && !vm.route.Standby && !vm.byBlocks
+	addrs := vm.ep.Addresses
+	m.keep(&vm.learn, needed, nil, func(ctx context.Context) {
+		for _, addr := range addrs {
+			for ctx.Err() == nil && !m.cfg.HasTargetRoute(ctx, addr) {
+				sleep(ctx, learnInterval)
+			}
+		}
+		m.deliver(ctx, vm, func() { vm.learned = time.Now() })
+	})
 }
 
 // session is the input of the transfer job.

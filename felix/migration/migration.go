@@ -8,6 +8,7 @@ package migration
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -47,6 +48,8 @@ type Config struct {
 	Transfers Transfers
 	// SetRoute applies a pod's route. It must not block or call Migrations.
 	SetRoute func(model.AttachmentKey, Route)
+	// HasTargetRoute reports whether BGP has received the target's route to an address.
+	HasTargetRoute func(context.Context, netip.Addr) bool
 }
 
 // Migrations follows the virtual machines of one node. It is safe for concurrent use.
@@ -69,7 +72,7 @@ type machine struct {
 	live  chan struct{} // closed while the pod is no standby
 	timer *time.Timer
 
-	watch, listen, record, promote, transfer job
+	watch, listen, record, promote, transfer, learn job
 }
 
 // New returns Migrations without machines.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,7 @@ type node struct {
 	m    *Migrations
 	stop context.CancelFunc
 	snap model.Snapshot
+	slow atomic.Bool // the fabric has not delivered the route of the target
 
 	mu                  sync.Mutex
 	jobs                map[string]bool
@@ -106,7 +108,8 @@ func (n *node) restart() {
 	n.route = Route{Standby: n.journal}
 	n.m = New(Config{
 		Log: slog.New(slog.DiscardHandler), Node: "a", Holders: n, Machines: n, Transfers: n,
-		SetRoute: func(_ model.AttachmentKey, r Route) { n.locked(func() { n.route = r }) },
+		SetRoute:       func(_ model.AttachmentKey, r Route) { n.locked(func() { n.route = r }) },
+		HasTargetRoute: func(context.Context, netip.Addr) bool { return !n.slow.Load() },
 	})
 	n.m.link = n
 	n.m.Attach(model.Endpoint{
@@ -144,6 +147,8 @@ func (n *node) do(event []string) {
 		n.snap.Felix.WireGuard.Devices[0].Enabled = true
 	case "kubevirt":
 		n.placed(model.Placement{Location: model.Location(event[1]), Migrations: event[2:]})
+	case "fabric":
+		n.slow.Store(event[1] == "slow")
 	case "rarp":
 		n.announced()
 	case "signal":
@@ -231,10 +236,18 @@ var scripts = map[string]string{
 	"source": asSource + `signal: demoted send watch
 		block next self: demoted send watch
 		kubevirt elsewhere: demoted send watch
-		500ms: withdrawn send watch
+		400ms: withdrawn send watch
 		100ms: standby send watch
 		restart: standby listen watch
 		kubevirt elsewhere: standby send watch`,
+	"source in a slow fabric": "fabric slow: ordinary\n" + asSource + `signal: demoted send watch
+		3s: demoted send watch
+		fabric converged: demoted send watch
+		400ms: demoted send watch
+		200ms: standby send watch`,
+	"source never gets the route": "fabric slow: ordinary\n" + asSource + `signal: demoted send watch
+		5s: demoted send watch
+		500ms: standby send watch`,
 	"source without a session": asSource + `3s: demoted send watch
 		warns session: demoted send watch
 		block next self: standby send watch`,

@@ -8,11 +8,14 @@ import (
 )
 
 const (
-	// relayTime is how long the source stays a path to the machine after the switch, while the fabric converges.
-	relayTime = 500 * time.Millisecond
-	// learnTime separates the source's withdrawal from the removal of its local route. The speaker selects the target's
+	// relayTime is how long the source stays a path to the machine after it has the target's route. Other routers and
+	// nodes may be slower.
+	relayTime = 400 * time.Millisecond
+	// maxLearnTime limits the wait for that route.
+	maxLearnTime = 5 * time.Second
+	// replaceTime separates the source's withdrawal from the removal of its local route. The speaker selects the target's
 	// route meanwhile, so that the kernel replaces one route by the other.
-	learnTime = 100 * time.Millisecond
+	replaceTime = 100 * time.Millisecond
 )
 
 // Route is the routing of one pod's addresses. The zero value is that of an ordinary pod.
@@ -37,12 +40,13 @@ func (s sharing) hasPeer() bool { return s.peer != model.Holder{} }
 type state struct {
 	sharing
 	placement model.Placement
-	announced bool // the guest has announced itself on the pod's link
-	switched  bool // the target has signalled the switch, so packets are relayed to it
+	announced bool      // the guest has announced itself on the pod's link
+	switched  bool      // the target has signalled the switch, so packets are relayed to it
+	learned   time.Time // when the target's BGP routes arrived after that
 
 	route    Route
 	arrived  bool      // the machine came here in the last migration, and the route is still elevated
-	departed time.Time // the start of relayTime
+	departed time.Time // when the guest left
 	settled  time.Time // the start of the convergence time
 }
 
@@ -109,6 +113,7 @@ func (s *state) needsPromotion() bool {
 func (s *state) decide(now time.Time, convergence time.Duration) time.Duration {
 	if !s.isSource() {
 		s.switched = false
+		s.learned = time.Time{}
 	}
 	if !s.runsHere() {
 		return s.depart(now)
@@ -158,15 +163,27 @@ func (s *state) depart(now time.Time) time.Duration {
 	if s.departed.IsZero() {
 		s.departed = now
 	}
-	elapsed := now.Sub(s.departed)
+	remaining := s.rerouted().Add(relayTime).Sub(now)
 	switch {
-	case s.route.Standby || !s.switched || elapsed >= relayTime+learnTime:
+	case s.route.Standby || !s.switched || remaining <= -replaceTime:
 		s.route = Route{Standby: true}
 		return 0
-	case elapsed >= relayTime:
+	case remaining <= 0:
 		s.route = Route{Withdrawn: true}
-		return relayTime + learnTime - elapsed
+		return remaining + replaceTime
 	}
 	s.route = Route{Preference: model.PreferenceDemoted}
-	return relayTime - elapsed
+	return remaining
+}
+
+// rerouted returns the start of relayTime.
+func (s *state) rerouted() time.Time {
+	latest := s.departed.Add(maxLearnTime)
+	switch {
+	case s.byBlocks:
+		return s.departed
+	case s.learned.IsZero() || s.learned.After(latest):
+		return latest
+	}
+	return s.learned
 }

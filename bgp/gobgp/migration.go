@@ -1,14 +1,33 @@
 package gobgp
 
 import (
+	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	api "github.com/osrg/gobgp/v3/api"
 
+	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 	"github.com/causeway-net/causeway/internal/model"
 )
+
+// HasTargetRoute reports whether a peer advertises a host route to a migrating machine that is not demoted. A demoted
+// one can be this node's own, which a router returns with as-override.
+func (r *Reconciler) HasTargetRoute(ctx context.Context, addr netip.Addr) (found bool, err error) {
+	q, err := r.newExplainer(ctx)
+	if err != nil {
+		return false, err
+	}
+	lookup := []*api.TableLookupPrefix{{Prefix: host(addr)}}
+	err = q.paths(ctx, netip.Addr{}, addr.Is6(), lookup, func(p *path) {
+		if q.sourcePeer(p) != nil && !slices.Contains(p.path, bgp.PaddingAS) {
+			found = true
+		}
+	})
+	return found, err
+}
 
 // An export rule's priority matches the elevated route of a migrated virtual machine, as in Calico. Operators of Calico
 // use that to add a community for their routers.
