@@ -51,6 +51,9 @@ var cases = []struct {
 	{"reboot-and-eviction", withMachine(rebootAndEviction), []string{"vxlan-only", "wireguard"}},
 	{"deleted-midway", withMachine(deletedMidway), nil},
 	{"forged-owner", withMachine(forgedOwner), nil},
+	{"local-service", withMachine(localService(false)), nil},
+	{"balanced-service", withMachine(localService(true)), nil},
+	{"commands", commands, nil},
 	{"nat-outgoing", natOutgoing, nil},
 	{"egress-address", egressAddress, nil},
 }
