@@ -24,6 +24,9 @@ const (
 	podLink = "eth0-nic"
 )
 
+// queueLength is that of the taps. The default loses frames while a busy machine stalls their reader.
+const queueLength = 20_000
+
 // Namespace runs a function on a thread in a network namespace. *lab.Pod implements it.
 type Namespace interface {
 	Do(f func() error) error
@@ -59,7 +62,7 @@ func Bind(pod Namespace) (*Binding, error) {
 			fmt.Sprintf("link set eth0 name %s address %s master %s up", podLink, bridge.Attrs().HardwareAddr, Bridge),
 			"link set " + podLink + " type bridge_slave learning off",
 			"tuntap add " + Tap + " mode tap",
-			fmt.Sprintf("link set %s mtu %d master %s up", Tap, b.MTU, Bridge),
+			fmt.Sprintf("link set %s mtu %d txqueuelen %d master %s up", Tap, b.MTU, queueLength, Bridge),
 		}
 		if err := ip(commands...); err != nil {
 			return err

@@ -54,7 +54,7 @@ func configure(b *Binding) error {
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/eth0/accept_dad", []byte("0"), 0o644); err != nil {
 		return err
 	}
-	commands := []string{"link set lo up", fmt.Sprintf("link set eth0 address %s mtu %d up", b.MAC, b.MTU)}
+	commands := []string{"link set lo up", fmt.Sprintf("link set eth0 address %s mtu %d txqueuelen %d up", b.MAC, b.MTU, queueLength)}
 	for _, a := range b.Addresses {
 		commands = append(commands, fmt.Sprintf("address add %s dev eth0", a))
 	}

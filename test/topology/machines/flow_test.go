@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"sync"
@@ -16,7 +17,7 @@ import (
 )
 
 // attempt limits an exchange that the caller repeats.
-var attempt = lab.Slow(time.Second)
+var attempt = lab.Slow(3 * time.Second)
 
 // path is a kind of connection between a peer and the guest.
 type path struct {
@@ -68,6 +69,7 @@ func (f *flow) start() {
 		return
 	}
 	go func() {
+		time.Sleep(rand.N(f.interval)) // spreads the flows over the interval
 		for range time.Tick(f.interval) {
 			if f.send(); f.broken() != nil {
 				return

@@ -17,7 +17,7 @@ var (
 	everyCase  = flag.Bool("every-case", false, "with -full: run every case on every fabric")
 	qemuFabric = flag.String("fabric", "ebgp", "the fabric of QEMU's migrations")
 	migrations = flag.Int("migrations", 20, "the number of QEMU's migrations")
-	interval   = flag.Duration("interval", 20*time.Millisecond, "the time between the messages of a measured flow")
+	interval   = flag.Duration("interval", 20*time.Millisecond, "the time between the messages of a measured flow; other flows and probes take five times that")
 	timeout    = flag.Duration("wait", time.Minute, "the timeout of each wait")
 	hold       = flag.Duration("hold", 0, "how long the lab of a failed case stays up")
 )

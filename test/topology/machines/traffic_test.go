@@ -16,11 +16,7 @@ import (
 	"github.com/causeway-net/causeway/test/topology/machines/wire"
 )
 
-const (
-	closedPort = 9000
-	// slowInterval is that of the busy flows that are not measured, and of the forbidden packets.
-	slowInterval = 100 * time.Millisecond
-)
+const closedPort = 9000
 
 // peers returns the peers that have a route to the machine.
 func (b *bed) peers() []peer {
@@ -148,6 +144,7 @@ func (m *machine) openIdle(t *testing.T) {
 // startTraffic opens an idle and a busy flow on each path, and starts the forbidden packets.
 func (m *machine) startTraffic(t *testing.T) {
 	t.Helper()
+	slowInterval := 5 * *interval
 	m.openIdle(t)
 	for _, p := range m.paths() {
 		if p.measured() {
@@ -163,7 +160,7 @@ func (m *machine) startTraffic(t *testing.T) {
 			must(t, from.Do(func() error {
 				return wire.SendForbidden(t.Context(), wire.PeerPort, netip.AddrPortFrom(address, port), slowInterval)
 			}))
-			m.mustCommand(t, "forbid", netip.AddrPortFrom(from.addresses[i], closedPort))
+			m.mustCommand(t, "forbid", netip.AddrPortFrom(from.addresses[i], closedPort), int64(slowInterval))
 			m.probes += 2 * len(wire.Kinds)
 		}
 	}

@@ -3,7 +3,7 @@
 //
 //	dial NETWORK ADDRESS NUMBER   connect, send the number, and then echo
 //	push NUMBER                   send the number on each connection that has subscribed
-//	forbid ADDRESS                send forbidden packets from now on
+//	forbid ADDRESS NANOSECONDS    send forbidden packets at that interval
 //	seen                          list the forbidden packets that have arrived
 //
 // The reply is "ok" and the result, or an error. The peers do all measuring.
@@ -123,8 +123,8 @@ func execute(line string) (string, error) {
 			send.(func([]byte))(wire.Encode(number))
 		}
 		return "", nil
-	case is("forbid %s", &address):
-		return "", wire.SendForbidden(context.Background(), wire.EchoPort, netip.MustParseAddrPort(address), 100*time.Millisecond)
+	case is("forbid %s %d", &address, &number):
+		return "", wire.SendForbidden(context.Background(), wire.EchoPort, netip.MustParseAddrPort(address), time.Duration(number))
 	case is("seen"):
 		return strings.Join(detector.Seen(), " "), nil
 	}
@@ -132,7 +132,7 @@ func execute(line string) (string, error) {
 }
 
 func dial(network, address string, number uint64) error {
-	dialer := net.Dialer{Timeout: time.Second, KeepAlive: -1}
+	dialer := net.Dialer{Timeout: 2 * time.Second, KeepAlive: -1}
 	conn, err := dialer.Dial(network, address)
 	if err != nil {
 		return err
