@@ -18,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
-.PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address
+.PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address test-machines
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -156,6 +156,12 @@ test-egress: deps build kubernetes-api
 ## needs the full git history; ARGS='-run /rehash' for a part
 test-balancer: deps build kubernetes-api .cache/0.5.0/causeway
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/topology/balancer -full -old-agent $(CURDIR)/.cache/0.5.0/causeway $(ARGS)
+
+## test-machines: migrate virtual machines on eight fabrics, through faults, and with QEMU (test/topology/machines/README.md)
+test-machines: deps build kubernetes-api
+	@deploy/scripts/deps $(VM_PACKAGES) busybox-static
+	$(GO) run ./test/vm/cmd/vm -- true # downloads the kernel, because the test has no network
+	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/topology/machines -full $(ARGS)
 
 ## test-links: prove link probes with 100 random lossy links and routers, with leaving, and in unusual surroundings;
 ## needs the full git history; ARGS='-run Random -faults 20 -seed 7' for a part
