@@ -19,9 +19,13 @@ import (
 type addressBook struct {
 	mu    sync.Mutex
 	owner map[netip.Addr]*lab.Pod
+	// reserved has the persistent addresses, also while they have no pod.
+	reserved map[netip.Addr]*workload
 }
 
-func newAddressBook() *addressBook { return &addressBook{owner: map[netip.Addr]*lab.Pod{}} }
+func newAddressBook() *addressBook {
+	return &addressBook{owner: map[netip.Addr]*lab.Pod{}, reserved: map[netip.Addr]*workload{}}
+}
 
 // add returns an error if a running pod has one of the addresses (I1).
 func (a *addressBook) add(pod *lab.Pod) error {
@@ -33,6 +37,9 @@ func (a *addressBook) add(pod *lab.Pod) error {
 	for _, address := range pod.Addresses {
 		if other := a.owner[address.Addr()]; other != nil {
 			return fmt.Errorf("duplicate address: %s belongs to %s and to %s", address.Addr(), other, pod)
+		}
+		if w := a.reserved[address.Addr()]; w != nil {
+			return fmt.Errorf("duplicate address: %s belongs to %s and to %s", address.Addr(), w.name, pod)
 		}
 		a.owner[address.Addr()] = pod
 	}
@@ -47,11 +54,32 @@ func (a *addressBook) remove(pod *lab.Pod) {
 	}
 }
 
+// reserve is add for the first pod of a workload.
+func (a *addressBook) reserve(w *workload, pod *lab.Pod) error {
+	if err := a.add(pod); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, address := range pod.Addresses {
+		a.reserved[address.Addr()] = w
+		delete(a.owner, address.Addr())
+	}
+	return nil
+}
+
+func (a *addressBook) release(w *workload) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.DeleteFunc(a.reserved, func(_ netip.Addr, owner *workload) bool { return owner == w })
+}
+
 // compare returns nil if the blocks allocate each pod's addresses to that pod, and otherwise only stashes, tunnel addresses
 // and egress addresses.
 func (a *addressBook) compare(blocks []v3.IPAMBlock) error {
 	a.mu.Lock()
 	unseen := maps.Clone(a.owner)
+	reserved := maps.Clone(a.reserved)
 	a.mu.Unlock()
 	var errs []error
 	for _, block := range blocks {
@@ -66,6 +94,9 @@ func (a *addressBook) compare(blocks []v3.IPAMBlock) error {
 				handle = *block.Spec.Attributes[*attribute].HandleID
 			}
 			switch pod := unseen[address]; {
+			case reserved[address] != nil && handle != "":
+				errs = append(errs, reserved[address].checkAllocation(handle, block.Spec.Attributes[*attribute]))
+				delete(reserved, address)
 			case pod != nil && !strings.HasSuffix(handle, "."+pod.ContainerID):
 				errs = append(errs, fmt.Errorf("address %s of pod %s is allocated to %q", address, pod, handle))
 			case pod == nil && handle != "" && !strings.HasPrefix(handle, ipam.StashPrefix) && !strings.Contains(handle, "-tunnel-addr-") && !slices.Contains(slices.Collect(maps.Values(egressSources)), address):
@@ -77,6 +108,9 @@ func (a *addressBook) compare(blocks []v3.IPAMBlock) error {
 	}
 	for address, pod := range unseen {
 		errs = append(errs, fmt.Errorf("address %s of pod %s is in no block", address, pod))
+	}
+	for address, w := range reserved {
+		errs = append(errs, fmt.Errorf("address %s of %s is not allocated", address, w.name))
 	}
 	return errors.Join(errs...)
 }

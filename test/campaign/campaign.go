@@ -34,7 +34,7 @@ const (
 
 // Kinds returns the names of all kinds of fault.
 func Kinds() (names []string) {
-	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, drainFaults, podStreamFaults, flowFaults, dnsFaults, balancerFaults) {
+	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, drainFaults, podStreamFaults, flowFaults, dnsFaults, balancerFaults, persistentFaults) {
 		names = append(names, k.name)
 	}
 	return names
@@ -45,9 +45,13 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 	if cfg.PodStream && cfg.API == nil {
 		return totals, errors.New("pod-stream: choose a lab with Kubernetes")
 	}
+	if cfg.Persistent && cfg.API == nil {
+		return totals, errors.New("persistent: choose a lab with Kubernetes")
+	}
 	kinds := slices.Concat(faultKinds, choose(cfg.WireGuard, wireGuardFaults, nil), choose(cfg.Egress, egressFaults, nil),
 		choose(cfg.Egress || cfg.Balancer, drainFaults, nil), choose(cfg.PodStream, podStreamFaults, nil),
-		choose(cfg.Flows, flowFaults, nil), choose(cfg.DNS, dnsFaults, nil), choose(cfg.Balancer, balancerFaults, nil))
+		choose(cfg.Flows, flowFaults, nil), choose(cfg.DNS, dnsFaults, nil), choose(cfg.Balancer, balancerFaults, nil),
+		choose(cfg.Persistent, persistentFaults, nil))
 	kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return len(cfg.Kinds) > 0 && !slices.Contains(cfg.Kinds, k.name) })
 	if len(kinds) < len(cfg.Kinds) {
 		return totals, fmt.Errorf("kinds %q: choose from %q", cfg.Kinds, Kinds())
@@ -122,9 +126,13 @@ func (b *testbed) plan(random *rand.Rand, kinds []faultKind, count int) []*fault
 		}
 		withExcuses = true
 	}
+	persistent := slices.DeleteFunc(slices.Clone(kinds), func(k faultKind) bool { return !k.persistent() })
 	faults := make([]*fault, count)
 	for i := range faults {
 		kind := subset[random.IntN(len(subset))]
+		if len(persistent) > 0 && i%4 == 0 { // they must overlap with every subset
+			kind = persistent[random.IntN(len(persistent))]
+		}
 		faults[i] = &fault{
 			testbed: b, kind: kind, host: b.hosts[random.IntN(len(b.hosts)-choose(kind.restartsAgent, 1, 0))],
 			delay: time.Duration(random.Int64N(int64(lab.Slow(roundLength)) * int64(count) / faultsPerRound)), variant: random.IntN(1 << 20), fraction: random.Float64(),
@@ -155,6 +163,7 @@ func (b *testbed) runRound(ctx context.Context, faults []*fault, fresh *host) er
 		b.checkSources,
 		b.checkAddresses,
 		b.checkConnections,
+		b.checkPersistent,
 		b.checkOffload,
 		b.checkUnusualRoutes,
 		b.checkNextHops,

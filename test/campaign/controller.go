@@ -27,12 +27,13 @@ var podStreamFaults = []faultKind{
 // startController starts the controller on the outside host, if the lab needs it. With Setup.PodStream it has two
 // replicas, which the agents reach through the fabric: one by IPv4 and one by IPv6.
 func (b *testbed) startController(ctx context.Context) error {
-	if b.kubernetes == nil || !b.Egress && !b.PodStream || b.PodStream && b.oldRelease {
+	if b.kubernetes == nil || !b.Egress && !b.PodStream && !b.Persistent || b.PodStream && b.oldRelease {
 		return nil
 	}
 	flags := func(replica int) []string {
 		address := netip.AddrPortFrom(nodeAddresses(outsideNumber)[replica], 5473)
-		return choose(b.PodStream, []string{"--health-address=127.0.0.1:0", "--pod-stream-min-nodes=0", "--pod-stream-address=" + address.String()}, nil)
+		stream := choose(b.PodStream, []string{"--health-address=127.0.0.1:0", "--pod-stream-min-nodes=0", "--pod-stream-address=" + address.String()}, nil)
+		return append(stream, choose(b.Persistent, []string{"--persistent-address-grace=" + persistentGrace.String()}, nil)...)
 	}
 	outside := b.lab.Node("outside")
 	daemon, err := b.kubernetes.Controller(ctx, outside, holders[0], flags(0)...)

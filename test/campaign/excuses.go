@@ -47,6 +47,7 @@ const (
 	newAddressScope // their packets to an address that they have just resolved for the first time; it waits for that node
 	nameScope       // their packets to all allowed names; without a node, those of all pods
 	balancerScope   // packets to the balanced Services; it waits for all nodes
+	workloadScope   // packets to the persistent addresses of the fault's workload; it waits for all nodes
 )
 
 // narrow reports whether a scope has only a few of the probes.
@@ -137,6 +138,9 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		// A move loses packets to the holders' own addresses. The two ToRs pass on a new
 		// preference at different times, so a route lacks one uplink for a moment.
 		return excuse{stated: choose(e.strict, statedStrictDrain, statedEgressMove), loss: true, scope: choose(e.strict, reversePathScope, holderScope), until: converged, grace: repairTime}, true
+	case workloadStart, guestSwitch:
+		// Each node must learn the new host route.
+		return excuse{stated: choose(e.kind == guestSwitch, statedGuestSwitch, statedWorkloadStart), loss: true, scope: workloadScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{stated: statedPolicyChange, loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime + choose(e.podStream, streamSilence, 0)}, true

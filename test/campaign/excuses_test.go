@@ -26,7 +26,7 @@ func section(t *testing.T, s statement) string {
 func TestManualStatesEachExcuse(t *testing.T) {
 	stop := []event{{kind: agentStop, terminates: true}}
 	users := map[statement]string{statedTunnelPort: "vxlan-port", statedLostMember: "a moved flow", statedRepeatedSYN: "a lost handshake"}
-	for _, kind := range append(Kinds(), queueLost, answersUnread, namesForgotten, upgrade, downgrade, openingDowngrade, freshAgent, processExit) {
+	for _, kind := range append(Kinds(), queueLost, answersUnread, namesForgotten, upgrade, downgrade, openingDowngrade, freshAgent, processExit, workloadStart, guestSwitch) {
 		for _, e := range []event{{kind: kind}, {kind: kind, strict: true}, {kind: kind, silent: time.Millisecond}} {
 			for _, others := range [][]event{nil, stop, {{kind: agentKill, host: &host{}, filter: transitFilter}}} {
 				if x, _ := excuseFor(e, others); x.loss || x.forbidden {

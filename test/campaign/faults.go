@@ -86,6 +86,7 @@ type fault struct {
 	silent     time.Duration   // for event.silent
 	family     family          // for event.family
 	terminates bool            // for event.terminates
+	workload   *workload       // for event.workload
 }
 
 // length returns the duration of the fault, up to limit. Short durations are more frequent.
@@ -97,7 +98,7 @@ func (f *fault) length(limit time.Duration) time.Duration {
 func (f *fault) begin(ctx context.Context, on *host, format string, args ...any) (end func()) {
 	f.cni.Go(func() { f.failed.add(f.replacePod(ctx, f.host)) })
 	return f.history.record(event{
-		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent,
+		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent, workload: f.workload,
 		terminates: f.terminates, family: f.family, strict: f.has(strictRPFilter), podStream: f.PodStream, filter: int(f.writtenFilter.Load()),
 	})
 }

@@ -12,7 +12,8 @@ import (
 // event is one fault as it happened.
 type event struct {
 	kind       string
-	host       *host // nil: the fault concerns all nodes
+	host       *host     // nil: the fault concerns all nodes
+	workload   *workload // set by the faults of persistent addresses
 	detail     string
 	begin, end time.Time // end is zero while the fault lasts
 	// silent is set if the fault killed a speaker that had established a session and not yet sent its routes. It is the

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -53,6 +54,9 @@ func (k *kubernetes) resource(kind string) dynamic.ResourceInterface {
 	}
 	if kind == "Node" {
 		return k.Dynamic.Resource(corev1.SchemeGroupVersion.WithResource("nodes"))
+	}
+	if kind == "StatefulSet" {
+		return k.Dynamic.Resource(appsv1.SchemeGroupVersion.WithResource("statefulsets")).Namespace(persistentNamespace)
 	}
 	if kind == "Secret" {
 		return k.Dynamic.Resource(corev1.SchemeGroupVersion.WithResource("secrets")).Namespace("kube-system")

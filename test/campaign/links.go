@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-net/causeway/test/topology/fabric"
 )
 
-// linkKey authenticates the link probes.
+// linkKey authenticates the link probes, and the sessions of live migrations.
 var linkKey = object{"Secret", "causeway-announce", "namespace: kube-system}, stringData: {key: the-key-of-the-campaign-0123456789}"}
 
 // linkHistory summarizes the link statuses of one node.

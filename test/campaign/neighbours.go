@@ -180,7 +180,7 @@ const firewall = `chain input {
   iif lo accept
   meta l4proto { icmp, ipv6-icmp } accept
   ct state invalid drop
-  tcp dport 179 accept
+  tcp dport { 179, 7179 } accept
   udp dport { 3784, 4784, 4789, 4790, 7179, 7180, 51820, 51821, %d } accept
   ip saddr { 10.244.0.0/16, 10.0.0.11-10.0.0.13 } accept
   ip6 saddr { fd00:244::/64, fd00::11-fd00::13 } accept

@@ -12,7 +12,7 @@ import (
 type object struct{ kind, name, body string }
 
 // apiVersions has the kinds outside Calico's group.
-var apiVersions = map[string]string{egressapi.Kind: egressapi.SchemeGroupVersion.String(), "Node": "v1", "Secret": "v1", "Service": "v1", "EndpointSlice": "discovery.k8s.io/v1"}
+var apiVersions = map[string]string{egressapi.Kind: egressapi.SchemeGroupVersion.String(), "Node": "v1", "Secret": "v1", "Service": "v1", "StatefulSet": "apps/v1", "EndpointSlice": "discovery.k8s.io/v1"}
 
 func (o object) yaml() string {
 	version := cmp.Or(apiVersions[o.kind], "projectcalico.org/v3")
@@ -37,6 +37,7 @@ type settings struct {
 	flows        bool
 	balancer     bool
 	links        bool
+	persistent   bool
 	directory    bool // the datastore is a directory of manifests
 	podStream    bool // the servers' policy selects the clients' pods
 	egressFirst  bool // the routing rules of egress addresses precede the foreign ones
@@ -66,7 +67,10 @@ func (s settings) objects() []object {
 		newObject("GlobalNetworkPolicy", "client", "", `order: 10, selector: "projectcalico.org/namespace == 'client'", types: [Ingress, Egress],
   egress: [{action: Deny, protocol: UDP, destination: {ports: [%d]}}, {action: Allow}]`, portEgressDenied),
 	}
-	if s.links {
+	if s.persistent {
+		out = append(out, persistentPolicy)
+	}
+	if s.links || s.persistent {
 		out = append(out, linkKey)
 	}
 	if s.bfd {
@@ -111,9 +115,10 @@ func (s settings) secondPool() object {
 
 func (s settings) felix() object {
 	return newObject("FelixConfiguration", "default", choose(s.wireGuard && !s.optional, `annotations: {causeway-net.github.io/wireguard-required: "true"}`, ""),
-		"nftablesMode: %s%s%s%s%s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
+		"nftablesMode: %s%s%s%s%s%s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
 		choose(s.flows, ", flowLogsLocalReporter: Enabled, flowLogsFlushInterval: 3s", ""),
 		choose(s.dnsServers != nil, ", dnsTrustedServers: ["+strings.Join(s.dnsServers, ", ")+"]", ""),
+		choose(s.persistent, ", liveMigrationRouteConvergenceTime: 3s", ""),
 		choose(s.egressFirst, ", egressIPRoutingRulePriority: 50", ""),
 		choose(s.optional, ", wireguardEnabled: true, wireguardEnabledV6: true", ""),
 		choose(s.flowOffload, ", nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth", ""))

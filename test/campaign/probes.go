@@ -42,6 +42,7 @@ type probe struct {
 	role     nameRole
 	balanced bool // the packets go to a balanced Service, and may pass every node
 	pods     flowPods
+	workload *workload // the receiver, if it changes its node; to is then nil
 }
 
 func newProbe(mode traffic.Mode, from, to *host, receiver string, target netip.AddrPort) *probe {
@@ -264,6 +265,7 @@ func (ps *probes) take(ctx context.Context, before time.Time) (packets []packet,
 			}
 		}
 	}
+	packets = slices.DeleteFunc(packets, toStoppedWorkload)
 	slices.SortFunc(packets, func(a, b packet) int { return a.Sent.Compare(b.Sent) })
 	return packets, err
 }

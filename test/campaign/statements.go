@@ -28,5 +28,7 @@ var (
 	statedBalancerRepair = statement{"balancer.md", "Failures", "Packets are lost meanwhile"}
 	statedLostMember     = statement{"balancer.md", "Failures", "move to other pods. A flow that its owner has not found yet moves at once. A moved flow can return within 2 minutes"}
 	statedRepeatedSYN    = statement{"balancer.md", "Failures", "while the client repeats its SYN"}
+	statedWorkloadStart  = statement{"persistent-addresses.md", "Routes in the fabric", "until the new route has reached"}
+	statedGuestSwitch    = statement{"live-migration.md", "Failures", "The guest is unreachable until that agent returns"}
 	statedDowngrade      = statement{"downgrade.md", "Downgrade", "can open all pods of a node"}
 )

@@ -55,6 +55,8 @@ type Setup struct {
 	Balancer bool
 	// Links enables link probes that may leave uplinks, and checks that they run and raise no alarm.
 	Links bool
+	// Persistent adds StatefulSets and virtual machines that keep their addresses. It needs API.
+	Persistent bool
 	// Surroundings are the names of the surroundings of the lab; see ChooseSurroundings.
 	Surroundings []string
 	LogDir       string // optional: receives the logs of all daemons after a failure
@@ -81,6 +83,7 @@ type testbed struct {
 
 	kubernetes *kubernetes // nil with a directory
 	replicas   []*process  // of the controller
+	persistent persistent
 
 	settingsMu sync.Mutex
 	settings   settings
@@ -103,6 +106,7 @@ func withTestbed(ctx context.Context, s Setup, bfd bool, f func(context.Context,
 	b.settings.optional, b.settings.podStream, b.settings.flows = b.has(optionalEncryption), s.PodStream, s.Flows
 	b.settings.balancer = s.Balancer
 	b.settings.links = s.Links
+	b.settings.persistent = s.Persistent
 	b.settings.directory = s.API == nil
 	topology, err := b.writeTopology(dir)
 	if err != nil {
@@ -136,7 +140,7 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	}
 	values := map[string]any{"Nodes": nodeNumbers, "BFD": b.settings.bfd, "Resync": lab.Slow(resync), "UnusualRoutes": b.has(unusualRoutes)}
 	surrounded := len(b.Surroundings) > 0
-	outside := b.Egress || b.PodStream || b.DNS || b.Balancer || surrounded
+	outside := b.Egress || b.PodStream || b.DNS || b.Balancer || b.Persistent || surrounded
 	values["Balancer"] = b.Balancer
 	values["NamedRanges"] = choose(b.DNS, namedRanges, nil)
 	values["Outside"], values["Summaries"], values["Routes"] = outside, surrounded, choose(surrounded, extraRoutes(), nil)
@@ -224,7 +228,7 @@ func (b *testbed) start(ctx context.Context) (err error) {
 			}
 		}
 	}
-	return nil
+	return b.startPersistent(ctx)
 }
 
 // await polls until done returns nil, for recoveryTimeout at most.

@@ -37,7 +37,8 @@ func (w *window) covers(p packet, allowed bool) bool {
 	if otherFamily || path.noPods && !w.hosts || w.remote && path.local() {
 		return false
 	}
-	onPath := h == nil || h == path.from || h == path.to || h == path.via || path.passesHolder(h) || path.balanced
+	hasWorkload := path.workload.passes(h, p)
+	onPath := h == nil || hasWorkload || h == path.from || h == path.to || h == path.via || path.passesHolder(h) || path.balanced
 	switch w.scope {
 	case switchedScope:
 		return path.Target.Port() == portSwitched
@@ -49,10 +50,12 @@ func (w *window) covers(p packet, allowed bool) bool {
 		return (h == nil || h == path.from) && (path.role == newAddress || path.role == knownAddress)
 	case egressScope:
 		return onPath && path.steered
+	case workloadScope:
+		return path.workload == w.fault.workload
 	case balancerScope:
 		return path.balanced
 	case reversePathScope:
-		if onPath && (path.to != nil || path.balanced) && !path.local() && path.Target.Addr().Is4() {
+		if onPath && (path.to != nil || path.balanced || path.workload != nil) && !path.local() && path.Target.Addr().Is4() {
 			return true
 		}
 		fallthrough
@@ -61,7 +64,7 @@ func (w *window) covers(p packet, allowed bool) bool {
 	case fabricScope:
 		return onPath && !path.local()
 	case policyScope:
-		return choose(allowed, onPath, h == path.enforcer() || path.balanced && p.Server == h.server.Name)
+		return choose(allowed, onPath, h == path.enforcer() || hasWorkload || path.balanced && p.Server == h.server.Name)
 	default:
 		return onPath
 	}

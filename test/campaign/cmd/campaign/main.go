@@ -43,6 +43,7 @@ var (
 	dns       = flag.Bool("dns", false, "allow a port by DNS name, add its faults, and probe queries, allowed names and forbidden names")
 	balancer  = flag.Bool("balancer", false, "balance two Services, add their faults, and fail if a connection from outside is reset or changes its pod")
 	links     = flag.Bool("links", false, "run link probes that may leave uplinks, and fail if they stop or raise an alarm")
+	keep      = flag.Bool("persistent", false, "move StatefulSets' pods, migrate virtual machines, and fail if an address changes, is duplicated or leaks; needs Kubernetes")
 	surround  = flag.String("surroundings", "random", "random (from the seed), all, none, or some of: "+strings.Join(campaign.Surroundings(), ","))
 	bin       = flag.String("bin", "bin", "directory of the binaries")
 	logs      = flag.String("logs", filepath.Join(os.TempDir(), "causeway-campaign-logs"), "directory for the logs of a failed lab")
@@ -72,7 +73,7 @@ func main() {
 }
 
 // labFlags are the flags that one lab can set for itself.
-var labFlags = []string{"wireguard", "egress", "pod-stream", "flows", "dns", "balancer", "links", "flow-offload", "kinds", "except", "surroundings"}
+var labFlags = []string{"wireguard", "egress", "pod-stream", "flows", "dns", "balancer", "links", "persistent", "flow-offload", "kinds", "except", "surroundings"}
 
 // parseLab splits NAME+FLAG+FLAG=VALUE into the name and the flags, which replace those of the command line.
 func parseLab(spec string) (name string, flags []string, err error) {
@@ -185,7 +186,7 @@ func runOne(ctx context.Context) error {
 		Setup: campaign.Setup{
 			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
 			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress, PodStream: *podStream, Flows: *flows, DNS: *dns,
-			Balancer: *balancer, Links: *links,
+			Balancer: *balancer, Links: *links, Persistent: *keep,
 		},
 		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, Duration: *duration, KeepGoing: *keepGoing,
 		Kinds: splitList(*kinds), Except: splitList(*except),
