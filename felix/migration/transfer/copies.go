@@ -24,6 +24,16 @@ func translated(e conntrack.Entry) conntrack.Entry {
 	return e
 }
 
+// passTranslated returns the edits of a one-way entry for the packets of a connection that the other node has translated.
+func passTranslated(e conntrack.Entry) []conntrack.Edit {
+	e = lasting(translated(e))
+	e.OneWay = true
+	// The kernel refuses an update that clears these flags, as for a port that is used again.
+	e.Replied = true
+	e.Assured = true
+	return []conntrack.Edit{{Do: conntrack.Create, Entry: e}, {Do: conntrack.Update, Entry: e}}
+}
+
 // export adds the source's entries to a batch, in the form that the target needs.
 func (n *entries) export(b *batch, found []conntrack.Entry) {
 	n.mu.Lock()
@@ -78,13 +88,18 @@ func (n *entries) store(ctx context.Context, connections []connection) (stored i
 	for i, e := range copies {
 		if edit, ok := n.plan(e, existing[i]); ok {
 			edits = append(edits, edit)
+			// With externalTrafficPolicy Local, the source still translates the client's packets until the Service's
+			// endpoint moves. The replies leave from this node.
+			if edit.DNAT() && !n.x.has(e.Source.Addr()) {
+				edits = append(edits, passTranslated(edit.Entry)...)
+			}
 		}
 	}
 	failed, err := n.write(ctx, edits)
 	if errors.Is(err, unix.ENOMEM) {
 		err = fmt.Errorf("%w; raise net.netfilter.nf_conntrack_max", err)
 	}
-	return len(copies) - failed, cmp.Or(err, refusal)
+	return max(len(copies)-failed, 0), cmp.Or(err, refusal)
 }
 
 // plan returns the edit for a copy, if it needs one. old is the entry that has its original tuple, or nil.
@@ -107,6 +122,9 @@ func (n *entries) plan(e conntrack.Entry, old *conntrack.Entry) (_ conntrack.Edi
 	case localPeer && !localBackend: // this node has tracked the connection itself
 		if old != nil {
 			return conntrack.Edit{}, false
+		}
+		if peerLink == hostLink && !outbound && !live {
+			n.noteRecent(e.Tuples)
 		}
 		e = translated(e)
 		do = conntrack.Create

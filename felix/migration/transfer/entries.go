@@ -37,13 +37,15 @@ type entries struct {
 	signalled  atomic.Bool // the source has received the signal
 	handedOver atomic.Bool // the source sends no further full copy
 	warned     sync.Once
-	pinned     map[conntrack.Tuples]bool // belongs to scan
 
 	mu     sync.Mutex
 	editor *conntrack.Editor
 	routes *netlink.Handle
 	links  map[int]string                       // names by index
 	oneWay map[conntrack.Tuples]conntrack.Entry // wait for complete
+	pinned map[conntrack.Tuples]bool
+	// recent are the reply tuples of the connections from this node's addresses that were copied since the last scan.
+	recent []conntrack.Entry
 }
 
 // openEntries sets x.entries, unless it is set.
@@ -55,7 +57,7 @@ func (x *transfer) openEntries() error {
 	if err != nil {
 		return fmt.Errorf("conntrack: %w", err)
 	}
-	n := &entries{x: x, editor: editor, links: map[int]string{}, oneWay: map[conntrack.Tuples]conntrack.Entry{}}
+	n := &entries{x: x, editor: editor, links: map[int]string{}, oneWay: map[conntrack.Tuples]conntrack.Entry{}, pinned: map[conntrack.Tuples]bool{}}
 	err = x.node.cfg.Enter(func() (err error) {
 		n.routes, err = netlink.NewHandle(unix.NETLINK_ROUTE)
 		return err
@@ -82,7 +84,9 @@ func (n *entries) close(ctx context.Context) {
 	defer n.mu.Unlock()
 	n.editor.Close()
 	n.routes.Close()
-	clear(n.oneWay) // a late Arrive then does nothing
+	// A late Arrive must find nothing to do.
+	clear(n.oneWay)
+	n.recent = nil
 }
 
 func (n *entries) switched() bool { return closed(n.x.live) || n.signalled.Load() }
@@ -105,6 +109,19 @@ func (n *entries) linkTo(addr netip.Addr) string {
 	return n.links[index]
 }
 
+// routed reports whether the local pod has a route. It is called with mu held.
+func (n *entries) routed() bool {
+	pod := &n.x.Endpoint
+	return slices.ContainsFunc(pod.Addresses, func(a netip.Addr) bool { return n.linkTo(a) == pod.HostInterface })
+}
+
+// relayEnded reports whether the source forwards the machine's packets to the target, which then tracks them itself.
+func (n *entries) relayEnded() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.signalled.Load() && !n.routed()
+}
+
 // isLocal reports whether a link leads to the node itself or to one of its pods.
 func isLocal(link string) bool {
 	return link == hostLink || strings.HasPrefix(link, model.WorkloadPrefix)
@@ -122,13 +139,14 @@ func lasting(e conntrack.Entry) conntrack.Entry {
 // scan prepares the machine's entries for the switch, and returns them.
 func (n *entries) scan(ctx context.Context) ([]conntrack.Entry, error) {
 	n.mu.Lock()
-	expired := maps.Clone(n.oneWay)
+	expired, unpinned, covered := maps.Clone(n.oneWay), maps.Clone(n.pinned), len(n.recent)
 	n.mu.Unlock()
 	var all []conntrack.Entry
 	err := n.x.node.table.Flows(ctx, n.x.Endpoint.Addresses, func(f *conntrack.Flow) {
 		if e, ok := f.Entry(); ok {
 			all = append(all, e)
 			delete(expired, e.Tuples)
+			delete(unpinned, e.Tuples)
 		}
 	})
 	if err != nil {
@@ -138,14 +156,18 @@ func (n *entries) scan(ctx context.Context) ([]conntrack.Entry, error) {
 	for tuples := range expired {
 		delete(n.oneWay, tuples)
 	}
+	for tuples := range unpinned {
+		delete(n.pinned, tuples)
+	}
 	n.mu.Unlock()
-	pinned := map[conntrack.Tuples]bool{}
 	for part := range slices.Chunk(all, batchSize) {
 		n.prepare(ctx, part)
-		n.pin(ctx, part, pinned)
+		n.pin(ctx, part)
 	}
-	n.pinned = pinned
 	n.complete(ctx)
+	n.mu.Lock()
+	n.recent = n.recent[min(covered, len(n.recent)):]
+	n.mu.Unlock()
 	return slices.DeleteFunc(all, func(e conntrack.Entry) bool { return e.OneWay }), nil
 }
 
@@ -172,44 +194,26 @@ func (n *entries) prepare(ctx context.Context, found []conntrack.Entry) {
 		}
 		toService := n.x.has(e.Source.Addr()) && e.DNAT() && !n.x.masqueraded(e.Tuples)
 		if toService && !n.x.isTarget() && isLocal(n.linkTo(e.Destination.Addr())) {
-			e = lasting(translated(e))
-			e.OneWay = true
-			n.oneWay[e.Tuples] = e
-			edits = append(edits, conntrack.Edit{Do: conntrack.Create, Entry: e}, conntrack.Edit{Do: conntrack.Update, Entry: e})
+			future := translated(e)
+			n.oneWay[future.Tuples] = future
+			edits = append(edits, passTranslated(e)...)
 		}
 	}
 	n.apply(ctx, edits)
-}
-
-// pin replaces the masquerading of connections to the guest, as through a NodePort, by the same fixed SNAT. The kernel
-// deletes a masqueraded entry when its outgoing link changes (nf_nat_oif_changed). It adds the entries to pinned.
-func (n *entries) pin(ctx context.Context, found []conntrack.Entry, pinned map[conntrack.Tuples]bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	stable := func(e *conntrack.Entry) bool { return e.Established() || e.Protocol != unix.IPPROTO_TCP }
-	var wanted []conntrack.Entry
-	for _, e := range found {
-		if n.switched() || n.x.has(e.Source.Addr()) || !e.SNAT() || !e.Replied {
-			continue
-		}
-		pinned[e.Tuples] = stable(&e)
-		if !n.pinned[e.Tuples] {
-			wanted = append(wanted, e)
-		}
-	}
-	n.rewrite(ctx, wanted, stable)
 }
 
 // complete turns the one-way entries into ordinary ones if the guest has moved. It reports whether none is left.
 func (n *entries) complete(ctx context.Context) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if closed(n.x.live) {
+		n.pinRecent(ctx)
+	}
 	if len(n.oneWay) == 0 {
 		return true
 	}
 	// The source translates the replies for as long as it relays them.
-	routed := func(a netip.Addr) bool { return n.linkTo(a) == n.x.Endpoint.HostInterface }
-	left := n.handedOver.Load() && !slices.ContainsFunc(n.x.Endpoint.Addresses, routed)
+	left := n.handedOver.Load() && !n.routed()
 	if !left && !closed(n.x.live) {
 		return false
 	}

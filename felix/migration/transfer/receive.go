@@ -18,7 +18,7 @@ func (t *Transfers) Receive(ctx context.Context, m Machine, live <-chan struct{}
 	t.run(ctx, x, func() error { return x.receive(ctx) })
 }
 
-// Arrive completes the NAT of the guest's connections to Services with a backend on this node. Receive does that too.
+// Arrive completes the NAT of the guest's connections through Services on this node. Receive does that too.
 // A call after closing live and before adding the route ensures that no reply reaches the guest untranslated.
 func (t *Transfers) Arrive(ctx context.Context, key model.AttachmentKey) {
 	var found *entries

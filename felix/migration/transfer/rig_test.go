@@ -155,6 +155,7 @@ func newRig(t *testing.T, v6 bool) *rig {
 		})
 	}
 	r.sh(r.router, 0, "ip addr add @41 dev lo; ip addr add @42 dev lo; ip route add @30 via @02; ip route add @54 via @02; ip route add @53 via @02")
+	r.sh(r.router, 0, "echo 1 >/proc/sys/net/ipv4/conf/all/accept_local") // a node may return the router's own packets
 	r.sh(r.guest, 0, "ip link set port0 master eth0")
 	r.sh(r.nodes[0].ns, 0, "ip route add @30 dev calivm")
 	return r
@@ -226,9 +227,9 @@ func (m *migration) move() {
 	})
 }
 
-// finish lets the fabric converge, and ends the transfer.
+// finish lets the fabric converge, and ends the transfer. The addresses of Services keep their routes.
 func (m *migration) finish() {
-	m.sh(m.router, m.to.index, "ip route replace @30 via @#2; ip route replace @53 via @#2")
+	m.sh(m.router, m.to.index, "ip route replace @30 via @#2")
 	m.sh(m.from.ns, 0, "ip route del @30")
 	m.stopSend()
 	m.stopReceive()

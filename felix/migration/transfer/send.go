@@ -255,11 +255,17 @@ func (s *sender) sendEvents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(latest) == 0 || s.entries.relayEnded() {
+		return nil
+	}
 	if s.changed != nil {
 		maps.Copy(s.changed, latest)
 	}
 	for part := range slices.Chunk(slices.Collect(maps.Values(latest)), batchSize) {
 		s.entries.prepare(ctx, part)
+		if closed(s.signalled) { // no scan may follow
+			s.entries.pin(ctx, part)
+		}
 		b := batch{Answers: s.answersFor(part)}
 		s.entries.export(&b, part)
 		if err := s.writeJSON(kindEvents, b); err != nil {

@@ -78,11 +78,13 @@ func TestConnectionsSurvive(t *testing.T) {
 			r.exchangeAll(fmt.Sprint("during relay ", round), busy, first)
 			m.finish()
 			for _, e := range r.entriesOf(m.to) {
-				if e.OneWay || e.Established() && e.Timeout < establishedTimeout/2 {
+				if e.OneWay && e.DNAT() || e.Established() && e.Timeout < establishedTimeout/2 {
 					t.Errorf("round %d: the entry would not last: %+v", round, e)
 				}
 			}
 			r.exchangeAll(fmt.Sprint("busy after migration ", round), busy, first)
+			r.sh(r.router, m.to.index, "ip route replace @53 via @#2")
+			r.exchangeAll(fmt.Sprint("busy after the Service's move ", round), busy, first)
 			r.exchangeAll(fmt.Sprint("idle after migration ", round), idle, first)
 		}
 	})
@@ -106,6 +108,21 @@ func TestFailureAfterSwitch(t *testing.T) {
 	back.awaitCopies(len(pairs))
 	back.finish()
 	r.exchangeAll("after the return", pairs, 1)
+}
+
+// TestLateConnections opens the connections between two full copies.
+func TestLateConnections(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, false)
+	r.inbound("tcp")
+	m := r.migrate(0)
+	m.awaitCopies(1)
+	pairs := r.connectAll()
+	r.denyNew()
+	m.move()
+	m.awaitCopies(len(pairs))
+	m.finish()
+	r.exchangeAll("after the migration", pairs, 0)
 }
 
 func TestRestarts(t *testing.T) {
