@@ -37,7 +37,7 @@ func localService(balanced bool) func(*testing.T, *machine) {
 		for i, network := range []string{"tcp4", "tcp6", "udp4", "udp6"} {
 			p := path{peer: m.outside, via: " via a LoadBalancer", network: network, to: netip.AddrPortFrom(addresses[i%2], servicePort)}
 			paths = append(paths, p)
-			m.open(t, p, slowInterval)
+			m.open(t, p, *interval)
 		}
 		flows := m.flows[len(m.flows)-len(paths):]
 
@@ -54,7 +54,7 @@ func localService(balanced bool) func(*testing.T, *machine) {
 		g.finish(t)
 		m.publish(t, s, "n3", m.addresses)
 		for _, p := range paths {
-			m.open(t, p, slowInterval)
+			m.open(t, p, *interval)
 		}
 		m.awaitAll(t, "with the new endpoint")
 		for _, f := range flows {

@@ -34,7 +34,9 @@ func (m *machine) paths() (paths []path) {
 			paths = append(paths, p)
 		}
 	}
-	clusterIPs := func(s *corev1.Service) pair { return pairOf(s.Spec.ClusterIPs[0], s.Spec.ClusterIPs[1]) }
+	clusterIPs := func(s *corev1.Service) pair {
+		return pair{netip.MustParseAddr(s.Spec.ClusterIPs[0]), netip.MustParseAddr(s.Spec.ClusterIPs[1])}
+	}
 	for _, p := range m.peers() {
 		add(path{peer: p}, m.addresses, wire.EchoPort)
 		add(path{peer: p, outbound: true}, p.addresses, wire.PeerPort)
