@@ -18,7 +18,7 @@ import (
 
 const root = "../.."
 
-var releases = []string{"3af8cfb", "0035af7", "d06be91", "ef5fdc6"}
+var releases = []string{"3af8cfb", "0035af7", "d06be91", "ef5fdc6", "1930301"}
 
 // binVar names the directory of the old release's binaries. It is set in the process of a lab.
 const binVar = "UPGRADE_TEST_RELEASE"
@@ -44,7 +44,7 @@ func allLabs() (labs []upgradeLab) {
 				l.setup.NFTables = backend == "nftables"
 				// Recent kernels refuse this release's nftables rules for sets of prefixes.
 				l.setup.AnySource = release == "3af8cfb" && l.setup.NFTables
-				l.setup.PodStream = (release == "d06be91" || release == "ef5fdc6") && l.kubernetes && l.setup.NFTables
+				l.setup.PodStream = release != "3af8cfb" && release != "0035af7" && l.kubernetes && l.setup.NFTables
 				labs = append(labs, l)
 			}
 		}
