@@ -10,9 +10,19 @@ import (
 // GracefulShutdown is the community GRACEFUL_SHUTDOWN (RFC 8326).
 const GracefulShutdown = "65535:0"
 
+// demotedLocalPref is the lowest LOCAL_PREF that GoBGP can set.
+const demotedLocalPref = 1
+
 // addMigrating adds or replaces the host routes of migrating virtual machines. Every router must prefer the target's
 // route to the source's, without a route policy.
 func (b *builder) addMigrating(s *Speaker) {
+	for i := range b.Snapshot.Blocks {
+		for _, shared := range b.Snapshot.Blocks[i].Shared {
+			if shared.Active.Node == b.Node || shared.Alternate.Node == b.Node {
+				s.ExpectedLocalPrefs = append(s.ExpectedLocalPrefs, demotedLocalPref, b.elevatedLocalPref(shared.Addr))
+			}
+		}
+	}
 	for addr, preference := range b.Migrating {
 		prefix := netip.PrefixFrom(addr, addr.BitLen())
 		if pool := b.pool(prefix); pool != nil && pool.DisableBGPExport {
@@ -24,13 +34,17 @@ func (b *builder) addMigrating(s *Speaker) {
 			// Some routers ignore the community, and some remove private AS numbers.
 			a = a.with(GracefulShutdown)
 			a.Padding = rankPadding
-			a.LocalPref = 1
+			a.LocalPref = demotedLocalPref
 		case model.PreferenceElevated:
-			// Calico's nodes turn this value into the kernel's metric.
-			a.LocalPref = uint32(model.FilterPriority - b.Snapshot.Felix.LiveMigration.ElevatedPriority(addr))
+			a.LocalPref = b.elevatedLocalPref(addr)
 		}
 		s.Adverts = Apply(s.Adverts, []Change{{Advert: a}})
 	}
+}
+
+// elevatedLocalPref returns the value that Calico's nodes turn into the kernel's metric.
+func (b *builder) elevatedLocalPref(addr netip.Addr) uint32 {
+	return uint32(model.FilterPriority - b.Snapshot.Felix.LiveMigration.ElevatedPriority(addr))
 }
 
 // elevatedPriorities returns the priorities of elevated routes, if an export rule of the filters matches on priority.

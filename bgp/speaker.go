@@ -77,6 +77,8 @@ type Speaker struct {
 	Priority4, Priority6 int
 	// ElevatedPriorities are those of migrated virtual machines. They are set only if an export rule has a priority.
 	ElevatedPriorities []int
+	// ExpectedLocalPrefs are values that Adverts may soon have. A new value needs a new policy, which delays its route.
+	ExpectedLocalPrefs []uint32
 }
 
 // Direct are the nodes, by their addresses, that have a session of their own with an external peer.

@@ -40,12 +40,13 @@ func addExportChecks(policy *api.Policy, localPrefs []uint32) []*api.DefinedSet 
 }
 
 // localPrefsOf returns the sorted LOCAL_PREF values of the node's own routes, without the default.
-func localPrefsOf(adverts []bgp.Advert) (out []uint32) {
-	for i := range adverts {
-		if pref := adverts[i].LocalPref; pref != 0 && !slices.Contains(out, pref) {
+func localPrefsOf(s *bgp.Speaker) []uint32 {
+	out := slices.Clone(s.ExpectedLocalPrefs)
+	for i := range s.Adverts {
+		if pref := s.Adverts[i].LocalPref; pref != 0 && !slices.Contains(out, pref) {
 			out = append(out, pref)
 		}
 	}
 	slices.Sort(out)
-	return out
+	return slices.Compact(out)
 }

@@ -76,7 +76,7 @@ func (c classes) equal(o classes) bool {
 }
 
 func classify(s *bgp.Speaker) classes {
-	c := classes{shutdown: s.GracefulShutdown, filters: filters(s), localPrefs: localPrefsOf(s.Adverts), communities: s.PrefixCommunities}
+	c := classes{shutdown: s.GracefulShutdown, filters: filters(s), localPrefs: localPrefsOf(s), communities: s.PrefixCommunities}
 	for _, p := range s.Peers {
 		h := host(p.Addr)
 		if p.IBGP() && !sharedWithExternal(s, p.Addr) {
