@@ -109,7 +109,7 @@ func (j *join) checkLocal(s placedSlot) error {
 	case h == nil:
 		return nil
 	case h.state == inUse:
-		return errPending("Pod %s/%s on this node (%s) still holds %s; delete that pod, or stop its sandbox %s with crictl stopp",
+		return errPending("Pod %s/%s on this node (%s) still holds %s; delete that pod, so that the kubelet stops its sandbox %s",
 			j.ep.Namespace, holder[AttrPod], a.cfg.Node, s.addr, h.key.ContainerID)
 	case h.taken:
 		return errPending("another request on this node is allocating %s", s.addr)

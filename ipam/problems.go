@@ -53,7 +53,7 @@ func (a *Allocator) contested() []model.Problem {
 		ep := a.state.endpoints[h.key].ep
 		remedy := "delete one of the two pods"
 		if ep.Owner.Kind != "" { // both pods may have the same name
-			remedy = "stop this sandbox with crictl stopp on node " + a.cfg.Node
+			remedy = "check that the kubelet of node " + a.cfg.Node + " runs and stops this sandbox"
 		}
 		out = append(out, model.Problem{
 			Object:  model.Object{Kind: "Pod", Namespace: ep.Namespace, Name: ep.Pod},
