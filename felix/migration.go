@@ -17,7 +17,8 @@ type MachineRoutes interface {
 
 func (d *Dataplane) buildMigrations(restored []model.Endpoint) {
 	d.migrations = migration.New(migration.Config{
-		Log: d.cfg.Log, Node: d.cfg.Node, Holders: d.cfg.Holders, Machines: d.cfg.Machines, Transfers: d.newTransfers(d.currentKey),
+		Log: d.cfg.Log, Node: d.cfg.Node, ProcSys: d.cfg.ProcSys,
+		Holders: d.cfg.Holders, Machines: d.cfg.Machines, Transfers: d.newTransfers(d.currentKey),
 		SetRoute:       d.setPodRoute,
 		HasTargetRoute: func(ctx context.Context, addr netip.Addr) bool { return d.to.MachineRoutes.HasTargetRoute(ctx, addr) },
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -19,11 +20,15 @@ import (
 type guestLink interface {
 	// listen calls announced for each announcement of the guest, until ctx ends.
 	listen(ctx context.Context, ep model.Endpoint, announced func()) error
+	// ignoreGratuitousARP keeps proxy ARP from answering for the guest's own address while its route still leads to the
+	// source. The guest would take the answer for an address conflict. rp_filter prevents that too, but a pod with
+	// allowed source prefixes has none.
+	ignoreGratuitousARP(ep model.Endpoint) error
 	// forgetNeighbours deletes the neighbour entries of the pod. The guest has another hardware address than its pod.
 	forgetNeighbours(ep model.Endpoint) error
 }
 
-type kernelLink struct{}
+type kernelLink struct{ sysctls sysctl.Dir }
 
 // Offsets in an Ethernet frame with an ARP packet (RFC 826).
 const (
@@ -95,6 +100,10 @@ func openARPSocket(name string) (*os.File, error) {
 		return nil, err
 	}
 	return os.NewFile(uintptr(fd), name), nil
+}
+
+func (l kernelLink) ignoreGratuitousARP(ep model.Endpoint) error {
+	return l.sysctls.Set("net/ipv4/conf/"+ep.HostInterface+"/drop_gratuitous_arp", "1")
 }
 
 func (kernelLink) forgetNeighbours(ep model.Endpoint) error {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/migration/transfer"
+	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/task"
 )
@@ -43,6 +44,7 @@ type Transfers interface {
 type Config struct {
 	Log       *slog.Logger
 	Node      string
+	ProcSys   string // "" means /proc/sys
 	Holders   Holders
 	Machines  Machines
 	Transfers Transfers
@@ -77,7 +79,7 @@ type machine struct {
 
 // New returns Migrations without machines.
 func New(cfg Config) *Migrations {
-	m := &Migrations{cfg: cfg, link: kernelLink{}, machines: map[model.AttachmentKey]*machine{}}
+	m := &Migrations{cfg: cfg, link: kernelLink{sysctl.Dir{Root: cfg.ProcSys}}, machines: map[model.AttachmentKey]*machine{}}
 	m.task.Run = m.run
 	return m
 }
@@ -125,6 +127,8 @@ func (m *Migrations) attach(ep model.Endpoint) {
 	vm.route.Standby = ep.Standby
 	if !ep.Standby {
 		close(vm.live)
+	} else if err := m.link.ignoreGratuitousARP(ep); err != nil {
+		m.cfg.Log.Warn("a migrated guest may detect a false address conflict", "pod", ep.Namespace+"/"+ep.Pod, "error", err)
 	}
 	m.machines[ep.Key] = vm
 	if m.snap != nil {

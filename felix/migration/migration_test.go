@@ -92,6 +92,7 @@ func (n *node) Receive(ctx context.Context, _ transfer.Machine, live <-chan stru
 }
 
 func (*node) Arrive(context.Context, model.AttachmentKey) {}
+func (*node) ignoreGratuitousARP(model.Endpoint) error    { return nil }
 func (*node) Status(model.AttachmentKey) (int, error)     { return 0, errors.New("no session") }
 func (*node) forgetNeighbours(model.Endpoint) error       { return nil }
 
