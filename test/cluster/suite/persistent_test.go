@@ -76,16 +76,22 @@ spec:
 		t.Log(events)
 		return nil
 	})
-	powerOff("node2")
-	kubectl(t, "taint", "node", "node2", "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
+	if err := c.Node("node2").Resume(t.Context(), "kubelet"); err != nil {
+		t.Fatal(err)
+	}
 	arrives("node4")
-	kubectl(t, "taint", "node", "node2", "node.kubernetes.io/out-of-service-")
-	restore(t, c.Node("node2"))
+
+	place("node2")
+	powerOff("node4")
+	kubectl(t, "taint", "node", "node4", "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
+	arrives("node2")
+	kubectl(t, "taint", "node", "node4", "node.kubernetes.io/out-of-service-")
+	restore(t, c.Node("node4"))
 
 	place("node3")
-	powerOff("node4")
-	t.Cleanup(func() { restore(t, c.Node("node4")) })
-	kubectl(t, "delete", "node", "node4")
+	powerOff("node2")
+	t.Cleanup(func() { restore(t, c.Node("node2")) })
+	kubectl(t, "delete", "node", "node2")
 	arrives("node3")
 
 	kubectl(t, "-n", ns, "scale", "statefulset", "db", "--replicas=0")
