@@ -104,11 +104,7 @@ func (n *entries) store(ctx context.Context, connections []connection) (stored i
 
 // plan returns the edit for a copy, if it needs one. old is the entry that has its original tuple, or nil.
 func (n *entries) plan(e conntrack.Entry, old *conntrack.Entry) (_ conntrack.Edit, ok bool) {
-	outbound := n.x.has(e.Source.Addr())
-	peer := e.Source.Addr()
-	if outbound {
-		peer = e.Destination.Addr()
-	}
+	peer, outbound := n.x.peerOf(e.Tuples)
 	peerLink := n.linkTo(peer)
 	localPeer := isLocal(peerLink)
 	localBackend := localPeer && outbound && e.DNAT()
@@ -150,6 +146,44 @@ func (n *entries) plan(e conntrack.Entry, old *conntrack.Entry) (_ conntrack.Edi
 // follows reports whether e can be a later state of old. The kernel cannot change the NAT or clear these flags.
 func follows(e, old *conntrack.Entry) bool {
 	return e.Tuples == old.Tuples && (e.Replied || !old.Replied) && (e.Assured || !old.Assured)
+}
+
+// cutForbidden applies the guest's policy to the target's entries (I2). Those of local clients and of an earlier stay
+// have never met it. An earlier call could cut a client of the source pod, whose labels may differ.
+func (n *entries) cutForbidden(ctx context.Context) {
+	if !closed(n.x.node.cfg.Policy.Programmed()) { // a new agent evaluates all connections with its first rules
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var forbidden []conntrack.Entry
+	for _, e := range n.scanned {
+		peer, outbound := n.x.peerOf(e.Tuples)
+		if !n.x.isEndOf(e.Tuples) || n.allows(e.Tuples, outbound, false) {
+			continue
+		}
+		if n.linkTo(peer) != hostLink || !n.allows(e.Tuples, outbound, true) {
+			forbidden = append(forbidden, e)
+		}
+	}
+	current, err := n.editor.Lookup(ctx, forbidden)
+	n.warn(ctx, err)
+	var edits []conntrack.Edit
+	for i, e := range current {
+		if e != nil && e.Tuples == forbidden[i].Tuples {
+			e.Mark |= n.x.node.cfg.Forbidden
+			edits = append(edits, conntrack.Edit{Do: conntrack.Update, Entry: *e})
+		}
+	}
+	n.apply(ctx, edits)
+}
+
+// peerOf returns the other end of a connection, and whether the machine has opened it.
+func (m *Machine) peerOf(t conntrack.Tuples) (peer netip.Addr, outbound bool) {
+	if m.has(t.Source.Addr()) {
+		return t.Destination.Addr(), true
+	}
+	return t.Source.Addr(), false
 }
 
 // allows evaluates a connection as if it began on this node.

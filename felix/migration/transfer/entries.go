@@ -46,6 +46,8 @@ type entries struct {
 	pinned map[conntrack.Tuples]bool
 	// recent are the reply tuples of the connections from this node's addresses that were copied since the last scan.
 	recent []conntrack.Entry
+	// scanned are the entries of the last scan on the target.
+	scanned []conntrack.Entry
 }
 
 // openEntries sets x.entries, unless it is set.
@@ -84,6 +86,7 @@ func (n *entries) close(ctx context.Context) {
 	defer n.mu.Unlock()
 	n.editor.Close()
 	n.routes.Close()
+	n.scanned = nil
 	// A late Arrive must find nothing to do.
 	clear(n.oneWay)
 	n.recent = nil
@@ -152,7 +155,11 @@ func (n *entries) scan(ctx context.Context) ([]conntrack.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	twoWay := slices.DeleteFunc(slices.Clone(all), func(e conntrack.Entry) bool { return e.OneWay })
 	n.mu.Lock()
+	if n.x.isTarget() {
+		n.scanned = twoWay
+	}
 	for tuples := range expired {
 		delete(n.oneWay, tuples)
 	}
@@ -168,7 +175,7 @@ func (n *entries) scan(ctx context.Context) ([]conntrack.Entry, error) {
 	n.mu.Lock()
 	n.recent = n.recent[min(covered, len(n.recent)):]
 	n.mu.Unlock()
-	return slices.DeleteFunc(all, func(e conntrack.Entry) bool { return e.OneWay }), nil
+	return twoWay, nil
 }
 
 // prepare adapts this node's own entries. During the relay each node sees only one direction of a connection, so its

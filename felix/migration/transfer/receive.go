@@ -18,8 +18,8 @@ func (t *Transfers) Receive(ctx context.Context, m Machine, live <-chan struct{}
 	t.run(ctx, x, func() error { return x.receive(ctx) })
 }
 
-// Arrive completes the NAT of the guest's connections through Services on this node. Receive does that too.
-// A call after closing live and before adding the route ensures that no reply reaches the guest untranslated.
+// Arrive completes the NAT of the guest's connections through Services on this node, and cuts those that its policy
+// forbids. Call it after closing live and before adding the route, so that no packet passes untranslated or forbidden.
 func (t *Transfers) Arrive(ctx context.Context, key model.AttachmentKey) {
 	var found *entries
 	t.mu.Lock()
@@ -31,6 +31,7 @@ func (t *Transfers) Arrive(ctx context.Context, key model.AttachmentKey) {
 	t.mu.Unlock()
 	if found != nil {
 		found.complete(ctx)
+		found.cutForbidden(ctx)
 	}
 }
 

@@ -234,6 +234,30 @@ func TestContentOfCopies(t *testing.T) {
 	})
 }
 
+// TestOwnEntriesMeetPolicy covers connections that the target has tracked itself. It needs no session.
+func TestOwnEntriesMeetPolicy(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, false)
+	target := r.nodes[1]
+	guest, pod := r.addr(netGuest, 0), r.addr(netPods, 1)
+	r.connect("tcp", r.guest, target.pod, pod, pod)
+	denied := r.connect("tcp", target.pod, r.guest, r.addr(netServices, 3), guest)
+	port := netip.MustParseAddrPort(denied[1].LocalAddr().String()).Port()
+	m := &migration{rig: r, to: target, live: make(chan struct{})}
+	m.receive()
+	poll.Until(t, "the target has read its entries", func() bool {
+		return !slices.ContainsFunc(r.entriesOf(target), func(e conntrack.Entry) bool { return e.Strict })
+	})
+	target.denied.Store(uint32(port))
+	close(m.live)
+	target.Arrive(t.Context(), target.machine.Endpoint.Key)
+	entries := r.entriesOf(target)
+	wrong := func(e conntrack.Entry) bool { return (e.Mark != 0) != (e.Destination.Port() == port) }
+	if len(entries) != 2 || slices.ContainsFunc(entries, wrong) {
+		t.Errorf("want two entries, and a mark on that with port %d: %+v", port, entries)
+	}
+}
+
 // TestManyEntries logs the time of a full copy, and the relay's delay during the last one.
 func TestManyEntries(t *testing.T) {
 	r := newRig(t, false)

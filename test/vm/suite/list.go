@@ -32,6 +32,8 @@ var List = []Entry{
 	{Package: "felix/egress", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"vxlan", "veth", "nft_dup_ipv4", "nft_dup_ipv6", "sch_fq"}},
 	{Package: "felix/balancer", Slow: 5, Timeout: 20 * time.Minute, Modules: []string{"vxlan", "nft_dup_ipv4", "nft_dup_ipv6", "nft_hash", "sch_fq", "wireguard", "nft_flow_offload"}},
 	{Package: "felix/linkprobe", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"nfnetlink_log", "nft_fib_inet", "sch_netem"}},
+	{Package: "felix/migration", Slow: 5, Modules: []string{"veth"}},
+	{Package: "felix/migration/transfer", Slow: 5, Timeout: 15 * time.Minute, Modules: []string{"veth", "bridge", "nf_conntrack_netlink"}},
 	// The machine has no udev, so /dev/net/tun exists only after its module is loaded.
 	{Package: "felix/wireguard", Slow: 5, Setup: "modprobe tun", Modules: []string{"wireguard"}},
 	// With two labs at a time, packets wait for seconds in the emulated kernel.
