@@ -47,7 +47,7 @@ func TestTakeoverSettings(t *testing.T) {
 
 // TestTakeoverIsOptional checks that only the takeover's manifest has its rights, and that it avoids Calico's ports.
 func TestTakeoverIsOptional(t *testing.T) {
-	for _, text := range []string{"--takeover", "causeway-takeover", "takeover-status", "[crd.projectcalico.org]", "pods/status"} {
+	for _, text := range []string{"--takeover", "causeway-takeover", "takeover-status", "[crd.projectcalico.org]", "pods/status], verbs"} {
 		if strings.Contains(deploy.Manifest, text) || !strings.Contains(deploy.TakeoverManifest, text) {
 			t.Errorf("%s must be in takeover.yaml and not in causeway.yaml", text)
 		}
