@@ -91,6 +91,7 @@ func up(t *testing.T, v variant) *bed {
 	t.Cleanup(server.Stop)
 	b.kube, err = kubelab.Install(ctx, server, "../../../deploy")
 	must(t, err)
+	must(t, apiserver.Apply(ctx, server.Config, "../../../deploy/policies"))
 	_, err = apiserver.ApplyYAML(ctx, server.Config, render(t, "objects.yaml", v))
 	must(t, err)
 	for _, h := range v.Hosts() {

@@ -37,7 +37,7 @@ func (g *migration) role(p peer) string {
 		return "pod on the source"
 	case g.target:
 		return "pod on the target"
-	case "outside":
+	case "outside", reference:
 		return node
 	}
 	return "pod on a third node"
@@ -50,9 +50,26 @@ func (f figures) add(client, column string, sample time.Duration) {
 	f[client][column] = append(f[client][column], max(sample, 0))
 }
 
+// less subtracts the samples of one client from those of the others.
+func (f figures) less(base string) figures {
+	out := figures{}
+	for client := range f {
+		for _, column := range columns {
+			for i, sample := range f[client][column] {
+				out.add(client, column, sample-f[base][column][i])
+			}
+		}
+	}
+	delete(out, base)
+	return out
+}
+
 func (f figures) String() string {
+	return fmt.Sprintf("longest interruption less the guest's pause, median/maximum in ms, with a message every %s:\n%s", *interval, f.table())
+}
+
+func (f figures) table() string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "longest interruption less the guest's pause, median/maximum in ms, with a message every %s:\n", *interval)
 	w := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
 	fmt.Fprint(w, "client\t", strings.Join(columns, "\t"))
 	for _, client := range slices.Sorted(maps.Keys(f)) {

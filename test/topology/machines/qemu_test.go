@@ -5,17 +5,21 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/kubevirt"
+	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"
+	"github.com/causeway-net/causeway/test/topology/machines/wire"
 	"github.com/causeway-net/causeway/test/vm"
 )
 
@@ -26,7 +30,11 @@ func realQEMU(t *testing.T) {
 		t.Fatal("-fabric needs the name of a fabric in README.md, and -migrations a positive number")
 	}
 	t.Logf("fabric: %s; KubeVirt's CRDs: %s", *qemuFabric, cmp.Or(os.Getenv(kubevirt.CRDsVar), "stand-ins"))
-	m := up(t, variants[i]).start(t, &qemu{dir: t.TempDir(), processes: map[*kubevirt.Binding]*process{}}, nil)
+	q := &qemu{dir: t.TempDir(), hub: newHub(t), processes: map[*kubevirt.Binding]*process{}}
+	m := up(t, variants[i]).start(t, q, nil)
+	for i, network := range networks {
+		m.open(t, path{peer: peer{Space: q.hub}, network: network, to: netip.AddrPortFrom(guestOnHub[i%2], wire.EchoPort)}, *interval)
+	}
 	var pauses []time.Duration
 	for i := range *migrations {
 		g := m.begin(t, []string{"n3", "n2", "n3", "n1"}[i%4])
@@ -36,12 +44,36 @@ func realQEMU(t *testing.T) {
 	t.Logf("%d connections survived %d migrations; none of %d forbidden probes passed", len(m.flows), *migrations, m.probes)
 	t.Logf("QEMU's pause, median/maximum in ms: %s", medianAndMax(pauses))
 	t.Log(m.figures)
+	t.Logf("the same, less the reference's interruption in that migration:\n%s", m.figures.less(reference).table())
 }
+
+// reference is a client that reaches the guest's second link without Causeway. Its interruptions are QEMU's own: an
+// emulated guest is slow after a migration, because the target translates all code again.
+const reference = "reference"
+
+var guestOnHub = pairOf("198.18.0.2", "2001:db8:18::2")
+
+// hub is the namespace of the reference client and of QEMU. Its bridge learns the new port from the RARP.
+type hub struct{ traffic.Netns }
+
+func (hub) String() string { return reference }
+
+func newHub(t *testing.T) hub {
+	h := hub{traffic.Netns(sandbox.NetNS(t))}
+	h.shell(t, `ip link add hub address 02:00:00:00:00:01 up type bridge mcast_snooping 0
+ip address add 198.18.0.1/24 dev hub
+ip address add 2001:db8:18::1/64 dev hub nodad`)
+	return h
+}
+
+func (h hub) shell(t *testing.T, script string) { sandbox.In(t, string(h.Netns), "sh", "-ec", script) }
 
 // qemu is the hypervisor with a process for each pod. The memory travels through a Unix socket.
 type qemu struct {
 	dir       string
 	args      []string
+	hub       hub
+	started   int
 	processes map[*kubevirt.Binding]*process
 }
 
@@ -85,12 +117,15 @@ func (q *qemu) start(t *testing.T, in *kubevirt.Binding, args ...string) {
 	defer tap.Close()
 	socket := filepath.Join(t.TempDir(), "qmp")
 	p := &process{events: map[string]time.Time{}}
+	q.started++
+	port := fmt.Sprint("port", q.started)
+	args = append(args, "-netdev", "tap,id=hub,script=no,downscript=no,ifname="+port, "-device", "virtio-net-pci,netdev=hub,romfile=")
 	p.cmd = exec.Command("qemu-system-x86_64", slices.Concat(q.args, args, []string{"-qmp", "unix:" + socket + ",server=on,wait=off"})...)
 	p.cmd.ExtraFiles = []*os.File{tap}
 	p.cmd.Stderr = os.Stderr
-	sandbox.Isolate(p.cmd)
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	runtime.LockOSThread() // QEMU ends with this thread, and so with the test
-	must(t, p.cmd.Start())
+	must(t, q.hub.Do(p.cmd.Start))
 	eventually(t, "QEMU starts", func() (err error) {
 		p.monitor, err = net.Dial("unix", socket)
 		return err
@@ -98,6 +133,7 @@ func (q *qemu) start(t *testing.T, in *kubevirt.Binding, args ...string) {
 	q.processes[in] = p
 	p.messages = json.NewDecoder(p.monitor)
 	p.execute(t, "qmp_capabilities", "{}")
+	q.hub.shell(t, fmt.Sprintf("ip link set %s master hub up", port))
 }
 
 func (q *qemu) move(t *testing.T, g *migration) time.Duration {

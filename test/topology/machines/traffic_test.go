@@ -18,6 +18,8 @@ import (
 
 const closedPort = 9000
 
+var networks = []string{"tcp4", "tcp6", "udp4", "udp6"}
+
 // peers returns the peers that have a route to the machine.
 func (b *bed) peers() []peer {
 	if b.BGP == "" {
@@ -28,7 +30,7 @@ func (b *bed) peers() []peer {
 
 func (m *machine) paths() (paths []path) {
 	add := func(p path, to pair, port uint16) {
-		for i, network := range []string{"tcp4", "tcp6", "udp4", "udp6"} {
+		for i, network := range networks {
 			p.network = network
 			p.to = netip.AddrPortFrom(to[i%2], port)
 			paths = append(paths, p)
