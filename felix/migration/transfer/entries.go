@@ -193,7 +193,7 @@ func (n *entries) prepare(ctx context.Context, found []conntrack.Entry) {
 			continue
 		case n.switched() && e.Established() && e.Assured && e.Timeout < establishedTimeout/2:
 			edits = append(edits, conntrack.Edit{Do: conntrack.Extend, Entry: lasting(e)})
-		case n.signalled.Load() && e.Opening() && n.x.has(e.Destination.Addr()):
+		case e.Opening() && n.relays(e.Tuples):
 			// This node will not see the guest's SYN-ACK, and would drop the client's ACK as invalid.
 			edits = append(edits, conntrack.Edit{Do: conntrack.Update, Entry: e.Answered()})
 		case e.Strict:
@@ -207,6 +207,15 @@ func (n *entries) prepare(ctx context.Context, found []conntrack.Entry) {
 		}
 	}
 	n.apply(ctx, edits)
+}
+
+// relays reports whether the source passes a connection through the guest's policy into the relay. An entry alone is no
+// proof: a node also has one for a SYN that it has forwarded, and that the guest's node has denied. It is called with mu held.
+func (n *entries) relays(t conntrack.Tuples) bool {
+	if !n.signalled.Load() || !n.x.has(t.Destination.Addr()) || !n.routed() {
+		return false
+	}
+	return n.allows(t, false, n.linkTo(t.Source.Addr()) == hostLink)
 }
 
 // complete turns the one-way entries into ordinary ones if the guest has moved. It reports whether none is left.
