@@ -45,7 +45,8 @@ type scenario struct {
 	finished  bool
 }
 
-func newScenario(ctx context.Context, t *testing.T) *scenario {
+// newCluster starts a cluster without a pod network.
+func newCluster(ctx context.Context, t *testing.T) *scenario {
 	s := &scenario{t: t}
 	if *rate <= 0 {
 		t.Fatal("-rate must be positive")
@@ -76,7 +77,11 @@ func newScenario(ctx context.Context, t *testing.T) *scenario {
 	s.client, err = kubernetes.NewForConfig(s.c.Config())
 	s.must(err)
 	s.record(ctx)
+	return s
+}
 
+func newScenario(ctx context.Context, t *testing.T) *scenario {
+	s := newCluster(ctx, t)
 	s.log.action("installation of Calico")
 	s.installCalico(ctx)
 	if !*baseline {

@@ -42,6 +42,9 @@ func TestMain(m *testing.M) {
 // TestTakeover takes all nodes, reverts them, takes them again with faults, finishes, and applies Calico's files again.
 // With -short it reverts only one node. A lost packet fails the test but does not end it.
 func TestTakeover(t *testing.T) {
+	if *withMachines {
+		t.Skip("-machines selects TestMachines")
+	}
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	t.Cleanup(stop)
 	s := newScenario(ctx, t)
