@@ -13,9 +13,10 @@ func (f *fault) edit(ctx context.Context, change func(*settings) (o object, deta
 	f.settingsMu.Lock()
 	defer f.settingsMu.Unlock()
 	o, detail := change(&f.settings)
+	f.newFilter = f.settings.filter % filterVariants
 	pause := choose(f.variant%3 == 0, f.length(time.Second), 0)
 	defer f.begin(ctx, nil, "%s %s, written in %s: %s", o.kind, o.name, pause, detail)()
-	f.writtenFilter.Store(int64(f.settings.filter % filterVariants))
+	f.writtenFilter.Store(int64(f.newFilter))
 	return f.store.apply(ctx, o, pause)
 }
 

@@ -141,6 +141,10 @@ func excuseFor(e event, others []event) (excuse, bool) {
 	case workloadStart, guestSwitch:
 		// Each node must learn the new host route.
 		return excuse{stated: choose(e.kind == guestSwitch, statedGuestSwitch, statedWorkloadStart), loss: true, scope: workloadScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
+	case migration, migrationFailure:
+		// A ToR tries the detours through other nodes when a host route is demoted or withdrawn.
+		grace := repairTime + choose(e.kind == migration, elevationTime, 0)
+		return excuse{stated: statedHostRouteLoop, loss: true, scope: workloadScope, until: converged, grace: grace}.forTransit(others)
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{stated: statedPolicyChange, loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime + choose(e.podStream, streamSilence, 0)}, true
@@ -167,21 +171,22 @@ func excuseFor(e event, others []event) (excuse, bool) {
 
 // staleDetour returns the excuse of a drain during which another node could not withdraw its route between the ToRs.
 func staleDetour(e event, others []event) (excuse, bool) {
-	filters := map[int]bool{}
-	stale := false
-	for _, o := range others {
-		if o.begin.After(e.end) {
-			continue
-		}
-		filters[o.filter] = true
-		if o.host != nil && o.host != e.host && interruptsBGP(o) {
-			stale = true
-		}
-	}
-	x := convergence(statedStaleDetour)
+	others = slices.DeleteFunc(slices.Clone(others), func(o event) bool { return o.begin.After(e.end) })
+	stale := slices.ContainsFunc(others, func(o event) bool { return o.host != nil && o.host != e.host && interruptsBGP(o) })
+	x, transit := convergence(statedStaleDetour).forTransit(others)
 	x.hosts = false
+	return x, stale && transit
+}
+
+// forTransit limits an excuse to the families in which the nodes gave transit during the events. It reports whether there is one.
+func (x excuse) forTransit(events []event) (excuse, bool) {
+	filters := map[int]bool{}
+	for _, e := range events {
+		filters[e.filter] = true
+		filters[e.newFilter] = true
+	}
 	x.onlyIPv4 = !filters[transitFilter]
-	return x, stale && (filters[transitFilter] || filters[transitFilterIPv4])
+	return x, filters[transitFilter] || filters[transitFilterIPv4]
 }
 
 // repliesToVXLANPort reports whether a request arrived from VXLAN's port, which masquerading can select. The reply is

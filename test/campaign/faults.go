@@ -87,6 +87,7 @@ type fault struct {
 	family     family          // for event.family
 	terminates bool            // for event.terminates
 	workload   *workload       // for event.workload
+	newFilter  int             // for event.newFilter
 }
 
 // length returns the duration of the fault, up to limit. Short durations are more frequent.
@@ -99,7 +100,8 @@ func (f *fault) begin(ctx context.Context, on *host, format string, args ...any)
 	f.cni.Go(func() { f.failed.add(f.replacePod(ctx, f.host)) })
 	return f.history.record(event{
 		kind: f.kind.name, host: on, detail: fmt.Sprintf(format, args...), silent: f.silent, workload: f.workload,
-		terminates: f.terminates, family: f.family, strict: f.has(strictRPFilter), podStream: f.PodStream, filter: int(f.writtenFilter.Load()),
+		terminates: f.terminates, family: f.family, strict: f.has(strictRPFilter), podStream: f.PodStream,
+		filter: int(f.writtenFilter.Load()), newFilter: f.newFilter,
 	})
 }
 

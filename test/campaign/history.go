@@ -27,6 +27,7 @@ type event struct {
 	strict    bool
 	podStream bool // Setup.PodStream
 	filter    int  // the variant of the BGPFilter before the fault
+	newFilter int  // the variant after an edit
 }
 
 type family int

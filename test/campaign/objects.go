@@ -118,7 +118,7 @@ func (s settings) felix() object {
 		"nftablesMode: %s%s%s%s%s%s%s%s", choose(s.nftables, "Enabled", "Disabled"), choose(s.egress, ", egressIPSupport: EnabledPerNamespace", ""),
 		choose(s.flows, ", flowLogsLocalReporter: Enabled, flowLogsFlushInterval: 3s", ""),
 		choose(s.dnsServers != nil, ", dnsTrustedServers: ["+strings.Join(s.dnsServers, ", ")+"]", ""),
-		choose(s.persistent, ", liveMigrationRouteConvergenceTime: 3s", ""),
+		choose(s.persistent, ", liveMigrationRouteConvergenceTime: "+elevationTime.String(), ""),
 		choose(s.egressFirst, ", egressIPRoutingRulePriority: 50", ""),
 		choose(s.optional, ", wireguardEnabled: true, wireguardEnabledV6: true", ""),
 		choose(s.flowOffload, ", nftablesFlowTableOffload: All, nftablesFlowTableDataIfacePattern: ^eth", ""))

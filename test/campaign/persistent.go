@@ -23,13 +23,15 @@ const (
 	persistentNamespace = "persistent"
 	// persistentGrace is the controller's --persistent-address-grace.
 	persistentGrace = 2 * time.Second
+	// elevationTime is liveMigrationRouteConvergenceTime.
+	elevationTime = 3 * time.Second
 	// workloadsPerKind is the number of StatefulSets, and of machines.
 	workloadsPerKind = 2
 )
 
 const migration, migrationFailure = "migration", "migration-failure"
 
-// These events are parts of faults. Only they excuse a workload's packets.
+// These events are parts of faults. They excuse a workload's packets.
 const workloadStart, guestSwitch = "workload-start", "guest-switch"
 
 var persistentFaults = []faultKind{

@@ -30,5 +30,6 @@ var (
 	statedRepeatedSYN    = statement{"balancer.md", "Failures", "while the client repeats its SYN"}
 	statedWorkloadStart  = statement{"persistent-addresses.md", "Routes in the fabric", "until the new route has reached"}
 	statedGuestSwitch    = statement{"live-migration.md", "Failures", "The guest is unreachable until that agent returns"}
+	statedHostRouteLoop  = statement{"live-migration.md", "Routes", "packets to the machine can loop"}
 	statedDowngrade      = statement{"downgrade.md", "Downgrade", "can open all pods of a node"}
 )

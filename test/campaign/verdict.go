@@ -111,8 +111,9 @@ func (b *testbed) windows(since time.Time) (out []window, err error) {
 			}
 			return end
 		}
+		aftermath := time.Second/2 + choose(e.kind == migration, elevationTime, 0)
 		// A node that is still recovering from an earlier fault counts as well.
-		others := b.history.between(b.lastConverged(since, e.begin), recovered(b.hosts, converged, time.Second/2))
+		others := b.history.between(b.lastConverged(since, e.begin), recovered(b.hosts, converged, aftermath))
 		x, excused := excuseFor(e, others)
 		if !excused {
 			continue

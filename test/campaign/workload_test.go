@@ -24,9 +24,11 @@ func TestExcusesFollowAWorkload(t *testing.T) {
 		"its previous node":  {event{kind: rulesRemoved, host: n1}, false, false},
 		"its switch":         {event{kind: guestSwitch, workload: w}, true, false},
 		"another switch":     {event{kind: guestSwitch, workload: &workload{}}, false, false},
+		"transit":            {event{kind: migrationFailure, workload: w, filter: transitFilter}, true, false},
+		"transit for IPv4":   {event{kind: migrationFailure, workload: w, filter: transitFilterIPv4}, false, false},
 		"a failed migration": {event{kind: migrationFailure, workload: w}, false, false},
 	} {
-		x, excused := excuseFor(c.fault, nil)
+		x, excused := excuseFor(c.fault, []event{c.fault})
 		open := window{excuse: x, fault: c.fault, begin: at(0), end: at(10)}
 		loss, forbidden := excused && open.covers(sent, true), excused && open.covers(sent, false)
 		if loss != c.loss || forbidden != c.forbidden {
