@@ -61,7 +61,7 @@ type Announcer struct {
 	sequence uint64
 	senders  map[string]*sender // by node
 	sockets  [2]socketState
-	early    []earlyPod         // oldest first
+	early    []earlyPod // oldest first
 	counts   counts
 	refusals map[string]refusal // of nodes' datagrams, by node
 }
