@@ -57,7 +57,8 @@ func TestMachines(t *testing.T) {
 	db.migrate(ctx, "node1", func() {})
 	s.takeover(ctx, "revert", "node1")
 	s.takeover(ctx, "node", "node1") // Causeway has added this pod
-	db.requireNoLoss(ctx)
+	// The revert withdraws the elevated route. BIRD briefly installs the ToR's echo of it as unreachable.
+	db.checkTraffic(ctx)
 	db.restart(ctx, "node2")
 	db.restart(ctx, "node1")
 
