@@ -21,8 +21,8 @@ func (t *Table) Create(flows []Flow) error {
 	err = s.commands(context.Background(), len(flows), func(e *encoder, seq uint32, i int) {
 		f := &flows[i]
 		at := e.begin(cmdNew, unix.NLM_F_CREATE|unix.NLM_F_EXCL, seq, f.family())
-		e.tuple(attrOrig, unix.IPPROTO_UDP, f.Source, f.First)
-		e.tuple(attrReply, unix.IPPROTO_UDP, f.Destination, f.ReplyTo)
+		e.portTuple(attrOrig, unix.IPPROTO_UDP, f.Source, f.First)
+		e.portTuple(attrReply, unix.IPPROTO_UDP, f.Destination, f.ReplyTo)
 		e.Big32(attrTimeout, 1800)
 		e.Big32(attrMark, f.Mark)
 		e.End(at)
@@ -30,7 +30,7 @@ func (t *Table) Create(flows []Flow) error {
 	return errors.Join(err, errors.Join(errs...))
 }
 
-func (e *encoder) tuple(typ uint16, protocol uint8, from, to netip.AddrPort) {
+func (e *encoder) portTuple(typ uint16, protocol uint8, from, to netip.AddrPort) {
 	at := e.BeginAttr(typ | nlmsg.Nested)
 	ip := e.BeginAttr(attrIP | nlmsg.Nested)
 	src, dst := uint16(attrSrc4), uint16(attrDst4)

@@ -33,8 +33,8 @@ func TestRestoreTimeouts(t *testing.T) {
 	err = s.commands(t.Context(), len(entries), func(e *encoder, seq uint32, i int) {
 		client, server := netip.AddrPortFrom(netip.MustParseAddr("10.0.0.1"), uint16(1+i)), netip.MustParseAddrPort("10.0.0.2:80")
 		at := e.begin(cmdNew, unix.NLM_F_CREATE, seq, unix.AF_INET)
-		e.tuple(attrOrig, unix.IPPROTO_TCP, client, server)
-		e.tuple(attrReply, unix.IPPROTO_TCP, server, client)
+		e.portTuple(attrOrig, unix.IPPROTO_TCP, client, server)
+		e.portTuple(attrReply, unix.IPPROTO_TCP, server, client)
 		e.Big32(attrTimeout, 300)
 		info := e.BeginAttr(attrProtoInfo | nlmsg.Nested)
 		tcp := e.BeginAttr(attrProtoInfoTCP | nlmsg.Nested)
