@@ -29,6 +29,17 @@ func (d *Dataplane) buildMigrations(restored []model.Endpoint) {
 func (d *Dataplane) Supersede(key model.AttachmentKey) {
 	d.migrations.Detach(key)
 	d.setPodRoute(key, migration.Route{Standby: true})
+	if err := d.cfg.Holders.SetStandby(key, true); err != nil {
+		d.cfg.Log.Warn("cannot record a superseded pod; the next agent routes to it until it has read the blocks", "error", err)
+	}
+}
+
+// AdoptMachine applies the Owner and Standby that IPAM has recovered for a running pod, after a downgrade.
+func (d *Dataplane) AdoptMachine(ep model.Endpoint) {
+	if ep.Standby {
+		d.setPodRoute(ep.Key, migration.Route{Standby: true})
+	}
+	d.migrations.Attach(ep)
 }
 
 func (d *Dataplane) setPodRoute(key model.AttachmentKey, r migration.Route) {
@@ -66,6 +77,15 @@ func (w *workloads) SetRoute(key model.AttachmentKey, r migration.Route) {
 		w.publishPreferences()
 		w.findOutside()
 	}
+}
+
+// isStandby returns the current value of ep.Standby. A repeated ADD may have read the journal before the switch.
+// mu is held.
+func (w *workloads) isStandby(ep model.Endpoint) bool {
+	if r, ok := w.migrating[ep.Key]; ok {
+		return r.Standby
+	}
+	return ep.Standby
 }
 
 // hostRoutes returns the addresses of a pod that other nodes do not find by this node's blocks. mu is held.

@@ -158,6 +158,7 @@ func (w *workloads) Set(snap *model.Snapshot) {
 func (w *workloads) Attach(ctx context.Context, ep model.Endpoint) error {
 	w.mu.Lock()
 	delete(w.lost, ep.Key) // a repeated ADD has the complete record
+	ep.Standby = w.isStandby(ep)
 	w.mu.Unlock()
 	for _, r := range w.cfg.Rules {
 		if err := r.Wait(ctx); err != nil {
@@ -169,9 +170,7 @@ func (w *workloads) Attach(ctx context.Context, ep model.Endpoint) error {
 		return err
 	}
 	w.mu.Lock()
-	if r, ok := w.migrating[ep.Key]; ok { // a repeated ADD may have read the journal before the switch
-		ep.Standby = r.Standby
-	}
+	ep.Standby = w.isStandby(ep)
 	routes := dataplane.WorkloadRoutes(ep)
 	w.endpoints[ep.Key] = ep
 	w.cfg.Routes.Update(model.OwnerWorkload, model.RouteUpdate{Set: routes})

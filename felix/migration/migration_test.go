@@ -195,7 +195,7 @@ const (
 		block self previous: elevated live receive watch
 	`
 	asSource = `restart: ordinary
-		block self next: normal watch
+		block self next: demoted watch
 		kubevirt leaving m2: demoted send watch
 	`
 )
@@ -231,7 +231,7 @@ var scripts = map[string]string{
 	"next migration is queued": asTarget + `kubevirt leaving m2: elevated live promote receive watch`,
 	"next migration within the convergence time (calico#13161)": arrived + `alone: elevated
 		20s: elevated
-		block self next: normal watch
+		block self next: demoted watch
 		kubevirt leaving m2: demoted send watch
 		20s: demoted send watch`,
 	"source": asSource + `signal: demoted send watch
@@ -269,6 +269,7 @@ var scripts = map[string]string{
 		kubevirt leaving m2: elevated promote watch`,
 	"source misses the switch": `block next self: demoted watch
 		kubevirt leaving m2: standby send watch`,
+	"source restarts":         asSource + `restart: demoted watch`,
 	"source is deleted first": asSource + `del shared: demoted`,
 }
 

@@ -150,7 +150,8 @@ func (s *state) preference() model.Preference {
 		return model.PreferenceElevated
 	case !s.hasPeer():
 		return ""
-	case s.alternate && s.location() == model.LocationUnknown: // the switch happened while this agent was down
+	case s.location() == model.LocationUnknown && s.peer.MigrationUID != "":
+		// The peer may be the target. If it was the source, it withdraws its route anyway.
 		return model.PreferenceDemoted
 	}
 	return model.PreferenceNormal

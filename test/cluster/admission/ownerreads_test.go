@@ -146,7 +146,7 @@ func TestPodOwner(t *testing.T) {
 	gets(create("web-0", replica, "web", web.UID), web, false)
 	gets(create("stopped-0", replica, "stopped", set("stopped", "false")), none, false)
 	fails(create("typo-0", replica, "typo", set("typo", "yes")), `StatefulSet default/typo: the annotation `+model.AnnotationPersistentAddresses+` is "yes"`)
-	fails(create("typo-1", strings.Replace(persistent, "true", "True", 1)), `is "True"`)
+	fails(create("typo-1", "%s", strings.Replace(persistent, "true", "True", 1)), `is "True"`)
 	fails(create("web-1", replica, "web", "u"), "another UID")
 	fails(create("db-0", replica, "web", web.UID), "not that of a replica")
 	fails(create("web-2", persistent), "no StatefulSet")
