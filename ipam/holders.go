@@ -88,11 +88,17 @@ func (a *Allocator) desiredSlot(s Slot, ep model.Endpoint) (Slot, bool) {
 		return s, true
 	}
 	handle := WorkloadOf(ep).Handle()
+	replaced := s.Attrs
+	if ep.Standby {
+		replaced = s.Alternate
+	}
 	switch {
 	case held: // adopted from Calico
 		return s.withHolder(a.holderAttributes(ep), s.Attrs[AttrNode] != a.cfg.Node), true
 	case s.Handle == "", s.Handle == a.stashHandle(), s.Handle == handle && s.Vacant():
 		return Slot{Handle: handle}.withHolder(a.holderAttributes(ep), ep.Standby), true
+	case s.Handle == handle && s.HolderOn(a.cfg.Node) != nil && !a.isRemote(replaced): // a restored block names an earlier pod
+		return s.WithoutHolder(a.cfg.Node).withHolder(a.holderAttributes(ep), ep.Standby), true
 	}
 	return s, false
 }

@@ -491,3 +491,24 @@ func TestPersistentHandles(t *testing.T) {
 		}
 	}
 }
+
+// TestPersistentRestoredLocalHolder restores blocks that name the machine's previous pod on the same node.
+func TestPersistentRestoredLocalHolder(t *testing.T) {
+	for _, want := range []string{"n1/", "n2/n1"} {
+		n1, n2 := pair(t)
+		if want == "n2/n1" {
+			n2.add(machine("source"))
+		}
+		addrs := n1.add(target("a"))
+		backup := blocks(t, n1.client)
+		n1.leave("a")
+		key := n1.gets(target("b"), addrs).Key
+		n1.controller(func(b *ipam.Block, i int) { b.Slots[i] = backup[b.CIDR.String()].Slots[i] })
+		n1.flush()
+		n1.holders(2, want)
+		if p := n1.Problems(); len(p) > 0 {
+			t.Errorf("%s: problems %v", want, p)
+		}
+		n1.ok(n1.Promote(ctx, key))
+	}
+}
