@@ -168,6 +168,22 @@ func (a *Allocator) recoverOwner(h *hold, s Slot) {
 	ep.Owner = OwnerOf(s.HolderOn(a.cfg.Node))
 	ep.Standby = s.Attrs[AttrNode] != a.cfg.Node
 	a.record(record{Kind: recSet, Endpoint: &ep, Blocks: at.blocks, At: at.at})
+	if a.cfg.OwnerRecovered != nil {
+		a.recoveredOwners = append(a.recoveredOwners, h.key)
+	}
+}
+
+// notifyRecoveredOwners calls Config.OwnerRecovered.
+func (a *Allocator) notifyRecoveredOwners() {
+	a.mu.Lock()
+	keys := a.recoveredOwners
+	a.recoveredOwners = nil
+	a.mu.Unlock()
+	for _, key := range keys {
+		if ep, ok := a.Endpoint(key); ok {
+			a.cfg.OwnerRecovered(ep)
+		}
+	}
 }
 
 // notifySuperseded calls Config.Superseded. An older holder does not count: it comes from a restored backup of the

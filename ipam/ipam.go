@@ -85,6 +85,9 @@ type Config struct {
 	// Superseded, if set, is called for an endpoint whose persistent address a newer pod has, as after this node was
 	// fenced. Calls may repeat. It must not call Assign or Release.
 	Superseded func(model.AttachmentKey)
+	// OwnerRecovered, if set, is called once for an endpoint whose Owner and Standby were restored from its block, as
+	// after a downgrade. It must not call Assign or Release.
+	OwnerRecovered func(model.Endpoint)
 
 	// Tunnels, if set, hears of this node's tunnel addresses, by model.Tunnel: of those that
 	// the journal has when Run begins, once when it is known which there are, and of every
@@ -169,6 +172,7 @@ type Allocator struct {
 	handedBack      bool // HandBack was called
 	urgent          bool // a holder of a persistent address has changed; Run does not linger
 	tunnels         tunnels
+	recoveredOwners []model.AttachmentKey // for Config.OwnerRecovered
 
 	backup     backup
 	links      *links                                 // nil without Config.Links

@@ -458,11 +458,18 @@ func TestPersistentCalico(t *testing.T) {
 	if s := slot(); !maps.Equal(s.Attrs, source) || !maps.Equal(s.Alternate, want) {
 		t.Errorf("slot %v, want the alternate %v", s, want)
 	}
+	var recovered []model.Endpoint
+	n1.cfg.OwnerRecovered = func(ep model.Endpoint) { recovered = append(recovered, ep) }
+	n1.reopen(snapshot(pool(t, "a", "10.0.0.0/24", 28)))
 	adopted := model.Endpoint{Key: req("a").Key, Network: "net", Namespace: "ns", Pod: "pod-a", Addresses: ep.Addresses}
 	n1.ok(n1.Adopt(ipam.Adoption{Endpoints: []model.Endpoint{adopted}, Blocks: map[netip.Addr]netip.Prefix{cidr.Addr(): cidr}}))
 	n1.flush()
 	if got := n1.Endpoints()[0]; got.Owner != machine("a").Owner || got.Standby || slot().Attrs["container"] != "a" {
 		t.Errorf("adopted %+v, slot %v", got, slot())
+	}
+	n1.flush()
+	if len(recovered) != 1 || recovered[0].Key != adopted.Key || recovered[0].Owner != machine("a").Owner {
+		t.Errorf("OwnerRecovered got %+v, want one call with the owner", recovered)
 	}
 	n1.leave("a")
 	n2.leave("b")

@@ -251,6 +251,7 @@ func (a *Allocator) ensureRead(ctx context.Context) error {
 // the stash, writes what is dirty and gives back empty blocks. The writer's token is held.
 func (a *Allocator) tidy(ctx context.Context) error {
 	defer a.notifySuperseded()
+	defer a.notifyRecoveredOwners()
 	errs := []error{a.tidyTunnels(ctx), a.refreshFullPools(ctx)}
 	a.mu.Lock()
 	for cidr := range a.relent {

@@ -96,6 +96,7 @@ func (a *agent) newIPAM() (err error) {
 	cfg.Tunnels = func(addrs [model.AddressedTunnels]netip.Addr) { a.felix.SetTunnelAddresses(addrs) }
 	cfg.Recovered = func(eps []model.Endpoint) { a.felix.Recovered(eps) }
 	cfg.Superseded = func(key model.AttachmentKey) { a.felix.Supersede(key) }
+	cfg.OwnerRecovered = func(ep model.Endpoint) { a.felix.AdoptMachine(ep) }
 	a.ipam, err = ipam.New(cfg)
 	return err
 }
