@@ -40,16 +40,40 @@ func (a *Allocator) assignPersistent(ctx context.Context, req model.AddressReque
 	if err := a.checkNetwork(ep); err != nil {
 		return model.Endpoint{}, err
 	}
+	var last error
 	_, err := a.retryWhilePending(ctx, func() (*hold, error) {
+		if a.stillHeld(ctx, last) {
+			return nil, last
+		}
 		j := join{a: a, ep: ep, workload: WorkloadOf(ep)}
 		defer j.finish()
-		return nil, j.run(ctx, req)
+		last = j.run(ctx, req)
+		return nil, last
 	})
 	if err != nil {
 		return model.Endpoint{}, fmt.Errorf("persistent addresses of %s: %w", WorkloadOf(ep), err)
 	}
 	ep, _ = a.Endpoint(req.Key)
 	return ep, nil
+}
+
+// heldError is the error of an attempt that cannot succeed until the slot changes.
+type heldError struct {
+	error
+	slot placedSlot
+}
+
+func (e heldError) Unwrap() error { return e.error }
+
+// stillHeld reports whether last is a heldError whose slot is unchanged. It reads one block, whereas a new attempt
+// lists all blocks during a takeover.
+func (a *Allocator) stillHeld(ctx context.Context, last error) bool {
+	var held heldError
+	if !errors.As(last, &held) {
+		return false
+	}
+	b, err := a.cfg.Store.Get(ctx, held.slot.block)
+	return err == nil && held.slot.equal(b.Slots[b.Ordinal(held.slot.addr)])
 }
 
 // checkNetwork returns an error if the endpoint's handle could also be that of another workload or interface.
@@ -188,9 +212,9 @@ func (a *Allocator) checkHolders(s placedSlot, owner model.AddressOwner, standby
 	case !s.Persistent():
 		return errPending("node %s is allocating %s to another of its pods; if that node is down, delete its Node", s.Attrs[AttrNode], s.addr)
 	case a.isRemote(s.Alternate):
-		return errHeld(s.addr, s.Alternate)
+		return heldError{errHeld(s.addr, s.Alternate), s}
 	case a.isRemote(s.Attrs) && (!standby || !a.runsElsewhere(s.Slot, owner)):
-		return errHeld(s.addr, s.Attrs)
+		return heldError{errHeld(s.addr, s.Attrs), s}
 	}
 	return nil
 }

@@ -110,6 +110,7 @@ func (b *box) controller(edit func(*ipam.Block, int)) {
 type hookedStore struct {
 	ipam.Store
 	update func(*ipam.Block) error
+	onGet  func() // optional
 	gets   int
 	lists  []ipam.Query
 }
@@ -125,6 +126,9 @@ func (h *hookedStore) Update(_ context.Context, b *ipam.Block) error { return h.
 
 func (h *hookedStore) Get(ctx context.Context, cidr netip.Prefix) (*ipam.Block, error) {
 	h.gets++
+	if h.onGet != nil {
+		h.onGet()
+	}
 	return h.Store.Get(ctx, cidr)
 }
 
@@ -517,5 +521,24 @@ func TestPersistentRestoredLocalHolder(t *testing.T) {
 			t.Errorf("%s: problems %v", want, p)
 		}
 		n1.ok(n1.Promote(ctx, key))
+	}
+}
+
+// TestPersistentWaitPollsBlock counts lists, because each of them reads all blocks during a takeover.
+func TestPersistentWaitPollsBlock(t *testing.T) {
+	a := pool(t, "a", "10.0.0.0/24", 28)
+	n1, n2 := pair(t, a)
+	addrs := n1.add(replica("a"))
+	n2.cfg.Patience = 10 * time.Second
+	n2.reopen(snapshot(a))
+	n2.flush()
+	h := n2.hook()
+	h.onGet = func() {
+		if h.gets == 3 {
+			n1.leave("a")
+		}
+	}
+	if ep, err := n2.Assign(ctx, replica("b")); err != nil || !slices.Equal(strs(ep.Addresses), addrs) || len(h.lists) != 2 {
+		t.Errorf("got %v, %v after %d lists; want %v after 2", ep.Addresses, err, len(h.lists), addrs)
 	}
 }
