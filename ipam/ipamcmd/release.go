@@ -24,8 +24,8 @@ const maxConflicts = 10
 func Release(c Config) *cobra.Command {
 	return &cobra.Command{
 		Use: "release ADDRESS", Short: "Free the persistent addresses of a workload that has no pod", Args: cobra.ExactArgs(1),
-		Long: `Free a persistent address, and its workload's address of the other IP family. The command refuses while a pod holds
-one of them. The workload gets new addresses at its next start.`,
+		Long: `Free a persistent address, and its workload's address of the other IP family unless a pod holds that. The command
+refuses while a pod holds ADDRESS. The workload gets new addresses at its next start.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			addr, err := netip.ParseAddr(args[0])
 			if err != nil {
@@ -52,17 +52,19 @@ one of them. The workload gets new addresses at its next start.`,
 	}
 }
 
-// release frees all addresses of the workload that has addr.
+// release frees all addresses of the workload that has addr, or only addr if a pod holds another of them.
 func release(ctx context.Context, store ipam.Store, all []address, addr netip.Addr) (freed []address, err error) {
 	i := slices.IndexFunc(all, func(a address) bool { return a.Address == addr })
 	if i < 0 {
 		return nil, fmt.Errorf("%s is not a persistent address; other addresses are freed with their pods", addr)
 	}
-	own := slices.DeleteFunc(slices.Clone(all), func(a address) bool { return a.Handle != all[i].Handle })
-	for _, a := range own {
-		if !a.Absent {
-			return nil, fmt.Errorf("%s of %s is held by the pod %s: stop the workload first", a.Address, a.owner(), cmp.Or(a.Holder, a.Alternate))
-		}
+	named := all[i]
+	if !named.Absent {
+		return nil, fmt.Errorf("%s of %s is held by the pod %s: stop the workload first", addr, named.owner(), cmp.Or(named.Holder, named.Alternate))
+	}
+	own := slices.DeleteFunc(slices.Clone(all), func(a address) bool { return a.Handle != named.Handle })
+	if slices.ContainsFunc(own, func(a address) bool { return !a.Absent }) {
+		own = []address{named}
 	}
 	for n, a := range own {
 		if err := releaseVacant(ctx, store, a); err != nil {
