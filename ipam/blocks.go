@@ -167,7 +167,11 @@ func (a *Allocator) mark(b *Block, m marks) (int, error) {
 		case a.stashHandle():
 			// Ours; what rested was freed by settle.
 		default:
-			return 0, fmt.Errorf("address %s: %w: block %s allocates it to %s", m.exact, ErrAddressInUse, b.CIDR, h)
+			err := fmt.Errorf("address %s: %w: block %s allocates it to %s", m.exact, ErrAddressInUse, b.CIDR, h)
+			if b.Slots[i].Vacant() {
+				err = fmt.Errorf("%w; if that workload no longer needs a persistent address, run kubectl causeway ipam release %s", err, m.exact)
+			}
+			return 0, err
 		}
 	} else if m.n > 0 {
 		picks = b.pick(m.n, a.cfg.Now(), a.cooldown(), func(addr netip.Addr) bool {

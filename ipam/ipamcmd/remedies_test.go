@@ -107,3 +107,16 @@ func TestReleaseUnusedFamily(t *testing.T) {
 		t.Errorf("left %+v, want only %s", left, addrs[0])
 	}
 }
+
+func TestReleaseAfterOptOut(t *testing.T) {
+	m := newMachine(t)
+	m.req.Addresses = []netip.Addr{netip.MustParseAddr("10.0.0.7")}
+	addrs := m.start()
+	m.stop()
+	m.req.Owner = model.AddressOwner{}
+	if _, err := m.alloc.Assign(t.Context(), m.req); err == nil || !strings.Contains(err.Error(), "ipam release 10.0.0.7") {
+		t.Errorf("got %v, want an error with the remedy", err)
+	}
+	m.ok(m.release(addrs[0]))
+	m.startWith(addrs)
+}
