@@ -120,3 +120,16 @@ func TestReleaseAfterOptOut(t *testing.T) {
 	m.ok(m.release(addrs[0]))
 	m.startWith(addrs)
 }
+
+func TestRetirePool(t *testing.T) {
+	m := newMachine(t)
+	addrs := m.start()
+	m.disablePool("10.0.0.0/24")
+	m.stop()
+	m.startWith(addrs)
+	m.stop()
+	m.ok(m.release(addrs[0]))
+	if got := m.start(); !netip.MustParsePrefix("10.1.0.0/24").Contains(got[0]) || len(m.show()) != 2 {
+		t.Errorf("got %v, with the persistent addresses %+v", got, m.show())
+	}
+}
