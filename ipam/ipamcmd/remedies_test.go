@@ -133,3 +133,24 @@ func TestRetirePool(t *testing.T) {
 		t.Errorf("got %v, with the persistent addresses %+v", got, m.show())
 	}
 }
+
+func TestPinInNewCluster(t *testing.T) {
+	old := newMachine(t)
+	old.start()
+	old.stop()
+	old.req.Owner.Name = "second"
+	addrs := old.start()
+
+	unpinned := newMachine(t)
+	unpinned.req = old.req
+	if got := unpinned.start(); slices.Equal(got, addrs) {
+		t.Errorf("got %v again without the blocks", got)
+	}
+	pinned := newMachine(t)
+	pinned.req = old.req
+	pinned.req.Addresses = addrs
+	pinned.startWith(addrs)
+	pinned.stop()
+	pinned.req.Addresses = nil
+	pinned.startWith(addrs)
+}
