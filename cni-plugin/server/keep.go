@@ -87,6 +87,9 @@ func (s *Server) mendLinks(ctx context.Context, names map[string]bool, all bool)
 		s.Log.Error("cannot list the pods' links", "error", err)
 		return
 	}
+	if all {
+		s.detachVanished(ctx, owned)
+	}
 	for name, owner := range owned {
 		if ctx.Err() != nil {
 			return

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -25,5 +26,42 @@ func TestRepairAfterNotification(t *testing.T) {
 		})
 	}
 	r.del(l, rt)
+	r.clean()
+}
+
+// TestVanishedLink removes links without a DEL.
+func TestVanishedLink(t *testing.T) {
+	r := newRig(t)
+	r.config.Resync = time.Hour
+	s := r.start()
+	l := r.list("1.1.0", "")
+	for _, c := range []struct {
+		command          string
+		persistent, kept bool
+	}{
+		{"ip link delete HOST", true, false},
+		{"ip link delete HOST", false, true},
+		{"true", true, true},
+		{"ip link set HOST alias ''", true, true}, // as Calico's links
+	} {
+		rt := runtime("c1", sandbox.Pod(t))
+		r.add(l, rt)
+		ep := r.ipam.Endpoints()[0]
+		if c.persistent {
+			ep.Owner = model.AddressOwner{Kind: model.KindVirtualMachine, Name: "vm"}
+			r.ipam.mu.Lock()
+			r.ipam.eps[ep.Key] = ep
+			r.ipam.mu.Unlock()
+		}
+		sandbox.Run(t, "sh", "-ec", strings.ReplaceAll(c.command, "HOST", ep.HostInterface))
+		s.mendLinks(t.Context(), nil, true)
+		if _, kept := r.ipam.Endpoint(ep.Key); kept != c.kept {
+			t.Fatalf("%+v: the endpoint is kept: %t", c, kept)
+		}
+		if !c.kept {
+			r.clean()
+		}
+		r.del(l, rt)
+	}
 	r.clean()
 }
