@@ -36,7 +36,7 @@ type Machines interface {
 type Transfers interface {
 	Send(ctx context.Context, m transfer.Machine, switched func())
 	Receive(ctx context.Context, m transfer.Machine, live <-chan struct{})
-	Arrive(context.Context, model.AttachmentKey)
+	Arrive(context.Context, model.Endpoint)
 	Status(model.AttachmentKey) (connections int, err error)
 }
 
@@ -205,7 +205,7 @@ func (m *Migrations) activate(vm *machine, log *slog.Logger) {
 	close(vm.live)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	m.cfg.Transfers.Arrive(ctx, vm.ep.Key)
+	m.cfg.Transfers.Arrive(ctx, vm.ep)
 }
 
 // updateAfter replaces the machine's timer. A late timer is harmless, because it carries no input.

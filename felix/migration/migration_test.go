@@ -91,10 +91,10 @@ func (n *node) Receive(ctx context.Context, _ transfer.Machine, live <-chan stru
 	}
 }
 
-func (*node) Arrive(context.Context, model.AttachmentKey) {}
-func (*node) ignoreGratuitousARP(model.Endpoint) error    { return nil }
-func (*node) Status(model.AttachmentKey) (int, error)     { return 0, errors.New("no session") }
-func (*node) forgetNeighbours(model.Endpoint) error       { return nil }
+func (*node) Arrive(context.Context, model.Endpoint)   {}
+func (*node) ignoreGratuitousARP(model.Endpoint) error { return nil }
+func (*node) Status(model.AttachmentKey) (int, error)  { return 0, errors.New("no session") }
+func (*node) forgetNeighbours(model.Endpoint) error    { return nil }
 
 func (n *node) listen(ctx context.Context, _ model.Endpoint, announced func()) error {
 	n.locked(func() { n.announced = announced })

@@ -148,14 +148,16 @@ func follows(e, old *conntrack.Entry) bool {
 	return e.Tuples == old.Tuples && (e.Replied || !old.Replied) && (e.Assured || !old.Assured)
 }
 
+var errNotScanned = errors.New("the entries were not read")
+
 // cutForbidden applies the guest's policy to the target's entries (I2). Those of local clients and of an earlier stay
 // have never met it. An earlier call could cut a client of the source pod, whose labels may differ.
-func (n *entries) cutForbidden(ctx context.Context) {
-	if !closed(n.x.node.cfg.Policy.Programmed()) { // a new agent evaluates all connections with its first rules
-		return
-	}
+func (n *entries) cutForbidden(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.scanned == nil {
+		return errNotScanned
+	}
 	var forbidden []conntrack.Entry
 	for _, e := range n.scanned {
 		peer, outbound := n.x.peerOf(e.Tuples)
@@ -167,7 +169,9 @@ func (n *entries) cutForbidden(ctx context.Context) {
 		}
 	}
 	current, err := n.editor.Lookup(ctx, forbidden)
-	n.warn(ctx, err)
+	if err != nil {
+		return err
+	}
 	var edits []conntrack.Edit
 	for i, e := range current {
 		if e != nil && e.Tuples == forbidden[i].Tuples {
@@ -175,7 +179,8 @@ func (n *entries) cutForbidden(ctx context.Context) {
 			edits = append(edits, conntrack.Edit{Do: conntrack.Update, Entry: *e})
 		}
 	}
-	n.apply(ctx, edits)
+	_, err = n.write(ctx, edits)
+	return err
 }
 
 // peerOf returns the other end of a connection, and whether the machine has opened it.

@@ -46,7 +46,7 @@ type entries struct {
 	pinned map[conntrack.Tuples]bool
 	// recent are the reply tuples of the connections from this node's addresses that were copied since the last scan.
 	recent []conntrack.Entry
-	// scanned are the entries of the last scan on the target.
+	// scanned are the entries of the last scan on the target, or nil without one.
 	scanned []conntrack.Entry
 }
 
@@ -139,26 +139,34 @@ func lasting(e conntrack.Entry) conntrack.Entry {
 	return e
 }
 
+// readEntries returns the machine's entries. The slice is never nil.
+func (x *transfer) readEntries(ctx context.Context) ([]conntrack.Entry, error) {
+	all := []conntrack.Entry{}
+	err := x.node.table.Flows(ctx, x.Endpoint.Addresses, func(f *conntrack.Flow) {
+		if e, ok := f.Entry(); ok {
+			all = append(all, e)
+		}
+	})
+	return all, err
+}
+
 // scan prepares the machine's entries for the switch, and returns them.
 func (n *entries) scan(ctx context.Context) ([]conntrack.Entry, error) {
 	n.mu.Lock()
 	expired, unpinned, covered := maps.Clone(n.oneWay), maps.Clone(n.pinned), len(n.recent)
 	n.mu.Unlock()
-	var all []conntrack.Entry
-	err := n.x.node.table.Flows(ctx, n.x.Endpoint.Addresses, func(f *conntrack.Flow) {
-		if e, ok := f.Entry(); ok {
-			all = append(all, e)
-			delete(expired, e.Tuples)
-			delete(unpinned, e.Tuples)
-		}
-	})
+	all, err := n.x.readEntries(ctx)
 	if err != nil {
 		return nil, err
+	}
+	for _, e := range all {
+		delete(expired, e.Tuples)
+		delete(unpinned, e.Tuples)
 	}
 	twoWay := slices.DeleteFunc(slices.Clone(all), func(e conntrack.Entry) bool { return e.OneWay })
 	n.mu.Lock()
 	if n.x.isTarget() {
-		n.scanned = twoWay
+		n.scanned = all
 	}
 	for tuples := range expired {
 		delete(n.oneWay, tuples)

@@ -1,8 +1,10 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -20,19 +22,46 @@ func (t *Transfers) Receive(ctx context.Context, m Machine, live <-chan struct{}
 
 // Arrive completes the NAT of the guest's connections through Services on this node, and cuts those that its policy
 // forbids. Call it after closing live and before adding the route, so that no packet passes untranslated or forbidden.
-func (t *Transfers) Arrive(ctx context.Context, key model.AttachmentKey) {
+func (t *Transfers) Arrive(ctx context.Context, ep model.Endpoint) {
 	var found *entries
 	t.mu.Lock()
 	for _, x := range t.running {
-		if x.Endpoint.Key == key && closed(x.live) {
+		if x.Endpoint.Key == ep.Key && closed(x.live) {
 			found = x.entries
 		}
 	}
 	t.mu.Unlock()
 	if found != nil {
 		found.complete(ctx)
-		found.cutForbidden(ctx)
 	}
+	if !closed(t.cfg.Policy.Programmed()) { // a new agent evaluates all connections with its first rules
+		return
+	}
+	err := errNotScanned
+	if found != nil {
+		err = found.cutForbidden(ctx)
+	}
+	if errors.Is(err, errNotScanned) {
+		err = t.scanAndCut(ctx, ep)
+	}
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		t.cfg.Log.Warn("cannot check a machine's connections before its route; forbidden ones are cut after it",
+			"namespace", ep.Namespace, "pod", ep.Pod, "error", err)
+	}
+}
+
+// scanAndCut is cutForbidden without a receiver. It delays the route by a walk of the conntrack table.
+func (t *Transfers) scanAndCut(ctx context.Context, ep model.Endpoint) (err error) {
+	x := &transfer{Machine: Machine{Endpoint: ep}, node: t, log: t.cfg.Log}
+	if err := x.openEntries(); err != nil {
+		return err
+	}
+	defer x.entries.close(ctx)
+	x.entries.scanned, err = x.readEntries(ctx)
+	if err != nil {
+		return err
+	}
+	return x.entries.cutForbidden(ctx)
 }
 
 // receive serves the latest session, because an earlier one may belong to an agent that is gone.

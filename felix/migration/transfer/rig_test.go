@@ -220,7 +220,7 @@ func (m *migration) move() {
 	m.sh(m.guest, m.from.index, "ip link set port# nomaster")
 	m.sh(m.guest, m.to.index, "ip link set port# master eth0")
 	close(m.live)
-	m.to.Arrive(m.t.Context(), m.to.machine.Endpoint.Key)
+	m.to.Arrive(m.t.Context(), m.to.machine.Endpoint)
 	m.sh(m.to.ns, 0, "ip neigh flush dev calivm; ip route add @30 dev calivm")
 	poll.Until(m.t, "the source relays", func() bool {
 		return m.signals.Load() > 0 && strings.Contains(m.sh(m.from.ns, 0, "cat /proc/net/packet"), " 0003 ")

@@ -250,7 +250,7 @@ func TestOwnEntriesMeetPolicy(t *testing.T) {
 	})
 	target.denied.Store(uint32(port))
 	close(m.live)
-	target.Arrive(t.Context(), target.machine.Endpoint.Key)
+	target.Arrive(t.Context(), target.machine.Endpoint)
 	entries := r.entriesOf(target)
 	wrong := func(e conntrack.Entry) bool { return (e.Mark != 0) != (e.Destination.Port() == port) }
 	if len(entries) != 2 || slices.ContainsFunc(entries, wrong) {
@@ -381,4 +381,27 @@ func TestBadInput(t *testing.T) {
 	_, err = s.conn.Write([]byte{kindCopy, 0xff, 0xff, 0xff})
 	r.must(err)
 	r.awaitError(target, target.machine, "the limit is")
+}
+
+func TestArriveWithoutReceiver(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, false)
+	n := r.nodes[1]
+	oneWay := r.entry(3)
+	oneWay.OneWay = true
+	r.create(n, r.entry(1), r.entry(2), oneWay, r.entry(4))
+	arrive := func(denied uint16) {
+		n.denied.Store(uint32(denied))
+		n.Arrive(t.Context(), n.machine.Endpoint)
+		for _, e := range r.entriesOf(n) {
+			if (e.Mark != 0) != (e.First.Port() <= denied) {
+				t.Errorf("ports up to %d were denied: %+v", denied, e)
+			}
+		}
+	}
+	arrive(1)
+	(&migration{rig: r, from: n}).send()
+	r.awaitError(n, n.machine, "connection refused")
+	arrive(2)
+	arrive(3)
 }
