@@ -20,6 +20,7 @@ const (
 	Update                   // set state, timeout and mark
 	Loosen                   // stop the checks of the TCP window
 	Extend                   // Loosen, and set the timeout
+	Delete                   // delete the entry that has its original tuple
 
 	get
 	deleteOrig
@@ -112,7 +113,7 @@ func (e *encoder) edit(seq uint32, do Operation, x *Entry) {
 	switch do {
 	case get:
 		command = cmdGet
-	case deleteOrig, deleteReply:
+	case Delete, deleteOrig, deleteReply:
 		command = cmdDelete
 	case Create, Replace:
 		flags = unix.NLM_F_CREATE | unix.NLM_F_EXCL

@@ -120,10 +120,11 @@ func (x *transfer) maintain(ctx context.Context) {
 type receiver struct {
 	*transfer
 	*session
-	link   *link
-	result result // of the current full copy
-	lost   []conntrack.Tuples
-	resets chan resets
+	link    *link
+	result  result // of the current full copy
+	lost    []conntrack.Tuples
+	resets  chan resets
+	earlier *earlier // nil after the first full copy
 }
 
 func (x *transfer) serve(ctx context.Context, s *session) error {
@@ -133,12 +134,17 @@ func (x *transfer) serve(ctx context.Context, s *session) error {
 		return err
 	}
 	defer link.close()
+	before := &earlier{copied: map[conntrack.Tuples]bool{}}
+	if !closed(x.live) { // the source's copy begins after the answer, so it has each of these connections that is alive
+		before.entries, err = x.readEntries(ctx)
+		x.entries.warn(ctx, err)
+	}
 	if err := s.writeJSON(kindResult, result{}); err != nil {
 		return err
 	}
 	x.log.Info("receiving the connections of a migrating machine")
 	x.fail(nil)
-	r := &receiver{transfer: x, session: s, link: link, resets: make(chan resets, 1)}
+	r := &receiver{transfer: x, session: s, link: link, resets: make(chan resets, 1), earlier: before}
 	return s.run(ctx, r.signal, r.readMessages, r.reset)
 }
 
@@ -182,6 +188,7 @@ func (r *receiver) applyBatch(ctx context.Context, kind byte, body []byte) error
 	if err != nil {
 		r.result.Error = fmt.Sprintf("the target refused connections: %v", err)
 	}
+	r.noteCopied(ctx, &b)
 	if kind == kindEvents {
 		return nil
 	}

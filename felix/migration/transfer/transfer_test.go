@@ -405,3 +405,48 @@ func TestArriveWithoutReceiver(t *testing.T) {
 	arrive(2)
 	arrive(3)
 }
+
+// TestDeadEntries gives the target entries that the source lacks.
+func TestDeadEntries(t *testing.T) {
+	bothFamilies(t, func(t *testing.T, r *rig) {
+		target := r.nodes[1]
+		guest, pod, outside := r.addr(netGuest, 0), r.addr(netPods, 1), r.addr(netOutside, 1)
+		service, host := r.addr(netServices, 2), target.machine.Local
+		entry := func(port uint16, source, first, destination, replyTo netip.Addr) conntrack.Entry {
+			at := func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, port) }
+			e := r.entry(port)
+			e.Source, e.First, e.Destination, e.ReplyTo = at(source), at(first), at(destination), at(replyTo)
+			return e
+		}
+		waiting := entry(7, guest, service, pod, guest)
+		waiting.OneWay = true
+		r.create(r.nodes[0], r.entry(1), entry(2, guest, host, host, guest))
+		r.create(target,
+			r.entry(1),
+			entry(2, guest, host, outside, host), // the guest uses the target's NodePort
+			entry(3, outside, host, guest, host), // a client does
+			entry(4, pod, guest, guest, pod),
+			r.entry(5),
+			entry(6, guest, service, outside, guest),
+			waiting)
+		check := func(live chan struct{}, want ...uint16) {
+			m := &migration{rig: r, from: r.nodes[0], to: target, live: live}
+			m.receive()
+			m.send()
+			m.awaitCopies(2)
+			m.stopSend()
+			m.stopReceive()
+			var got []uint16
+			for _, e := range r.entriesOf(target) {
+				got = append(got, e.Source.Port())
+			}
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
+				t.Errorf("live is %v: the target has the ports %v, want %v", closed(live), got, want)
+			}
+		}
+		check(make(chan struct{}), 1, 2, 3, 4)
+		r.create(target, r.entry(8))
+		check(alreadyLive(), 1, 2, 3, 4, 8)
+	})
+}
