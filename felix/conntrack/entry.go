@@ -125,7 +125,7 @@ func (f *Flow) Entry() (e Entry, ok bool) {
 		Replied: status&statusSeenReply != 0,
 		Assured: status&statusAssured != 0,
 		Mark:    f.Mark,
-		OneWay:  replyZone == oneWayZone,
+		OneWay:  f.oneWay(),
 	}
 	if f.Zone != 0 || nested(f.orig, attrTupleZone) != nil || replyZone != 0 && !e.OneWay {
 		return e, false
@@ -154,6 +154,8 @@ func (f *Flow) Entry() (e Entry, ok bool) {
 	}
 	return e, true
 }
+
+func (f *Flow) oneWay() bool { return nlmsg.Big(nested(f.reply, attrTupleZone)) == oneWayZone }
 
 // tuple appends attrOrig or attrReply.
 func (e *encoder) tuple(direction uint16, x *Entry, from, to netip.AddrPort) {

@@ -202,6 +202,10 @@ func (j *Judge) Verdict(f *Flow) Verdict {
 		p.Names = j.Resolved(p.Src, p.Dst).All() // a connection outlives the TTL
 	}
 	allowed := trace.Allowed(j.prog, p)
+	localEnd := f.FromHost || f.ToHost || j.owners[p.Src] != "" || j.owners[p.Dst] != ""
+	if !allowed && localEnd && !f.oneWay() { // its packets take this path now
+		return Cut
+	}
 	// A flow of a standby workload either leads to the active one, or is a copy that waits for the switch.
 	p.In, p.Out = cmp.Or(j.standby[p.Src], in), cmp.Or(j.standby[p.Dst], out)
 	if (p.In != in || p.Out != out) && trace.Allowed(j.prog, p) != allowed {

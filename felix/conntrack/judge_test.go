@@ -283,3 +283,42 @@ func TestRoute(t *testing.T) {
 		}
 	}
 }
+
+// TestStandbyVerdict has a host endpoint that denies only the path to the active pod.
+func TestStandbyVerdict(t *testing.T) {
+	r := newRules(t)
+	for _, e := range []model.PolicyEndpoint{
+		{ID: model.PolicyEndpointID{Namespace: "red", Name: "vm"}, Interface: "cali3", Standby: true, Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.3")}},
+		{ID: model.PolicyEndpointID{Kind: model.EndpointHost, Name: "h"}, Interface: "eth0", Labels: map[string]string{"host": "yes"}},
+	} {
+		if err := r.SetEndpoint(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.flush(t)
+	fromGuest := flow("10.0.0.3:999", "10.0.0.1:80", "")
+	if got := r.Verdict(fromGuest); got != conntrack.Pass {
+		t.Errorf("without a policy: verdict %d", got)
+	}
+	// A copy from the outside passes the ingress rule on both paths.
+	err := r.SetPolicy(model.Policy{ID: model.PolicyID{Kind: model.PolicyGlobal, Name: "h"}, Tier: model.TierDefault,
+		Subject: model.Subject{Selector: "has(host)"}, ForIngress: true, ForEgress: true, ApplyOnForward: true,
+		Ingress: []model.Rule{{Action: model.RuleAllow, Protocol: model.ProtocolTCP,
+			Destination: model.EntityRule{Ports: []model.RulePort{{First: 81, Last: 81}}}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.flush(t)
+	fromHost := flow("10.9.0.1:999", "10.0.0.3:80", "")
+	fromHost.FromHost = true
+	for f, want := range map[*conntrack.Flow]conntrack.Verdict{
+		fromHost:                                conntrack.Cut,
+		fromGuest:                               conntrack.Cut,
+		flow("10.0.0.1:999", "10.0.0.3:80", ""): conntrack.Cut,
+		flow("10.7.0.1:999", "10.0.0.3:81", ""): conntrack.Leave,
+	} {
+		if got := r.Verdict(f); got != want {
+			t.Errorf("%s: verdict %d, want %d", f, got, want)
+		}
+	}
+}
