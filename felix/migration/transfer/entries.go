@@ -194,6 +194,8 @@ func (n *entries) prepare(ctx context.Context, found []conntrack.Entry) {
 	var edits []conntrack.Edit
 	for _, e := range found {
 		switch {
+		case e.OneWay && !e.DNAT() && n.x.has(e.Source.Addr()) && closed(n.x.live): // the guest has not left after all
+			edits = append(edits, conntrack.Edit{Do: conntrack.Delete, Entry: e})
 		case e.OneWay:
 			if n.x.isTarget() && e.DNAT() { // possibly of the previous agent
 				n.oneWay[e.Tuples] = e

@@ -450,3 +450,27 @@ func TestDeadEntries(t *testing.T) {
 		check(alreadyLive(), 1, 2, 3, 4, 8)
 	})
 }
+
+func TestFailureBeforeSwitch(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, false)
+	pairs := r.connectAll()
+	r.denyNew()
+	m := r.migrate(0)
+	m.awaitCopies(len(pairs))
+	m.stopSend()
+	m.stopReceive()
+
+	back := &migration{rig: r, from: m.to, to: m.from, live: alreadyLive()}
+	back.receive()
+	back.send()
+	back.awaitCopies(1)
+	back.stopSend()
+	back.stopReceive()
+	for _, e := range r.entriesOf(m.from) {
+		if e.OneWay && m.from.machine.has(e.Source.Addr()) {
+			t.Errorf("a one-way entry is left: %+v", e)
+		}
+	}
+	r.exchangeAll("after the failure", pairs, 0)
+}
