@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -74,8 +75,20 @@ func (f *flow) start() {
 			if f.send(); f.broken() != nil {
 				return
 			}
+			if f.backlogged() {
+				time.Sleep(10 * f.interval)
+			}
 		}
 	}()
+}
+
+// backlogged reports whether the last messages have no echo. At the full rate, an emulated guest might never catch up.
+func (f *flow) backlogged() bool {
+	const window = 25
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	first := len(f.messages) - window
+	return first >= 0 && !slices.ContainsFunc(f.messages[first:], func(m message) bool { return !m.echoed.IsZero() })
 }
 
 func (f *flow) send() {

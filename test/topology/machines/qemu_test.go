@@ -40,6 +40,7 @@ func realQEMU(t *testing.T) {
 		g := m.begin(t, []string{"n3", "n2", "n3", "n1"}[i%4])
 		g.advance(t, kubevirt.Running)
 		pauses = append(pauses, g.measure(t))
+		t.Logf("migration %d, %s: QEMU paused for %s", i+1, g, pauses[i])
 	}
 	t.Logf("%d connections survived %d migrations; none of %d forbidden probes passed", len(m.flows), *migrations, m.probes)
 	t.Logf("QEMU's pause, median/maximum in ms: %s", medianAndMax(pauses))
