@@ -54,6 +54,7 @@ func failedBeforeRARP(t *testing.T, m *machine) {
 // failedAfterRARP resumes the guest in the source, as libvirt does if the target fails after it has loaded the memory.
 // QEMU sends no RARP then.
 func failedAfterRARP(t *testing.T, m *machine) {
+	m.set(t, "felixconfigurations", "default", "liveMigrationRouteConvergenceTime", `"2s"`)
 	guest := m.guest.(*played)
 	g := m.begin(t, "n3").prepare(t)
 	g.move(t)
