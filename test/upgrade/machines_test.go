@@ -49,7 +49,7 @@ func TestPersistentAddresses(t *testing.T) {
 	ctx, c := t.Context(), newMixedCluster(t, newer)
 
 	// All of these addresses are in the block of n1.
-	idle, db, web := c.newMachine("idle", "n1"), c.newMachine("db", "n1"), c.newMachine("web", "n1")
+	idle, db, web := c.newMachine("idle"), c.newMachine("db"), c.newMachine("web")
 	c.must(idle.Stop(ctx))
 	replica := c.runReplica("n1", map[string]string{model.AnnotationPersistentAddresses: "true"})
 	c.await(replica, "vacant")
@@ -74,7 +74,7 @@ func TestPersistentAddresses(t *testing.T) {
 	c.restart(db, "n2", true)
 
 	t.Log("a machine from before the upgrade can migrate, and changes its address once")
-	early := c.newMachine("early", "n1")
+	early := c.newMachine("early")
 	c.endMigration(c.beginMigration(early, "n2", false))
 	early.addr = c.Sandbox(early.Pod).Address(false)
 	c.ping(client, early.addr)
@@ -286,10 +286,11 @@ func (c *mixedCluster) ping(from *lab.Pod, to netip.Addr) {
 	})
 }
 
-func (c *mixedCluster) newMachine(name, node string) machine {
+// newMachine starts a machine on n1.
+func (c *mixedCluster) newMachine(name string) machine {
 	m, err := c.kv.Create(c.t.Context(), kubevirt.Spec{Name: name})
 	c.must(err)
-	c.must(m.Start(c.t.Context(), node))
+	c.must(m.Start(c.t.Context(), "n1"))
 	return machine{m, c.Sandbox(m.Pod).Address(false)}
 }
 
