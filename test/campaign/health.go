@@ -1,9 +1,11 @@
 package campaign
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -46,6 +48,7 @@ type health struct {
 	links     linkHistory
 	sampled   time.Time // start of the last query
 	reason    error     // why the node is not converged
+	earlier   error     // the last reason, with its time
 	disturbed int       // faults that disable the agent right now
 	epoch     int       // counts the beginnings of such faults
 }
@@ -72,6 +75,9 @@ func (h *health) monitor(ctx context.Context) {
 		h.mu.Lock()
 		if h.disturbed == 0 && h.epoch == epoch {
 			h.set(now)
+		}
+		if err != nil {
+			h.earlier = fmt.Errorf("at %s: %w", began.Format(clock), err)
 		}
 		h.links.add(st.Links)
 		h.sampled, h.reason, h.reports = began, err, append(h.reports, reported)
@@ -118,12 +124,22 @@ func (h *health) routedByToRs(st status.Status) error {
 	}
 	for _, tor := range h.tors {
 		for _, addr := range st.Endpoints[i].Addresses {
-			if err := tor.Do(func() error { _, err := netlink.RouteGet(addr.AsSlice()); return err }); err != nil {
+			if err := tor.Do(func() error { return findRoute(addr) }); err != nil {
 				return fmt.Errorf("%s has no route to %s: %w", tor, addr, err)
 			}
 		}
 	}
 	return nil
+}
+
+// findRoute returns an error unless the main table has a route to the address. It lists the table, because RTM_GETROUTE
+// can return ENETUNREACH for an IPv6 route after another route with the same nexthop object was deleted.
+func findRoute(addr netip.Addr) error {
+	routes, err := netlink.RouteList(nil, choose(addr.Is4(), netlink.FAMILY_V4, netlink.FAMILY_V6))
+	if slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Dst != nil && r.Dst.Contains(addr.AsSlice()) }) {
+		return nil
+	}
+	return cmp.Or(err, errors.New("no prefix contains it"))
 }
 
 // set is called with mu held.
@@ -151,6 +167,9 @@ func (h *health) disturb() (end func()) {
 func (h *health) trouble() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.reason == nil && h.earlier != nil {
+		return fmt.Errorf("%s was converged at %s, but not %w", h.node, h.sampled.Format(clock), h.earlier)
+	}
 	if h.reason == nil {
 		return nil
 	}
