@@ -119,10 +119,11 @@ func (n *node) restart() {
 	n.publish()
 	ctx, cancel := context.WithCancel(n.t.Context())
 	n.stop = cancel
-	go n.m.Beside(task.Func("host", func(ctx context.Context) error {
+	agent := n.m.Beside(task.Func("host", func(ctx context.Context) error {
 		<-ctx.Done()
 		return nil
-	})).Run(ctx)
+	}))
+	go func() { _ = agent.Run(ctx) }() // the host task never fails
 }
 
 func (n *node) publish() {

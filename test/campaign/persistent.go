@@ -66,7 +66,8 @@ func onSet(apply func(*statefulSet, context.Context, *fault) error) func(context
 		s := &f.persistent.sets[f.draw(workloadsPerKind)]
 		s.faultMu.Lock()
 		defer s.faultMu.Unlock()
-		return f.applyTo(s.workload, func() error { return apply(s, ctx, f) })
+		f.applyTo(s.workload, func() error { return apply(s, ctx, f) })
+		return nil
 	}
 }
 
@@ -76,19 +77,19 @@ func onMachine(apply func(*machine, context.Context, *fault) error) func(context
 		m := &f.persistent.machines[f.draw(workloadsPerKind)]
 		m.faultMu.Lock()
 		defer m.faultMu.Unlock()
-		return f.applyTo(m.workload, func() error { return apply(m, ctx, f) })
+		f.applyTo(m.workload, func() error { return apply(m, ctx, f) })
+		return nil
 	}
 }
 
 // applyTo records an error before the next fault begins. That fault is skipped, because the workload may have no pod.
-func (f *fault) applyTo(w *workload, apply func() error) error {
+func (f *fault) applyTo(w *workload, apply func() error) {
 	f.workload = w
 	if f.failed.err() == nil {
 		if err := apply(); err != nil {
 			f.failed.add(fmt.Errorf("apply %s to %s: %w", f.kind.name, w.name, err))
 		}
 	}
-	return nil
 }
 
 // draw takes a choice from 0 to n-1 out of the fault's variant.
