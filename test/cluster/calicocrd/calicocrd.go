@@ -1,5 +1,6 @@
 // Package calicocrd installs stand-ins for the CRDs of crd.projectcalico.org/v1, for tests without Calico's programs.
 // Their schemas accept every field. Only IPAMBlock's is strict, so that it prunes the fields that Calico's CRD prunes.
+// It always has the field alternateOwnerAttrs of 3.32. Beside an older Calico, no pod gets a persistent address.
 package calicocrd
 
 import (
@@ -43,6 +44,7 @@ const (
       allocations: {type: array, items: {type: integer, nullable: true}},
       unallocated: {type: array, items: {type: integer}},
       attributes: {type: array, items: {type: object, properties: {
+        alternateOwnerAttrs: {type: object, additionalProperties: {type: string}},
         handle_id: {type: string}, secondary: {type: object, additionalProperties: {type: string}}}}},
       sequenceNumber: {type: integer, format: int64, default: 0},
       sequenceNumberForAllocation: {type: object, additionalProperties: {type: integer, format: int64}}}}}}`
