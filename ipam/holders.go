@@ -140,6 +140,17 @@ func (a *Allocator) leaving(b *Block, h *hold) bool {
 	return h.revision == b.Revision || b.Slots[b.Ordinal(h.addr)].HolderOn(a.cfg.Node) != nil
 }
 
+// staysIn reports whether the node has addresses in a block, apart from persistent ones whose release it is writing.
+// The snapshot can lose a borrowed block before that write returns. a.mu is held.
+func (a *Allocator) staysIn(block netip.Prefix) bool {
+	for _, h := range a.state.byBlock[block] {
+		if h.state != freeing || h.revision == "" {
+			return true
+		}
+	}
+	return false
+}
+
 // settlePersistent is settle for one address. It reports whether the address is persistent, and whether b must be
 // written. a.mu is held.
 func (a *Allocator) settlePersistent(b *Block, h *hold) (handled, changed bool) {

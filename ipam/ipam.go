@@ -288,7 +288,7 @@ func (a *Allocator) displaced(old, now *model.Snapshot) bool {
 		return true
 	}
 	return slices.ContainsFunc(old.Blocks, func(b model.Block) bool {
-		return len(a.state.byBlock[b.CIDR]) > 0 && !slices.ContainsFunc(now.Blocks, func(c model.Block) bool { return c.CIDR == b.CIDR && c.Node == b.Node })
+		return a.staysIn(b.CIDR) && !slices.ContainsFunc(now.Blocks, func(c model.Block) bool { return c.CIDR == b.CIDR && c.Node == b.Node })
 	})
 }
 

@@ -76,7 +76,11 @@ func (a *Announcer) refuse(node string, err error, now time.Time) {
 	}
 	r := a.refusals[node]
 	if now.Sub(r.logged) >= troubleLasts || reason(r.err) != why {
-		a.log.Warn("rejected a pod address notification; falling back to the Pod status", "node", node, "error", err)
+		log := a.log.Warn
+		if why == reasonAddress { // normal for an earlyPod; Trouble reports the others
+			log = a.log.Info
+		}
+		log("rejected a pod address notification; falling back to the Pod status", "node", node, "error", err)
 		r.logged = now
 	}
 	r.err, r.when = err, now
