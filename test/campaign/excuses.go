@@ -142,9 +142,7 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		// Each node must learn the new host route.
 		return excuse{stated: choose(e.kind == guestSwitch, statedGuestSwitch, statedWorkloadStart), loss: true, scope: workloadScope, until: converged, grace: repairTime, quiet: nodeQuiet}, true
 	case migration, migrationFailure:
-		// A ToR tries the detours through other nodes when a host route is demoted or withdrawn.
-		grace := repairTime + choose(e.kind == migration, elevationTime, 0)
-		return excuse{stated: statedHostRouteLoop, loss: true, scope: workloadScope, until: converged, grace: grace}.forTransit(others)
+		return hostRouteChange(e, others)
 	case policySwitch:
 		// Either verdict is right until all agents have applied the change.
 		return excuse{stated: statedPolicyChange, loss: true, forbidden: true, scope: switchedScope, until: ready, grace: repairTime + choose(e.podStream, streamSilence, 0)}, true
@@ -167,6 +165,20 @@ func excuseFor(e event, others []event) (excuse, bool) {
 		return excuse{stated: statedFlush, loss: true, forbidden: true, scope: policyScope, hosts: true, until: converged, grace: time.Second / 2, quiet: nodeQuiet}, true
 	}
 	return excuse{}, false
+}
+
+// hostRouteChange returns the excuse of a migration, which demotes and withdraws a host route.
+func hostRouteChange(e event, others []event) (excuse, bool) {
+	grace := repairTime + choose(e.kind == migration, elevationTime, 0)
+	// With transit, a ToR tries the detours through other nodes.
+	x, transit := excuse{stated: statedHostRouteLoop, loss: true, scope: workloadScope, until: converged, grace: grace}.forTransit(others)
+	if transit {
+		return x, true
+	}
+	// The two ToRs advertise each change at different times, so the route lacks one uplink for a moment.
+	x.stated = statedStrictMove
+	x.onlyIPv4 = true
+	return x, e.strict
 }
 
 // staleDetour returns the excuse of a drain during which another node could not withdraw its route between the ToRs.

@@ -103,6 +103,15 @@ func TestStaleDetour(t *testing.T) {
 	}
 }
 
+func TestMigrationWithStrictRPFilter(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		x, excused := excuseFor(event{kind: migration, strict: strict}, nil)
+		if excused != strict || !x.onlyIPv4 || x.forbidden {
+			t.Errorf("strict %t: excused %t by %+v", strict, excused, x)
+		}
+	}
+}
+
 func TestExcusedShare(t *testing.T) {
 	h := &host{}
 	denied := newProbe(traffic.NewConnections, h, h, "server", netip.AddrPortFrom(netip.IPv6Loopback(), portDenied))

@@ -20,6 +20,7 @@ var (
 	statedLostNames      = statement{"policy.md", "Changes and repairs", "closes the addresses of DNS names"}
 	statedRepair         = statement{"hosts.md", "Other network managers", "Packets can be lost"}
 	statedStrictDrain    = statement{"hosts.md", "Strict rp_filter", "when its drain begins or ends"}
+	statedStrictMove     = statement{"hosts.md", "Strict rp_filter", "when its host route changes"}
 	statedNewKey         = statement{"encryption.md", "Keys", "until it has read the new key"}
 	statedEgressMove     = statement{"egress.md", "Limits", "can lose packets to such an address of a holder"}
 	statedLostAnswers    = statement{"dns-policy.md", "Failures", "at that instant are lost"}
