@@ -72,9 +72,6 @@ func TestManual(t *testing.T) {
 	for _, page := range pages {
 		t.Run(strings.TrimSuffix(path.Base(page), ".md"), func(t *testing.T) {
 			switch page {
-			case "guides/flows.md":
-				// The recorder would report the closed connections of the earlier pages, and the preview would list them.
-				time.Sleep(conntrackTimeWait)
 			case "guides/encryption.md":
 				s.provideWireGuard(t)
 			case "guides/gitops.md":
@@ -84,9 +81,6 @@ func TestManual(t *testing.T) {
 		})
 	}
 }
-
-// conntrackTimeWait is the kernel's default lifetime of a closed TCP connection's entry.
-const conntrackTimeWait = 2 * time.Minute
 
 func (s *site) follow(t *testing.T, page string) {
 	for _, step := range steps(readPage(t, page)) {
