@@ -54,7 +54,7 @@ func (j *join) run(ctx context.Context, req model.AddressRequest) error {
 	if err := a.journal.commit(a.journal.last(), true); err != nil {
 		return err
 	}
-	if err := j.claim(ctx, j.holds[:len(p.create)]); err != nil {
+	if err := j.claim(ctx, j.holds[:len(p.create)], slots); err != nil {
 		return err
 	}
 	// With a fixed order the first block decides between two pods.
@@ -117,12 +117,18 @@ func (j *join) checkLocal(s placedSlot) error {
 	return nil
 }
 
-// claim returns nil if no other slot can get the handle in the families of the new addresses.
-func (j *join) claim(ctx context.Context, fresh []*hold) error {
+// claim writes a claim on each fresh address. It fails if the handle then has a slot that is neither fresh nor known.
+// That includes the other family, because two pods without a common address would both become holders.
+func (j *join) claim(ctx context.Context, fresh []*hold, known []placedSlot) error {
 	if len(fresh) == 0 {
 		return nil
 	}
+	expected := map[netip.Addr]bool{}
+	for _, s := range known {
+		expected[s.addr] = true
+	}
 	for _, h := range fresh {
+		expected[h.addr] = true
 		if err := j.a.editSlot(ctx, h.block, h.addr, j.addClaim); err != nil {
 			return err
 		}
@@ -132,7 +138,7 @@ func (j *join) claim(ctx context.Context, fresh []*hold) error {
 		return err
 	}
 	for _, s := range slots {
-		if slices.ContainsFunc(fresh, func(h *hold) bool { return h.addr.Is4() == s.addr.Is4() && h.addr != s.addr }) {
+		if !expected[s.addr] {
 			return errPending("another of its pods is allocating %s", s.addr)
 		}
 	}

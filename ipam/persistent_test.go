@@ -176,8 +176,19 @@ func TestPersistentMigration(t *testing.T) {
 
 // TestPersistentRace runs n2's whole ADD before each write of n1's.
 func TestPersistentRace(t *testing.T) {
-	for at := range 4 {
-		n1, n2 := pair(t)
+	t.Run("dual stack", func(t *testing.T) { raceForHandle(t, 2) })
+	t.Run("another family on each node", func(t *testing.T) {
+		on := func(node string) func(*model.Pool) {
+			return func(p *model.Pool) { p.NodeSelector = sel(t, "rack == '"+node+"'") }
+		}
+		raceForHandle(t, 1, pool(t, "a", "10.0.0.0/24", 28, on("n1")), pool(t, "b", "fd00::/120", 124, on("n2")))
+	})
+}
+
+// raceForHandle requires one winner with so many addresses. Each address takes two writes: the claim and the holder.
+func raceForHandle(t *testing.T, addresses int, pools ...model.Pool) {
+	for at := range 2 * addresses {
+		n1, n2 := pair(t, pools...)
 		h, writes := n1.hook(), 0
 		var second error
 		h.update = func(b *ipam.Block) error {
@@ -193,7 +204,7 @@ func TestPersistentRace(t *testing.T) {
 		}
 		n1.leave("a")
 		n2.leave("b")
-		n1.holders(2, "/")
+		n1.holders(addresses, "/")
 	}
 }
 
