@@ -46,6 +46,7 @@ func (s *scenario) watchAgents(ctx context.Context) {
 
 func (s *scenario) followSteps(ctx context.Context, n *cluster.Node, watcher *fsnotify.Watcher) {
 	var last string
+	var blocked bool
 	for {
 		select {
 		case <-ctx.Done():
@@ -64,11 +65,41 @@ func (s *scenario) followSteps(ctx context.Context, n *cluster.Node, watcher *fs
 		last = step
 		s.log.step("%s: %s", n, step)
 		s.killAt(n, step)
+		if block := step == "start-agent" && s.agents.killsAt("taken"); block != blocked {
+			s.blockBGP(ctx, n, block)
+			blocked = block
+		}
 		select {
 		case s.agents.moved[n] <- struct{}{}:
 		default:
 		}
 	}
+}
+
+// killsAt reports whether the next agent that reaches the step is killed.
+func (a *agents) killsAt(step string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.killed != nil && !a.killed[step]
+}
+
+// blockBGP adds or deletes rules that keep the node's sessions from starting. On a slow computer they would start
+// together with the step "taken". A kill before their first UPDATE loses packets (docs/reference/bgp.md, "A second restart").
+func (s *scenario) blockBGP(ctx context.Context, n *cluster.Node, block bool) {
+	script := "delete table inet block-bgp"
+	if block {
+		script = `table inet block-bgp {
+			chain output {
+				type filter hook output priority 0
+				oifname != "lo" tcp sport 179 drop
+				oifname != "lo" tcp dport 179 drop
+			}
+		}`
+	}
+	if _, err := n.Exec(ctx, "nft", script); err != nil {
+		s.fail("%s: nft: %v", n, err)
+	}
+	s.log.printf("%s: BGP is blocked: %t", n, block)
 }
 
 // recordedStep returns "" if the node has no record.
