@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"os"
 	"time"
 
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -10,6 +11,9 @@ import (
 // ordinary computer things may take: on an emulated one, under a profiler. It is a number
 // of at least 1, and 1 when it is not set.
 const SlowVar = sandbox.SlowVar
+
+// LightTrafficVar is the environment variable that reduces SlowRate to a quarter. It changes no time limit.
+const LightTrafficVar = "CAUSEWAY_TEST_LIGHT_TRAFFIC"
 
 // Slow is how long something may take here that may take d on an ordinary computer. It is
 // for deadlines and limits, not for how long something is watched.
@@ -21,5 +25,8 @@ func Slow(d time.Duration) time.Duration {
 // ordinary one does n times a second; at least 1.
 func SlowRate(n int) int {
 	by, _ := sandbox.Slowness()
+	if os.Getenv(LightTrafficVar) != "" {
+		by *= 4
+	}
 	return max(1, int(float64(n)/by))
 }

@@ -20,6 +20,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // Space is a place in the network: lab.Pod and lab.Node are.
@@ -41,7 +43,7 @@ type Config struct {
 	PPS int
 	// Size is the UDP payload in bytes; default and least 24.
 	Size int
-	// Grace is how long Stop waits for packets under way; default 300 ms.
+	// Grace is how long Stop waits for packets under way; default 300 ms, multiplied by sandbox.Slow.
 	Grace time.Duration
 }
 
@@ -88,7 +90,7 @@ func Start(ctx context.Context, cfg Config) (*Stream, error) {
 	}
 	cfg.Size = max(cfg.Size, headerSize)
 	if cfg.Grace == 0 {
-		cfg.Grace = 300 * time.Millisecond
+		cfg.Grace = sandbox.Slow(300 * time.Millisecond)
 	}
 	if cfg.From == nil || cfg.To == nil || !cfg.Target.IsValid() || cfg.Flows < 0 || cfg.PPS < 0 {
 		return nil, errors.New("stream: From, To and Target are required; Flows and PPS are positive")

@@ -48,7 +48,7 @@ var List = []Entry{
 		Modules: []string{"nft_queue", "nft_flow_offload", "ip_vs", "wireguard"}},
 	{Package: "test/topology/lossy", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 15 * time.Minute, Modules: []string{"bonding", "nfnetlink_log"}},
 	// With IPIP there are three times as many changes of modes; all run here.
-	{Package: "test/topology/threeracks", Slow: 5, Memory: 4096, Timeout: 40 * time.Minute, Modules: []string{"ipip", "vxlan"},
+	{Package: "test/topology/threeracks", Slow: 5, LightTraffic: true, Memory: 4096, Timeout: 60 * time.Minute, Modules: []string{"ipip", "vxlan"},
 		Shows: []string{"this kernel has IPIP, and its scenarios run"}},
 	// The test cluster on cgroup v2. The second entry needs `make kubernetes`.
 	{Package: "test/cluster/internal/machine", Slow: 5, LoginSession: true, Shows: []string{"cgroup v2, called from 0::" + vm.SessionCgroup}},

@@ -32,6 +32,8 @@ type Entry struct {
 	Timeout time.Duration
 	// Slow stretches the lab's deadlines (lab.SlowVar); default 1.
 	Slow float64
+	// LightTraffic reduces the packet rates further than Slow does (lab.LightTrafficVar).
+	LightTraffic bool
 	// Memory of the machine in MiB; default 2048. Written files count.
 	Memory int
 	// Serial runs parallel tests one at a time.
@@ -138,6 +140,9 @@ func (c Config) run(ctx context.Context, e Entry, kernel, binary string) result 
 	m.Stdout, m.Stderr = out, c.Output
 	if e.Slow != 0 {
 		m.Env = append(m.Env, fmt.Sprintf("%s=%g", lab.SlowVar, e.Slow))
+	}
+	if e.LightTraffic {
+		m.Env = append(m.Env, lab.LightTrafficVar+"=1")
 	}
 	begin := time.Now()
 	code, err := vm.Run(ctx, m)
