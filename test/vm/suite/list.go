@@ -13,7 +13,7 @@ var List = []Entry{
 	{Package: "felix/link"},
 	{Package: "felix/capacity"}, // newer kernels do not repeat a table in a dump
 	// Both backends; the modules are what iptables-legacy and what iptables-nft use.
-	{Package: "felix/iptables", Timeout: 40 * time.Minute, Modules: []string{
+	{Package: "felix/iptables", Slow: 5, Timeout: 40 * time.Minute, Modules: []string{
 		"ip_tables", "ip6_tables", "iptable_raw", "ip6table_raw", "iptable_nat", "ip6table_nat", "nf_tables", "nft_compat", "ip_vs"},
 		Shows: []string{"this kernel has ipip, and tunl0 sends"}},
 	// What needs IPVS or a flowtable; all else of this package any kernel shows.
