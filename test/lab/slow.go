@@ -12,7 +12,7 @@ import (
 // of at least 1, and 1 when it is not set.
 const SlowVar = sandbox.SlowVar
 
-// LightTrafficVar is the environment variable that reduces SlowRate to a quarter. It changes no time limit.
+// LightTrafficVar is the environment variable that reduces SlowRate to a tenth. It changes no time limit.
 const LightTrafficVar = "CAUSEWAY_TEST_LIGHT_TRAFFIC"
 
 // Slow is how long something may take here that may take d on an ordinary computer. It is
@@ -26,7 +26,7 @@ func Slow(d time.Duration) time.Duration {
 func SlowRate(n int) int {
 	by, _ := sandbox.Slowness()
 	if os.Getenv(LightTrafficVar) != "" {
-		by *= 4
+		by *= 10
 	}
 	return max(1, int(float64(n)/by))
 }
