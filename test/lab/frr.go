@@ -45,6 +45,7 @@ func (n *Node) frrDaemons() ([]*Daemon, error) {
 		d.argv = append(d.argv, strings.Fields(vars[name+"_options"])...)
 		if name == "zebra" {
 			d.ready = append(d.ready, "/run/frr/zserv.api")
+			d.argv = slowRouteRetention(d.argv)
 		} else {
 			d.after = []string{"zebra"}
 		}

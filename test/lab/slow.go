@@ -2,6 +2,8 @@ package lab
 
 import (
 	"os"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -29,4 +31,17 @@ func SlowRate(n int) int {
 		by *= 10
 	}
 	return max(1, int(float64(n)/by))
+}
+
+// slowRouteRetention applies Slow to the option "-K SECONDS" in zebra's arguments. After that time a restarted zebra
+// deletes the kernel routes that bgpd has not sent again. An emulated bgpd can need more than 30 s to send them.
+func slowRouteRetention(args []string) []string {
+	args = slices.Clone(args)
+	for i := 1; i < len(args); i++ {
+		if seconds, err := strconv.Atoi(args[i]); err == nil && args[i-1] == "-K" {
+			retention := Slow(time.Duration(seconds) * time.Second)
+			args[i] = strconv.Itoa(int(retention.Seconds()))
+		}
+	}
+	return args
 }
