@@ -90,7 +90,7 @@ const (
 	noCalico   fault = "calico-node does not start"
 	noImage    fault = "the registry is down"
 	noAgent    fault = "the agent has ended"
-	retaken    fault = "the agent has taken the node again" // until the label changes
+	retaken    fault = "the agent has taken the node again" // until the label changes from revert to take
 )
 
 // simulation is a cluster with Calico. The node a is a route reflector, and the node down is not Ready.
@@ -274,7 +274,7 @@ func (s *simulation) step(ctx context.Context) error {
 // agent returns a node's next status.
 func (s *simulation) agent(node string, old takeover.NodeStatus, request takeover.Request, calico bool) takeover.NodeStatus {
 	next := takeover.NodeStatus{Request: request, Pods: 7}
-	if request == takeover.Take && s.faults[node] == retaken {
+	if old.Request == takeover.Revert && request == takeover.Take && s.faults[node] == retaken {
 		delete(s.faults, node)
 	}
 	switch {
