@@ -259,7 +259,8 @@ func prepare() error {
 		}
 	}
 	// By syscall, so that children get it too: package os hands them what was before.
-	files := syscall.Rlimit{Cur: 1 << 20, Max: 1 << 20}
+	// The soft limit is that of causeway.service. FRR sizes the tables of each thread by it.
+	files := syscall.Rlimit{Cur: 1 << 16, Max: 1 << 20}
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return fmt.Errorf("limit of open files: %w", err)
 	}
