@@ -69,6 +69,10 @@ ip address add 2001:db8:18::1/64 dev hub nodad`)
 
 func (h hub) shell(t *testing.T, script string) { sandbox.In(t, string(h.Netns), "sh", "-ec", script) }
 
+// guestMemory is 160 MiB and two pages. If the size is a multiple of 64 pages, QEMU 7.2 clears its dirty bitmap without
+// a reset of the emulated TLB. A migration can then lose the guest's writes, and its kernel panics.
+const guestMemory = "163848k"
+
 // qemu is the hypervisor with a process for each pod. The memory travels through a Unix socket.
 type qemu struct {
 	dir       string
@@ -96,7 +100,7 @@ func (q *qemu) boot(t *testing.T, in *kubevirt.Binding) {
 	args, err := vm.Standalone(t.Context(), q.dir, programs, "virtio_pci", "virtio_net")
 	must(t, err)
 	console := filepath.Join(q.dir, "console")
-	q.args = append(args, "-m", "160",
+	q.args = append(args, "-m", guestMemory,
 		"-chardev", "file,id=console,append=on,path="+console, "-serial", "chardev:console",
 		"-netdev", "tap,id=tap,fd=3", "-device", "virtio-net-pci,netdev=tap,romfile=,mac="+in.MAC.String())
 	t.Cleanup(func() {
