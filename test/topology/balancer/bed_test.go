@@ -205,6 +205,21 @@ func (b *bed) awaitNextHop(t *testing.T, n *lab.Node, used bool, tors ...string)
 // With balanced, the pods must also see the client's address.
 func (b *bed) awaitPods(t *testing.T, balanced bool, targets ...target) {
 	t.Helper()
+	b.awaitPodsFrom(t, b.client, balanced, targets)
+}
+
+// awaitKubeProxies waits until the rules of each kube-proxy have the ready pods. They translate a node's own connections.
+// Until then kube-proxy can delete the conntrack entries of a ready pod's UDP flows, because it has an older list of pods.
+func (b *bed) awaitKubeProxies(t *testing.T) {
+	t.Helper()
+	tcp := slices.DeleteFunc(slices.Clone(targets), func(to target) bool { return to.network != "tcp" })
+	for _, n := range b.nodes {
+		b.awaitPodsFrom(t, client{in: n}, false, tcp)
+	}
+}
+
+func (b *bed) awaitPodsFrom(t *testing.T, from client, balanced bool, targets []target) {
+	t.Helper()
 	var want []string
 	for _, p := range b.pods {
 		if p.Ready() && !p.cutOff {
@@ -216,7 +231,7 @@ func (b *bed) awaitPods(t *testing.T, balanced bool, targets ...target) {
 	defer cancel()
 	must(t, each(targets, func(to target) error {
 		return fabric.Poll(ctx, fmt.Sprint("connections reach ", want), func() error {
-			pods, sources, err := b.client.sample(to, 20+10*len(want), probeTimeout)
+			pods, sources, err := from.sample(to, 20+10*len(want), probeTimeout)
 			switch {
 			case err != nil:
 				return err

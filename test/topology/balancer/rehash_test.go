@@ -36,6 +36,7 @@ const cutOffTime = 4 * time.Second
 func (r rehash) run(t *testing.T) {
 	r.random = rand.New(rand.NewPCG(r.seed, 0))
 	r.start(t, r.balanced, 1, 2, 1)
+	r.awaitKubeProxies(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	r.load = &load{balanced: r.balanced, client: r.client, done: ctx.Done(), timeout: hangTimeout, conns: map[*held]bool{}, opened: map[string]int{}}
 	if !r.balanced {
@@ -155,6 +156,7 @@ func (r rehash) scaleUp(t *testing.T) {
 		r.addPod(t, n)
 	}
 	r.publish(t)
+	r.awaitKubeProxies(t)
 	r.observe(t)
 }
 
@@ -179,6 +181,7 @@ func (r rehash) terminate(t *testing.T, pods ...*pod) {
 		p.Terminating = true
 	}
 	r.publish(t)
+	r.awaitKubeProxies(t)
 	r.observe(t)
 	r.load.finish(r.load.matching(func(h *held) bool {
 		return slices.ContainsFunc(pods, func(p *pod) bool { return p.name == h.pod })
@@ -193,6 +196,7 @@ func (r rehash) unready(t *testing.T) {
 	for _, notServing := range []bool{true, false} {
 		p.NotServing = notServing
 		r.publish(t)
+		r.awaitKubeProxies(t)
 		r.observe(t)
 	}
 }
