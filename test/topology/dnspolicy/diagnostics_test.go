@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/causeway-net/causeway/internal/status"
 )
 
 // prints waits until the output of causewayctl, which may fail, matches all regular expressions.
@@ -146,6 +148,8 @@ func TestLongDiagnostics(t *testing.T) {
 		rotating.resolve(t, bucket)
 		b.mock.Set(bucket, 3600, b.many(500)...)
 	}
+	// An earlier probe could be connected during the sweep, which would then keep its address.
+	b.await(t, "addresses are evicted", func(st status.Status) bool { return st.DNSPolicy.Evicted > 0 })
 	rotating.awaitDenied(t, first[0])
 	rotating.deniedBecause(t, first[0], "evicted", bucket+` was evicted \d+ s ago`)
 	b.prints(t, "dns | tail -1", `and \d+ more on n1`)
