@@ -63,11 +63,28 @@ func (b *bed) restarts(t *testing.T, c victim) {
 	for range 3 {
 		b.stop(t)
 		b.resume(t)
-		if os.Getenv("CAUSEWAY_TEST_VM") != "" {
-			b.settle(t) // under emulation, the agent's first write can exceed the longest delay of an answer
+		if os.Getenv("CAUSEWAY_TEST_VM") == "" {
+			c.learns(t)
+			continue
 		}
-		c.learns(t)
+		// Under emulation, the agent's first writes can exceed the longest delay of an answer.
+		b.settle(t)
+		c.learnsUnlessLate(t)
+		c.overTCP().learnsUnlessLate(t)
 	}
+}
+
+// learnsUnlessLate visits fresh addresses. It repeats a failed visit only if the agent has counted a late answer meanwhile.
+func (c client) learnsUnlessLate(t *testing.T) {
+	t.Helper()
+	wait.Succeeds(t, func() error {
+		before := c.bed.counters(t)
+		err := c.visitNew()
+		if after := c.bed.counters(t); err != nil && after.Late == before.Late {
+			t.Fatalf("%v, without a late answer; the agent has %+v", err, after)
+		}
+		return err
+	})
 }
 
 // killed sends SIGKILL right after an answer.
