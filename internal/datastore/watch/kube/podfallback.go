@@ -39,6 +39,8 @@ func (p *podSource) mustWatch(ctx context.Context) bool {
 
 	// An outage of the API server does not count against the replicas.
 	stale := min(time.Since(p.staleAt), time.Since(reachable))
+	// The other replicas were not tried while the agent kept its own.
+	tried := min(stale, time.Since(p.keptAt))
 	runs := replicaRuns(p.fault)
 	replicaCatchesUp := errors.Is(p.fault, errListing) || runs && afterOutage
 	waitedTooLong := (urgent || first) && stale >= maxUrgentWait
@@ -53,7 +55,7 @@ func (p *podSource) mustWatch(ctx context.Context) bool {
 		return true
 	case replicaCatchesUp && !waitedTooLong:
 		return false
-	case !urgent && stale < absence+spread: // a replica may be restarting
+	case !urgent && tried < absence+spread: // a replica may be restarting
 		return false
 	}
 	if !p.probeAPIServer(ctx) {

@@ -53,6 +53,7 @@ type podSource struct {
 	stopWatch func()     // returns when the watch has ended; nil unless it runs
 	fault     error      // why no stream is current
 	staleAt   time.Time  // since when neither source is current; zero otherwise
+	keptAt    time.Time  // when keepsReplica last prevented a switch
 	promptAt  time.Time  // since when the API server has answered all probes promptly
 
 	// The Source's mutex guards these.
@@ -172,6 +173,7 @@ func (p *podSource) sleep(ctx context.Context, timer <-chan time.Time) {
 // switchSource tries to get a current stream, and otherwise considers the watch.
 func (p *podSource) switchSource(ctx context.Context, access streamAccess) {
 	if p.keepsReplica() {
+		p.keptAt = time.Now()
 		return
 	}
 	if adopted := p.connect(ctx, access); adopted {
@@ -220,8 +222,9 @@ func (p *podSource) keepsReplica() bool {
 	connected := p.stream != nil && (replicaRuns(p.stream.fault) || errors.Is(p.stream.fault, errSilent))
 	stay := min(time.Duration(s.nodes.table.len())*stayPerNode, maxStay)
 	afterOutage := s.nodes.hadOutage && time.Since(s.nodes.reachable) < stay
+	recovered := connected && p.stream.currentAt.After(s.nodes.reachable) // so the outage is not the cause of its fault
 	urgent := time.Since(s.urgedAt) < urgentFor
-	return connected && afterOutage && !urgent
+	return connected && afterOutage && !recovered && !urgent
 }
 
 // connect tries the replicas, and reports whether the feed has a current stream. Otherwise it sets p.fault.

@@ -117,6 +117,40 @@ func TestKeepsReplica(t *testing.T) {
 	}
 }
 
+// A replica that freezes after it has recovered from an outage is replaced at once.
+func TestRecoveredReplicaIsNotKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := failedStream(t, errDisconnected, 0)
+		p.s.nodes.hadOutage = true
+		time.Sleep(time.Second)
+		p.endBatch(p.stream, podstream.Frame{State: podstream.Current, Version: 200})
+		p.setFault(p.stream, errSilent)
+		if p.keepsReplica() {
+			t.Error("the agent keeps a frozen replica that was current after the outage")
+		}
+	})
+}
+
+// The time for which an agent keeps its replica does not count as the absence of the other replicas.
+func TestFallbackAfterKeptReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := failedStream(t, errSilent, 0)
+		p.s.nodes.hadOutage = true
+		eachSecond.Until(t, "the agent tries other replicas", func() bool {
+			kept := p.keepsReplica()
+			if kept {
+				p.switchSource(t.Context(), streamAccess{})
+			}
+			return !kept
+		})
+		start := time.Now()
+		eachSecond.Until(t, "the watch starts", func() bool { return p.mustWatch(t.Context()) })
+		if got := int(time.Since(start).Seconds()); got != 24 {
+			t.Errorf("the watch starts %d s after the first attempt, want 24", got)
+		}
+	})
+}
+
 func TestDetectRestore(t *testing.T) {
 	p := failedStream(t, errOlder, 0)
 	for before, want := range map[uint64]uint64{200: 100, 50: 50} {

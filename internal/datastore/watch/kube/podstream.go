@@ -54,6 +54,8 @@ type podStream struct {
 	version uint64 // of the last current frame before the adoption
 	changed bool   // the feed has records that its version does not cover
 	fault   error  // why the stream is not current
+
+	currentAt time.Time // of the adoption, or of the last current frame after it
 }
 
 // open connects to a replica, and makes it the feed's source when it has delivered all pods.
@@ -133,6 +135,7 @@ func (p *podSource) adopt(c *podStream) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	p.stream = c // also in an ended feed, so that closeStream finds it
+	c.currentAt = time.Now()
 	p.streamed = c.table
 	p.displaced = nil
 	if p.ended {
@@ -210,6 +213,7 @@ func (p *podSource) endBatch(c *podStream, f podstream.Frame) {
 	}
 	p.setFault(c, stateFault(f.State))
 	if f.State == podstream.Current && !p.ended {
+		c.currentAt = time.Now()
 		p.restoreDisplaced()
 	}
 }
