@@ -58,6 +58,7 @@ func Load(kubeconfig, userAgent string) (*rest.Config, error) {
 	// The API server's priority and fairness is the limit that matters; the client's own
 	// (5 a second) delays bursts that cost nobody anything.
 	cfg.QPS, cfg.Burst = 100, 200
+	followCA(cfg)
 	return cfg, nil
 }
 
