@@ -200,8 +200,8 @@ const (
 	ipip4  = "-i cali+ -p ipencap -j DROP\n-p ipencap -m set ! --match-set cali40all-hosts-net src -m addrtype --dst-type LOCAL -j cali-encap-host"
 	vxlan4 = "-i cali+ -p udp -m udp --dport 4789 -j DROP\n-p udp -m udp --dport 4789 -m set ! --match-set cali40all-hosts-net src -m addrtype --dst-type LOCAL -j cali-encap-host"
 	vxlan6 = "-i cali+ -p udp -m udp --dport 4790 -j DROP\n-p udp -m udp --dport 4790 -m set ! --match-set cali60all-hosts-net src -m addrtype --dst-type LOCAL -j cali-encap-host"
-	drop4  = `-p udp -m u32 --u32 "0x0>>0x16&0x3c@0xc>>0x8=0x0:0xfff,0x1001:0xffffff" -j RETURN` + "\n-m recent --set --name cali40encap-drop --mask 255.255.255.255 --rsource -j DROP"
-	drop6  = `-p udp -m u32 --u32 "0x3&0xff=0x11&&0x34>>0x8=0x0,0x2:0xffffff" -j RETURN` + "\n-m recent --set --name cali60encap-drop --mask ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff --rsource -j DROP"
+	drop4  = `-p udp -m bpf --bytecode "6,177 0 0 0,64 0 0 12,116 0 0 8,21 1 0 4096,6 0 0 1,6 0 0 0" -j RETURN` + "\n-m recent --set --name cali40encap-drop --mask 255.255.255.255 --rsource -j DROP"
+	drop6  = `-p udp -m bpf --bytecode "7,48 0 0 6,21 0 4 17,32 0 0 52,116 0 0 8,21 1 0 1,6 0 0 1,6 0 0 0" -j RETURN` + "\n-m recent --set --name cali60encap-drop --mask ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff --rsource -j DROP"
 	// of hostTunnels
 	ownTunnels = "-s 203.0.113.5/32 -p ipencap -j RETURN\n-s 203.0.113.6/32 -d 192.0.2.10/32 -p ipencap -j RETURN\n-d 192.0.2.11/32 -p ipencap -j RETURN\n-j cali-encap-drop"
 

@@ -33,7 +33,7 @@ const (
 // not, the first fragment, which has the ports, is dropped, and the others come to nothing.
 //
 // Where the kernel cannot match sets, nobody's packets are taken: no tunnel works, and none is open.
-// Where it lacks u32 or recent, VXLAN of other VNIs is dropped, too, and nothing is listed; what needs them has a chain that
+// Where it lacks bpf or recent, VXLAN of other VNIs is dropped, too, and nothing is listed; what needs them has a chain that
 // changes with the VNI alone, since a chain that is refused stays as it was.
 func EncapGuard(g model.EncapGuard, host []model.HostTunnel, family Family, prefix, set, recent string) []Chain {
 	guard, own, drop := Chain{Name: EncapGuardChain}, Chain{Name: EncapHostChain}, Chain{Name: EncapDropChain}
@@ -64,7 +64,7 @@ func EncapGuard(g model.EncapGuard, host []model.HostTunnel, family Family, pref
 	if g.VXLANPort != 0 {
 		look("VXLAN", []string{"-p", "udp", "-m", "udp", "--dport", fmt.Sprint(g.VXLANPort)}, g.PodsVXLAN)
 		if g.VXLANVNI != 0 {
-			drop.Rules = append(drop.Rules, Rule{Match: []string{"-p", "udp", "-m", "u32", "--u32", otherVNI(g.VXLANVNI, family)}, Action: Return(), Comment: "another VNI"})
+			drop.Rules = append(drop.Rules, Rule{Match: otherVNI(family, g.VXLANVNI), Action: Return(), Comment: "another VNI"})
 		}
 	}
 	if len(guard.Rules) > 0 {
@@ -80,33 +80,6 @@ func wholeMask(f Family) string {
 		return "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"
 	}
 	return "255.255.255.255"
-}
-
-// otherVNI matches VXLAN packets (RFC 7348 section 5: the VNI is the second word's upper 24 bits) that
-// have another VNI, as iptables-save prints it. What is too short to tell, or has IPv6 extension
-// headers before UDP, does not match.
-func otherVNI(vni int, family Family) string {
-	at := vniAt(family)
-	const last = 1<<24 - 1
-	between := func(from, to int) string {
-		if from == to {
-			return fmt.Sprintf("0x%x", from)
-		}
-		return fmt.Sprintf("0x%x:0x%x", from, to)
-	}
-	at += between(0, vni-1)
-	if vni < last {
-		at += "," + between(vni+1, last)
-	}
-	return at
-}
-
-// vniAt is where u32 finds the VNI.
-func vniAt(family Family) string {
-	if family == IPv6 {
-		return "0x3&0xff=0x11&&0x34>>0x8="
-	}
-	return "0x0>>0x16&0x3c@0xc>>0x8=" // behind the IPv4 header, whose length is in its first byte, and UDP's 8 bytes
 }
 
 // EncapDropped counts the packets that the guard has dropped since its rules were written.

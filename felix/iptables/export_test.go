@@ -12,3 +12,5 @@ func (r *Reconciler) PokeResync() { r.loop.PokeResync() }
 func (r *Reconciler) Edit(t Table, set []Chain, del []string, hooks []Hook) {
 	r.edit(t, set, del, hooks)
 }
+
+var SameVNI, OtherVNI = sameVNI, otherVNI

@@ -1,7 +1,6 @@
 package iptables
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -101,12 +100,12 @@ func (s *ruleset) relayed() Chain {
 }
 
 // vxlan leaves VXLAN of another VNI to the host's own rules: EncapGuard lets anybody send it. Where the kernel
-// lacks u32 that has dropped it.
+// lacks xt_bpf that has dropped it.
 func (s *ruleset) vxlan() Chain {
 	all := []Rule{{Action: Accept()}}
 	c := Chain{Name: vxlanChain, Rules: all, Fallback: all}
 	if s.guard.VXLANVNI != 0 {
-		c.Rules = []Rule{{Match: []string{"-p", "udp", "-m", "u32", "--u32", vniAt(s.family) + fmt.Sprintf("%#x", s.guard.VXLANVNI)}, Action: Accept()}}
+		c.Rules = []Rule{{Match: sameVNI(s.family, s.guard.VXLANVNI), Action: Accept()}}
 	}
 	return c
 }

@@ -200,15 +200,10 @@ func (d dialect) icmp(m *policy.ICMPMatch, not bool) []string {
 	if !m.AnyCode {
 		value += "/" + strconv.Itoa(int(m.Code))
 	}
-	switch {
-	case d.family == IPv6:
+	if d.family == IPv6 {
 		return invert("-m", "icmp6", "--icmpv6-type", value)
-	case m.Type == 255: // which stands for any in the match of ICMP (icmp_type_code_match, net/ipv4/netfilter/ip_tables.c)
-		if m.AnyCode {
-			return invert("-m", "u32", "--u32", "0>>22&0x3c@0>>24=255")
-		}
-		return invert("-m", "u32", "--u32", fmt.Sprintf("0>>22&0x3c@0>>16=%d", 255<<8|int(m.Code)))
 	}
+	// The type 255 would match any type, but the validation of policies refuses it.
 	return invert("-m", "icmp", "--icmp-type", value)
 }
 

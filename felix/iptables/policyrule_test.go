@@ -123,7 +123,6 @@ func TestPolicyRules(t *testing.T) {
 		{IPv4, policy.Rule{Action: policy.Log, Log: &policy.LogOptions{Prefix: "x"}}, []string{`-j LOG --log-prefix "x " --log-level 5`}},
 		{IPv4, policy.Rule{Action: policy.Deny, Protocol: 1, ICMP: &policy.ICMPMatch{Type: 3, AnyCode: true}, NotICMP: &policy.ICMPMatch{Type: 3, Code: 1}},
 			[]string{"-p icmp -m icmp --icmp-type 3 -m icmp ! --icmp-type 3/1 -j DROP"}},
-		{IPv4, policy.Rule{Action: policy.Deny, Protocol: 1, NotICMP: &policy.ICMPMatch{Type: 255, Code: 1}}, []string{`-p icmp -m u32 ! --u32 "0>>22&0x3c@0>>16=65281" -j DROP`}},
 		{IPv6, policy.Rule{Action: policy.Deny, Protocol: 58, ICMP: &policy.ICMPMatch{Type: 128, AnyCode: true}}, []string{"-p ipv6-icmp -m icmp6 --icmpv6-type 128 -j DROP"}},
 		{IPv4, policy.Rule{Action: policy.Allow, Protocol: 6, Dst: policy.Peer{Ports: many}}, []string{
 			"-p tcp -m multiport --dports 0,10:11,20,30:31,40,50:51,60,70:71,80,90:91 -g cali-allow",

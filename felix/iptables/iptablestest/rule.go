@@ -35,7 +35,7 @@ var matches = map[string]extension{
 		tables: []iptables.Table{iptables.Raw, iptables.Mangle}},
 	"sctp":   {options: ports},
 	"set":    {options: map[string]int{"--match-set": 2}},
-	"u32":    {options: map[string]int{"--u32": 1}},
+	"bpf":    {options: map[string]int{"--bytecode": 1}},
 	"recent": {options: map[string]int{"--set": 0, "--name": 1, "--mask": 1, "--rsource": 0}},
 	"tcp":    {options: map[string]int{"--sport": 1, "--dport": 1, "--tcp-flags": 2, "--syn": 0}},
 	"udp":    {options: ports},
