@@ -61,7 +61,7 @@ func TestMissingModules(t *testing.T) {
 		t.Skip("this test unloads kernel modules; run make test-vm")
 	}
 	if i := slices.IndexFunc(moduleCases, func(c moduleCase) bool { return c.String() == os.Getenv(moduleCaseVar) }); i >= 0 {
-		newModuleNode(t, moduleCases[i]).check()
+		newModuleNode(t, moduleCases[i], moduleCases[i].allFeatures()).check()
 		return
 	}
 	for _, c := range moduleCases {
@@ -131,7 +131,18 @@ func (n *moduleNode) sh(format string, args ...any) string {
 	return sandbox.Run(n.t, "sh", "-ec", fmt.Sprintf(format, args...))
 }
 
-func newModuleNode(t *testing.T, c moduleCase) *moduleNode {
+// allFeatures returns a snapshot that uses all features.
+func (c moduleCase) allFeatures() *model.Snapshot {
+	snap := testSnapshot()
+	snap.Pools[0].VXLANMode, snap.Pools[0].IPIPMode = model.EncapAlways, model.EncapNever
+	snap.Pools = append(snap.Pools, model.Pool{CIDR: netip.MustParsePrefix("10.0.1.0/24"), BlockSize: 26, IPIPMode: model.EncapAlways, VXLANMode: model.EncapNever})
+	snap.Felix = model.Felix{IPTables: c.iptables, NFTables: c.iptables == "", NFTablesDisabled: c.iptables != "", FlowOffload: true}
+	snap.Felix.Egress.Support, snap.Felix.WireGuard.Devices[0].Enabled = model.EgressPerNamespace, true
+	snap.Egress, snap.EgressKnown, snap.BlocksKnown = []model.EgressAddress{{Addr: egressAddr, Holders: []string{"a"}}}, true, true
+	return snap
+}
+
+func newModuleNode(t *testing.T, c moduleCase, snap *model.Snapshot) *moduleNode {
 	n, outside := &moduleNode{t: t, moduleCase: c}, sandbox.NetNS(t)
 	n.sh(`ip link set lo up; ip link add eth0 up type veth peer eth0 netns %[1]s; ip address add 192.0.2.1/24 dev eth0; ip route add default via 192.0.2.2
 		ip -n %[1]s link set eth0 up; ip -n %[1]s address add 192.0.2.2/24 dev eth0; ip -n %[1]s address add %[2]s dev lo; ip -n %[1]s route add default via 192.0.2.1`,
@@ -146,12 +157,6 @@ func newModuleNode(t *testing.T, c moduleCase) *moduleNode {
 	n.d.Connect(Consumers{BGP: n, Keys: func([2]model.WireGuardEnd) error { return nil }, EgressPorts: func(string) error { return nil }})
 	runTasks(t, n.d)
 
-	snap := testSnapshot()
-	snap.Pools[0].VXLANMode, snap.Pools[0].IPIPMode = model.EncapAlways, model.EncapNever
-	snap.Pools = append(snap.Pools, model.Pool{CIDR: netip.MustParsePrefix("10.0.1.0/24"), BlockSize: 26, IPIPMode: model.EncapAlways, VXLANMode: model.EncapNever})
-	snap.Felix = model.Felix{IPTables: c.iptables, NFTables: c.iptables == "", NFTablesDisabled: c.iptables != "", FlowOffload: true}
-	snap.Felix.Egress.Support, snap.Felix.WireGuard.Devices[0].Enabled = model.EgressPerNamespace, true
-	snap.Egress, snap.EgressKnown, snap.BlocksKnown = []model.EgressAddress{{Addr: egressAddr, Holders: []string{"a"}}}, true, true
 	n.d.SetEgress(&model.EgressUpdate{PodsKnown: true, ClientsKnown: true})
 	n.d.Set(snap)
 	var tunnels [model.AddressedTunnels]netip.Addr

@@ -200,10 +200,12 @@ const (
 	ipip4  = "-i cali+ -p ipencap -j DROP\n-p ipencap -m set ! --match-set cali40all-hosts-net src -m addrtype --dst-type LOCAL -j cali-encap-host"
 	vxlan4 = "-i cali+ -p udp -m udp --dport 4789 -j DROP\n-p udp -m udp --dport 4789 -m set ! --match-set cali40all-hosts-net src -m addrtype --dst-type LOCAL -j cali-encap-host"
 	vxlan6 = "-i cali+ -p udp -m udp --dport 4790 -j DROP\n-p udp -m udp --dport 4790 -m set ! --match-set cali60all-hosts-net src -m addrtype --dst-type LOCAL -j cali-encap-host"
-	drop4  = `-p udp -m bpf --bytecode "6,177 0 0 0,64 0 0 12,116 0 0 8,21 1 0 4096,6 0 0 1,6 0 0 0" -j RETURN` + "\n-m recent --set --name cali40encap-drop --mask 255.255.255.255 --rsource -j DROP"
-	drop6  = `-p udp -m bpf --bytecode "7,48 0 0 6,21 0 4 17,32 0 0 52,116 0 0 8,21 1 0 1,6 0 0 1,6 0 0 0" -j RETURN` + "\n-m recent --set --name cali60encap-drop --mask ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff --rsource -j DROP"
+	vni4   = `-p udp -m bpf --bytecode "6,177 0 0 0,64 0 0 12,116 0 0 8,21 1 0 4096,6 0 0 1,6 0 0 0" -j RETURN` + "\n-j cali-encap-drop"
+	vni6   = `-p udp -m bpf --bytecode "7,48 0 0 6,21 0 4 17,32 0 0 52,116 0 0 8,21 1 0 1,6 0 0 1,6 0 0 0" -j RETURN` + "\n-j cali-encap-drop"
+	drop4  = "-m recent --set --name cali40encap-drop --mask 255.255.255.255 --rsource -j DROP"
+	drop6  = "-m recent --set --name cali60encap-drop --mask ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff --rsource -j DROP"
 	// of hostTunnels
-	ownTunnels = "-s 203.0.113.5/32 -p ipencap -j RETURN\n-s 203.0.113.6/32 -d 192.0.2.10/32 -p ipencap -j RETURN\n-d 192.0.2.11/32 -p ipencap -j RETURN\n-j cali-encap-drop"
+	ownTunnels = "-s 203.0.113.5/32 -p ipencap -j RETURN\n-s 203.0.113.6/32 -d 192.0.2.10/32 -p ipencap -j RETURN\n-d 192.0.2.11/32 -p ipencap -j RETURN\n-j cali-encap-vni"
 
 	set4 = "create cali40all-hosts-net hash:net family inet\nadd cali40all-hosts-net 192.0.2.1\nadd cali40all-hosts-net 192.0.2.2\n"
 	set6 = "create cali60all-hosts-net hash:net family inet6\nadd cali60all-hosts-net 2001:db8::/64\n"
@@ -234,6 +236,11 @@ func TestLife(t *testing.T) {
 	set(guard4, guard6)
 	h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+set6)
 
+	for i, want := range []string{vni4, vni6} {
+		if got := h.named(i, iptables.EncapVNIChain); got != want {
+			t.Errorf("other VNIs:\n%s\nwant\n%s", got, want)
+		}
+	}
 	if got := h.named(0, iptables.EncapDropChain); got != drop4 {
 		t.Errorf("dropped is\n%s\nwant\n%s", got, drop4)
 	}
@@ -365,6 +372,25 @@ func TestNoRecent(t *testing.T) {
 	}
 	if got := h.named(0, iptables.EncapDropChain); got != "-j DROP" {
 		t.Errorf("what is dropped:\n%s", got)
+	}
+	if got := h.named(0, iptables.EncapVNIChain); got != vni4 {
+		t.Errorf("other VNIs:\n%s\nwant\n%s", got, vni4)
+	}
+}
+
+// TestNoBPF checks that a kernel without xt_bpf drops all VNIs of strangers, and still lists their addresses.
+func TestNoBPF(t *testing.T) {
+	h := newHost(t)
+	h.lacks = "bpf"
+	g, _, _ := h.agent()
+	g.Set(guard4, model.EncapGuard{})
+	if err := wait(t, g); err != nil {
+		t.Fatal(err)
+	}
+	for chain, want := range map[string]string{iptables.EncapVNIChain: "-j cali-encap-drop", iptables.EncapDropChain: drop4} {
+		if got := h.named(0, chain); got != want {
+			t.Errorf("%s:\n%s\nwant\n%s", chain, got, want)
+		}
 	}
 }
 

@@ -73,7 +73,7 @@ func (t IPTables) Guard(ctx context.Context, guards [2]model.EncapGuard, host []
 		if active(guard) {
 			rules[i].Update(iptables.Raw, chains, nil)
 		} else {
-			rules[i].Update(iptables.Raw, chains[:1], []string{iptables.EncapHostChain, iptables.EncapDropChain})
+			rules[i].Update(iptables.Raw, chains[:1], []string{iptables.EncapHostChain, iptables.EncapVNIChain, iptables.EncapDropChain})
 		}
 	}
 	for i, guard := range guards {

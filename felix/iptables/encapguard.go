@@ -14,6 +14,7 @@ import (
 const (
 	EncapGuardChain = "cali-encap-guard"
 	EncapHostChain  = "cali-encap-host" // leaves the host's own tunnels alone
+	EncapVNIChain   = "cali-encap-vni"  // lets other VNIs pass
 	EncapDropChain  = "cali-encap-drop"
 )
 
@@ -33,10 +34,13 @@ const (
 // not, the first fragment, which has the ports, is dropped, and the others come to nothing.
 //
 // Where the kernel cannot match sets, nobody's packets are taken: no tunnel works, and none is open.
-// Where it lacks bpf or recent, VXLAN of other VNIs is dropped, too, and nothing is listed; what needs them has a chain that
-// changes with the VNI alone, since a chain that is refused stays as it was.
+// Without xt_bpf, VXLAN of other VNIs is dropped too. Without xt_recent, no source is listed. Each of these matches has
+// its own chain, because the kernel refuses a chain as a whole.
 func EncapGuard(g model.EncapGuard, host []model.HostTunnel, family Family, prefix, set, recent string) []Chain {
-	guard, own, drop := Chain{Name: EncapGuardChain}, Chain{Name: EncapHostChain}, Chain{Name: EncapDropChain}
+	guard := Chain{Name: EncapGuardChain}
+	own := Chain{Name: EncapHostChain}
+	vni := Chain{Name: EncapVNIChain, Optional: true}
+	drop := Chain{Name: EncapDropChain, Optional: true}
 	look := func(what string, match []string, pods bool) {
 		if !pods {
 			r := Rule{Match: append([]string{"-i", prefix + "+"}, match...), Action: Drop(), Comment: what + " of a pod's own making"}
@@ -64,15 +68,17 @@ func EncapGuard(g model.EncapGuard, host []model.HostTunnel, family Family, pref
 	if g.VXLANPort != 0 {
 		look("VXLAN", []string{"-p", "udp", "-m", "udp", "--dport", fmt.Sprint(g.VXLANPort)}, g.PodsVXLAN)
 		if g.VXLANVNI != 0 {
-			drop.Rules = append(drop.Rules, Rule{Match: otherVNI(family, g.VXLANVNI), Action: Return(), Comment: "another VNI"})
+			vni.Rules = append(vni.Rules, Rule{Match: otherVNI(family, g.VXLANVNI), Action: Return(), Comment: "another VNI"})
 		}
 	}
 	if len(guard.Rules) > 0 {
-		own.Rules = append(own.Rules, Rule{Action: Jump(EncapDropChain)})
+		own.Rules = append(own.Rules, Rule{Action: Jump(EncapVNIChain)})
+		vni.Fallback = []Rule{{Action: Jump(EncapDropChain)}}
+		vni.Rules = append(vni.Rules, vni.Fallback...)
 		drop.Rules = append(drop.Rules, Rule{Match: []string{"-m", "recent", "--set", "--name", recent, "--mask", wholeMask(family), "--rsource"}, Action: Drop()})
 		drop.Fallback = append(drop.Fallback, Rule{Action: Drop()})
 	}
-	return []Chain{guard, own, drop}
+	return []Chain{guard, own, vni, drop}
 }
 
 func wholeMask(f Family) string {

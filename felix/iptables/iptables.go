@@ -73,7 +73,7 @@ type Chain struct {
 	// version of the chain to keep, or an empty one. Where an empty chain would let packets through that
 	// must not pass, it is a rule that drops. Optional: the chain is then empty.
 	Fallback []Rule
-	// Optional: nobody needs more than Fallback, and that the kernel refuses Rules is no error of the Reconciler.
+	// Optional: Fallback is safe, so a refusal of Rules does not fail Wait. Status reports it as Degraded.
 	Optional bool
 	// Adopt: whoever decides on the chain has not spoken yet. What the kernel holds under
 	// its name stays as it is, and Rules are only what is made where it holds nothing. A

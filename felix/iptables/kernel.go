@@ -78,7 +78,7 @@ func newRestoreError(stderr string, script []byte) *RestoreError {
 			e.Lines = append(e.Lines, n)
 		}
 	}
-	var said []string
+	said := missingModules(stderr)
 	for l := range strings.Lines(stderr) {
 		l = strings.TrimSpace(l)
 		if l != "" && !strings.HasPrefix(l, "Try `") && !strings.HasPrefix(l, "#") {

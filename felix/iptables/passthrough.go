@@ -14,7 +14,12 @@ func Passthrough(family Family, prefix string, g model.EncapGuard, toHost model.
 	if toHost == model.EndpointToHostAccept {
 		hooks = append(hooks, appended("INPUT", "-i", prefix+"+"))
 	}
-	return TableState{IfUsed: true, Chains: []Chain{s.vxlan()}, Hooks: hooks}
+	// The guard in nftables lets other VNIs pass. Without xt_bpf, the host's firewall therefore decides on all VXLAN.
+	vxlan := Chain{Name: vxlanChain, Optional: true}
+	if g.VXLANVNI != 0 {
+		vxlan.Rules = s.vxlan().Rules
+	}
+	return TableState{IfUsed: true, Chains: []Chain{vxlan}, Hooks: hooks}
 }
 
 // appended returns a rule at the end of a built-in chain that accepts the matching packets.

@@ -103,7 +103,7 @@ func (s *ruleset) relayed() Chain {
 // lacks xt_bpf that has dropped it.
 func (s *ruleset) vxlan() Chain {
 	all := []Rule{{Action: Accept()}}
-	c := Chain{Name: vxlanChain, Rules: all, Fallback: all}
+	c := Chain{Name: vxlanChain, Rules: all, Fallback: all, Optional: true}
 	if s.guard.VXLANVNI != 0 {
 		c.Rules = []Rule{{Match: sameVNI(s.family, s.guard.VXLANVNI), Action: Accept()}}
 	}

@@ -235,6 +235,8 @@ type Status struct {
 	Watched bool    // the kernel tells of changes that others make
 	Err     error   // of the last round, all tables and refusals joined
 	Tables  map[Table]TableStatus
+	// Degraded has the refusals of optional chains, which are not in Err.
+	Degraded error
 }
 
 // TableStatus is one table's part of Status.
@@ -425,7 +427,10 @@ func (r *Reconciler) finish(wanted uint64, b Backend, err error) {
 	r.done, r.err = wanted, err
 	r.status.Backend = b
 	r.status.Tables = make(map[Table]TableStatus, len(r.tables))
-	for name, t := range r.tables {
+	var degraded []error
+	for _, name := range slices.Sorted(maps.Keys(r.tables)) {
+		t := r.tables[name]
+		degraded = append(degraded, t.refusals(true)...)
 		s := TableStatus{Chains: len(t.want), Rules: t.rules, Written: t.wrote, Err: t.err,
 			Refused: make(map[string]error, len(t.refused)), Pinned: map[string]string{}, unhooked: map[string]error{}}
 		if t.now != nil && t.idle() {
@@ -448,6 +453,7 @@ func (r *Reconciler) finish(wanted uint64, b Backend, err error) {
 		}
 		r.status.Tables[name] = s
 	}
+	r.status.Degraded = errors.Join(degraded...)
 	r.ended.Broadcast()
 }
 

@@ -251,7 +251,7 @@ func TestOptional(t *testing.T) {
 		if got := r.chain(iptables.Filter, "cali-more"); !slices.Equal(got, []string{"-j DROP"}) {
 			t.Errorf("in force is %q", got)
 		}
-		if st := rec.Status(); st.Err != nil || st.Tables[iptables.Filter].Refused["chain cali-more"] == nil {
+		if st := rec.Status(); st.Err != nil || st.Degraded == nil || st.Tables[iptables.Filter].Refused["chain cali-more"] == nil {
 			t.Errorf("status: %+v", st)
 		}
 	})

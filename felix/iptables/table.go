@@ -542,14 +542,22 @@ func (t *table) clean() {
 	}
 }
 
-// errs are the table's error and its refusals, sorted.
+// errs are the table's error and the refusals of its hooks and required chains.
 func (t *table) errs() []error {
 	var out []error
 	if t.err != nil {
 		out = append(out, fmt.Errorf("table %s: %w", t.name, t.err))
 	}
+	return append(out, t.refusals(false)...)
+}
+
+// refusals returns the refusals of the optional chains, or all other refusals, sorted.
+func (t *table) refusals(optional bool) []error {
+	var out []error
 	for _, o := range slices.SortedFunc(maps.Keys(t.refused), func(a, b owner) int { return cmp.Compare(a.String(), b.String()) }) {
-		if c := t.want[o.chain]; o.hooks || c == nil || !c.optional {
+		c := t.want[o.chain]
+		isOptional := !o.hooks && c != nil && c.optional
+		if isOptional == optional {
 			out = append(out, fmt.Errorf("table %s: %s: %w", t.name, o, t.refused[o].err))
 		}
 	}

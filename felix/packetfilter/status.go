@@ -50,7 +50,9 @@ func (f *Filter) Warnings() []string {
 		}
 	}
 	for _, r := range f.Rules {
-		warn(r, r.Status().Err)
+		status := r.Status()
+		warn(r, status.Err)
+		warn(r, status.Degraded)
 	}
 	select {
 	case <-f.chosen:
