@@ -75,6 +75,9 @@ func (o *sender) bindLink(name string) error {
 	if err == nil {
 		err = unix.BindToDevice(o.fd, name)
 	}
+	if errors.Is(err, unix.EPERM) {
+		return fmt.Errorf("link %s: single-hop BFD needs Linux 5.7 or later: %w", name, err)
+	}
 	if err != nil {
 		return fmt.Errorf("link %s: %w", name, err)
 	}

@@ -56,7 +56,11 @@ func Open(cfg Config) (*Socket, error) {
 		unix.SetsockoptInt(fd, unix.SOL_NETLINK, unix.NETLINK_CAP_ACK, 1),
 	)
 	for _, o := range cfg.Options {
-		err = errors.Join(err, unix.SetsockoptInt(fd, unix.SOL_NETLINK, o, 1))
+		optionErr := unix.SetsockoptInt(fd, unix.SOL_NETLINK, o, 1)
+		if errors.Is(optionErr, unix.ENOPROTOOPT) {
+			optionErr = fmt.Errorf("the kernel lacks option %d; Linux 4.20 or RHEL 8.2 is required: %w", o, optionErr)
+		}
+		err = errors.Join(err, optionErr)
 	}
 	if err = errors.Join(err, unix.Bind(fd, addr)); err == nil {
 		var own unix.Sockaddr
