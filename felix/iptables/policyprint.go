@@ -232,8 +232,11 @@ func portMatch(proto uint8, flag string, ports *model.PortRange) []string {
 	if ports.Last != ports.First {
 		text += ":" + strconv.Itoa(int(ports.Last))
 	}
-	if proto == model.ProtocolTCP || proto == model.ProtocolUDP {
-		return []string{"-m", protocol(proto), flag, text}
+	switch proto {
+	case model.ProtocolTCP:
+		return []string{"-m", "tcp", flag, text}
+	case model.ProtocolUDP:
+		return []string{"-m", "udp", flag, text}
 	}
 	return []string{"-m", "multiport", flag + "s", text}
 }
