@@ -28,6 +28,7 @@ func TestMissingExtensions(t *testing.T) {
 	for _, c := range []struct{ name, lacks, backend, warning string }{
 		{"RHEL-9", "u32", "iptables (nft)", ""},
 		{"RHEL-10", "[a-z0-9]+", "nftables", ""}, // without kernel-modules-extra
+		{"rpfilter", "rpfilter", "nftables", ""},
 		{"xt_bpf", "bpf", "iptables (nft)", "the kernel lacks xt_bpf"},
 		{"xt_recent", "recent", "iptables (nft)", "the kernel lacks xt_recent"},
 	} {

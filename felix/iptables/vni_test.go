@@ -82,7 +82,7 @@ func sendDatagram(to netip.AddrPort, payload string, options bool) error {
 	defer unix.Close(fd)
 	if options {
 		if err := unix.SetsockoptString(fd, level, option, padding); err != nil {
-			return fmt.Errorf("options: %s", err.Error()) // not wrapped, because EPERM means a match
+			return errors.New("options: " + err.Error()) // not wrapped, because EPERM means a match
 		}
 	}
 	return unix.Sendto(fd, []byte(payload), 0, addr)
