@@ -84,6 +84,7 @@ func buildWith(in Input, opt Options) (*model.Snapshot, map[passwordKey]string, 
 	b.sortIn()
 	b.nodes()
 	b.pools()
+	b.poolsInSubnets()
 	b.addresses()
 	b.s.Blocks = b.blocks()
 	homes := b.keepPools()
@@ -390,6 +391,7 @@ func (b *builder) bgp() {
 		*cfg = v.config
 		cfg.PrefixCommunities = v.prefixes
 		b.serviceOverlaps(o)
+		b.rangesInSubnets(o)
 		if v.password != nil {
 			password, err := b.password(o, v.password)
 			if err != nil {
