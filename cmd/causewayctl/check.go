@@ -39,7 +39,8 @@ and all problems. All files and directories are read as one set.
 It also lists the policy fields that release 0.4.0 and earlier ones enforced differently. Read these before an upgrade.
 
 The exit status is 1 if a file or object would be rejected, or if an object exceeds a limit of its CRD.
-For an Installation of Calico's operator, the equivalent objects, flags and Helm values are printed.`,
+For an Installation of Calico's operator, the equivalent objects, flags and Helm values are printed.
+For MetalLB's objects, the equivalent objects are printed, and each setting without an equivalent is listed.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := file.Check(args, watch.Options{Node: node, Policy: true})

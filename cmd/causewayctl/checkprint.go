@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// printManifests writes the objects as they were read, and the equivalents of Installations, as one YAML stream.
+// printManifests writes the objects as they were read, and the converted ones, as one YAML stream.
 func printManifests(w io.Writer, c checked) error {
 	read := map[model.Object]map[string]any{}
 	for _, o := range c.InForce {
@@ -40,7 +40,7 @@ func printManifests(w io.Writer, c checked) error {
 	return nil
 }
 
-// printEquivalent writes the objects of a converted Installation as YAML, and its settings as comments. An object
+// printEquivalent writes the objects of a conversion as YAML, and its settings as comments. An object
 // that is also in read is merged with it and removed from there, so that applying the output loses no field.
 func printEquivalent(w io.Writer, c file.Converted, read map[model.Object]map[string]any) error {
 	fmt.Fprintf(w, "# Equivalent of %s (%s)\n", c.Object, c.Source)
@@ -53,9 +53,14 @@ func printEquivalent(w io.Writer, c file.Converted, read map[model.Object]map[st
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(w, "# As Helm values:")
-	for line := range strings.Lines(string(values)) {
-		fmt.Fprint(w, "#   ", line)
+	if len(c.Settings) > 0 {
+		fmt.Fprintln(w, "# As Helm values:")
+		for line := range strings.Lines(string(values)) {
+			fmt.Fprint(w, "#   ", line)
+		}
+	}
+	for _, command := range c.Commands {
+		fmt.Fprintf(w, "# Also run this command. It replaces the existing values of these fields:\n#   %s\n", command)
 	}
 	for _, o := range c.Objects {
 		var object map[string]any
@@ -67,6 +72,9 @@ func printEquivalent(w io.Writer, c file.Converted, read map[model.Object]map[st
 			return err
 		}
 		source, key := c.Object.String(), model.Object{Kind: fmt.Sprint(object["kind"]), Name: o.GetName()}
+		if c.Complete {
+			delete(read, key)
+		}
 		if existing, ok := read[key]; ok {
 			spec := map[string]any{}
 			for _, from := range []map[string]any{existing, object} {

@@ -28,7 +28,7 @@ type Result struct {
 
 // Check reads files and directories as one datastore. It returns the objects that would be applied on the node
 // opt.Node, or on any node if that is empty. Unlike a Source, it rejects objects that exceed a limit of their CRD or
-// have an ambiguous number, and it converts Installations.
+// have an ambiguous number, and it converts Installations and MetalLB's objects.
 func Check(paths []string, opt watch.Options) (Result, error) {
 	opt.KeepContent = true
 	d := newFolder(opt)

@@ -312,7 +312,7 @@ func (d *document) read(m map[string]any, prefix, item string, listOf typeMeta, 
 	if elem, isList := strings.CutSuffix(kind, "List"); isList {
 		_, want, make := kindOf(elem, apiVersion, opt)
 		calicos := apiVersion == apiStored || isOperatorAPI(apiVersion) || apiVersion == apiV3 && elem == watch.KindNode
-		if kind == "List" && apiVersion == "v1" || calicos || make != nil && apiVersion == want {
+		if kind == "List" && apiVersion == "v1" || calicos || isMetalLBAPI(apiVersion) || make != nil && apiVersion == want {
 			d.list(m, prefix, item, typeMeta{elem, apiVersion}, opt)
 			return
 		}
@@ -344,6 +344,9 @@ func (d *document) read(m map[string]any, prefix, item string, listOf typeMeta, 
 		fail(".kind", "is missing; must be one of %s", strings.Join(kindNames(opt), ", "))
 	case isOperatorAPI(apiVersion):
 		v.foreign, v.problems = true, []model.Problem{operatorProblem(kind, opt)}
+	case isMetalLBAPI(apiVersion), isMetalLBConfigMap(m):
+		v.foreign = true
+		v.problems = metalLBProblems(kind, opt)
 	case make == nil:
 		v.foreign = true
 		p, mistyped := foreign(prefix, apiVersion, kind, opt)
