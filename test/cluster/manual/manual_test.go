@@ -29,6 +29,7 @@ var wait = flag.Duration("wait", time.Minute, "time until a command must have th
 
 // pages follow the tutorial in this order. The preview needs the flow records, and GitOps a cluster without Causeway.
 var pages = []string{
+	"guides/metallb.md",
 	"guides/services.md", "guides/ip-pools.md", "guides/network-policy.md", "guides/tiers.md", "guides/host-endpoints.md",
 	"guides/dns-policy.md", "troubleshooting/README.md", "troubleshooting/connections.md", "guides/flows.md",
 	"guides/policy-preview.md", "guides/monitoring.md", "guides/egress.md", "guides/backup.md", "guides/upgrade.md",
