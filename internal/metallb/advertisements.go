@@ -77,9 +77,11 @@ func (c *converter) community(text string) (value string, ok bool) {
 		}
 	}
 	value, large := strings.CutPrefix(value, "large:")
-	count, bits := 2, 16
+	count := 2
+	bits := 16
 	if large {
-		count, bits = 3, 32
+		count = 3
+		bits = 32
 	}
 	parts := strings.Split(value, ":")
 	for i, part := range parts {
