@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/events"
 
@@ -35,7 +39,7 @@ func (f LoopFunc) Setup(t *Term) error { return f(t) }
 type EventFunc func(about corev1.ObjectReference, eventType, reason, action, note string)
 
 // Term is one period of leadership. Its informers and tasks stop when the Lease is lost, so each term starts from
-// the state in the API server. Except for Event, its methods may only be called from [Loop.Setup].
+// the state in the API server. Except for Event and EventNow, its methods may only be called from [Loop.Setup].
 type Term struct {
 	Clients   *kubeapi.Clients
 	Namespace string // the controller's own namespace
@@ -84,10 +88,31 @@ const maxEventNote = 1024
 
 // Event records a Kubernetes event about an object. It truncates a note that is too long.
 func (t *Term) Event(about corev1.ObjectReference, eventType, reason, action, note string) {
-	if len(note) > maxEventNote {
-		note = note[:maxEventNote-3] + "..."
+	t.recorder.Eventf(&about, nil, eventType, reason, action, "%s", truncateNote(note))
+}
+
+// EventNow is Event for a namespaced object, but returns after the API server has responded. Event writes in the
+// background, loses events at the end of a term, and merges those that differ only in their note. A failure is logged.
+func (t *Term) EventNow(ctx context.Context, about corev1.ObjectReference, eventType, reason, action, note string) {
+	request, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
+	defer cancel()
+	event := &eventsv1.Event{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: about.Name + "-"},
+		EventTime:  metav1.NewMicroTime(t.Now()), ReportingController: Name, ReportingInstance: Name,
+		Regarding: about, Type: eventType, Reason: reason, Action: action, Note: truncateNote(note),
 	}
-	t.recorder.Eventf(&about, nil, eventType, reason, action, "%s", note)
+	_, err := t.Clients.Core.EventsV1().Events(about.Namespace).Create(request, event, metav1.CreateOptions{})
+	// A namespace that is being deleted accepts no events.
+	if err != nil && ctx.Err() == nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		t.Log.Warn("cannot record an event", "object", about.Namespace+"/"+about.Name, "note", event.Note, "error", err)
+	}
+}
+
+func truncateNote(note string) string {
+	if len(note) <= maxEventNote {
+		return note
+	}
+	return strings.ToValidUTF8(note[:maxEventNote-3], "") + "..."
 }
 
 // ready returns an error while a shared informer has not synced or a loop's ready check fails.
