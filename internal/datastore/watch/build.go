@@ -221,6 +221,7 @@ func (b *builder) pools() {
 		}
 		return cmp.Compare(cidr(x).Bits(), cidr(y).Bits())
 	})
+	b.poolObjects = b.withoutWidened(b.poolObjects)
 	var inForce []int // indexes of b.s.Pools, of which none overlaps another, by CIDR
 	for _, o := range b.poolObjects {
 		p := o.value.(model.Pool)
@@ -228,7 +229,7 @@ func (b *builder) pools() {
 		neighbours := inForce[max(0, at-1):min(len(inForce), at+1)]
 		if n := slices.IndexFunc(neighbours, func(i int) bool { return b.s.Pools[i].CIDR.Overlaps(p.CIDR) }); n >= 0 {
 			q := &b.s.Pools[neighbours[n]]
-			b.problem(o, false, ".spec.cidr", "is %q, which overlaps %q of IPPool %s, which was created earlier, holds more blocks or comes first by name; pools must not overlap", p.CIDR, q.CIDR, q.Name)
+			b.problem(o, false, ".spec.cidr", "is %q, which overlaps %q of IPPool %s, which was created earlier, holds more blocks or comes first by name; %s", p.CIDR, q.CIDR, q.Name, overlapRemedy(&p, q))
 			continue
 		}
 		inForce = slices.Insert(inForce, at, len(b.s.Pools))
