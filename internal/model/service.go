@@ -97,6 +97,8 @@ type Steering struct {
 type Service struct {
 	ID                                       ServiceID
 	ClusterIPs, ExternalIPs, LoadBalancerIPs []netip.Addr
+	// ProxiedIPs are the LoadBalancer addresses with ipMode Proxy. They are never advertised.
+	ProxiedIPs []netip.Addr
 	// Local is externalTrafficPolicy Local. Only nodes with an endpoint accept external traffic.
 	Local bool
 	// InternalLocal is internalTrafficPolicy Local. Only nodes with an endpoint accept packets for the cluster IPs.

@@ -113,10 +113,14 @@ func (c *checker) service(s *corev1.Service) any {
 	}
 	out.ClusterIPs = c.addresses(".spec.clusterIPs", cluster)
 	out.ExternalIPs = c.addresses(".spec.externalIPs", s.Spec.ExternalIPs)
-	var balanced []string
+	var balanced, proxied []string
 	for _, in := range s.Status.LoadBalancer.Ingress {
-		// With ipMode Proxy the load balancer rewrites the destination, so no service proxy handles this address.
-		if in.IP != "" && (in.IPMode == nil || *in.IPMode != corev1.LoadBalancerIPModeProxy) {
+		switch {
+		case in.IP == "":
+		case in.IPMode != nil && *in.IPMode == corev1.LoadBalancerIPModeProxy:
+			// The load balancer rewrites the destination, so no service proxy handles this address.
+			proxied = append(proxied, in.IP)
+		default:
 			balanced = append(balanced, in.IP)
 		}
 	}
@@ -125,6 +129,7 @@ func (c *checker) service(s *corev1.Service) any {
 	}
 	if s.Spec.Type == corev1.ServiceTypeLoadBalancer {
 		out.LoadBalancerIPs = c.addresses(".status.loadBalancer.ingress", balanced)
+		out.ProxiedIPs = c.addresses(".status.loadBalancer.ingress", proxied)
 	}
 	if len(out.LoadBalancerIPs)+len(out.ExternalIPs) > 0 {
 		out.Forwarding = c.forwarding(&s.Spec)
