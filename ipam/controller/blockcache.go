@@ -2,6 +2,7 @@ package controller
 
 import (
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -24,10 +25,11 @@ type entry struct {
 	obj           *v3.IPAMBlock
 	block         *ipam.Block // nil if obj is malformed; cidr still counts as claimed
 	cidr          netip.Prefix
-	nodes         []string               // the owner and all nodes with an address in the block
-	services      []types.NamespacedName // Services with an address in the block
-	egress        bool                   // an EgressGateway has an address in the block
-	vacant        map[int]string         // the handles of persistent addresses that no pod holds, by slot
+	nodes         []string                                     // the owner and all nodes with an address in the block
+	services      []types.NamespacedName                       // Services with an address in the block
+	users         map[netip.Addr]map[types.NamespacedName]user // the Services of each of those addresses
+	egress        bool                                         // an EgressGateway has an address in the block
+	vacant        map[int]string                               // the handles of persistent addresses that no pod holds, by slot
 	addressCounts addressCounts
 	wrote         time.Time // when this controller wrote this version; zero if it came from the watch
 }
@@ -85,13 +87,17 @@ func newEntry(o *v3.IPAMBlock) (*entry, error) {
 			e.vacant[i] = s.Handle
 		}
 		e.egress = e.egress || isEgress(s)
-		if name := s.Attrs[attrService]; name != "" && strings.HasPrefix(s.Handle, handlePrefix) {
-			e.services = append(e.services, types.NamespacedName{Namespace: s.Attrs[ipam.AttrNamespace], Name: name})
+		if users := usersOf(s); users != nil {
+			if e.users == nil {
+				e.users = map[netip.Addr]map[types.NamespacedName]user{}
+			}
+			e.users[b.Addr(i)] = users
+			e.services = slices.AppendSeq(e.services, maps.Keys(users))
 		}
 	}
 	slices.Sort(e.nodes)
 	e.nodes = slices.Compact(e.nodes)
-	slices.SortFunc(e.services, func(x, y types.NamespacedName) int { return strings.Compare(x.String(), y.String()) })
+	slices.SortFunc(e.services, compareKeys)
 	e.services = slices.Compact(e.services)
 	return e, nil
 }

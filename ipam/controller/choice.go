@@ -22,26 +22,49 @@ type choice struct {
 	addr  netip.Addr
 }
 
-// choose picks a free address that satisfies w. blocks must be all blocks of the cluster, sorted by address.
-func choose(w missingAddr, v *view, blocks []*entry, now time.Time) (choice, error) {
-	if w.addr.IsValid() {
-		return exact(w.pools[0], w.addr, blocks)
-	}
-	if w.prefer.IsValid() && !reserved(v.snap.Reservations, w.prefer) {
-		if pool := poolOf(v, w.prefer); pool != nil && pool.Allows(model.UseLoadBalancer) {
-			if c, err := exact(pool, w.prefer, blocks); err == nil {
+// choose picks a free address of the first pool that has one. blocks must be all blocks of the cluster, sorted by
+// address. It never picks a used address, and picks an undesirable one only if no pool has another.
+func choose(pools []*model.Pool, v *view, blocks []*entry, now time.Time, used, undesirable func(netip.Addr) bool) (choice, error) {
+	either := func(a netip.Addr) bool { return used(a) || undesirable(a) }
+	for _, skip := range []func(netip.Addr) bool{either, used} {
+		for _, pool := range pools {
+			if c, ok := anyOf(pool, loadBalancerAffinity, v, blocks, now, skip); ok {
 				return c, nil
 			}
 		}
 	}
 	var names []string
-	for _, pool := range w.pools {
-		if c, ok := anyOf(pool, loadBalancerAffinity, v, blocks, now); ok {
-			return c, nil
-		}
+	for _, pool := range pools {
 		names = append(names, pool.Name)
 	}
 	return choice{}, fmt.Errorf("%w in IPPool %v", errNoFreeAddress, names)
+}
+
+// resemblesSubnet reports whether a looks like the network or broadcast address of a /24, which some routers drop, or
+// like the Subnet-Router anycast address of a /64 (RFC 4291, section 2.6.1).
+func resemblesSubnet(a netip.Addr) bool {
+	if a.Is4() {
+		last := a.As4()[3]
+		return last == 0 || last == 255
+	}
+	return netip.PrefixFrom(a, 64).Masked().Addr() == a
+}
+
+// smallestBlock returns the longest prefix length of a block in the pool. A widened LoadBalancer pool inherits blocks of
+// any size, and fills the space around them with smaller ones. No route depends on those blocks.
+func smallestBlock(pool *model.Pool) int {
+	if pool.Allows(model.UseLoadBalancer) {
+		return pool.CIDR.Addr().BitLen()
+	}
+	return pool.BlockSize
+}
+
+// locate is exact for an address that Services may already have.
+func locate(pool *model.Pool, a netip.Addr, blocks []*entry) (choice, error) {
+	if c, ok := slotOf(blocks, a); ok {
+		return c, nil
+	}
+	return exact(pool, a, blocks)
 }
 
 // exact returns a as the choice if it is free. It ignores IPReservations, which only restrict automatic assignment.
@@ -56,21 +79,18 @@ func exact(pool *model.Pool, a netip.Addr, blocks []*entry) (choice, error) {
 		if s := e.block.Slots[e.block.Ordinal(a)]; s.Handle != "" {
 			return choice{}, fmt.Errorf("address %s is in use by %s", a, holder(s))
 		}
-		if e.cidr.Bits() != pool.BlockSize {
+		if e.cidr.Bits() != pool.BlockSize && !pool.Allows(model.UseLoadBalancer) {
 			return choice{}, fmt.Errorf("address %s is in block %s, but IPPool %s has blockSize %d; delete that block once it is unused", a, e.cidr, pool.Name, pool.BlockSize)
 		}
 		return choice{e, e.cidr, a}, nil
 	}
-	cidr, err := a.Prefix(pool.BlockSize)
-	if err != nil {
-		return choice{}, fmt.Errorf("IPPool %s: blockSize: %w", pool.Name, err)
-	}
-	for _, e := range blocks {
-		if e.cidr.IsValid() && e.cidr.Overlaps(cidr) {
-			return choice{}, fmt.Errorf("address %s: its block %s overlaps the block %s of another size", a, cidr, e.cidr)
+	for size := pool.BlockSize; size <= smallestBlock(pool); size++ {
+		cidr := netip.PrefixFrom(a, size).Masked()
+		if !slices.ContainsFunc(blocks, func(e *entry) bool { return e.cidr.Overlaps(cidr) }) {
+			return choice{nil, cidr, a}, nil
 		}
 	}
-	return choice{nil, cidr, a}, nil
+	return choice{}, fmt.Errorf("address %s: its block overlaps a block of another size than that of IPPool %s", a, pool.Name)
 }
 
 // holder describes the owner of an allocated slot, for error messages.
@@ -89,23 +109,22 @@ func holder(s ipam.Slot) string {
 }
 
 // anyOf picks the longest-unused address in one of the pool's blocks with this affinity. If there is none, it picks
-// the first unreserved address of an unclaimed block.
-func anyOf(pool *model.Pool, affinity string, v *view, blocks []*entry, now time.Time) (choice, bool) {
+// the first address of an unclaimed block. It omits reserved addresses, and those for which skip is true.
+func anyOf(pool *model.Pool, affinity string, v *view, blocks []*entry, now time.Time, skip func(netip.Addr) bool) (choice, bool) {
+	available := func(a netip.Addr) bool { return pool.CIDR.Contains(a) && !reserved(v.snap.Reservations, a) && !skip(a) }
 	var taken []netip.Prefix
 	for _, e := range blocks {
 		if !e.cidr.IsValid() || !e.cidr.Overlaps(pool.CIDR) {
 			continue
 		}
 		taken = append(taken, e.cidr)
-		if e.block == nil || e.block.Affinity != affinity || e.cidr.Bits() != pool.BlockSize {
+		if e.block == nil || e.block.Affinity != affinity || e.cidr.Bits() != pool.BlockSize && !pool.Allows(model.UseLoadBalancer) {
 			continue
 		}
 		for _, i := range e.block.Unallocated {
-			a := e.block.Addr(i)
-			if coolingDown(e.block.Slots[i], v.cooldown(), now) || reserved(v.snap.Reservations, a) || !pool.CIDR.Contains(a) {
-				continue
+			if a := e.block.Addr(i); !coolingDown(e.block.Slots[i], v.cooldown(), now) && available(a) {
+				return choice{e, e.cidr, a}, true
 			}
-			return choice{e, e.cidr, a}, true
 		}
 	}
 	for _, r := range v.snap.Reservations {
@@ -113,18 +132,20 @@ func anyOf(pool *model.Pool, affinity string, v *view, blocks []*entry, now time
 			taken = append(taken, r)
 		}
 	}
-	for {
-		cidr, ok := firstGap(pool.CIDR, pool.BlockSize, taken)
+	for size := pool.BlockSize; size <= smallestBlock(pool); {
+		cidr, ok := firstGap(pool.CIDR, size, taken)
 		if !ok {
-			return choice{}, false
+			size++
+			continue
 		}
 		for a := cidr.Addr(); cidr.Contains(a); a = a.Next() {
-			if !reserved(v.snap.Reservations, a) {
+			if available(a) {
 				return choice{nil, cidr, a}, true
 			}
 		}
-		taken = append(taken, cidr) // smaller reservations cover the whole block
+		taken = append(taken, cidr)
 	}
+	return choice{}, false
 }
 
 // firstGap returns the first block of a pool that overlaps none of taken.

@@ -65,6 +65,7 @@ type egressAssigner struct {
 	log       *slog.Logger
 	clients   *kubeapi.Clients
 	allocator allocator
+	services  serviceCache
 	view      func() *view
 	event     controller.EventFunc
 	// gateways is not shared: the term must not wait for a CRD or a right that an upgrade has not installed yet.
@@ -77,7 +78,8 @@ type egressAssigner struct {
 
 func newEgressAssigner(t *term) *egressAssigner {
 	a := &egressAssigner{
-		log: t.Log, clients: t.Clients, allocator: newAllocator(t), view: t.view, event: t.Event, counted: make(chan struct{}, 1),
+		log: t.Log, clients: t.Clients, allocator: newAllocator(t), services: serviceCache{t.services.GetIndexer()},
+		view: t.view, event: t.Event, counted: make(chan struct{}, 1),
 		gateways: controller.NewInformer(&api.EgressGateway{}, controller.DropManagedFields, t.Clients.EgressGateways(metav1.NamespaceAll).Source(nil)),
 	}
 	a.pools.Store(new([]netip.Prefix))

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/egress"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/serviceaddr"
 	"github.com/causeway-net/causeway/ipam"
 )
 
@@ -151,7 +152,7 @@ func (s *assignment) family(ctx context.Context, v6 bool, held []netip.Addr) ([]
 		var refused refusal
 		a, err := s.allocateAny(ctx, pools)
 		if errors.As(err, &refused) {
-			s.problems.add(reasonNoFreeAddress, "%d of %d %s addresses are missing: %v", want-len(keep), replicas, family(pools[0].CIDR.Addr()), err)
+			s.problems.add(reasonNoFreeAddress, "%d of %d %s addresses are missing: %v", want-len(keep), replicas, serviceaddr.Family(pools[0].CIDR.Addr()), err)
 			break
 		} else if err != nil {
 			return nil, err
@@ -176,10 +177,13 @@ func (p *egressPass) closed(pool *model.Pool) error {
 	return nil
 }
 
-// conflict returns an error if a is the address of a node or in one of the Service ranges.
+// conflict returns an error if a is the address of a node or a Service, or is in one of the Service ranges.
 func (p *egressPass) conflict(a netip.Addr, services []netip.Prefix) error {
 	if node, ok := p.cluster.nodeAddrs[a]; ok {
 		return fmt.Errorf("address %s belongs to Node %s; use another address", a, node)
+	}
+	if users := p.assigner.services.claiming(claimStatus + a.String()); len(users) > 0 {
+		return fmt.Errorf("address %s is in use by Service %s; use another address", a, keyOf(users[0]))
 	}
 	if i := slices.IndexFunc(services, func(r netip.Prefix) bool { return r.Contains(a) }); i >= 0 {
 		return fmt.Errorf("address %s is in the Service range %s; use a pool outside the Service ranges", a, services[i])
@@ -241,7 +245,7 @@ func (s *assignment) allocateAny(ctx context.Context, pools []*model.Pool) (neti
 		}
 		overlaps := only(services, pool.CIDR.Overlaps)
 		v := s.view.reserving(append(only(s.claimed, pool.CIDR.Overlaps), overlaps...))
-		if c, ok := anyOf(pool, egressAffinity, v, s.assigner.allocator.blockCache.all(), s.assigner.allocator.now()); ok {
+		if c, ok := anyOf(pool, egressAffinity, v, s.assigner.allocator.blockCache.all(), s.assigner.allocator.now(), s.assigner.services.uses); ok {
 			return c.addr, s.allocate(ctx, c)
 		}
 		if len(overlaps) > 0 {

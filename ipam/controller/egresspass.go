@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-net/causeway/internal/egress"
 	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/serviceaddr"
 )
 
 // The condition of an EgressGateway and its reasons. reasonInvalid and reasonNoFreeAddress apply too.
@@ -167,7 +168,7 @@ func (p *egressPass) place(g *api.EgressGateway, addresses []netip.Addr, found *
 		p.count(holders, 1)
 		out = append(out, api.Address{Address: addr.String(), Nodes: holders})
 
-		eligible := fmt.Sprintf("match spec.template.spec and have an %s address", family(addr))
+		eligible := fmt.Sprintf("match spec.template.spec and have an %s address", serviceaddr.Family(addr))
 		switch want := egress.NodesPerAddress(g); {
 		case len(holders) == 0:
 			found.add(reasonNoNodes, "no nodes %s, so the traffic of clients is dropped; label a node or change the selection", eligible)

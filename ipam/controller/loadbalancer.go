@@ -3,9 +3,9 @@ package controller
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,40 +15,60 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/tools/cache"
 
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/ipam"
 )
 
-// assigner assigns addresses to Services of type LoadBalancer. The IPAMBlocks are the source of truth. An address is
-// allocated in its block before it appears in the Service's status, and is freed only after it was removed from the
-// status.
+// The reasons of a Service's events.
+const (
+	reasonAddressAssigned = "AddressAssigned"
+	reasonAddressChanged  = "AddressChanged"
+	reasonAddressAdopted  = "AddressAdopted"
+	reasonAddressReleased = "AddressReleased"
+	reasonProblem         = "LoadBalancerAddress"
+)
+
+// assigner assigns addresses to Services of type LoadBalancer. Clients use the addresses in a Service's status, so the
+// IPAMBlocks follow the status (I9). A new address is allocated in its block before it appears in the status, and an
+// address is freed only after it has left the status.
 type assigner struct {
 	*controller.Worker
 	log        *slog.Logger
 	core       kubernetes.Interface
 	allocator  allocator
 	blockCache *blockCache
-	services   cache.Store
+	services   serviceCache
 	view       func() *view
 	mode       func() string
-	event      controller.EventFunc
+	event      func(ctx context.Context, about corev1.ObjectReference, eventType, reason, action, note string)
 	now        func() time.Time
-	counts     *counters
+
+	states map[types.NamespacedName]*serviceState // only the worker uses it
 
 	mu      sync.Mutex
-	pending map[string]string // key of each Service that is missing an address → last reported reason
+	pending map[types.NamespacedName]bool // the Services that are missing an address
+}
+
+// serviceState is what one term remembers about a LoadBalancer Service.
+type serviceState struct {
+	uid types.UID
+	// accepted has the digests for addresses that no block records, such as those of another load balancer.
+	accepted  map[corev1.IPFamily]string
+	reported  string // the last problems
+	writes    int    // recent writes of the status without an edit of the request
+	lastWrite time.Time
 }
 
 func newAssigner(t *term) *assigner {
 	a := &assigner{
-		log: t.Log, core: t.Clients.Core, allocator: newAllocator(t), blockCache: t.blockCache, services: t.services.GetStore(),
-		view: t.view, mode: t.mode, event: t.Event, now: t.Now, counts: t.counts, pending: map[string]string{},
+		log: t.Log, core: t.Clients.Core, allocator: newAllocator(t), blockCache: t.blockCache, services: serviceCache{t.services.GetIndexer()},
+		view: t.view, mode: t.mode, event: t.EventNow, now: t.Now,
+		states: map[types.NamespacedName]*serviceState{}, pending: map[types.NamespacedName]bool{},
 	}
 	a.Worker = controller.NewWorker("load balancer addresses", t.Log, a.reconcile)
 	return a
@@ -72,13 +92,22 @@ func (a *assigner) queueAll() {
 	}
 }
 
-// serviceChanged is called when a Service is added, updated or deleted.
+// serviceChanged is called when a Service is added, updated or deleted. It also queues the Services that share an
+// address with it, and the pending ones if it may have freed an address or allowed sharing.
 func (a *assigner) serviceChanged(old, now *corev1.Service) {
 	for _, svc := range []*corev1.Service{old, now} {
-		if svc != nil && svc.Spec.Type == corev1.ServiceTypeLoadBalancer {
-			a.Add(keyOf(svc).String())
-			return
+		if svc == nil || svc.Spec.Type != corev1.ServiceTypeLoadBalancer {
+			continue
 		}
+		a.Add(keyOf(svc).String())
+		for _, addr := range published(svc) {
+			for _, other := range a.services.sharers(svc, addr) {
+				a.Add(keyOf(other).String())
+			}
+		}
+	}
+	if old != nil && len(published(old))+len(old.Spec.ExternalIPs) > 0 {
+		a.queuePending(func(types.NamespacedName) bool { return true })
 	}
 }
 
@@ -97,170 +126,138 @@ func (a *assigner) blockChanged(old, now *entry) {
 			a.Add(s.String())
 		}
 	}
+	a.queuePending(func(key types.NamespacedName) bool { return loadBalancerBlock || a.requestsAddrIn(key, block.cidr) })
+}
+
+func (a *assigner) queuePending(affected func(types.NamespacedName) bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for key := range a.pending {
-		if loadBalancerBlock || a.requestsAddrIn(key, block.cidr) {
-			a.Add(key)
+		if affected(key) {
+			a.Add(key.String())
 		}
 	}
 }
 
 // requestsAddrIn reports whether a Service requests a specific address in block, which may belong to a node.
-func (a *assigner) requestsAddrIn(key string, block netip.Prefix) bool {
-	obj, exists, _ := a.services.GetByKey(key)
-	if !exists {
-		return false
-	}
-	svc := obj.(*corev1.Service)
-	w, err := parseRequest(svc.Annotations)
-	if err == nil {
-		err = w.addLoadBalancerIP(svc, nil)
-	}
-	return err == nil && slices.ContainsFunc(w.addrs, block.Contains)
-}
-
-// held returns the addresses allocated to the Service named key. mine have the given handle. stale have another
-// handle, and belong to an earlier Service with the same name.
-func (a *assigner) held(key types.NamespacedName, handle string) (mine, stale []holding) {
-	for _, e := range a.blockCache.ofService(key) {
-		for i, s := range e.block.Slots {
-			if !strings.HasPrefix(s.Handle, handlePrefix) || s.Attrs[attrService] != key.Name || s.Attrs[ipam.AttrNamespace] != key.Namespace {
-				continue
-			}
-			h := holding{e.obj.Name, e.block.Addr(i)}
-			if s.Handle == handle {
-				mine = append(mine, h)
-			} else {
-				stale = append(stale, h)
-			}
-		}
-	}
-	return mine, stale
+func (a *assigner) requestsAddrIn(key types.NamespacedName, block netip.Prefix) bool {
+	svc := a.services.get(key)
+	return svc != nil && slices.ContainsFunc(slices.Collect(maps.Values(requestOf(svc).Addrs)), block.Contains)
 }
 
 func (a *assigner) reconcile(ctx context.Context, name string) (time.Duration, error) {
-	namespace, n, _ := strings.Cut(name, "/")
-	key := types.NamespacedName{Namespace: namespace, Name: n}
-	obj, exists, _ := a.services.GetByKey(name)
-	if !exists {
-		a.clearPending(name)
-		_, stale := a.held(key, "")
-		return 0, a.release(ctx, key, stale)
-	}
-	svc := obj.(*corev1.Service)
-	mine, stale := a.held(key, handleOf(svc))
-	if err := a.release(ctx, key, stale); err != nil {
-		return 0, err
-	}
-	ours, explicit := managed(svc, a.mode())
-	if !ours {
-		a.clearPending(name)
-		if len(mine) == 0 {
-			return 0, nil
+	key := parseKey(name)
+	svc := a.services.get(key)
+	held := a.held(key)
+	if differs(svc, held) {
+		// The cache may be older than the blocks. Acting on it could free an address that the Service has.
+		if current, err := a.isCurrent(ctx, key, svc); err != nil || !current {
+			return time.Second, err
 		}
-		if svc.Spec.Type == corev1.ServiceTypeLoadBalancer {
-			if err := a.writeStatus(ctx, svc, without(svc.Status.LoadBalancer.Ingress, addrs(mine))); err != nil {
-				return 0, err
-			}
-		}
-		return 0, a.release(ctx, key, mine)
 	}
-	v := a.view()
-	if !slices.ContainsFunc(v.pools, func(p model.Pool) bool { return p.Allows(model.UseLoadBalancer) }) {
-		a.clearPending(name)
-		return 0, nil // another LoadBalancer implementation may be in use
-	}
-	if len(mine) == 0 && !explicit && foreign(svc, v) {
-		a.markPending(svc, []string{".status.loadBalancer.ingress has an entry from no Causeway IPPool, so another implementation manages this Service; set .spec.loadBalancerClass to choose one"})
-		return 0, nil
-	}
-	return a.assign(ctx, svc, v, mine)
-}
-
-func (a *assigner) assign(ctx context.Context, svc *corev1.Service, v *view, mine []holding) (time.Duration, error) {
-	p := decide(svc, v, addrs(mine))
-	var again time.Duration
-	var excluded []string // why the namespace has no pool of a family
-	for _, w := range p.wants {
-		w, why := a.forNamespace(ctx, w, svc.Namespace)
-		if why != nil {
-			again = namespaceRetry
-			if !errors.Is(why, errNotSelected) || !optional(svc) {
-				p.problems = append(p.problems, why.Error())
-			}
-			excluded = append(excluded, why.Error())
+	for addr, u := range held {
+		if svc != nil && u.handle == handleOf(svc) {
 			continue
 		}
-		c, why := choose(w, v, a.blockCache.all(), a.now())
-		if why != nil {
-			p.problems = append(p.problems, why.Error())
-			if errors.Is(why, errNoFreeAddress) && v.cooldown() > 0 {
-				again = v.cooldown() + time.Second // retry when the current cooldowns have expired
-			}
-			// Keep the old address until the requested one is available.
-			for _, d := range p.drop {
-				if family(d) == w.family && !slices.ContainsFunc(p.keep, func(k netip.Addr) bool { return family(k) == w.family }) {
-					p.keep = append(p.keep, d)
-				}
-			}
-			continue
-		}
-		if err := a.allocate(ctx, svc, c); err != nil {
+		if err := a.release(ctx, key, addr); err != nil {
 			return 0, err
 		}
-		p.keep = append(p.keep, c.addr)
+		delete(held, addr)
 	}
-	if len(p.keep) == 0 && len(p.problems) == 0 {
-		p.problems = excluded
+	if svc == nil {
+		a.forget(key)
+		return 0, nil
 	}
-	if len(p.keep) == 0 && len(p.problems) == 0 {
-		p.problems = append(p.problems, fmt.Sprintf("no IPPool with allowedUses [LoadBalancer] can assign addresses of the families %v", svc.Spec.IPFamilies))
+	v := a.view()
+	hasPools := slices.ContainsFunc(v.pools, func(p model.Pool) bool { return p.Allows(model.UseLoadBalancer) })
+	if managed(svc, a.mode()) && (hasPools || len(held) > 0) {
+		p := &servicePass{assigner: a, request: requestOf(svc), state: a.stateOf(svc), view: v, held: held}
+		return p.run(ctx)
 	}
-	if err := a.writeStatus(ctx, svc, ingress(svc, p.keep)); err != nil {
-		return 0, err
-	}
-	drop := slices.DeleteFunc(mine, func(h holding) bool { return slices.Contains(p.keep, h.addr) })
-	if err := a.release(ctx, keyOf(svc), drop); err != nil {
-		return 0, err
-	}
-	if len(p.problems) > 0 {
-		a.markPending(svc, p.problems)
-		return again, nil
-	}
-	a.clearPending(keyOf(svc).String())
-	return 0, nil
+	return 0, a.leave(ctx, svc, held)
 }
 
-// allocate records the chosen address as the Service's.
-func (a *assigner) allocate(ctx context.Context, svc *corev1.Service, c choice) error {
-	attrs := map[string]string{attrService: svc.Name, ipam.AttrNamespace: svc.Namespace, ipam.AttrType: string(corev1.ServiceTypeLoadBalancer)}
-	if err := a.allocator.allocate(ctx, c, loadBalancerAffinity, handleOf(svc), attrs); err != nil {
-		return err
+// differs reports whether an address in held is not in the status of svc, which may be nil.
+func differs(svc *corev1.Service, held map[netip.Addr]user) bool {
+	for addr, u := range held {
+		if svc == nil || u.handle != handleOf(svc) || !slices.Contains(published(svc), addr) {
+			return true
+		}
 	}
-	a.log.Info("assigned an address to a Service", "service", keyOf(svc).String(), "address", c.addr.String(), "block", c.cidr.String())
+	return false
+}
+
+// isCurrent reports whether the API server has the cached version of a Service. cached is nil for a missing one.
+func (a *assigner) isCurrent(ctx context.Context, key types.NamespacedName, cached *corev1.Service) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
+	defer cancel()
+	byName := fields.OneTermEqualSelector(metav1.ObjectNameField, key.Name).String()
+	list, err := a.core.CoreV1().Services(key.Namespace).List(ctx, metav1.ListOptions{FieldSelector: byName})
+	if err != nil {
+		return false, fmt.Errorf("read Service %s: %w", key, err)
+	}
+	if len(list.Items) == 0 {
+		return cached == nil, nil
+	}
+	return cached != nil && cached.ResourceVersion == list.Items[0].ResourceVersion, nil
+}
+
+// leave handles a Service to which Causeway assigns nothing. It keeps its addresses, unless it is being deleted.
+func (a *assigner) leave(ctx context.Context, svc *corev1.Service, held map[netip.Addr]user) error {
+	a.forget(keyOf(svc))
+	if svc.Spec.Type == corev1.ServiceTypeLoadBalancer {
+		a.stateOf(svc) // so that a later edit is recognized
+	}
+	keep := published(svc)
+	if svc.DeletionTimestamp != nil {
+		keep = only(keep, func(addr netip.Addr) bool { return held[addr] == user{} })
+	}
+	if len(keep) < len(published(svc)) {
+		if err := a.writeStatus(ctx, svc, keep); err != nil {
+			return err
+		}
+	}
+	return a.releaseOthers(ctx, svc, held, keep)
+}
+
+// releaseOthers releases the addresses of held that are not in keep.
+func (a *assigner) releaseOthers(ctx context.Context, svc *corev1.Service, held map[netip.Addr]user, keep []netip.Addr) error {
+	for addr := range held {
+		if slices.Contains(keep, addr) {
+			continue
+		}
+		a.notify(ctx, svc, corev1.EventTypeNormal, reasonAddressReleased, fmt.Sprintf("released %s, which the Service no longer has", addr))
+		if err := a.release(ctx, keyOf(svc), addr); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
-// release frees the given addresses if they are still allocated to the Service.
-func (a *assigner) release(ctx context.Context, key types.NamespacedName, in []holding) error {
-	freed, err := a.allocator.release(ctx, in, func(s ipam.Slot) bool {
-		return strings.HasPrefix(s.Handle, handlePrefix) && s.Attrs[attrService] == key.Name && s.Attrs[ipam.AttrNamespace] == key.Namespace
-	})
-	for block, released := range freed {
-		a.log.Info("released addresses of a Service", "service", key.String(), "addresses", released, "block", block.String())
+// stateOf returns the Service's state. A new state accepts the current request.
+func (a *assigner) stateOf(svc *corev1.Service) *serviceState {
+	s := a.states[keyOf(svc)]
+	if s != nil && s.uid == svc.UID {
+		return s
 	}
-	return err
+	s = &serviceState{uid: svc.UID, accepted: map[corev1.IPFamily]string{}}
+	for _, f := range bothFamilies {
+		s.accepted[f] = requestOf(svc).digest(f)
+	}
+	a.states[keyOf(svc)] = s
+	return s
 }
 
-// writeStatus sets .status.loadBalancer.ingress unless it is already up to date.
-func (a *assigner) writeStatus(ctx context.Context, svc *corev1.Service, in []corev1.LoadBalancerIngress) error {
-	if sameIngress(svc.Status.LoadBalancer.Ingress, in) {
-		return nil
-	}
+func (a *assigner) forget(key types.NamespacedName) {
+	delete(a.states, key)
+	a.setPending(key, false)
+}
+
+// writeStatus sets the addresses of .status.loadBalancer.ingress. It fails if the Service has changed since it was read.
+func (a *assigner) writeStatus(ctx context.Context, svc *corev1.Service, addrs []netip.Addr) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": svc.ResourceVersion, "uid": svc.UID},
-		"status":   map[string]any{"loadBalancer": map[string]any{"ingress": in}},
+		"status":   map[string]any{"loadBalancer": map[string]any{"ingress": ingress(svc, addrs)}},
 	})
 	if err != nil {
 		return err
@@ -274,26 +271,20 @@ func (a *assigner) writeStatus(ctx context.Context, svc *corev1.Service, in []co
 	return nil
 }
 
-// markPending records that a Service is missing an address. It logs and emits an event when the reason changes.
-func (a *assigner) markPending(svc *corev1.Service, problems []string) {
-	text := strings.Join(problems, "; ")
-	key := keyOf(svc).String()
-	a.mu.Lock()
-	reported := a.pending[key] == text
-	a.pending[key] = text
-	a.mu.Unlock()
-	if reported {
-		return
-	}
-	a.log.Warn("cannot assign an address to a Service", "service", key, "reason", text)
-	a.event(corev1.ObjectReference{APIVersion: "v1", Kind: "Service", Namespace: svc.Namespace, Name: svc.Name, UID: svc.UID, ResourceVersion: svc.ResourceVersion},
-		corev1.EventTypeWarning, "LoadBalancerAddress", "Assign", text)
+// notify records an event about a Service.
+func (a *assigner) notify(ctx context.Context, svc *corev1.Service, eventType, reason, note string) {
+	about := corev1.ObjectReference{APIVersion: "v1", Kind: "Service", Namespace: svc.Namespace, Name: svc.Name, UID: svc.UID, ResourceVersion: svc.ResourceVersion}
+	a.event(ctx, about, eventType, reason, "Assign", note)
 }
 
-func (a *assigner) clearPending(key string) {
+func (a *assigner) setPending(key types.NamespacedName, pending bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.pending, key)
+	if pending {
+		a.pending[key] = true
+	} else {
+		delete(a.pending, key)
+	}
 }
 
 // pendingCount returns the number of Services that are missing an address.
@@ -302,3 +293,5 @@ func (a *assigner) pendingCount() int {
 	defer a.mu.Unlock()
 	return len(a.pending)
 }
+
+func listAddrs(addrs []netip.Addr) string { return strings.Trim(fmt.Sprint(addrs), "[]") }

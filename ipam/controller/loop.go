@@ -9,8 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +22,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/process/task"
+	"github.com/causeway-net/causeway/internal/serviceaddr"
 )
 
 // Config configures the IPAM loop. All fields are optional.
@@ -116,31 +115,11 @@ func (l *Loop) Setup(shared *controller.Term) error {
 	return t.addHandlers()
 }
 
-// trimService is an informer transform that keeps only the fields that affect address assignment.
-func trimService(obj any) (any, error) {
-	s, ok := obj.(*corev1.Service)
-	if !ok {
-		return obj, nil
-	}
-	out := &corev1.Service{}
-	out.Name, out.Namespace, out.UID, out.ResourceVersion = s.Name, s.Namespace, s.UID, s.ResourceVersion
-	out.Spec.Type = s.Spec.Type
-	if s.Spec.Type != corev1.ServiceTypeLoadBalancer {
-		return out, nil
-	}
-	out.DeletionTimestamp = s.DeletionTimestamp
-	out.Annotations = maps.Clone(s.Annotations)
-	maps.DeleteFunc(out.Annotations, func(k, _ string) bool { return !slices.Contains(serviceAnnotations, k) })
-	out.Spec.LoadBalancerIP = s.Spec.LoadBalancerIP
-	out.Spec.LoadBalancerClass, out.Spec.IPFamilies, out.Spec.IPFamilyPolicy = s.Spec.LoadBalancerClass, s.Spec.IPFamilies, s.Spec.IPFamilyPolicy
-	out.Status.LoadBalancer = s.Status.LoadBalancer
-	return out, nil
-}
-
 // addHandlers connects the informers to the reconcilers.
 func (t *term) addHandlers() error {
 	changed := func() { t.refresh(); t.assigner.queueAll(); t.egress.queue() }
 	return errors.Join(
+		t.services.AddIndexers(cache.Indexers{claimIndex: claimKeys}),
 		t.egress.addHandlers(),
 		t.addSweeperHandlers(),
 		controller.OnChange(t.pools, func(old, now *v3.IPPool) {
@@ -149,7 +128,7 @@ func (t *term) addHandlers() error {
 			} else {
 				t.reporter.poolChanged(now)
 			}
-			if old == nil || now == nil || old.Generation != now.Generation || old.DeletionTimestamp.IsZero() != now.DeletionTimestamp.IsZero() || old.UID != now.UID {
+			if old == nil || now == nil || poolEdited(old, now) {
 				changed()
 			}
 			t.poolCreator.Poke()
@@ -159,6 +138,13 @@ func (t *term) addHandlers() error {
 		controller.OnChange(t.kcc, func(_, _ *v3.KubeControllersConfiguration) { t.assigner.queueAll() }),
 		controller.OnChange(t.services, func(old, now *corev1.Service) { t.assigner.serviceChanged(old, now) }),
 	)
+}
+
+// poolEdited reports whether an update of a pool changes the view.
+func poolEdited(old, now *v3.IPPool) bool {
+	return old.UID != now.UID || old.Generation != now.Generation ||
+		old.DeletionTimestamp.IsZero() != now.DeletionTimestamp.IsZero() ||
+		old.Annotations[serviceaddr.AnnotationPoolGroup] != now.Annotations[serviceaddr.AnnotationPoolGroup]
 }
 
 // addSweeperHandlers connects the informers of Nodes and blocks.

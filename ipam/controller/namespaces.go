@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -26,10 +25,10 @@ func restricted(p *model.Pool) bool {
 	return p.NamespaceSelector != nil && p.NamespaceSelector.String() != "all()"
 }
 
-// forNamespace returns w without the pools whose namespaceSelector excludes the namespace. As in Calico, the selector does
-// not apply to a Service that names pools or addresses. The Namespace is read only if a pool has a selector.
+// forNamespace returns w without the pools whose namespaceSelector excludes the namespace. As in MetalLB, the pools that
+// select the namespace come before those without a selector. The Namespace is read only if a pool has a selector.
 func (a *assigner) forNamespace(ctx context.Context, w missingAddr, namespace string) (missingAddr, error) {
-	if !w.automatic || !slices.ContainsFunc(w.pools, restricted) {
+	if !w.selected || !slices.ContainsFunc(w.pools, restricted) {
 		return w, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
@@ -39,18 +38,18 @@ func (a *assigner) forNamespace(ctx context.Context, w missingAddr, namespace st
 		return w, fmt.Errorf("cannot read Namespace %s for the namespaceSelector of an IPPool: %w", namespace, err)
 	}
 	var excluded []string
-	all := w.pools
-	w.pools = nil
-	for _, p := range all {
-		if restricted(p) && !p.NamespaceSelector.Matches(object.Labels) {
+	var selecting, general []*model.Pool
+	for _, p := range w.pools {
+		switch {
+		case !restricted(p):
+			general = append(general, p)
+		case p.NamespaceSelector.Matches(object.Labels):
+			selecting = append(selecting, p)
+		default:
 			excluded = append(excluded, fmt.Sprintf("%s has .spec.namespaceSelector %q", p.Name, p.NamespaceSelector))
-			continue
 		}
-		w.pools = append(w.pools, p)
 	}
-	if !w.allows(w.prefer, true) {
-		w.prefer = netip.Addr{}
-	}
+	w.pools = slices.Concat(selecting, general)
 	if len(w.pools) == 0 {
 		return w, fmt.Errorf("%w %s for %s addresses: %s; label the namespace, or add a pool", errNotSelected, namespace, w.family, strings.Join(excluded, ", "))
 	}

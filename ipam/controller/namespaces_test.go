@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
@@ -33,8 +32,6 @@ func namespaceServer(t *testing.T, team string) kubernetes.Interface {
 func TestPoolsOfANamespace(t *testing.T) {
 	reserved, open := lbPool("a-reserved", "192.0.2.0/26", 26), lbPool("open", "192.0.2.64/26", 26)
 	reserved.Spec.NamespaceSelector = "team == 'shop'"
-	restored := testService("4")
-	restored.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.9"}}
 	both := []*v3.IPPool{reserved, open}
 	for name, c := range map[string]struct {
 		team  string // the label of the Namespace; empty: it cannot be read
@@ -42,22 +39,28 @@ func TestPoolsOfANamespace(t *testing.T) {
 		pools []*v3.IPPool
 		want  string // the address, or a part of the error
 	}{
-		"selected":                 {"shop", testService("4"), both, "192.0.2.0"},
-		"not selected":             {"guest", testService("4"), both, "192.0.2.64"},
-		"address in the status":    {"guest", restored, both, "192.0.2.64"},
-		"selected, status":         {"shop", restored, both, "192.0.2.9"},
-		"no other pool":            {"guest", testService("4"), both[:1], "a-reserved has .spec.namespaceSelector"},
-		"unreadable":               {"", testService("4"), both, "cannot read Namespace ns"},
-		"no selector, not read":    {"", testService("4"), both[1:], "192.0.2.64"},
-		"a named pool overrides":   {"guest", testService("4", `ipv4pools=["a-reserved"]`), both, "192.0.2.0"},
-		"a named address does too": {"guest", specified("4", "192.0.2.9"), both, "192.0.2.9"},
+		"selected":                  {"shop", testService("4"), both, "192.0.2.1"},
+		"not selected":              {"guest", testService("4"), both, "192.0.2.64"},
+		"a selecting pool is first": {"shop", testService("4"), []*v3.IPPool{reserved, lbPool("a", "192.0.2.128/26", 26)}, "192.0.2.1"},
+		"MetalLB's pool, selected":  {"shop", testService("4", "metallb.io/address-pool=a-reserved"), both, "192.0.2.1"},
+		"MetalLB's pool":            {"guest", testService("4", "metallb.io/address-pool=a-reserved"), both, "a-reserved has .spec.namespaceSelector"},
+		"MetalLB's address":         {"guest", testService("4", "metallb.io/loadBalancerIPs=192.0.2.9"), both, "a-reserved has .spec.namespaceSelector"},
+		"no other pool":             {"guest", testService("4"), both[:1], "a-reserved has .spec.namespaceSelector"},
+		"unreadable":                {"", testService("4"), both, "cannot read Namespace ns"},
+		"no selector, not read":     {"", testService("4"), both[1:], "192.0.2.64"},
+		"a named pool overrides":    {"guest", testService("4", `ipv4pools=["a-reserved"]`), both, "192.0.2.1"},
+		"a named address does too":  {"guest", specified("4", "192.0.2.9"), both, "192.0.2.9"},
 	} {
 		a := &assigner{core: namespaceServer(t, c.team)}
 		v := newView(c.pools, nil, nil)
 		var got choice
-		w, err := a.forNamespace(t.Context(), decide(c.svc, v, nil).wants[0], "ns")
+		w, err := requestOf(c.svc).missing(v, corev1.IPv4Protocol)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		w, err = a.forNamespace(t.Context(), w, "ns")
 		if err == nil {
-			got, err = choose(w, v, nil, time.Now())
+			got, err = chooseFor(w, v, nil)
 		}
 		want, _ := netip.ParseAddr(c.want)
 		if got.addr != want || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -48,11 +48,9 @@ func powerOfTwo(n int) string {
 // capacity returns the number of addresses in the pool.
 func (u usage) capacity() float64 { return math.Ldexp(1, u.bits) }
 
-// exhausted reports whether all blocks are claimed and no address is free or in cooldown.
-func (u usage) exhausted() bool {
-	n := u.bits - u.blockBits
-	return n < 62 && u.blocks >= 1<<n && u.free+u.coolingDown == 0
-}
+// exhausted reports whether all addresses are allocated. The number of blocks does not show that: in a widened pool
+// they differ in size.
+func (u usage) exhausted() bool { return float64(u.inUse+u.stash) >= u.capacity() }
 
 func (u usage) String() string {
 	return fmt.Sprintf("%d of %s addresses in use, %d more preallocated on nodes, %d in cooldown and %d free in claimed blocks; %d of %s blocks claimed",

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -10,11 +11,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/serviceaddr"
 	"github.com/causeway-net/causeway/ipam"
 	"github.com/causeway-net/causeway/ipam/manifest"
 )
@@ -27,7 +30,10 @@ func testService(families string, annotations ...string) *corev1.Service {
 	}
 	for _, a := range annotations {
 		k, v, _ := strings.Cut(a, "=")
-		s.Annotations["projectcalico.org/"+k] = v
+		if !strings.Contains(k, "/") {
+			k = "projectcalico.org/" + k
+		}
+		s.Annotations[k] = v
 	}
 	return s
 }
@@ -65,16 +71,17 @@ func TestManaged(t *testing.T) {
 		"requested, silent":         {testService("4"), assignRequested, nil, false, false},
 		"requested, class":          {testService("4"), assignRequested, &calico, true, true},
 		"requested, annotation":     {testService("4", `ipv4pools=["p"]`), assignRequested, nil, true, true},
+		"requested, of MetalLB":     {testService("4", "metallb.io/address-pool=p"), assignRequested, nil, false, false},
 		"annotation, another class": {testService("4", `ipv4pools=["p"]`), assignRequested, &other, false, false},
 	} {
 		tc.svc.Spec.LoadBalancerClass = tc.class
-		if ours, explicit := managed(tc.svc, tc.mode); ours != tc.ours || explicit != tc.explicit {
+		if ours, explicit := managed(tc.svc, tc.mode), serviceaddr.Explicit(tc.svc); ours != tc.ours || explicit != tc.explicit {
 			t.Errorf("%s: %v %v, want %v %v", name, ours, explicit, tc.ours, tc.explicit)
 		}
 	}
 	s := testService("4")
 	s.Spec.Type = corev1.ServiceTypeNodePort
-	if ours, _ := managed(s, assignAll); ours {
+	if managed(s, assignAll) {
 		t.Error("a NodePort Service is managed")
 	}
 }
@@ -87,79 +94,117 @@ func TestHandle(t *testing.T) {
 	}
 }
 
+// summary describes the decisions for a Service with the addresses has. It got them when it was before.
+func summary(v *view, svc, before *corev1.Service, has string) string {
+	r := requestOf(svc)
+	var out []string
+	for _, f := range bothFamilies {
+		current := only(parse(has), ofFamily(f == corev1.IPv6Protocol))
+		switch step := r.decide(v, f, current, requestOf(before).digest(f), false); {
+		case step == stepAssign:
+			w, err := r.missing(v, f)
+			if err != nil {
+				out = append(out, "problem "+err.Error())
+				continue
+			}
+			var names []string
+			for _, q := range w.pools {
+				names = append(names, q.Name)
+			}
+			out = append(out, "want")
+			if w.addr.IsValid() {
+				out = append(out, w.addr.String())
+			}
+			out = append(out, fmt.Sprint(names))
+		case len(current) > 0:
+			out = append(out, map[bool]string{true: "drop", false: "keep"}[step == stepRemove], listAddrs(current))
+			if step == stepMismatch {
+				out = append(out, "and warn")
+			}
+		}
+	}
+	for _, x := range r.problems() {
+		out = append(out, "problem "+x)
+	}
+	return strings.Join(out, " ")
+}
+
 func TestDecide(t *testing.T) {
 	manual := lbPool("manual", "10.3.0.0/24", 26)
 	manual.Spec.AssignmentMode = v3.AssignmentManual
 	off := lbPool("off", "10.4.0.0/24", 26)
 	off.Spec.Disabled = true
 	pods := &v3.IPPool{ObjectMeta: metav1.ObjectMeta{Name: "pods"}, Spec: v3.IPPoolSpec{CIDR: "10.9.0.0/24", NodeSelector: "all()"}}
-	v := newView([]*v3.IPPool{lbPool("one", "10.1.0.0/24", 26), lbPool("two", "10.2.0.0/24", 26), lbPool("six", "fd00::/112", 122), manual, off, pods}, nil, nil)
+	pools := []*v3.IPPool{lbPool("one", "10.1.0.0/24", 26), lbPool("two", "10.2.0.0/24", 26), lbPool("six", "fd00::/112", 122), manual, off, pods}
+	for _, p := range pools[1:4] {
+		p.Annotations = map[string]string{serviceaddr.AnnotationPoolGroup: "group"}
+	}
+	v := newView(pools, nil, nil)
+	plain := testService("4")
 	for name, tc := range map[string]struct {
-		svc  *corev1.Service
-		held string
-		want string
+		svc    *corev1.Service
+		has    string
+		before *corev1.Service // nil: the request was not edited
+		want   string
 	}{
-		"new":                              {testService("4"), "", "want [one two]"},
-		"two families":                     {testService("64"), "", "want [six] want [one two]"},
-		"has it":                           {testService("4"), "10.1.0.5", "keep 10.1.0.5"},
-		"has half":                         {testService("46"), "10.1.0.5", "keep 10.1.0.5 want [six]"},
-		"has too many":                     {testService("4"), "10.1.0.5 10.1.0.6", "keep 10.1.0.5 drop 10.1.0.6"},
-		"a family left":                    {testService("4"), "10.1.0.5 fd00::1", "keep 10.1.0.5 drop fd00::1"},
-		"of a pool that was switched off":  {testService("4"), "10.4.0.5", "keep 10.4.0.5"},
-		"of a pool that is gone":           {testService("4"), "10.77.0.5", "keep 10.77.0.5"},
-		"a pool by name":                   {testService("4", `ipv4pools=["two"]`), "", "want [two]"},
-		"a pool by CIDR":                   {testService("4", `ipv4pools=["10.2.0.0/24"]`), "", "want [two]"},
-		"a manual pool":                    {testService("4", `ipv4pools=["manual"]`), "", "want [manual]"},
-		"another pool than it has":         {testService("4", `ipv4pools=["two"]`), "10.1.0.5", "want [two] drop 10.1.0.5"},
-		"one of two pools exists":          {testService("4", `ipv4pools=["x","two"]`), "", "want [two]"},
-		"no such pool":                     {testService("4", `ipv4pools=["x"]`), "", "problem x: no IPPool"},
-		"a pool of pods":                   {testService("4", `ipv4pools=["pods"]`), "", "problem pods: no IPPool"},
-		"a pool that is off":               {testService("4", `ipv4pools=["off"]`), "", "problem off: no IPPool"},
-		"a pool of the other family":       {testService("4", `ipv4pools=["six"]`), "", "problem six: no IPPool"},
-		"an address":                       {testService("4", `loadBalancerIPs=["10.3.0.9"]`), "", "want 10.3.0.9 [manual]"},
-		"an address it has":                {testService("4", `loadBalancerIPs=["10.3.0.9"]`), "10.3.0.9", "keep 10.3.0.9"},
-		"another address":                  {testService("4", `loadBalancerIPs=["10.3.0.9"]`), "10.1.0.5", "want 10.3.0.9 [manual] drop 10.1.0.5"},
-		"an address of one family alone":   {testService("46", `loadBalancerIPs=["10.3.0.9"]`), "fd00::1", "want 10.3.0.9 [manual] drop fd00::1"},
-		"an address outside":               {testService("4", `loadBalancerIPs=["192.0.2.1"]`), "", "problem address 192.0.2.1 is in no IPPool"},
-		"an address of pods":               {testService("4", `loadBalancerIPs=["10.9.0.1"]`), "", "want 10.9.0.1 [pods]"},
-		"an address of a pool that is off": {testService("4", `loadBalancerIPs=["10.4.0.1"]`), "", "problem address 10.4.0.1 is in no IPPool"},
-		"spec.loadBalancerIP":              {specified("4", "10.3.0.9"), "", "want 10.3.0.9 [manual]"},
-		"spec.loadBalancerIP it has":       {specified("4", "10.3.0.9"), "10.3.0.9", "keep 10.3.0.9"},
-		"spec.loadBalancerIP, one of two":  {specified("46", "10.3.0.9"), "10.3.0.9 fd00::1", "keep 10.3.0.9 keep fd00::1"},
-		"spec.loadBalancerIP, of IPv6":     {specified("46", "fd00::9"), "", "want fd00::9 [six]"},
-		"spec.loadBalancerIP and pools":    {specified("4", "10.1.0.9", `ipv4pools=["two"]`), "", "want 10.1.0.9 [one]"},
-		"spec.loadBalancerIP and another":  {specified("4", "10.1.0.9", `loadBalancerIPs=["10.3.0.9"]`), "", "want 10.3.0.9 [manual]"},
-		"spec.loadBalancerIP, later":       {specified("4", "10.3.0.9"), "10.1.0.5", "keep 10.1.0.5 problem .spec.loadBalancerIP: 10.3.0.9 is ignored"},
-		"spec.loadBalancerIP, no address":  {specified("4", "x"), "", "problem .spec.loadBalancerIP"},
-		"spec.loadBalancerIP, elsewhere":   {specified("4", "192.0.2.1"), "", "problem address 192.0.2.1 is in no IPPool"},
-		"an address of another family":     {testService("4", `loadBalancerIPs=["fd00::9"]`), "", "problem annotation projectcalico.org/loadBalancerIPs: fd00::9 is an IPv6 address"},
-		"two of one family":                {testService("4", `loadBalancerIPs=["10.1.0.1","10.1.0.2"]`), "10.1.0.5", "keep 10.1.0.5 problem annotation"},
-		"no list":                          {testService("4", `ipv4pools=one`), "10.1.0.5", "keep 10.1.0.5 problem annotation"},
+		"new":                               {plain, "", nil, "want [one two]"},
+		"two families":                      {testService("64"), "", nil, "want [one two] want [six]"},
+		"has it":                            {plain, "10.1.0.5", nil, "keep 10.1.0.5"},
+		"has half":                          {testService("46"), "10.1.0.5", plain, "keep 10.1.0.5 want [six]"},
+		"has two of a family":               {plain, "10.1.0.5 10.1.0.6", nil, "keep 10.1.0.5 10.1.0.6"},
+		"a family left":                     {plain, "10.1.0.5 fd00::1", testService("46"), "keep 10.1.0.5 drop fd00::1"},
+		"a family that it never had":        {plain, "10.1.0.5 fd00::1", nil, "keep 10.1.0.5 keep fd00::1"},
+		"of a pool that was switched off":   {testService("4", `ipv4pools=["off"]`), "10.4.0.5", nil, "keep 10.4.0.5"},
+		"of a pool that is gone":            {plain, "10.77.0.5", nil, "keep 10.77.0.5"},
+		"a pool by name":                    {testService("4", `ipv4pools=["two"]`), "", nil, "want [two]"},
+		"pools in their order":              {testService("4", `ipv4pools=["two","one"]`), "", nil, "want [two one]"},
+		"a pool by CIDR":                    {testService("4", `ipv4pools=["10.2.0.0/24"]`), "", nil, "want [two]"},
+		"a manual pool":                     {testService("4", `ipv4pools=["manual"]`), "", nil, "want [manual]"},
+		"another pool than it has":          {testService("4", `ipv4pools=["two"]`), "10.1.0.5", plain, "want [two]"},
+		"its first pool is gone":            {testService("4", `ipv4pools=["x","two"]`), "10.77.0.5", nil, "keep 10.77.0.5 and warn"},
+		"the request was removed":           {plain, "10.3.0.5", testService("4", `ipv4pools=["manual"]`), "keep 10.3.0.5"},
+		"one of two pools exists":           {testService("4", `ipv4pools=["x","two"]`), "", nil, "want [two]"},
+		"no such pool":                      {testService("4", `ipv4pools=["x"]`), "", nil, "problem annotation projectcalico.org/ipv4pools requests the pool x, and no IPPool"},
+		"a pool of pods":                    {testService("4", `ipv4pools=["pods"]`), "", nil, "problem annotation"},
+		"a pool that is off":                {testService("4", `ipv4pools=["off"]`), "", nil, "problem annotation"},
+		"a pool of the other family":        {testService("4", `ipv4pools=["six"]`), "", nil, "problem annotation"},
+		"an address":                        {testService("4", `loadBalancerIPs=["10.3.0.9"]`), "", nil, "want 10.3.0.9 [manual]"},
+		"an address it has":                 {testService("4", `loadBalancerIPs=["10.3.0.9"]`), "10.3.0.9", plain, "keep 10.3.0.9"},
+		"another address":                   {testService("4", `loadBalancerIPs=["10.3.0.9"]`), "10.1.0.5", plain, "want 10.3.0.9 [manual]"},
+		"an address of one family alone":    {testService("46", `loadBalancerIPs=["10.3.0.9"]`), "fd00::1", testService("46"), "want 10.3.0.9 [manual] keep fd00::1"},
+		"an address outside":                {testService("4", `loadBalancerIPs=["192.0.2.1"]`), "", nil, "problem annotation projectcalico.org/loadBalancerIPs requests 192.0.2.1, which is in no IPPool"},
+		"an address of pods":                {testService("4", `loadBalancerIPs=["10.9.0.1"]`), "", nil, "want 10.9.0.1 [pods]"},
+		"an address of a pool that is off":  {testService("4", `loadBalancerIPs=["10.4.0.1"]`), "", nil, "problem annotation"},
+		"spec.loadBalancerIP":               {specified("4", "10.3.0.9"), "", nil, "want 10.3.0.9 [manual]"},
+		"spec.loadBalancerIP, one of two":   {specified("46", "10.3.0.9"), "10.3.0.9 fd00::1", testService("46"), "keep 10.3.0.9 keep fd00::1"},
+		"spec.loadBalancerIP, of IPv6":      {specified("46", "fd00::9"), "", nil, "want fd00::9 [six]"},
+		"spec.loadBalancerIP and pools":     {specified("4", "10.1.0.9", `ipv4pools=["two"]`), "", nil, "want 10.1.0.9 [one]"},
+		"spec.loadBalancerIP and another":   {specified("4", "10.1.0.9", `loadBalancerIPs=["10.3.0.9"]`), "", nil, "want 10.3.0.9 [manual]"},
+		"spec.loadBalancerIP, once ignored": {specified("4", "10.3.0.9"), "10.1.0.5", nil, "keep 10.1.0.5 and warn"},
+		"spec.loadBalancerIP, edited":       {specified("4", "10.3.0.9"), "10.1.0.5", plain, "want 10.3.0.9 [manual]"},
+		"spec.loadBalancerIP, no address":   {specified("4", "x"), "", nil, "problem .spec.loadBalancerIP"},
+		"an address of another family":      {testService("4", `loadBalancerIPs=["fd00::9"]`), "10.1.0.5", plain, "keep 10.1.0.5 problem annotation projectcalico.org/loadBalancerIPs: fd00::9 is an IPv6 address"},
+		"two of one family":                 {testService("4", `loadBalancerIPs=["10.1.0.1","10.1.0.2"]`), "10.1.0.5", plain, "keep 10.1.0.5 problem annotation"},
+		"no list":                           {testService("4", `ipv4pools=one`), "10.1.0.5", plain, "keep 10.1.0.5 problem annotation"},
+
+		"MetalLB's pool":               {testService("4", "metallb.io/address-pool=one"), "", nil, "want [one]"},
+		"MetalLB's group of pools":     {testService("46", "metallb.universe.tf/address-pool=group"), "", nil, "want [manual two] want [six]"},
+		"MetalLB's pool, once ignored": {testService("4", "metallb.io/address-pool=manual"), "10.1.0.5", nil, "keep 10.1.0.5 and warn"},
+		"MetalLB's new prefix":         {testService("4", "metallb.io/address-pool=manual"), "10.1.0.5", testService("4", "metallb.universe.tf/address-pool=manual"), "keep 10.1.0.5 and warn"},
+		"both prefixes":                {testService("4", "metallb.io/address-pool=one", "metallb.universe.tf/address-pool=two"), "", nil, "want [one]"},
+		"MetalLB's addresses":          {testService("46", "metallb.io/loadBalancerIPs=fd00::9, 10.3.0.9"), "", nil, "want 10.3.0.9 [manual] want fd00::9 [six]"},
+		"MetalLB's, one of two edited": {testService("46", "metallb.io/loadBalancerIPs=fd00::9,10.3.0.9"), "10.1.0.5 fd00::1", testService("46", "metallb.io/loadBalancerIPs=fd00::8,10.3.0.9"), "keep 10.1.0.5 and warn want fd00::9 [six]"},
+		"MetalLB's address of pods":    {testService("4", "metallb.universe.tf/loadBalancerIPs=10.9.0.1"), "", nil, "problem annotation metallb.universe.tf/loadBalancerIPs requests 10.9.0.1, which is in no IPPool with"},
+		"outside MetalLB's pool":       {specified("4", "10.1.0.9", "metallb.io/address-pool=group"), "", nil, "problem .spec.loadBalancerIP requests 10.1.0.9, which is not in the pool group"},
+		"Calico's annotation is first": {testService("4", `ipv4pools=["two"]`, "metallb.io/loadBalancerIPs=10.1.0.9"), "", nil, "want [two]"},
+		"kube-vip's address":           {testService("4", "kube-vip.io/loadbalancerIPs=10.1.0.9"), "", nil, "want 10.1.0.9 [one]"},
+		"kube-vip's DHCP":              {testService("4", "kube-vip.io/loadbalancerIPs=0.0.0.0"), "", nil, "problem annotation kube-vip.io/loadbalancerIPs requests 0.0.0.0"},
+		"Cilium's address":             {testService("4", "lbipam.cilium.io/ips=10.1.0.9"), "", nil, "want 10.1.0.9 [one]"},
+		"Cilium's earlier annotation":  {testService("4", "io.cilium/lb-ipam-ips=10.1.0.9"), "", nil, "want 10.1.0.9 [one]"},
 	} {
-		p := decide(tc.svc, v, parse(tc.held))
-		var got []string
-		for _, a := range p.keep {
-			got = append(got, "keep "+a.String())
-		}
-		for _, w := range p.wants {
-			var names []string
-			for _, q := range w.pools {
-				names = append(names, q.Name)
-			}
-			s := "want"
-			if w.addr.IsValid() {
-				s += " " + w.addr.String()
-			}
-			got = append(got, fmt.Sprintf("%s %v", s, names))
-		}
-		for _, a := range p.drop {
-			got = append(got, "drop "+a.String())
-		}
-		for _, x := range p.problems {
-			got = append(got, "problem "+x)
-		}
-		if s := strings.Join(got, " "); !strings.HasPrefix(s, tc.want) || !strings.Contains(tc.want, "problem") && s != tc.want {
-			t.Errorf("%s: %q, want %q", name, s, tc.want)
+		got := summary(v, tc.svc, cmp.Or(tc.before, tc.svc), tc.has)
+		if !strings.HasPrefix(got, tc.want) || !strings.Contains(tc.want, "problem") && got != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}
 	}
 }
@@ -167,13 +212,13 @@ func TestDecide(t *testing.T) {
 // TestWaitsForAddress checks that a Service waiting for a specific address is queued when the block with that address
 // changes, even if a node owns the block.
 func TestWaitsForAddress(t *testing.T) {
-	a := &assigner{services: cache.NewStore(cache.MetaNamespaceKeyFunc), pending: map[string]string{}}
+	a := &assigner{services: serviceCache{cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)}, pending: map[types.NamespacedName]bool{}}
 	a.Worker = controller.NewWorker("test", discard, nil)
 	svc := specified("4", "10.0.0.9")
 	if err := a.services.Add(svc); err != nil {
 		t.Fatal(err)
 	}
-	a.pending[keyOf(svc).String()] = "it is in use"
+	a.pending[keyOf(svc)] = true
 	l := newBlockCache(discard, t0.UTC, a.blockChanged)
 	for _, c := range []struct {
 		block string
@@ -194,7 +239,7 @@ func TestForeign(t *testing.T) {
 		if in != "" {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: in}}
 		}
-		if foreign(s, v) != want {
+		if requestOf(s).foreign(v, nil) != want {
 			t.Errorf("%q: %v", in, !want)
 		}
 	}
@@ -229,6 +274,46 @@ func TestFirstGap(t *testing.T) {
 	}
 }
 
+// chooseFor returns a free address for w in a cluster without Services.
+func chooseFor(w missingAddr, v *view, blocks []*entry) (choice, error) {
+	if w.addr.IsValid() {
+		return exact(w.pools[0], w.addr, blocks)
+	}
+	return choose(w.pools, v, blocks, t0, func(netip.Addr) bool { return false }, resemblesSubnet)
+}
+
+// TestWidenedPool checks that a pool assigns all of its addresses around the smaller block of an earlier pool, and
+// those that end in 0 and 255 last.
+func TestWidenedPool(t *testing.T) {
+	v := newView([]*v3.IPPool{lbPool("wide", "10.0.0.0/24", 26)}, nil, nil)
+	l := newBlockCache(discard, t0.UTC, func(_, _ *entry) {})
+	old := ipam.NewBlock(netip.MustParsePrefix("10.0.0.20/30"), "", t0)
+	old.Affinity = loadBalancerAffinity
+	l.put(manifest.ToV3(old, 0))
+	w := missingAddr{pools: []*model.Pool{v.pool("wide")}}
+	if c, err := exact(w.pools[0], netip.MustParseAddr("10.0.0.5"), l.all()); err != nil || c.cidr.String() != "10.0.0.0/28" {
+		t.Errorf("the block of 10.0.0.5 is %s: %v", c.cidr, err)
+	}
+	seen := map[netip.Addr]bool{}
+	for i := range 256 {
+		c, err := chooseFor(w, v, l.all())
+		if err != nil || seen[c.addr] || resemblesSubnet(c.addr) != (i >= 254) {
+			t.Fatalf("address %d is %s: %v", i, c.addr, err)
+		}
+		seen[c.addr] = true
+		b := ipam.NewBlock(c.cidr, "", t0)
+		b.Affinity = loadBalancerAffinity
+		if c.entry != nil {
+			b = c.entry.block.Clone()
+		}
+		take(b, b.Ordinal(c.addr), "lb-x", map[string]string{attrService: "s"})
+		l.put(manifest.ToV3(b, 0))
+	}
+	if c, err := chooseFor(w, v, l.all()); err == nil {
+		t.Errorf("a full pool assigns %s", c.addr)
+	}
+}
+
 // TestChooseWalk allocates and frees random addresses and compares choose with a simple model. Allocation must
 // succeed exactly when an address is free, and never return an allocated address.
 func TestChooseWalk(t *testing.T) {
@@ -254,7 +339,7 @@ func TestChooseWalk(t *testing.T) {
 			w.addr = netip.AddrFrom4([4]byte{10, 0, 0, byte(rng.IntN(32))})
 		}
 		if rng.IntN(5) < 3 {
-			c, err := choose(w, v, l.all(), t0)
+			c, err := chooseFor(w, v, l.all())
 			switch {
 			case w.addr.IsValid():
 				if can := !holds[w.addr]; can != (err == nil) {

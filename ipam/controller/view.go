@@ -9,6 +9,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/serviceaddr"
 )
 
 // view is the validated IPAM configuration: pools, IPAMConfiguration and reservations. It is immutable.
@@ -16,6 +17,7 @@ type view struct {
 	snap        *model.Snapshot
 	pools       []model.Pool // active pools, sorted by name
 	terminating map[string]bool
+	groups      map[string]string    // serviceaddr.AnnotationPoolGroup, by the name of the pool
 	poolState   map[string]poolState // of all pools, including inactive ones
 }
 
@@ -36,7 +38,7 @@ type poolState struct {
 
 // newView validates the objects and resolves overlapping pools with internal/datastore/watch, so it agrees with the agents.
 func newView(pools []*v3.IPPool, config []*v3.IPAMConfiguration, reservations []*v3.IPReservation) *view {
-	v := &view{terminating: map[string]bool{}, poolState: map[string]poolState{}}
+	v := &view{terminating: map[string]bool{}, groups: map[string]string{}, poolState: map[string]poolState{}}
 	var in watch.Input
 	add := func(o *watch.Object) { in.Objects = append(in.Objects, watch.Sourced{Object: o}) }
 	for _, p := range pools {
@@ -60,6 +62,7 @@ func newView(pools []*v3.IPPool, config []*v3.IPAMConfiguration, reservations []
 		if p.DeletionTimestamp != nil {
 			v.terminating[p.Name] = true
 		}
+		v.groups[p.Name] = p.Annotations[serviceaddr.AnnotationPoolGroup]
 		v.poolState[p.Name] = v.stateOf(p, valid[p.Name])
 	}
 	return v
@@ -99,6 +102,20 @@ func (v *view) pool(name string) *model.Pool {
 		return nil
 	}
 	return &v.pools[i]
+}
+
+// poolOf returns the active pool that contains a, or nil.
+func (v *view) poolOf(a netip.Addr) *model.Pool {
+	i := slices.IndexFunc(v.pools, func(p model.Pool) bool { return p.CIDR.Contains(a) })
+	if i < 0 {
+		return nil
+	}
+	return &v.pools[i]
+}
+
+// named reports whether p is one of the pools that a Service names.
+func (v *view) named(p *model.Pool, names serviceaddr.Pools) bool {
+	return names.Match(p.Name, v.groups[p.Name], p.CIDR)
 }
 
 // allocatable reports whether new addresses may be allocated from an active pool.

@@ -201,7 +201,7 @@ func TestNodeStatus(t *testing.T) {
 func controllerCode(t *testing.T) string {
 	t.Helper()
 	var files []string
-	for _, pattern := range []string{"../ipam/controller/*.go", "../internal/controller/*.go", "../internal/controller/*/*.go", "../takeover/controller/*.go"} {
+	for _, pattern := range []string{"../ipam/controller/*.go", "../internal/controller/*.go", "../internal/controller/*/*.go", "../internal/serviceaddr/*.go", "../takeover/controller/*.go"} {
 		matches, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

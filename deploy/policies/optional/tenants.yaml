@@ -180,6 +180,8 @@ spec:
       expression: |-
         variables.written.filter(k, k in [
           'projectcalico.org/loadBalancerIPs', 'projectcalico.org/ipv4pools', 'projectcalico.org/ipv6pools',
+          'metallb.io/loadBalancerIPs', 'metallb.universe.tf/loadBalancerIPs', 'metallb.io/address-pool', 'metallb.universe.tf/address-pool',
+          'kube-vip.io/loadbalancerIPs', 'lbipam.cilium.io/ips', 'io.cilium/lb-ipam-ips',
           'causeway-net.github.io/communities', 'causeway-net.github.io/local-preference'])
   validations:
     - expression: |-

@@ -3,8 +3,7 @@
 package pending
 
 import (
-	"cmp"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -14,16 +13,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/serviceaddr"
 )
 
-// The class, annotations and event reason of ipam/controller.
-const (
-	class               = "calico"
-	annotationPools4    = "projectcalico.org/ipv4pools"
-	annotationPools6    = "projectcalico.org/ipv6pools"
-	annotationAddresses = "projectcalico.org/loadBalancerIPs"
-	eventReason         = "LoadBalancerAddress"
-)
+// eventReason is that of the controller's events about a missing address.
+const eventReason = "LoadBalancerAddress"
 
 // Input holds a Service and the objects that decide its addresses.
 type Input struct {
@@ -56,17 +50,18 @@ func Explain(in Input) []Reason {
 			"create an IPPool with allowedUses: [LoadBalancer], and add its CIDR to serviceLoadBalancerIPs in the BGPConfiguration",
 		}}
 	}
-	req, malformed := parseRequest(in.Service)
-	if malformed != nil {
-		return malformed
+	req, err := serviceaddr.Parse(in.Service)
+	var malformed *serviceaddr.Error
+	if errors.As(err, &malformed) {
+		return []Reason{{malformed.Cause, malformed.Remedy}}
 	}
 	var out []Reason
-	for _, a := range req.addresses {
-		out = append(out, in.checkAddress(a, req.source)...)
-	}
-	if len(req.addresses) == 0 {
-		for _, f := range in.Service.Spec.IPFamilies {
-			out = append(out, in.checkPools(f, req.pools[f])...)
+	for _, f := range []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol} {
+		switch {
+		case req.Addrs[f].IsValid():
+			out = append(out, in.checkAddress(req.Addrs[f], req.Source)...)
+		case len(req.Addrs) == 0 && slices.Contains(in.Service.Spec.IPFamilies, f):
+			out = append(out, in.checkPools(f, req.Pools[f])...)
 		}
 	}
 	if len(out) > 0 {
@@ -75,7 +70,7 @@ func Explain(in Input) []Reason {
 	if e := in.lastEvent(); e != nil {
 		return []Reason{{
 			"the controller's last event: " + e.Message,
-			"correct the request or add an IPPool; IPReservations and the cooldown of released addresses also reduce a pool's free addresses",
+			"follow the event, correct the request or add an IPPool; IPReservations and the cooldown of released addresses also reduce a pool's free addresses",
 		}}
 	}
 	return []Reason{{
@@ -90,75 +85,30 @@ func (in Input) unmanaged() []Reason {
 	switch c := svc.Spec.LoadBalancerClass; {
 	case svc.DeletionTimestamp != nil:
 		return []Reason{{"the Service is being deleted", "create it again when its finalizers are done"}}
-	case c != nil && *c != class:
+	case c != nil && *c != serviceaddr.Class:
 		return []Reason{{
 			fmt.Sprintf(".spec.loadBalancerClass is %q, so another implementation must assign the address", *c),
-			"check that implementation, or create the Service again with loadBalancerClass: " + class,
+			"check that implementation, or create the Service again with loadBalancerClass: " + serviceaddr.Class,
 		}}
-	case c != nil || cmp.Or(svc.Annotations[annotationAddresses], svc.Annotations[annotationPools4], svc.Annotations[annotationPools6]) != "":
+	case serviceaddr.Explicit(svc):
 		return nil
 	}
 	for _, c := range in.Configs {
 		if lb := c.Spec.Controllers.LoadBalancer; c.Name == "default" && lb != nil && lb.AssignIPs == v3.RequestedServicesOnly {
 			return []Reason{{
-				"KubeControllersConfiguration default has assignIPs: RequestedServicesOnly, and the Service has no class or annotation that requests an address",
-				fmt.Sprintf("name a pool in the annotation %s or %s, or set assignIPs: AllServices", annotationPools4, annotationPools6),
+				"KubeControllersConfiguration default has assignIPs: RequestedServicesOnly, and the Service has neither the class nor an annotation of Calico",
+				fmt.Sprintf("name a pool in the annotation %s or %s, or set assignIPs: AllServices", serviceaddr.AnnotationPools4, serviceaddr.AnnotationPools6),
 			}}
 		}
 	}
 	return nil
 }
 
-// request holds the addresses or pools that a Service requests.
-type request struct {
-	addresses []netip.Addr
-	source    string // the annotation or field that has the addresses
-	pools     map[corev1.IPFamily][]string
-}
-
-func parseRequest(svc *corev1.Service) (request, []Reason) {
-	lists := map[string][]string{}
-	for _, key := range []string{annotationPools4, annotationPools6, annotationAddresses} {
-		var list []string
-		if text := svc.Annotations[key]; text != "" && json.Unmarshal([]byte(text), &list) != nil {
-			return request{}, []Reason{{fmt.Sprintf("annotation %s: %q is not a JSON list", key, text), `write the value as '["VALUE"]'`}}
-		}
-		lists[key] = list
-	}
-	req := request{
-		source: "annotation " + annotationAddresses,
-		pools:  map[corev1.IPFamily][]string{corev1.IPv4Protocol: lists[annotationPools4], corev1.IPv6Protocol: lists[annotationPools6]},
-	}
-	texts := lists[annotationAddresses]
-	if len(texts) == 0 && svc.Spec.LoadBalancerIP != "" {
-		texts, req.source = []string{svc.Spec.LoadBalancerIP}, ".spec.loadBalancerIP"
-	}
-	for _, text := range texts {
-		a, err := netip.ParseAddr(text)
-		if err != nil || a.Zone() != "" {
-			return request{}, []Reason{{fmt.Sprintf("%s: %q is not an IP address", req.source, text), "write the address without a prefix length or zone"}}
-		}
-		a = a.Unmap()
-		if slices.ContainsFunc(req.addresses, func(b netip.Addr) bool { return familyOf(a) == familyOf(b) }) {
-			return request{}, []Reason{{fmt.Sprintf("%s has two %s addresses", req.source, familyOf(a)), "request at most one address of each family"}}
-		}
-		req.addresses = append(req.addresses, a)
-	}
-	return req, nil
-}
-
-func familyOf(a netip.Addr) corev1.IPFamily {
-	if a.Is4() {
-		return corev1.IPv4Protocol
-	}
-	return corev1.IPv6Protocol
-}
-
 // checkAddress returns why a requested address cannot be assigned, or nil. allowedUses does not restrict it.
 func (in Input) checkAddress(a netip.Addr, source string) []Reason {
-	if families := in.Service.Spec.IPFamilies; !slices.Contains(families, familyOf(a)) {
+	if families := in.Service.Spec.IPFamilies; !slices.Contains(families, serviceaddr.Family(a)) {
 		return []Reason{{
-			fmt.Sprintf("the requested address %s is %s, and .spec.ipFamilies is %v", a, familyOf(a), families),
+			fmt.Sprintf("the requested address %s is %s, and .spec.ipFamilies is %v", a, serviceaddr.Family(a), families),
 			"change " + source + ", or add the family to the Service",
 		}}
 	}
@@ -172,31 +122,38 @@ func (in Input) checkAddress(a netip.Addr, source string) []Reason {
 	if !slices.ContainsFunc(pools, allocatable) {
 		return notAllocatable(pools)
 	}
-	if h := holder(in.Blocks, a); h != "" && h != "Service "+in.Service.Namespace+"/"+in.Service.Name {
-		return []Reason{{
-			fmt.Sprintf("the requested address %s is in use by %s", a, h),
-			"change or remove " + source + ", or release the address; an address cannot be shared",
-		}}
+	h := holder(in.Blocks, a)
+	if h == "" || h == "Service "+in.Service.Namespace+"/"+in.Service.Name {
+		return nil
 	}
-	return nil
+	remedy := "change or remove " + source + ", or release the address"
+	if strings.HasPrefix(h, "Service ") {
+		if serviceaddr.SharingKey(in.Service) != "" && in.lastEvent() != nil {
+			return nil // the event names the rule of sharing that is broken
+		}
+		remedy += "; to share it, both Services need the same value in the annotation metallb.io/allow-shared-ip, different ports " +
+			"and the same traffic policy, and the Service of another namespace needs the annotation " + serviceaddr.AnnotationShareWith
+	}
+	return []Reason{{fmt.Sprintf("the requested address %s is in use by %s", a, h), remedy}}
 }
 
-// checkPools returns why no pool can assign an address of a family, or nil. names are the requested pools.
-func (in Input) checkPools(f corev1.IPFamily, names []string) []Reason {
-	annotation := annotationPools4
+// checkPools returns why no pool can assign an address of a family, or nil.
+func (in Input) checkPools(f corev1.IPFamily, requested serviceaddr.Pools) []Reason {
+	names := requested.Names
+	annotation := serviceaddr.AnnotationPools4
 	if f == corev1.IPv6Protocol {
-		annotation = annotationPools6
+		annotation = serviceaddr.AnnotationPools6
 	}
-	all := filter(in.Pools, func(p v3.IPPool) bool { return forLoadBalancers(p) && familyOf(cidrOf(p).Addr()) == f })
+	all := filter(in.Pools, func(p v3.IPPool) bool { return forLoadBalancers(p) && serviceaddr.Family(cidrOf(p).Addr()) == f })
 	pools := filter(all, func(p v3.IPPool) bool {
 		if len(names) == 0 {
 			return p.Spec.AssignmentMode != v3.AssignmentManual
 		}
-		return slices.Contains(names, p.Name) || slices.Contains(names, cidrOf(p).String())
+		return requested.Match(p.Name, p.Annotations[serviceaddr.AnnotationPoolGroup], cidrOf(p))
 	})
 	usable := filter(pools, allocatable)
-	switch policy := in.Service.Spec.IPFamilyPolicy; {
-	case len(all) == 0 && len(names) == 0 && policy != nil && *policy == corev1.IPFamilyPolicyPreferDualStack && len(in.Service.Spec.IPFamilies) > 1:
+	switch {
+	case len(all) == 0 && len(names) == 0 && serviceaddr.Optional(in.Service) && len(in.Service.Spec.IPFamilies) > 1:
 		return nil // the other family has a pool, and one address is sufficient
 	case len(all) == 0:
 		return []Reason{{
@@ -205,7 +162,7 @@ func (in Input) checkPools(f corev1.IPFamily, names []string) []Reason {
 		}}
 	case len(pools) == 0 && len(names) > 0:
 		return []Reason{{
-			fmt.Sprintf("annotation %s: %q names no %s IPPool with allowedUses [LoadBalancer]", annotation, names, f),
+			fmt.Sprintf("%s: %q names no %s IPPool with allowedUses [LoadBalancer]", requested.Source, names, f),
 			"name " + describe(all),
 		}}
 	case len(pools) == 0:

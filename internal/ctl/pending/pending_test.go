@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/serviceaddr"
 )
 
 func TestExplain(t *testing.T) {
@@ -35,17 +36,27 @@ func TestExplain(t *testing.T) {
 		{func(in *Input) { in.Blocks[0].Spec.Unallocated = nil }, "no address is free in IPPool lb (192.0.2.0/31)"},
 		{func(in *Input) { in.Blocks[0].Spec.Affinity = nil }, "no address is free"},
 		{func(in *Input) { in.Blocks[0].Spec.Unallocated, in.Pools[0].Spec.CIDR = nil, "192.0.2.0/30" }, noCause},
-		{annotate(annotationPools4, `["typo"]`), `annotation projectcalico.org/ipv4pools: ["typo"] names no IPv4 IPPool`},
-		{annotate(annotationPools4, `["192.0.2.0/31"]`), noCause},
-		{annotate(annotationAddresses, `["192.0.2.0"]`), noCause},
-		{annotate(annotationAddresses, `["192.0.2.1"]`), "the requested address 192.0.2.1 is in use by Service shop/old"},
+		{annotate(serviceaddr.AnnotationPools4, `["typo"]`), `annotation projectcalico.org/ipv4pools: ["typo"] names no IPv4 IPPool`},
+		{annotate(serviceaddr.AnnotationPools4, `["192.0.2.0/31"]`), noCause},
+		{annotate(serviceaddr.AnnotationAddresses, `["192.0.2.0"]`), noCause},
+		{annotate(serviceaddr.AnnotationAddresses, `["192.0.2.1"]`), "the requested address 192.0.2.1 is in use by Service shop/old"},
 		{func(in *Input) { in.Service.Spec.LoadBalancerIP = "192.0.2.1" }, "the requested address 192.0.2.1 is in use"},
 		{func(in *Input) { in.Service.Spec.LoadBalancerIP, in.Service.Name = "192.0.2.1", "old" }, noCause},
-		{annotate(annotationAddresses, `["192.0.2.9"]`), "the requested address 192.0.2.9 is in no IPPool"},
-		{annotate(annotationAddresses, `["2001:db8::1"]`), "the requested address 2001:db8::1 is IPv6"},
-		{annotate(annotationAddresses, `192.0.2.0`), "is not a JSON list"},
-		{annotate(annotationAddresses, `["192.0.2.0/32"]`), "is not an IP address"},
-		{annotate(annotationAddresses, `["192.0.2.0","192.0.2.1"]`), "has two IPv4 addresses"},
+		{annotate(serviceaddr.AnnotationAddresses, `["192.0.2.9"]`), "the requested address 192.0.2.9 is in no IPPool"},
+		{annotate(serviceaddr.AnnotationAddresses, `["2001:db8::1"]`), "the requested address 2001:db8::1 is IPv6"},
+		{annotate(serviceaddr.AnnotationAddresses, `192.0.2.0`), "is not a JSON list"},
+		{annotate(serviceaddr.AnnotationAddresses, `["192.0.2.0/32"]`), "is not an IP address"},
+		{annotate(serviceaddr.AnnotationAddresses, `["192.0.2.0","192.0.2.1"]`), "has two IPv4 addresses"},
+		{annotate("metallb.io/address-pool", "typo"), `annotation metallb.io/address-pool: ["typo"] names no IPv4 IPPool`},
+		{func(in *Input) {
+			in.Service.Annotations = map[string]string{"metallb.universe.tf/address-pool": "public"}
+			in.Pools[0].Annotations = map[string]string{serviceaddr.AnnotationPoolGroup: "public"}
+		}, noCause},
+		{annotate("kube-vip.io/loadbalancerIPs", "192.0.2.1"), "the requested address 192.0.2.1 is in use by Service shop/old"},
+		{func(in *Input) {
+			in.Service.Annotations = map[string]string{"metallb.io/loadBalancerIPs": "192.0.2.1", "metallb.io/allow-shared-ip": "dns"}
+			in.Events = []corev1.Event{event("", "both Services have the port TCP/53", 1)}
+		}, "the controller's last event: both Services have the port TCP/53"},
 		{func(in *Input) { in.Service.Spec.LoadBalancerClass = new(string) }, ".spec.loadBalancerClass is"},
 		{func(in *Input) {
 			in.Configs = []v3.KubeControllersConfiguration{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}}

@@ -14,15 +14,16 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/serviceaddr"
 )
 
-// allocations maps each allocated address of the IPAMBlocks to the key of its Service, or to "" if it is not a Service's.
-type allocations map[netip.Addr]string
+// allocations maps each allocated address of the IPAMBlocks to the keys of its Services.
+type allocations map[netip.Addr][]string
 
-func (a allocations) lookup(ip string) (service string, allocated bool) {
+func (a allocations) lookup(ip string) (services []string, allocated bool) {
 	addr, _ := netip.ParseAddr(ip) // the zero value is not allocated
-	service, allocated = a[addr]
-	return service, allocated
+	services, allocated = a[addr]
+	return services, allocated
 }
 
 func (p *Plan) allocations(ctx context.Context) (allocations, error) {
@@ -46,10 +47,7 @@ func (p *Plan) allocations(ctx context.Context) (allocations, error) {
 		addr := cidr.Masked().Addr()
 		for _, i := range block.Spec.Allocations {
 			if i != nil && *i >= 0 && *i < len(block.Spec.Attributes) {
-				out[addr] = ""
-				if a := block.Spec.Attributes[*i]; a.HandleID != nil && strings.HasPrefix(*a.HandleID, "lb-") {
-					out[addr] = a.ActiveOwnerAttrs["namespace"] + "/" + a.ActiveOwnerAttrs["service"]
-				}
+				out[addr] = servicesOf(block.Spec.Attributes[*i])
 			}
 			addr = addr.Next()
 		}
@@ -57,11 +55,25 @@ func (p *Plan) allocations(ctx context.Context) (allocations, error) {
 	return out, nil
 }
 
+// servicesOf returns the keys of the Services that have an allocation.
+func servicesOf(a v3.AllocationAttribute) []string {
+	if a.HandleID == nil || !strings.HasPrefix(*a.HandleID, "lb-") {
+		return nil
+	}
+	out := []string{a.ActiveOwnerAttrs["namespace"] + "/" + a.ActiveOwnerAttrs["service"]}
+	for attr := range a.ActiveOwnerAttrs {
+		if service, ok := strings.CutPrefix(attr, serviceaddr.AttrUser); ok {
+			out = append(out, service)
+		}
+	}
+	return out
+}
+
 // foreignIngress returns the entries of a Service's status that Causeway did not assign.
 func (a allocations) foreignIngress(svc *corev1.Service) []corev1.LoadBalancerIngress {
 	return slices.DeleteFunc(slices.Clone(svc.Status.LoadBalancer.Ingress), func(in corev1.LoadBalancerIngress) bool {
-		service, _ := a.lookup(in.IP)
-		return service == key(svc)
+		services, _ := a.lookup(in.IP)
+		return slices.Contains(services, key(svc))
 	})
 }
 

@@ -24,7 +24,7 @@ func (c *cluster) service(name string, set ...func(*corev1.Service)) *corev1.Ser
 	for _, f := range set {
 		f(s)
 	}
-	s, err := c.Core.CoreV1().Services(c.namespace).Create(c.ctx, s, metav1.CreateOptions{})
+	s, err := c.Core.CoreV1().Services(s.Namespace).Create(c.ctx, s, metav1.CreateOptions{})
 	c.must(err)
 	return s
 }
@@ -161,18 +161,18 @@ func TestLoadBalancer(t *testing.T) {
 	c.pool("lb6", "fd00:3::/120", size(122), loadBalancerPool)
 	c.service("a")
 	r := c.replica()
-	c.shows("a", "10.3.0.0")
+	c.shows("a", "10.3.0.1")
 	c.service("v6", families(corev1.IPFamilyPolicySingleStack, corev1.IPv6Protocol))
-	c.shows("v6", "fd00:3::")
+	c.shows("v6", "fd00:3::1")
 	c.service("both", families(corev1.IPFamilyPolicyRequireDualStack, corev1.IPv6Protocol, corev1.IPv4Protocol))
-	c.shows("both", "fd00:3::1", "10.3.0.1")
+	c.shows("both", "fd00:3::2", "10.3.0.2")
 	c.service("exact", annotate("loadBalancerIPs", `["10.3.0.3"]`))
 	c.shows("exact", "10.3.0.3")
 	c.service("picky", annotate("ipv4pools", `["named"]`), class("calico"))
-	c.shows("picky", "10.3.1.0")
+	c.shows("picky", "10.3.1.1")
 	c.service("other", class("example.com/other"))
 	c.service("plain", func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeClusterIP })
-	all := map[string]string{"10.3.0.0": "a", "fd00:3::": "v6", "10.3.0.1": "both", "fd00:3::1": "both", "10.3.0.3": "exact", "10.3.1.0": "picky"}
+	all := map[string]string{"10.3.0.1": "a", "fd00:3::1": "v6", "10.3.0.2": "both", "fd00:3::2": "both", "10.3.0.3": "exact", "10.3.1.1": "picky"}
 	c.holders(all)
 
 	// Conflicts and mistakes are told of, and cost nobody an address.
@@ -188,11 +188,11 @@ func TestLoadBalancer(t *testing.T) {
 
 	// The last address goes to one, and the next gets it when the first leaves.
 	c.service("last")
-	c.shows("last", "10.3.0.2")
+	c.shows("last", "10.3.0.0")
 	c.service("waiting")
 	c.said("waiting", "no free address")
 	c.deleteService("last")
-	c.shows("waiting", "10.3.0.2")
+	c.shows("waiting", "10.3.0.0")
 
 	// A change of wishes, of the class and of the type.
 	c.patchService("exact", `{"metadata":{"annotations":{"projectcalico.org/loadBalancerIPs":"[\"10.3.1.2\"]"}}}`)
@@ -201,7 +201,7 @@ func TestLoadBalancer(t *testing.T) {
 	c.patchService("a", `{"spec":{"type":"ClusterIP"}}`)
 	c.shows("a")
 	c.deleteService("v6")
-	all = map[string]string{"10.3.0.2": "waiting", "10.3.0.1": "both", "fd00:3::1": "both", "10.3.0.3": "thief", "10.3.1.0": "picky", "10.3.1.2": "exact"}
+	all = map[string]string{"10.3.0.0": "waiting", "10.3.0.2": "both", "fd00:3::2": "both", "10.3.0.3": "thief", "10.3.1.1": "picky", "10.3.1.2": "exact"}
 	c.holders(all)
 
 	// Nothing moves over a restart, a Service that went meanwhile is noticed, and one of
@@ -211,11 +211,11 @@ func TestLoadBalancer(t *testing.T) {
 	c.deleteService("picky")
 	c.service("picky")
 	r = c.replica()
-	c.shows("picky", "10.3.0.0")
-	delete(all, "10.3.0.1")
-	delete(all, "fd00:3::1")
-	delete(all, "10.3.1.0")
-	all["10.3.0.0"] = "picky"
+	c.shows("picky", "10.3.0.1")
+	delete(all, "10.3.0.2")
+	delete(all, "fd00:3::2")
+	delete(all, "10.3.1.1")
+	all["10.3.0.1"] = "picky"
 	c.holders(all)
 
 	// What somebody else wrote into the status of a Service of ours is put right.
@@ -224,7 +224,7 @@ func TestLoadBalancer(t *testing.T) {
 	s.Status.LoadBalancer.Ingress = nil
 	_, err = c.Core.CoreV1().Services(c.namespace).UpdateStatus(c.ctx, s, metav1.UpdateOptions{})
 	c.must(err)
-	c.shows("picky", "10.3.0.0")
+	c.shows("picky", "10.3.0.1")
 
 	for _, name := range []string{"picky", "waiting", "thief", "exact"} {
 		c.deleteService(name)
@@ -257,7 +257,7 @@ func TestLoadBalancerNotOurs(t *testing.T) {
 	c.holders(map[string]string{"10.3.0.7": "lost"})
 	c.must(c.showing("theirs", "203.0.113.9"))
 	c.patchService("theirs", `{"metadata":{"annotations":{"projectcalico.org/ipv4pools":"[\"lb\"]"}}}`)
-	c.shows("theirs", "10.3.0.0")
+	c.shows("theirs", "10.3.0.1")
 }
 
 // TestRequestedServicesOnly follows the mode of Calico's KubeControllersConfiguration.

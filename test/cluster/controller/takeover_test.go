@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -143,7 +144,7 @@ spec: {cidr: 198.51.100.0/30, affinity: "virtual:load-balancer", allocations: [n
 	c.ready(r)
 	c.stays(300*time.Millisecond, func() error {
 		now, err := c.blocks.Get(c.ctx, block.Name, metav1.GetOptions{})
-		if err == nil && now.ResourceVersion != block.ResourceVersion {
+		if err == nil && (!slices.Equal(now.Spec.Unallocated, block.Spec.Unallocated) || *now.Spec.Attributes[0].HandleID != handle) {
 			return fmt.Errorf("the block was changed: %+v", now.Spec)
 		}
 		return errors.Join(err, c.showing("web", "198.51.100.2"))

@@ -98,6 +98,7 @@ var inputs = []input{
 	{name: "loadBalancerIPs of a running pod", write: service("x", annotation("projectcalico.org/loadBalancerIPs", `["`+probeAddress+`"]`), "type: LoadBalancer"), rule: "service-addresses"},
 	{name: "loadBalancerIP in another namespace's pool", write: service("x", "", "type: LoadBalancer, loadBalancerIP: 198.51.100.9"), effect: hasShopAddress, rule: "service-addresses"},
 	{name: "Service with another namespace's pool", write: service("x", annotation("projectcalico.org/ipv4pools", `["a-shop-services"]`), "type: LoadBalancer"), effect: hasShopAddress, rule: "service-addresses"},
+	{name: "MetalLB's annotation for another namespace's pool", write: service("x", annotation("metallb.io/address-pool", "a-shop-services"), "type: LoadBalancer"), rule: "service-addresses"},
 	{name: "Service with a local preference", write: service("x", annotation("causeway-net.github.io/local-preference", "4294967295"), "type: LoadBalancer"), rule: "service-addresses"},
 	{name: "Service with an invalid node selector", write: service("x", annotation("causeway-net.github.io/advertise-from", "role=edge"), "type: LoadBalancer"), problem: "is invalid, so it selects no node"},
 	{name: "externalIPs of a Service, with a node selector",
