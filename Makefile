@@ -18,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
-.PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address test-machines
+.PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address test-machines test-metallb
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -185,6 +185,12 @@ test-takeover:
 	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "test-takeover: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/cluster/README.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory deps build plugins kubernetes-nodes image
 	$(GO) test -count=1 -vet=off -timeout 60m -v ./test/cluster/takeover $(ARGS)
+
+## test-metallb: move from the MetalLB in CAUSEWAY_METALLB_PREBUILT, run beside it, and walk longer over Services (test/cluster/README.md)
+test-metallb:
+	@[ -x "$$CAUSEWAY_METALLB_PREBUILT/controller" ] || { echo "test-metallb: set CAUSEWAY_METALLB_PREBUILT to a directory with MetalLB's controller and crds/ (test/cluster/README.md)" >&2; exit 1; }
+	@$(MAKE) --no-print-directory deps kubernetes-api
+	$(GO) test -count=1 -vet=off -timeout 20m -v ./test/cluster/controller -run 'MetalLB|ServiceWalk' -metallb -service-steps 3000 $(ARGS)
 
 ## test-tunnels: take over Calico's VXLAN, and its IPIP and WireGuard in a VM (test/cluster/README.md); ARGS='-run IPIP' for one
 test-tunnels: deps build kubernetes-api
