@@ -54,6 +54,9 @@ func (a allocator) allocate(ctx context.Context, c choice, affinity, handle stri
 		b := c.entry.block.Clone()
 		take(b, b.Ordinal(c.addr), handle, attrs)
 		o, err = a.blocks.update(ctx, c.entry.obj, b)
+		if apierrors.IsNotFound(err) { // the sweeper has deleted the empty block; a conflict is retried without a log line
+			return apierrors.NewConflict(v3.SchemeGroupVersion.WithResource("ipamblocks").GroupResource(), c.entry.obj.Name, err)
+		}
 	}
 	if err != nil {
 		return err
