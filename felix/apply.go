@@ -146,6 +146,7 @@ func (d *Dataplane) SetTunnelAddresses(addrs [model.AddressedTunnels]netip.Addr)
 			ends[i] = tunnel.End(d.cfg.Node, model.Tunnel(i), addr)
 		}
 	}
+	d.tunnels.SetAddrs([model.Tunnels]netip.Addr(addrs[:]))
 	d.overlay.SetAddrs([model.Tunnels]netip.Addr(addrs[:]))
 	d.wireguard.SetAddrs([2]netip.Addr(addrs[model.TunnelWireGuard4:]))
 	if d.to.Node != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/vishvananda/netlink"
@@ -55,6 +56,13 @@ func PodLinks(protocol int) ([]model.Endpoint, error) {
 func LinkExists(name string) bool {
 	_, err := netlink.LinkByName(name)
 	return !errors.As(err, &netlink.LinkNotFoundError{})
+}
+
+// MayHaveAddress reports whether a link has the address. It returns true if the addresses cannot be read.
+func MayHaveAddress(addr netip.Addr) bool {
+	family := families[model.FamilyIndex(addr.Is6())]
+	addrs, err := nlmsg.RetryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, family) })
+	return err != nil || slices.ContainsFunc(addrs, func(a netlink.Addr) bool { return a.IP.Equal(addr.AsSlice()) })
 }
 
 var families = []int{netlink.FAMILY_V4, netlink.FAMILY_V6}

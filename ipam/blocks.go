@@ -135,7 +135,7 @@ func (a *Allocator) settle(b *Block) int {
 		switch {
 		case changed:
 			n++
-		case persistent:
+		case persistent || a.awaitsRemoval(h):
 		case h.state == inUse && !h.written && (s.Handle == "" || s.Handle == a.stashHandle() || s.Handle == h.handle || a.superseded(addr, s)):
 			b.set(i, h.handle, a.attributes(h))
 			n++

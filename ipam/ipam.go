@@ -94,6 +94,9 @@ type Config struct {
 	// change. A new address is in the journal, on disk, before it is told, and it is told
 	// before the old one is freed. It must return soon and must not call the Allocator.
 	Tunnels func([model.AddressedTunnels]netip.Addr)
+	// InKernel, if set, reports whether a link of this node may have an address. A tunnel's former address is freed
+	// only after it has returned false.
+	InKernel func(netip.Addr) bool
 
 	Now      func() time.Time     // optional: the clock; default time.Now
 	SyncFile func(*os.File) error // optional: makes a journal file durable; default (*os.File).Sync

@@ -253,6 +253,7 @@ func (a *Allocator) tidy(ctx context.Context) error {
 	defer a.notifySuperseded()
 	defer a.notifyRecoveredOwners()
 	errs := []error{a.tidyTunnels(ctx), a.refreshFullPools(ctx)}
+	a.checkRemovals()
 	a.mu.Lock()
 	for cidr := range a.relent {
 		if a.blocks[cidr] != nil { // a write begins with a reading then

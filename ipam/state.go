@@ -35,6 +35,7 @@ type hold struct {
 	queued  bool   // stashed: stands in its pool's stash
 	written bool   // inUse: the block says so
 	lost    string // inUse: to whom else the block gives the address
+	removed bool   // freeing a tunnel's address: the kernel no longer has it
 
 	revision string // freeing a persistent address: of its block when the release began
 }

@@ -52,6 +52,7 @@ type tunnels struct {
 	next     time.Time // when to search again; zero: at once, or there is nothing to search
 	failures int       // searches in a row that did not find all
 	hurry    bool      // something is to be done that was not tried yet
+	lingers  bool      // a device still has an address that its tunnel gave up
 	// adds counts the ADDs and DELs that wait for the Store; yield ends a search of other
 	// nodes' blocks that is in their way.
 	adds  int
@@ -97,6 +98,9 @@ func (a *Allocator) hurryTunnels() {
 
 // tunnelsDue returns how long Run may rest before the next search. a.mu is held.
 func (a *Allocator) tunnelsDue() time.Duration {
+	if a.tunnels.lingers {
+		return removalPoll
+	}
 	if a.tunnels.next.IsZero() {
 		return a.cfg.Resync
 	}
@@ -150,12 +154,25 @@ func (a *Allocator) unfit(t model.Tunnel, addr netip.Addr, node *model.Node) err
 	return a.serves(p, t, node)
 }
 
-// stays reports whether a tunnel may go on with its address while no pool has a new one for
-// it: like a pod's it lives on in a pool that is disabled, or that another node's labels
-// choose by now. a.mu is held.
+// stays reports whether it is no problem that a tunnel keeps its address while no pool has a new
+// one: the pool is disabled, or selects other nodes by now. a.mu is held.
 func (a *Allocator) stays(t model.Tunnel, addr netip.Addr) bool {
 	h, p := a.state.holds[addr], a.poolOf(addr)
 	return h != nil && h.lost == "" && p != nil && (carries(p, t) == nil || a.switchedOff(t))
+}
+
+// retired reports whether a pool was removed, or is disabled and has no pod on this node. A tunnel's address must not
+// keep such a pool from being deleted. a.mu is held.
+func (a *Allocator) retired(p *model.Pool) bool {
+	if p == nil {
+		return true
+	}
+	for _, h := range a.state.holds {
+		if h.state == inUse && !h.ofTunnel() && p.CIDR.Contains(h.addr) {
+			return false
+		}
+	}
+	return p.Disabled
 }
 
 // switchedOff reports whether no pool uses the tunnel. Its device then stays until other nodes
@@ -307,7 +324,8 @@ func (a *Allocator) reviewTunnels() []model.Tunnel {
 		case a.stays(t, has):
 			a.noteTunnel(t, nil)
 		default:
-			if has.IsValid() {
+			// A device without an address drops the packets of other hosts, so the address stays as long as it can.
+			if has.IsValid() && a.retired(a.poolOf(has)) {
 				a.setTunnel(t, netip.Addr{}, netip.Prefix{})
 			}
 			a.noteTunnel(t, fmt.Errorf("%w on node %s: %w", ErrNoPool, a.cfg.Node, why))

@@ -94,6 +94,7 @@ func (a *agent) newIPAM() (err error) {
 	cfg.Links, cfg.Identify, cfg.Known, cfg.LeakGrace = a.pods.links, a.pods.identify, a.pods.claimants, a.data.LeakGrace
 	// The dataplane is built from the allocator's journal, so it does not exist yet.
 	cfg.Tunnels = func(addrs [model.AddressedTunnels]netip.Addr) { a.felix.SetTunnelAddresses(addrs) }
+	cfg.InKernel = felix.MayHaveAddress
 	cfg.Recovered = func(eps []model.Endpoint) { a.felix.Recovered(eps) }
 	cfg.Superseded = func(key model.AttachmentKey) { a.felix.Supersede(key) }
 	cfg.OwnerRecovered = func(ep model.Endpoint) { a.felix.AdoptMachine(ep) }

@@ -3,6 +3,7 @@ package tunnel
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -59,6 +60,43 @@ func TestKeep(t *testing.T) {
 		}
 		stop()
 		removed(t, w)
+	})
+}
+
+// TestSetAddrs checks that a wanted, a kept and a misconfigured device have no address that IPAM has not assigned.
+func TestSetAddrs(t *testing.T) {
+	t.Parallel()
+	worlds(t, func(t *testing.T, w world) {
+		d := w.devices(discard)
+		defer startIn(t, w, d)()
+		d.Keep(true)
+		for _, k := range kindsOf(w) {
+			wanted := deviceOf(k, 1, 2, 3)
+			broken := wanted
+			broken.MTU = 1
+			moved := deviceOf(k, 9).Addr
+			for name, devices := range map[string][]model.TunnelDevice{"wanted": {wanted}, "kept": nil, "misconfigured": {broken}} {
+				for i, addr := range []netip.Addr{wanted.Addr, moved, {}} {
+					var addrs [kinds]netip.Addr
+					addrs[k] = addr
+					d.SetAddrs(addrs)
+					if i == 0 {
+						d.Set([]model.TunnelDevice{wanted})
+					} else {
+						d.Set(devices)
+					}
+					if err := wait(t, d); err != nil && name != "misconfigured" {
+						t.Fatal(err)
+					}
+					dump := strings.Join(w.dump(), "\n")
+					for _, a := range []netip.Addr{wanted.Addr, moved} {
+						if strings.Contains(dump, a.String()+"/") != (a == addr) {
+							t.Fatalf("%s %s with the address %v:\n%s", name, k.Device(), addr, dump)
+						}
+					}
+				}
+			}
+		}
 	})
 }
 

@@ -288,7 +288,10 @@ func (p *planner) device(want *target) {
 			p.add(op{verb: fdbSet, mac: e.mac, addr: e.underlay, peer: e.node})
 		}
 	}
-	stale := p.address(want)
+	var stale []op
+	if want.addr.IsValid() {
+		stale = p.address(want.addr)
+	}
 	if !l.up {
 		p.add(op{verb: linkUp})
 	}
@@ -301,12 +304,9 @@ func (p *planner) device(want *target) {
 	p.prune(want)
 }
 
-// address adds the tunnel address, and returns how to remove what else stands there.
-func (p *planner) address(want *target) (stale []op) {
-	if !want.addr.IsValid() {
-		return nil
-	}
-	own, mark := netip.PrefixFrom(want.addr, want.addr.BitLen()), ""
+// address adds the tunnel address unless it is the zero Addr, and returns the removals of our other addresses.
+func (p *planner) address(addr netip.Addr) (stale []op) {
+	own, mark := netip.PrefixFrom(addr, addr.BitLen()), ""
 	if p.kind == model.TunnelIPIP {
 		mark = label
 	}
@@ -316,7 +316,7 @@ func (p *planner) address(want *target) (stale []op) {
 		p.add(op{verb: addrDel, prefix: own, label: now})
 		ok = false
 	}
-	if !ok {
+	if !ok && addr.IsValid() {
 		p.add(op{verb: addrAdd, prefix: own, label: mark})
 	}
 	for _, a := range sortedAddrs(p.got.addrs) {

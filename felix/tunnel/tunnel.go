@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -52,7 +53,8 @@ type Devices struct {
 	done      int            // the last of them that was carried out, or failed
 	err       error          // of the last round
 	status    []Status
-	ended     reconcile.Cond // a round
+	addrs     *[kinds]netip.Addr // nil before SetAddrs
+	ended     reconcile.Cond     // a round
 
 	// What follows belongs to the goroutine in Run.
 	kernel   kernel
@@ -214,6 +216,7 @@ func (d *Devices) closeKernel() {
 func (d *Devices) apply(ctx context.Context, resync bool) error {
 	d.mu.Lock()
 	want, keep, keepPeers, version := d.want, d.keep, d.keepPeers, d.wanted
+	addrs := d.addrs
 	d.mu.Unlock()
 	if version == 0 {
 		d.inbox.take(&d.devices) // the first round reads all there is
@@ -228,6 +231,7 @@ func (d *Devices) apply(ctx context.Context, resync bool) error {
 	}
 	var errs [kinds][]error
 	d.inbox.take(&d.devices)
+	want = withAddrs(want, addrs)
 	d.detectOffload(&want, resync)
 	// Wanted devices come first: traffic moves to one before another is taken away.
 	for _, wanted := range []bool{true, false} {
@@ -255,6 +259,9 @@ func (d *Devices) apply(ctx context.Context, resync bool) error {
 	var all []error
 	status := make([]Status, 0, kinds)
 	for k := range d.devices {
+		if addrs != nil && d.devices[k].doubt == 0 { // otherwise a read or write has failed, and is retried
+			errs[k] = append(errs[k], d.readdress(ctx, &d.devices[k], addrs[k])...)
+		}
 		if want[k] != nil {
 			errs[k] = append(errs[k], want[k].problems...)
 		}

@@ -395,12 +395,8 @@ func (m *Model) Served(node string, want []model.Tunnel, blocks []*ipam.Block, s
 				return fmt.Errorf("%s of %s has %s and is not wanted", t.Device(), node, a)
 			}
 		case a.IsValid() && slices.ContainsFunc(pools, in):
-		case a.IsValid() && slices.ContainsFunc(s.Pools, in) && !slices.ContainsFunc(s.Pools, func(p model.Pool) bool {
-			p.AllowedUses = []model.Use{model.UseTunnel}
-			return ofMode(&p, t)
-		}): // a tunnel that was switched off keeps its address until its device is removed
-		case a.IsValid() && len(pools) == 0 && !slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return in(p) && ofMode(&p, t) }):
-			return fmt.Errorf("%s of %s has %s, which no pool has for it", t.Device(), node, a)
+		case a.IsValid() && len(pools) == 0 && !slices.ContainsFunc(s.Pools, in):
+			return fmt.Errorf("%s of %s has %s, which is in no pool", t.Device(), node, a)
 		default:
 			if have := available(node, pools, blocks, s, now); len(have) > 0 {
 				return fmt.Errorf("%s of %s has %v, and there are %v", t.Device(), node, a, have)
