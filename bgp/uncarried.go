@@ -43,10 +43,10 @@ func familyName(v6 bool) string {
 }
 
 // needsBGP reports whether the node has or can claim a block of the family that only BGP distributes. IPIP follows
-// BGP's routes, and VXLAN derives its own from the blocks.
+// BGP's routes, and VXLAN derives its own from the blocks, if the node has an address of the family.
 func needsBGP(snap *model.Snapshot, self *model.Node, v6 bool) bool {
 	return slices.ContainsFunc(snap.Pools, func(p model.Pool) bool {
-		vxlan := p.VXLANMode == model.EncapAlways || p.VXLANMode == model.EncapCrossSubnet
+		vxlan := p.HasVXLANMode() && !snap.Felix.VXLANOff && self.Address(v6).IsValid()
 		if p.CIDR.Addr().Is6() != v6 || vxlan || p.DisableBGPExport || !p.Allows(model.UseWorkload) {
 			return false
 		}

@@ -40,6 +40,12 @@ func TestUncarried(t *testing.T) {
 		}}, "IPv6 pod routes"},
 		{"IPIP without BGP", []change{func(s *model.Snapshot) { s.Peers, s.Pools[0].IPIPMode = nil, model.EncapAlways }}, "IPv4 and IPv6 pod routes: the node mesh is off, and no BGPPeer exists"},
 		{"no IPv6 address", []change{func(s *model.Snapshot) { s.Peers, s.BGP.Mesh, s.Nodes[0].IPv6 = nil, true, netip.Prefix{} }}, "the node has no IPv6 address"},
+		{"VXLAN without an IPv6 address", []change{ipv4Only, func(s *model.Snapshot) {
+			s.Pools[1].VXLANMode, s.Nodes[0].IPv6 = model.EncapAlways, netip.Prefix{}
+		}}, "node's IPv6 pod routes: the node has no IPv6 address"},
+		{"VXLAN switched off", []change{ipv4Only, func(s *model.Snapshot) {
+			s.Pools[1].VXLANMode, s.Felix.VXLANOff = model.EncapAlways, true
+		}}, "node's IPv6 pod routes"},
 		{"no route reflector", []change{func(s *model.Snapshot) { s.Peers = []model.BGPPeer{{Name: "rr", PeerSelector: selector.Has("rr")}} }}, "BGPPeer rr yields no IPv4 session"},
 	} {
 		uses := []model.Use{model.UseWorkload}

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag"
+	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/dnspolicy"
 	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/enforce"
@@ -166,6 +167,8 @@ type Dataplane struct {
 	tables    *capacity.Monitor
 	diag      *diag.Diagnostics
 	firewall  hostFirewall
+
+	remotePrefixes firewall.Cache[[]netip.Prefix]
 
 	exemptions exemptions
 	migrations *migration.Migrations

@@ -90,6 +90,7 @@ func (d *Dataplane) Warnings() []string {
 		union(d.diag.Warnings(), d.firewall.warnings(d.Snapshot(), d.cfg.Node, d.links.Names(), d.filter.Guards())),
 		status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
 		d.egress.Warnings(), d.balancerWarnings(), d.names.Warnings(), d.prober.Warnings(), d.migrations.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
+		d.poolWarnings(),
 	)
 }
 

@@ -262,6 +262,11 @@ func (s *Snapshot) InPool(block netip.Prefix) bool {
 	})
 }
 
+// HasVXLANMode reports whether the pool's vxlanMode encapsulates any traffic.
+func (p *Pool) HasVXLANMode() bool {
+	return p.VXLANMode == EncapAlways || p.VXLANMode == EncapCrossSubnet
+}
+
 // Allows reports whether the pool may be used so.
 func (p *Pool) Allows(u Use) bool { return slices.Contains(p.AllowedUses, u) }
 

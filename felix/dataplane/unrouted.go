@@ -1,0 +1,66 @@
+package dataplane
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/causeway-net/causeway/internal/model"
+)
+
+// Unrouted returns a warning for each pool with disableBGPExport whose blocks on this node no other node has a route
+// to. hasRoute reports whether the kernel shows that other means, such as static routes, carry the pool. bgp.Uncarried
+// covers the exported pools.
+func Unrouted(snap *model.Snapshot, node string, hasRoute func(*model.Pool) bool) (out []string) {
+	self := snap.Node(node)
+	if self == nil || len(snap.Nodes) < 2 {
+		return nil
+	}
+	for i := range snap.Pools {
+		p := &snap.Pools[i]
+		ownBlock := func(b model.Block) bool { return b.Node == node && p.CIDR.Overlaps(b.CIDR) }
+		if !p.DisableBGPExport || !p.Allows(model.UseWorkload) || !slices.ContainsFunc(snap.Blocks, ownBlock) {
+			continue
+		}
+		if cause := whyUnrouted(snap, self, p); cause != "" && !hasRoute(p) {
+			out = append(out, fmt.Sprintf("other nodes have no route to this node's pods in IPPool %s: it has disableBGPExport, and %s. "+
+				"If a router has static routes to the blocks, add a route to %s through it on this node", p.Name, cause, p.CIDR))
+		}
+	}
+	return out
+}
+
+// whyUnrouted returns why no tunnel carries a pool, and the remedy. It returns "" if one does, or if routers may.
+func whyUnrouted(snap *model.Snapshot, self *model.Node, p *model.Pool) string {
+	f := family(p.CIDR.Addr())
+	hasAddress := self.Address(f == 1).IsValid()
+	switch {
+	case hasAddress && snap.Felix.WireGuard.Devices[f].Enabled:
+		return ""
+	case !p.HasVXLANMode() && suitsStaticRoutes(snap, self, p):
+		return ""
+	case !p.HasVXLANMode():
+		return "vxlanMode is Never; remove disableBGPExport, or use VXLAN"
+	case snap.Felix.VXLANOff:
+		return "FelixConfiguration has vxlanEnabled: false; remove one of them"
+	case !hasAddress:
+		return fmt.Sprintf("the node has no %s address for VXLAN; give it one", [families]string{"IPv4", "IPv6"}[f])
+	}
+	return ""
+}
+
+// suitsStaticRoutes reports whether the configuration suggests static routes on routers, which a node cannot see. That
+// is so if the node's range is known in advance, or if BGP is not set up for the pool's family.
+func suitsStaticRoutes(snap *model.Snapshot, self *model.Node, p *model.Pool) bool {
+	sharesPool := func(n model.Node) bool {
+		return n.Name != self.Name && (p.NodeSelector == nil || p.NodeSelector.Matches(n.Labels))
+	}
+	if p.UsePodCIDR || !slices.ContainsFunc(snap.Nodes, sharesPool) {
+		return true
+	}
+	v6 := p.CIDR.Addr().Is6()
+	carries := func(r model.BGPPeer) bool {
+		return r.WorkloadSelector == nil && r.AppliesTo(self) && (!r.PeerIP.IsValid() || r.PeerIP.Is6() == v6)
+	}
+	usesBGP := snap.BGP.Mesh || slices.ContainsFunc(snap.Peers, carries)
+	return !usesBGP || !self.Address(v6).IsValid()
+}
