@@ -75,6 +75,7 @@ func (o options) restConfig() (*rest.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--datastore %s: %w; outside a pod name a file with --kubeconfig", kubernetes, err)
 	}
+	cfg.Dial = kubeapi.Dial
 	return cfg, nil
 }
 

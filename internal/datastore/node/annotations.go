@@ -128,6 +128,18 @@ func mergePatch(changes []change) ([]byte, error) {
 	return json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 }
 
+// addressInputs returns a text that changes with the Node's addresses, and with the result of their detection.
+func (r *Reporter) addressInputs() string {
+	r.mu.Lock()
+	n, found := r.node, r.found
+	r.mu.Unlock()
+	if n == nil {
+		return ""
+	}
+	want, _, _ := addresses(n, [2]nodeaddr.Method{r.cfg.IPv4, r.cfg.IPv6}, found, r.cfg.Subnet)
+	return fmt.Sprint(n.Status.Addresses, want)
+}
+
 func (r *Reporter) writeAnnotations(ctx context.Context, n *corev1.Node) error {
 	methods := [2]nodeaddr.Method{r.cfg.IPv4, r.cfg.IPv6}
 	r.mu.Lock()

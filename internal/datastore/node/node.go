@@ -162,10 +162,14 @@ func (r *Reporter) Run(ctx context.Context) error {
 		failures int // in a row
 		retryAt  time.Time
 		failing  string
+		tried    string // the addresses at the last attempt
 	)
 	for {
 		r.complain(time.Now())
-		if now := time.Now(); !now.Before(retryAt) {
+		// Other nodes cannot reach a node that has moved until its annotations are written, so that ends a backoff.
+		current := r.addressInputs()
+		if now := time.Now(); !now.Before(retryAt) || current != tried {
+			tried = current
 			err := r.step(ctx, now)
 			switch {
 			case ctx.Err() != nil:
