@@ -1,6 +1,7 @@
 package felix
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -15,9 +16,17 @@ import (
 // poolWarnings returns the settings of pools and tunnels that cut pods off.
 func (d *Dataplane) poolWarnings() []string {
 	snap := d.Snapshot()
-	return dataplane.Unrouted(snap, d.cfg.Node, func(p *model.Pool) bool {
+	out := dataplane.Unrouted(snap, d.cfg.Node, func(p *model.Pool) bool {
 		return slices.ContainsFunc(d.remotePrefixes.Get(readRemotePrefixes), p.CIDR.Overlaps)
 	})
+	if addr := dataplane.ForeignNATAddress(snap, MayHaveAddress); addr.IsValid() {
+		out = append(out, fmt.Sprintf("FelixConfiguration: natOutgoingAddress is %s, but no interface of this node has that address, so pods may get no replies; %s",
+			addr, dataplane.RemedyNATAddress))
+	}
+	if len(d.links.Names()) > 0 { // otherwise the MTU is a guess
+		out = append(out, dataplane.OversizedMTUs(snap, d.links.MTU())...)
+	}
+	return out
 }
 
 // daemonProtocols are the route protocols of BIRD and FRR.

@@ -51,6 +51,23 @@ func OutgoingNAT(snap *model.Snapshot, v6 bool) model.OutgoingNAT {
 	return out
 }
 
+// ForeignNATAddress returns the natOutgoingAddress if a pool uses it and its replies may not reach this node, and
+// otherwise the zero Addr. isLocal reports whether the node has an address.
+func ForeignNATAddress(snap *model.Snapshot, isLocal func(netip.Addr) bool) netip.Addr {
+	addr := snap.Felix.NATOutgoingAddress
+	if !addr.IsValid() || !OutgoingNAT(snap, addr.Is6()).Address.IsValid() {
+		return netip.Addr{}
+	}
+	mayBeAdvertised := slices.ContainsFunc(snap.BGP.Services.All(), func(p netip.Prefix) bool { return p.Contains(addr) })
+	if mayBeAdvertised || isLocal(addr) {
+		return netip.Addr{}
+	}
+	return addr
+}
+
+// RemedyNATAddress is the remedy for a ForeignNATAddress.
+const RemedyNATAddress = "set one of the node's addresses in the FelixConfiguration node.NAME; if routers route the address to this node, add it to the loopback"
+
 // aggregate covers exactly the addresses of ps with as few prefixes as can be, sorted.
 func aggregate(ps []netip.Prefix) []netip.Prefix {
 	slices.SortFunc(ps, func(a, b netip.Prefix) int {

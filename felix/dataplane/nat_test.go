@@ -94,3 +94,20 @@ func TestAggregate(t *testing.T) {
 		}
 	}
 }
+
+func TestForeignNATAddress(t *testing.T) {
+	snap := twoNodes()
+	snap.Felix.NATOutgoingAddress = netip.MustParseAddr("198.51.100.1")
+	check := func(what string, local, want bool) {
+		t.Helper()
+		if got := ForeignNATAddress(snap, func(netip.Addr) bool { return local }); got.IsValid() != want {
+			t.Errorf("%s: got %v", what, got)
+		}
+	}
+	check("unused", false, false)
+	snap.Pools[0].NATOutgoing = true
+	check("foreign", false, true)
+	check("local", true, false)
+	snap.BGP.Services.ExternalIPs = []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}
+	check("a Service's", false, false)
+}

@@ -18,7 +18,7 @@ func Unrouted(snap *model.Snapshot, node string, hasRoute func(*model.Pool) bool
 	for i := range snap.Pools {
 		p := &snap.Pools[i]
 		ownBlock := func(b model.Block) bool { return b.Node == node && p.CIDR.Overlaps(b.CIDR) }
-		if !p.DisableBGPExport || !p.Allows(model.UseWorkload) || !slices.ContainsFunc(snap.Blocks, ownBlock) {
+		if !p.DisableBGPExport || !slices.ContainsFunc(snap.Blocks, ownBlock) {
 			continue
 		}
 		if cause := whyUnrouted(snap, self, p); cause != "" && !hasRoute(p) {

@@ -307,10 +307,20 @@ func (p *packet) source() (none netip.Addr) {
 		return to
 	}
 	to := p.natOutgoing()
-	if to.IsValid() {
+	switch {
+	case !to.IsValid():
+	case to == dataplane.ForeignNATAddress(p.cfg.Snapshot(), p.mayBeLocal):
+		p.Warn("natOutgoing", dataplane.RemedyNATAddress, "the source is translated to %s, which no interface of this node has, so the reply may not return", to)
+	default:
 		p.Pass("natOutgoing", "the source is translated to %s", to)
 	}
 	return to
+}
+
+// mayBeLocal reports whether the node has an address, or its addresses cannot be read.
+func (p *packet) mayBeLocal(addr netip.Addr) bool {
+	_, own, err := p.kernel.LocalLink(addr)
+	return own || err != nil
 }
 
 // masqueradeSource returns the source that a masqueraded packet gets.
