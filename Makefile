@@ -120,6 +120,7 @@ test-upgrade: deps build kubernetes-api
 ## test-encryption: switch WireGuard on and off under traffic, and prove its required mode under faults
 test-encryption: deps build plugins
 	$(GO) test -count=1 -vet=off -timeout 15m -v ./test/topology/encryption -run '^TestLong' $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/pools -run Walk -steps 100 -wireguard
 
 ## test-flows: compare flow records with a capture of 100,000 connections; floods and lost events
 test-flows: deps build plugins kubernetes-api

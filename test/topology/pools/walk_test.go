@@ -1,0 +1,250 @@
+// Package pools edits the IPPools of a running fabric, and compares the nodes' kernels with IPAM and the pools.
+package pools
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
+	"github.com/causeway-net/causeway/test/topology/operator"
+	"github.com/causeway-net/causeway/test/topology/scenario"
+)
+
+var (
+	steps     = flag.Int("steps", 5, "steps of TestWalk")
+	wireGuard = flag.Bool("wireguard", false, "TestWalk also switches WireGuard on and off")
+)
+
+func TestMain(m *testing.M) {
+	lab.Reexec()
+	os.Exit(m.Run())
+}
+
+// pool is an IPPool with blocks of eight addresses.
+type pool struct {
+	name        string
+	cidr        netip.Prefix
+	ipip, vxlan string
+	uses        string
+	selector    string
+
+	deleted, disabled, manual, nat, withheld bool
+}
+
+func (p *pool) String() string {
+	if p.deleted {
+		return ""
+	}
+	mode := "Automatic"
+	if p.manual {
+		mode = "Manual"
+	}
+	return fmt.Sprintf("---\n{apiVersion: projectcalico.org/v3, kind: IPPool, metadata: {name: %s}, spec: {cidr: '%s', blockSize: %d, ipipMode: %s, vxlanMode: %s, "+
+		"allowedUses: [%s], nodeSelector: '%s', disabled: %t, assignmentMode: %s, natOutgoing: %t, disableBGPExport: %t}}\n",
+		p.name, p.cidr, p.cidr.Addr().BitLen()-3, p.ipip, p.vxlan, p.uses, p.selector, p.disabled, mode, p.nat, p.withheld)
+}
+
+// walk is the desired state of the fabric.
+type walk struct {
+	*scenario.Fabric
+	rng       *rand.Rand
+	hasIPIP   bool
+	pools     []*pool
+	reserved  netip.Prefix
+	labelled  map[string]bool // by node
+	encrypted bool
+	nodes     string // the manifest without labels
+	added     int
+}
+
+func start(t *testing.T, seed uint64) *walk {
+	w := &walk{
+		Fabric:   scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents = true }),
+		rng:      rand.New(rand.NewPCG(seed, 0)),
+		labelled: map[string]bool{"n1": true},
+	}
+	for name, cidr := range map[string]string{"a4": "10.244.0.0/27", "b4": "10.245.0.0/28", "a6": "fd00:244::/123", "b6": "fd00:245::/124"} {
+		w.pools = append(w.pools, &pool{name: name, cidr: netip.MustParsePrefix(cidr), ipip: "Never", vxlan: "Always", uses: "Workload, Tunnel", selector: "all()"})
+	}
+	slices.SortFunc(w.pools, func(a, b *pool) int { return strings.Compare(a.name, b.name) })
+	w.nodes = operator.ManifestsOf(w.Fabric).Read(t, "nodes.yaml")
+	w.write(t)
+	ctx := scenario.Context(t, time.Minute)
+	_, err := w.Node("sw").Exec(ctx, "ip", "link", "add", "probe", "type", "ipip", "remote", "192.0.2.1")
+	w.hasIPIP = err == nil
+	for _, n := range w.Agents() {
+		if *wireGuard {
+			if err := n.ProvideWireGuard(ctx, "wireguard.cali", "wg-v6.cali"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := n.Start(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.AddPods(t, 1)
+	return w
+}
+
+func (w *walk) write(t *testing.T) {
+	var text strings.Builder
+	for _, p := range w.pools {
+		text.WriteString(p.String())
+	}
+	if w.reserved.IsValid() {
+		fmt.Fprintf(&text, "---\n{apiVersion: projectcalico.org/v3, kind: IPReservation, metadata: {name: r}, spec: {reservedCIDRs: ['%s']}}\n", w.reserved)
+	}
+	fmt.Fprintf(&text, "---\n{apiVersion: projectcalico.org/v3, kind: FelixConfiguration, metadata: {name: default}, spec: {wireguardEnabled: %t, wireguardEnabledV6: %[1]t}}\n", w.encrypted)
+	nodes := w.nodes
+	for name, labelled := range w.labelled {
+		if labelled {
+			nodes = strings.Replace(nodes, "name: "+name+"\n", "name: "+name+"\n  labels: {chosen: x}\n", 1)
+		}
+	}
+	m := operator.ManifestsOf(w.Fabric)
+	m.Write(t, "pools.yaml", text.String())
+	m.Write(t, "nodes.yaml", nodes)
+}
+
+func pick[T any](w *walk, from ...T) T { return from[w.rng.IntN(len(from))] }
+
+// rarely favours the default of a field, so that most steps have pools that serve.
+func (w *walk) rarely(now bool) bool { return !now && w.rng.IntN(3) > 0 }
+
+// edit changes one field, and returns the result for the log.
+func (w *walk) edit() string {
+	p := pick(w, w.pools...)
+	switch w.rng.IntN(12) {
+	case 0, 1:
+		p.uses = pick(w, "Workload", "Tunnel", "Workload, Tunnel")
+	case 2, 3:
+		p.ipip = "Never"
+		p.vxlan = pick(w, "Never", "Always", "CrossSubnet")
+		if w.rng.IntN(2) == 0 && w.hasIPIP && p.cidr.Addr().Is4() {
+			p.ipip, p.vxlan = p.vxlan, p.ipip
+		}
+	case 4:
+		p.disabled = w.rarely(p.disabled)
+	case 5:
+		p.manual = w.rarely(p.manual)
+	case 6:
+		p.nat = !p.nat
+	case 7:
+		p.withheld = w.rarely(p.withheld)
+	case 8:
+		p.deleted = !p.deleted
+		return fmt.Sprint(p.name, " deleted: ", p.deleted)
+	case 9:
+		p.selector = pick(w, "all()", "has(chosen)", "!has(chosen)")
+	case 10:
+		node := pick(w, w.Agents()...).Name()
+		w.labelled[node] = !w.labelled[node]
+		return fmt.Sprint("labels: ", w.labelled)
+	default:
+		w.reserved = pick(w, netip.Prefix{}, netip.PrefixFrom(p.cidr.Addr(), p.cidr.Bits()+1))
+		return fmt.Sprint("reserved: ", w.reserved)
+	}
+	return p.name + strings.TrimSuffix(strings.TrimPrefix(p.String(), "---"), "\n")
+}
+
+// addPod adds a pod if a pool has an address for it. No device of any node may have that address.
+func (w *walk) addPod(t *testing.T, n *lab.Node) {
+	ctx := scenario.Context(t, time.Minute)
+	if n.CNIStatus(ctx) != nil {
+		return
+	}
+	w.added++
+	p, err := n.AddPod(ctx, fmt.Sprint("added", w.added), lab.PodOptions{})
+	if err != nil {
+		if !strings.Contains(err.Error(), "pool") {
+			t.Fatal(err)
+		}
+		return
+	}
+	w.Pods = append(w.Pods, p)
+	for _, other := range w.Agents() {
+		devices, err := w.deviceAddresses(other)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, a := range p.Addresses {
+			if device := devices[a.Addr()]; device != "" {
+				t.Fatalf("%s got %s, which %s of %s has", p, a.Addr(), device, other)
+			}
+		}
+	}
+}
+
+func (w *walk) deletePod(t *testing.T, i int) {
+	if err := w.Pods[i].Node().DeletePod(scenario.Context(t, time.Minute), w.Pods[i].Name); err != nil {
+		t.Fatal(err)
+	}
+	w.Pods = slices.Delete(w.Pods, i, i+1)
+}
+
+func (w *walk) step(t *testing.T) {
+	ctx := scenario.Context(t, time.Minute)
+	for range 1 + w.rng.IntN(4) {
+		t.Log(w.edit())
+	}
+	if *wireGuard && w.rng.IntN(8) == 0 {
+		w.encrypted = !w.encrypted
+		t.Log("WireGuard:", w.encrypted)
+	}
+	w.write(t)
+	n := pick(w, w.Agents()...)
+	if w.rng.IntN(4) == 0 {
+		time.Sleep(time.Duration(w.rng.IntN(400)) * time.Millisecond) // selects the point of the crash
+		t.Log("kill", n)
+		if err := n.Kill(ctx, syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.Start(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if i := w.rng.IntN(8); i < len(w.Pods) {
+		w.deletePod(t, i)
+	}
+	w.addPod(t, n)
+}
+
+// TestWalk makes random edits while pods come and go and agents crash.
+func TestWalk(t *testing.T) {
+	seed := sandbox.Seed()
+	t.Log("seed", seed)
+	w := start(t, seed)
+	if !w.hasIPIP {
+		sandbox.SkipFeature(t, "IPIP")
+	}
+	compare := func() error { return w.compare(t.Context()) }
+	scenario.Eventually(t, time.Minute, "the start", compare)
+
+	// n1 loses its tunnel addresses without a replacement. The other nodes have pods, and keep theirs.
+	w.deletePod(t, 0)
+	for _, p := range w.pools {
+		p.uses = "Workload"
+		p.deleted = p.name[0] == 'a'
+	}
+	w.write(t)
+	scenario.Eventually(t, time.Minute, "no pool for tunnels", compare)
+	for _, p := range w.pools {
+		p.uses = "Workload, Tunnel"
+		p.deleted = false
+	}
+	w.write(t)
+
+	for i := range *steps {
+		w.step(t)
+		scenario.Eventually(t, time.Minute, fmt.Sprint("step ", i), compare)
+	}
+}
