@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// Unrouted returns a warning for each pool with disableBGPExport whose blocks on this node no other node has a route
+// Unrouted returns a warning for each pool with disableBGPExport whose addresses on this node no other node has a route
 // to. hasRoute reports whether the kernel shows that other means, such as static routes, carry the pool. bgp.Uncarried
 // covers the exported pools.
 func Unrouted(snap *model.Snapshot, node string, hasRoute func(*model.Pool) bool) (out []string) {
@@ -18,25 +18,34 @@ func Unrouted(snap *model.Snapshot, node string, hasRoute func(*model.Pool) bool
 	for i := range snap.Pools {
 		p := &snap.Pools[i]
 		ownBlock := func(b model.Block) bool { return b.Node == node && p.CIDR.Overlaps(b.CIDR) }
-		if !p.DisableBGPExport || !slices.ContainsFunc(snap.Blocks, ownBlock) {
+		lendsToNode := func(b model.Block) bool {
+			return b.Node != node && p.CIDR.Overlaps(b.CIDR) && slices.ContainsFunc(b.Lent, func(l model.Loan) bool { return l.Node == node })
+		}
+		cause := whyNoTunnel(snap, self, p)
+		if !p.DisableBGPExport || cause == "" {
 			continue
 		}
-		if cause := whyUnrouted(snap, self, p); cause != "" && !hasRoute(p) {
-			out = append(out, fmt.Sprintf("other nodes have no route to this node's pods in IPPool %s: it has disableBGPExport, and %s. "+
-				"If a router has static routes to the blocks, add a route to %s through it on this node", p.Name, cause, p.CIDR))
+		var unreachable string
+		switch {
+		case slices.ContainsFunc(snap.Blocks, ownBlock) && !suitsStaticRoutes(snap, self, p):
+			unreachable = "pods"
+		case slices.ContainsFunc(snap.Blocks, lendsToNode): // a static route leads to the block's owner
+			unreachable = "borrowed addresses"
+		}
+		if unreachable != "" && !hasRoute(p) {
+			out = append(out, fmt.Sprintf("other nodes have no route to this node's %s in IPPool %s: it has disableBGPExport, and %s. "+
+				"If a router has static routes to them, add a route to %s through it on this node", unreachable, p.Name, cause, p.CIDR))
 		}
 	}
 	return out
 }
 
-// whyUnrouted returns why no tunnel carries a pool, and the remedy. It returns "" if one does, or if routers may.
-func whyUnrouted(snap *model.Snapshot, self *model.Node, p *model.Pool) string {
+// whyNoTunnel returns why neither VXLAN nor WireGuard carries a pool, and the remedy. It returns "" if one does.
+func whyNoTunnel(snap *model.Snapshot, self *model.Node, p *model.Pool) string {
 	f := family(p.CIDR.Addr())
 	hasAddress := self.Address(f == 1).IsValid()
 	switch {
 	case hasAddress && snap.Felix.WireGuard.Devices[f].Enabled:
-		return ""
-	case !p.HasVXLANMode() && suitsStaticRoutes(snap, self, p):
 		return ""
 	case !p.HasVXLANMode():
 		return "vxlanMode is Never; remove disableBGPExport, or use VXLAN"
@@ -51,6 +60,9 @@ func whyUnrouted(snap *model.Snapshot, self *model.Node, p *model.Pool) string {
 // suitsStaticRoutes reports whether the configuration suggests static routes on routers, which a node cannot see. That
 // is so if the node's range is known in advance, or if BGP is not set up for the pool's family.
 func suitsStaticRoutes(snap *model.Snapshot, self *model.Node, p *model.Pool) bool {
+	if p.HasVXLANMode() {
+		return false
+	}
 	sharesPool := func(n model.Node) bool {
 		return n.Name != self.Name && (p.NodeSelector == nil || p.NodeSelector.Matches(n.Labels))
 	}

@@ -37,6 +37,11 @@ func TestUnrouted(t *testing.T) {
 		"IPIP":                     {func(s snapshot) { s.Pools[0].IPIPMode = model.EncapAlways }, "vxlanMode is Never"},
 		"VXLAN switched off":       {func(s snapshot) { s.Pools[0].VXLANMode, s.Felix.VXLANOff = model.EncapAlways, true }, "vxlanEnabled: false"},
 		"VXLAN without an address": {func(s snapshot) { s.Pools[0].VXLANMode, s.Nodes[0].IPv4 = model.EncapAlways, netip.Prefix{} }, "no IPv4 address"},
+		"borrowed, with static routes": {func(s snapshot) {
+			s.BGP.Mesh = false
+			s.Blocks[0].Node = "b"
+			s.Blocks[0].Lent = []model.Loan{{Addr: netip.MustParseAddr("10.0.0.1"), Node: "a"}}
+		}, "borrowed addresses"},
 
 		"exported":                   {func(s snapshot) { s.Pools[0].DisableBGPExport = false }, ""},
 		"VXLAN":                      {func(s snapshot) { s.Pools[0].VXLANMode = model.EncapCrossSubnet }, ""},
