@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/internal/kernel/listener"
 )
 
 // flow returns the packet for a route lookup, without a mark. The owner of the sending socket is known only for a reply.
@@ -18,8 +19,8 @@ func (p *packet) flow() (f lookup.Flow, unknown lookup.Unknown) {
 		return f, unknown
 	}
 	if p.isReply() {
-		sockets, _ := lookup.Sockets(p.q.Protocol) // the owner then stays unknown
-		if i := slices.IndexFunc(sockets, func(s lookup.Socket) bool { return s.Port() == p.q.FromPort && s.Accepts(p.q.From) }); i >= 0 {
+		sockets, _ := listener.Sockets(p.q.Protocol) // the owner then stays unknown
+		if i := slices.IndexFunc(sockets, func(s listener.Socket) bool { return s.Port() == p.q.FromPort && s.Accepts(p.q.From) }); i >= 0 {
 			f.UID = sockets[i].UID
 			return f, unknown
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/explain"
+	"github.com/causeway-net/causeway/internal/kernel/listener"
 	"github.com/causeway-net/causeway/internal/kernel/podns"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -23,7 +24,7 @@ func (p *packet) socket(ctx context.Context) error {
 	}
 	protocol, known := map[uint8]string{model.ProtocolTCP: "TCP", model.ProtocolUDP: "UDP"}[p.q.Protocol]
 	var (
-		sockets    []lookup.Socket
+		sockets    []listener.Socket
 		redirected = p.nat.Doubt != "" // NAT rules may send the packet to another port
 		err        error
 	)
@@ -31,7 +32,7 @@ func (p *packet) socket(ctx context.Context) error {
 	case !known:
 		err = errors.New("only TCP and UDP sockets are read")
 	case p.fib.Local:
-		sockets, err = lookup.Sockets(p.q.Protocol)
+		sockets, err = listener.Sockets(p.q.Protocol)
 	default:
 		switch sockets, redirected, err = p.podSockets(); {
 		case p.q.Protocol != model.ProtocolTCP:
@@ -45,7 +46,7 @@ func (p *packet) socket(ctx context.Context) error {
 		p.Unchecked = fmt.Sprintf("whether %s listens on port %d: %v", p.End, p.q.Port, err)
 		return nil
 	}
-	if i := slices.IndexFunc(sockets, func(s lookup.Socket) bool { return s.Port() == p.q.Port && s.Accepts(p.q.To) }); i >= 0 {
+	if i := slices.IndexFunc(sockets, func(s listener.Socket) bool { return s.Port() == p.q.Port && s.Accepts(p.q.To) }); i >= 0 {
 		p.Pass(explain.PlaceSocket, "%s listens on %s %s", p.End, protocol, sockets[i].AddrPort)
 		return nil
 	}
@@ -62,7 +63,7 @@ func (p *packet) socket(ctx context.Context) error {
 // probePort tests the destination pod's TCP port with a SYN, and reports whether the pod replied. It is for pods whose
 // sockets cannot be read: the agent's container has no access to their namespaces by default.
 func (p *packet) probePort(ctx context.Context) bool {
-	open, err := lookup.Listens(ctx, netip.AddrPortFrom(p.q.To, p.q.Port))
+	open, err := listener.Listens(ctx, netip.AddrPortFrom(p.q.To, p.q.Port))
 	switch pod := p.End; {
 	case err != nil:
 		return false
@@ -80,7 +81,7 @@ func (p *packet) probePort(ctx context.Context) bool {
 const maxPorts = 8
 
 // noListener describes why none of the sockets receives the packet.
-func (p *packet) noListener(protocol string, sockets []lookup.Socket) (what, remedy string) {
+func (p *packet) noListener(protocol string, sockets []listener.Socket) (what, remedy string) {
 	var (
 		bound    []string // sockets on the packet's port
 		open     []uint16 // ports that are open at the packet's address
@@ -115,10 +116,10 @@ func (p *packet) noListener(protocol string, sockets []lookup.Socket) (what, rem
 }
 
 // podSockets returns the sockets of the destination pod, and whether it has NAT rules, as a service mesh adds them.
-func (p *packet) podSockets() (sockets []lookup.Socket, nat bool, err error) {
+func (p *packet) podSockets() (sockets []listener.Socket, nat bool, err error) {
 	err = p.enterPod(p.to, func() (err error) {
 		if err = hasOwnStack(p.q.To); err == nil {
-			sockets, err = lookup.Sockets(p.q.Protocol)
+			sockets, err = listener.Sockets(p.q.Protocol)
 			nat = firewall.HasNAT()
 		}
 		return err

@@ -279,3 +279,17 @@ func prefix(n *net.IPNet, to netip.Addr) netip.Prefix {
 	bits, _ := n.Mask.Size()
 	return netip.PrefixFrom(addr(n.IP), bits)
 }
+
+// HasTap reports whether the namespace has a tap device, as a pod that is a virtual machine does.
+func (k *Kernel) HasTap() (bool, error) {
+	links, err := nlmsg.RetryDump(k.nl.LinkList)
+	if err != nil {
+		return false, fmt.Errorf("list interfaces: %w", err)
+	}
+	for _, l := range links {
+		if tap, ok := l.(*netlink.Tuntap); ok && tap.Mode == netlink.TUNTAP_MODE_TAP || l.Type() == "macvtap" {
+			return true, nil
+		}
+	}
+	return false, nil
+}

@@ -1,11 +1,11 @@
-package lookup
+// Package listener finds the servers on a port: in a network namespace by its sockets, and elsewhere by a SYN.
+package listener
 
 import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
 
-	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
@@ -61,8 +61,9 @@ func Sockets(protocol uint8) (out []Socket, err error) {
 			if len(m) < diagMessageSize {
 				continue
 			}
-			s := Socket{AddrPort: netip.AddrPortFrom(addr(m[diagAddrOffset:][:f.size]), binary.BigEndian.Uint16(m[diagPortOffset:]))}
-			s.UID = hostOrder(m[diagUIDOffset:])
+			addr, _ := netip.AddrFromSlice(m[diagAddrOffset:][:f.size])
+			s := Socket{AddrPort: netip.AddrPortFrom(addr.Unmap(), binary.BigEndian.Uint16(m[diagPortOffset:]))}
+			s.UID = binary.NativeEndian.Uint32(m[diagUIDOffset:])
 			for kind, value := range nlmsg.Attributes(m[diagMessageSize:]) {
 				s.V6Only = s.V6Only || kind == diagV6Only && len(value) > 0 && value[0] != 0
 			}
@@ -70,18 +71,4 @@ func Sockets(protocol uint8) (out []Socket, err error) {
 		}
 	}
 	return out, nil
-}
-
-// HasTap reports whether the namespace has a tap device, as a pod that is a virtual machine does.
-func (k *Kernel) HasTap() (bool, error) {
-	links, err := nlmsg.RetryDump(k.nl.LinkList)
-	if err != nil {
-		return false, fmt.Errorf("list interfaces: %w", err)
-	}
-	for _, l := range links {
-		if tap, ok := l.(*netlink.Tuntap); ok && tap.Mode == netlink.TUNTAP_MODE_TAP || l.Type() == "macvtap" {
-			return true, nil
-		}
-	}
-	return false, nil
 }

@@ -1,11 +1,11 @@
-package lookup_test
+package listener_test
 
 import (
 	"net"
 	"net/netip"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/diag/lookup"
+	"github.com/causeway-net/causeway/internal/kernel/listener"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -17,7 +17,7 @@ func TestListens(t *testing.T) {
 			t.Fatal(err)
 		}
 		to := netip.MustParseAddrPort(l.Addr().String())
-		if open, err := lookup.Listens(t.Context(), to); !open || err != nil {
+		if open, err := listener.Listens(t.Context(), to); !open || err != nil {
 			t.Errorf("%s with a listener: %v, %v", to, open, err)
 		}
 		// The first connection that the server accepts is the client's, not the probe's.
@@ -35,7 +35,7 @@ func TestListens(t *testing.T) {
 		server.Close()
 		client.Close()
 		l.Close()
-		if open, err := lookup.Listens(t.Context(), to); open || err != nil {
+		if open, err := listener.Listens(t.Context(), to); open || err != nil {
 			t.Errorf("%s without a listener: %v, %v", to, open, err)
 		}
 	}
