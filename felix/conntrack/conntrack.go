@@ -23,7 +23,7 @@ import (
 )
 
 // Flow is a connection as the kernel tracks it. Its packets in the original direction are
-// those of the end that opened it; replies belong to it and are never judged by themselves.
+// those of the end that opened it, unless it is reversed (direction.go); replies belong to it and are never judged by themselves.
 type Flow struct {
 	Protocol uint8 // IANA
 	// Source and Destination are what the filter table sees of the first packet, and what
@@ -39,6 +39,7 @@ type Flow struct {
 	Mark               uint32 // the connection's mark
 	Zone               uint16 // conntrack zone
 	Offloaded          bool   // the connection is in a flowtable
+	Midstream          bool   // conntrack has not seen the TCP handshake, so Source may be the server
 	Edited             bool   // a program has caused the event, not a packet
 	// FromHost and ToHost say that Source, or Destination, is an address of this host. Only
 	// the Cutter fills them in.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/kernel/listener"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
@@ -59,6 +60,9 @@ type Config struct {
 	// time, many times in a row.
 	Verdict func(*Flow) Verdict
 	Kernel  Kernel // optional: a Table of the network namespace that Run is called in
+	// IsPod reports whether an address is a local pod's: Judge.IsPod. Optional.
+	IsPod     func(netip.Addr) bool
+	Listeners Listeners // optional, as Kernel
 	// Marked is called after flows were marked as forbidden. It must not block. Optional.
 	Marked func()
 	// Resync is how often all flows are judged without being asked for; default as in
@@ -84,6 +88,8 @@ type Cutter struct {
 	looks []look
 	ended time.Time     // when the last round ended
 	took  time.Duration // and how long it was
+	// directions has the picked-up TCP entries whose verdict depends on their direction.
+	directions map[entryID]direction
 }
 
 // Stats counts what a Cutter has done since it was made.
@@ -154,7 +160,10 @@ func New(cfg Config) (*Cutter, error) {
 	case bits.OnesCount32(cfg.Bit) != 1:
 		return nil, fmt.Errorf("conntrack: Config.Bit is %#x; it must be one bit", cfg.Bit)
 	}
-	c := &Cutter{cfg: cfg, kernel: cfg.Kernel, cutTo: map[netip.Addr]bool{}}
+	if cfg.Listeners == nil {
+		cfg.Listeners = NewTable()
+	}
+	c := &Cutter{cfg: cfg, kernel: cfg.Kernel, cutTo: map[netip.Addr]bool{}, directions: map[entryID]direction{}}
 	if c.kernel == nil {
 		c.kernel = NewTable()
 	}
@@ -277,9 +286,11 @@ func (c *Cutter) apply(ctx context.Context, resync bool) error {
 	}
 	if work.all {
 		c.cutTo = map[netip.Addr]bool{}
+		c.directions = map[entryID]direction{}
 		s.Marked = max(0, r.marked+int(r.cut)-int(r.cleared))
 	}
 	maps.Copy(c.cutTo, r.cutTo)
+	maps.Copy(c.directions, r.directions)
 	if !work.since.IsZero() {
 		s.LastDelay = c.ended.Sub(work.since)
 	}
@@ -294,10 +305,17 @@ type round struct {
 
 	set, clear         []Flow // not yet written
 	related            []Flow // not yet judged: they go with their masters
+	doubtful           []Flow // not yet judged: they may be reversed
 	cutTo              map[netip.Addr]bool
 	errs               []error
 	read, cut, cleared uint64
 	marked             int // flows that had the bit when they were read
+
+	// See direction.go.
+	directions map[entryID]direction
+	sockets    map[uint8][]listener.Socket // the host's, by protocol
+	silent     map[netip.Addr]bool         // pods that did not reply to a probe
+	probing    time.Duration
 }
 
 func (r *round) run(addrs []netip.Addr) error {
@@ -306,6 +324,9 @@ func (r *round) run(addrs []netip.Addr) error {
 		return err
 	}
 	r.own = own
+	r.directions = map[entryID]direction{}
+	r.sockets = map[uint8][]listener.Socket{}
+	r.silent = map[netip.Addr]bool{}
 	err = r.c.kernel.Flows(r.ctx, addrs, func(f *Flow) {
 		r.read++
 		if f.Mark&r.c.cfg.Bit != 0 {
@@ -315,12 +336,20 @@ func (r *round) run(addrs []netip.Addr) error {
 			r.related = append(r.related, f.Clone())
 			return
 		}
+		if r.mayBeReversed(f) {
+			r.doubtful = append(r.doubtful, f.Clone())
+			return
+		}
 		r.weigh(f, f)
 		if len(r.set)+len(r.clear) >= changes {
 			r.write()
 		}
 	})
 	r.errs = append(r.errs, err)
+	r.write() // probes must not delay these marks
+	for i := range r.doubtful {
+		r.weigh(&r.doubtful[i], &r.doubtful[i])
+	}
 	for i := range r.related {
 		r.relate(&r.related[i])
 	}
@@ -328,19 +357,24 @@ func (r *round) run(addrs []netip.Addr) error {
 	return errors.Join(r.errs...)
 }
 
-// weigh judges a flow by another one, or by itself.
-func (r *round) weigh(f, by *Flow) {
-	_, by.FromHost = r.own[by.Source.Addr()]
-	_, by.ToHost = r.own[by.Destination.Addr()]
-	marked := f.Mark&r.c.cfg.Bit != 0
-	v := r.c.cfg.Verdict(by)
+// evaluate returns the verdict of a flow in its own direction.
+func (r *round) evaluate(f *Flow) Verdict {
+	_, f.FromHost = r.own[f.Source.Addr()]
+	_, f.ToHost = r.own[f.Destination.Addr()]
+	v := r.c.cfg.Verdict(f)
 	if v == Cut {
 		if r.cutTo == nil {
 			r.cutTo = map[netip.Addr]bool{}
 		}
-		r.cutTo[by.Destination.Addr()] = true
+		r.cutTo[f.Destination.Addr()] = true
 	}
-	switch {
+	return v
+}
+
+// weigh judges a flow by another one, or by itself.
+func (r *round) weigh(f, by *Flow) {
+	marked := f.Mark&r.c.cfg.Bit != 0
+	switch v := r.verdictOf(by); {
 	case v == Cut && !marked:
 		r.set = append(r.set, f.Clone())
 	case v == Pass && marked:

@@ -217,6 +217,13 @@ func (j *Judge) Verdict(f *Flow) Verdict {
 	return Cut
 }
 
+// IsPod reports whether a local workload has the address.
+func (j *Judge) IsPod(a netip.Addr) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.owners[a] != ""
+}
+
 // side says by which interface the host reaches an end of a flow.
 func (j *Judge) side(a netip.Addr, host bool) string {
 	if link, owned := j.owners[a]; owned {

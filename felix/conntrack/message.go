@@ -147,6 +147,7 @@ func (f *Flow) parseAttributes(attributes []byte) error {
 			f.timeout = nlmsg.Big(v)
 		case attrProtoInfo:
 			f.protoInfo = v
+			f.Midstream = pickedUp(v)
 		case attrID:
 			f.id = nlmsg.Big(v)
 		case attrZone:

@@ -133,7 +133,9 @@ func New(cfg Config) (*Enforcer, error) {
 	}
 	e.pods.unidentified, e.judge.Resolved = cfg.Unidentified, e.Resolved
 	var err error
-	e.cutter, err = conntrack.New(conntrack.Config{Log: cfg.Log, Bit: cfg.Marks.Forbidden, Verdict: e.judge.Verdict, Kernel: cfg.Flows, Marked: cfg.Marked})
+	e.cutter, err = conntrack.New(conntrack.Config{
+		Log: cfg.Log, Bit: cfg.Marks.Forbidden, Verdict: e.judge.Verdict, IsPod: e.judge.IsPod, Kernel: cfg.Flows, Marked: cfg.Marked,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -219,7 +219,7 @@ func (c *connections) increment(f *conntrack.Flow, u *conntrack.Usage, before, s
 	if o.Answered && !before.answered {
 		o.Established = 1
 	}
-	if _, ok := c.midstream[eventID(f, u)]; ok {
+	if _, ok := c.midstream[eventID(f, u)]; ok || f.Midstream { // the entry may be older than the recording
 		o.Midstream = 1
 	}
 	return o

@@ -127,6 +127,21 @@ func TestConnectionWithoutCounters(t *testing.T) {
 	}
 }
 
+// An entry that was picked up before the recording has no NEW event.
+func TestInheritedMidstream(t *testing.T) {
+	picked := *flow
+	picked.Midstream = true
+	for name, timeout := range map[string]uint32{"active": 86_400, "idle": 80_000} {
+		c := newCounting()
+		c.establishedTimeout = 86_400_000
+		c.beginDump()
+		c.dumped(&picked, conntrack.Usage{ID: 1, Start: 1, Packets: [2]uint64{9, 9}, Open: true, Timeout: timeout}, epoch)
+		if c.total.Midstream != 1 {
+			t.Errorf("%s: recorded as %+v, want one midstream connection", name, c.total)
+		}
+	}
+}
+
 // The remote pod of an idle connection may be gone, and another workload may have its address.
 func TestStaleEntry(t *testing.T) {
 	c := newCounting()

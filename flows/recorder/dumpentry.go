@@ -134,6 +134,9 @@ func (c *connections) recordWithoutPackets(f *conntrack.Flow, u *conntrack.Usage
 	o.Idle = idle
 	o.Denied = denied
 	o.Answered = !denied
+	if f.Midstream {
+		o.Midstream = 1
+	}
 	c.record(o)
 }
 
