@@ -1,7 +1,6 @@
 package conntrack
 
 import (
-	"net/netip"
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/trace"
@@ -25,7 +24,7 @@ func (j *Judge) Evaluate(p trace.Packet, fromHost, toHost bool) Evaluation {
 	if p.Out == "" {
 		p.Out = j.side(p.Dst, toHost)
 	}
-	if j.encapsulates(&Flow{Protocol: p.Protocol, Destination: netip.AddrPortFrom(p.Dst, p.DstPort)}, p.In, p.Out) {
+	if j.encapsulates(&p) {
 		return Evaluation{Result: trace.Result{Allowed: true}}
 	}
 	uplink := func(name string) string {

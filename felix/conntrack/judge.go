@@ -167,6 +167,9 @@ func (j *Judge) Apply(d *policy.Delta) (Concern, error) {
 func (j *Judge) Trace(p trace.Packet) trace.Result {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if j.encapsulates(&p) {
+		return trace.Result{Allowed: true}
+	}
 	r := trace.Trace(j.prog, p)
 	r.Near = trace.NearMisses(j.prog, p, &r)
 	return r
@@ -193,11 +196,11 @@ func (j *Judge) Verdict(f *Flow) Verdict {
 	if j.gone(in) || j.gone(out) {
 		return Leave
 	}
-	if j.encapsulates(f, in, out) {
-		return Pass
-	}
 	p := f.Packet()
 	p.In, p.Out = in, out
+	if j.encapsulates(&p) {
+		return Pass
+	}
 	if j.Resolved != nil {
 		p.Names = j.Resolved(p.Src, p.Dst).All() // a connection outlives the TTL
 	}

@@ -1,6 +1,7 @@
 package conntrack
 
 import (
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -10,21 +11,28 @@ import (
 )
 
 // SetEncapsulation sets the tunnels between nodes, whose outer packets pass host endpoints (frame.Frame.Encapsulated).
-func (j *Judge) SetEncapsulation(v4, v6 model.EncapGuard) {
+func (j *Judge) SetEncapsulation(v4, v6 model.EncapGuard) Concern {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	samePeers := slices.Equal(j.tunnels[0].Sources, v4.Sources) && slices.Equal(j.tunnels[1].Sources, v6.Sources)
 	j.tunnels = [2]model.EncapGuard{v4, v6}
+	if samePeers || !j.hosts {
+		return Concern{}
+	}
+	j.generation++
+	return Concern{All: true}
 }
 
-// encapsulates reports whether a flow between this host and another one has the protocol and port of a tunnel. in and
-// out are its interfaces. A flow has no VNI, so one of another VXLAN on the same port is not cut either.
-func (j *Judge) encapsulates(f *Flow, in, out string) bool {
-	if in != "" && out != "" || strings.HasPrefix(in, trace.WorkloadPrefix) || strings.HasPrefix(out, trace.WorkloadPrefix) {
+// encapsulates reports whether a packet to this host, or from it to a peer, has the protocol and port of a tunnel. A
+// flow has no VNI, so one of another VXLAN on the same port is not cut either.
+func (j *Judge) encapsulates(p *trace.Packet) bool {
+	if p.In != "" && p.Out != "" || strings.HasPrefix(p.In, trace.WorkloadPrefix) || strings.HasPrefix(p.Out, trace.WorkloadPrefix) {
 		return false
 	}
 	t := &j.tunnels[0]
-	if f.Destination.Addr().Is6() {
+	if p.Dst.Is6() {
 		t = &j.tunnels[1]
 	}
-	return t.IPIP && f.Protocol == unix.IPPROTO_IPIP || t.VXLANPort != 0 && f.Protocol == model.ProtocolUDP && f.Destination.Port() == t.VXLANPort
+	tunnel := t.IPIP && p.Protocol == unix.IPPROTO_IPIP || t.VXLANPort != 0 && p.Protocol == model.ProtocolUDP && p.DstPort == t.VXLANPort
+	return tunnel && (p.Out == "" || t.IsPeer(p.Dst))
 }

@@ -1,6 +1,7 @@
 package conntrack_test
 
 import (
+	"net/netip"
 	"testing"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
@@ -14,7 +15,10 @@ func TestTunnelsAreNotCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.flush(t)
-	r.SetEncapsulation(model.EncapGuard{IPIP: true, VXLANPort: 4789}, model.EncapGuard{})
+	guard := model.EncapGuard{IPIP: true, VXLANPort: 4789, Sources: []netip.Prefix{netip.MustParsePrefix("10.9.0.2/32")}}
+	if !r.SetEncapsulation(guard, model.EncapGuard{}).All || r.SetEncapsulation(guard, model.EncapGuard{}).All {
+		t.Error("a change of the peers, and only that, must concern all flows")
+	}
 	for name, c := range map[string]struct {
 		protocol uint8
 		from, to string
@@ -22,6 +26,8 @@ func TestTunnelsAreNotCut(t *testing.T) {
 		want     conntrack.Verdict
 	}{
 		"VXLAN out":               {model.ProtocolUDP, "10.9.0.1:999", "10.9.0.2:4789", false, conntrack.Pass},
+		"VXLAN to no node":        {model.ProtocolUDP, "10.9.0.1:999", "10.9.0.3:4789", false, conntrack.Cut},
+		"IPIP to no node":         {4, "10.9.0.1:0", "10.9.0.3:0", false, conntrack.Cut},
 		"VXLAN in":                {model.ProtocolUDP, "10.9.0.2:999", "10.9.0.1:4789", true, conntrack.Pass},
 		"IPIP in":                 {4, "10.9.0.2:0", "10.9.0.1:0", true, conntrack.Pass},
 		"another port":            {model.ProtocolUDP, "10.9.0.2:4789", "10.9.0.1:999", true, conntrack.Cut},
@@ -32,6 +38,12 @@ func TestTunnelsAreNotCut(t *testing.T) {
 		f.Protocol, f.FromHost, f.ToHost = c.protocol, !c.toHost, c.toHost
 		if got := r.Verdict(f); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
+		}
+		if p := f.Packet(); !c.toHost {
+			p.Out = "eth0"
+			if got := r.Trace(p).Allowed; got != (c.want == conntrack.Pass) {
+				t.Errorf("%s: the trace has allowed=%v", name, got)
+			}
 		}
 	}
 }

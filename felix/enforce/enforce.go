@@ -166,7 +166,7 @@ func (e *Enforcer) SetEncapsulation(v4, v6 model.EncapGuard) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.encap = [2]model.EncapGuard{v4, v6}
-	e.judge.SetEncapsulation(v4, v6)
+	e.judge.SetEncapsulation(v4, v6).Poke(e.cutter)
 	if e.backend != nil {
 		e.backend.SetEncapsulation(v4, v6)
 	}

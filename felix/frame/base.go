@@ -66,7 +66,7 @@ func (f *Frame) Base(has Features) []Chain {
 		[]Rule{forbidden, {Out: Workloads, State: New, NotFromLocal: true, Do: Apply, To: shared(WorkloadIngress)}},
 		// An untracked host policy may allow a Service, but the backend pod's own policies still apply.
 		when(has.Untracked, Rule{Out: Workloads, Marked: f.Marks.Untracked, NotFromLocal: true, Do: Apply, To: shared(WorkloadIngress)}, untracked),
-		when(has.Any, f.Encapsulated(Rule{FromLocal: true})...),
+		when(has.Any, f.Encapsulated(Rule{FromLocal: true, ToPeer: true})...),
 		// After DNAT in the output hook, the final outgoing interface is not known yet. Mark the packet, so that
 		// ManglePostrouting applies the host's egress policy.
 		when(has.Any, Rule{State: Translated, Set: f.Marks.Translated, Do: Return}, Rule{Out: Others, Do: Jump, To: shared(HostEgress)}),

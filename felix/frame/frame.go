@@ -18,7 +18,7 @@ type Frame struct {
 	Families []policy.Family   // the IP families to generate rules for
 	Host     *model.HostPolicy // nil until the configuration is known
 	// Tunnels describes the encapsulation between nodes, which host endpoints always allow. felix/encapguard checks the
-	// senders of these packets.
+	// senders of incoming packets, and Rule.ToPeer the destinations of outgoing ones.
 	Tunnels map[policy.Family]model.EncapGuard
 	// IPVS is set if kube-proxy runs in IPVS mode. See ipvs.go.
 	IPVS bool
@@ -152,6 +152,8 @@ type Rule struct {
 	VNI              int              // requires the VXLAN port in DstPort; 0 matches any VNI
 	// Address type matches: the source is local, the destination is local, the source is not local.
 	FromLocal, ToLocal, NotFromLocal bool
+	// ToPeer matches destinations in the Sources of Frame.Tunnels. It requires Family.
+	ToPeer bool
 
 	Clear, Set uint32 // mark bits to clear and set before Do
 	Do         Action

@@ -72,6 +72,8 @@ type policyFamily struct {
 	rules  *ruleset
 	mangle map[string]Chain // all of table mangle's
 	nat    mirror
+
+	hasPeers bool // the set of peerSet is declared
 }
 
 type policyStep struct {
@@ -224,7 +226,8 @@ func (p *Policy) InSync() {
 func (p *Policy) SetEncapsulation(v4, v6 model.EncapGuard) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.add(policyStep{guards: map[Family]model.EncapGuard{IPv4: v4, IPv6: v6}})
+	guards := map[Family]model.EncapGuard{IPv4: v4, IPv6: v6}
+	p.add(policyStep{guards: guards, touched: p.declarePeers(guards)})
 }
 
 // add is called with mu held.

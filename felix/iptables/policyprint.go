@@ -197,6 +197,9 @@ func (s *ruleset) matches(r *frame.Rule, header []string) []string {
 	if r.Unmarked != 0 {
 		m = append(m, unmarked(r.Unmarked)...)
 	}
+	if r.ToPeer {
+		m = append(m, "-m", "set", "--match-set", peerSet(s.family), "dst")
+	}
 	switch {
 	case r.FromLocal:
 		m = append(m, "-m", "addrtype", "--src-type", "LOCAL")

@@ -144,8 +144,8 @@ func (p *Policy) InSync() { p.add(step{change: (*ruleset).inSync}) }
 // SetEncapsulation says which encapsulated packets of nodes host endpoints let pass, in
 // each family. Who may send them felix/encapguard asks.
 func (p *Policy) SetEncapsulation(v4, v6 model.EncapGuard) {
-	guards := [2]model.EncapGuard{{IPIP: v4.IPIP, VXLANPort: v4.VXLANPort, VXLANVNI: v4.VXLANVNI}, {VXLANPort: v6.VXLANPort, VXLANVNI: v6.VXLANVNI}}
-	p.add(step{change: func(s *ruleset) { s.encapsulation(guards) }})
+	v6.IPIP = false
+	p.add(step{change: func(s *ruleset) { s.encapsulation([2]model.EncapGuard{v4, v6}) }})
 }
 
 func (p *Policy) add(s step) *step {

@@ -100,6 +100,9 @@ func (s *ruleset) print(rules []frame.Rule) []rule {
 	return out
 }
 
+// peerSets are the guard's sets of nodes, which frame.Rule.ToPeer also uses.
+var peerSets = map[policy.Family]string{policy.IPv4: encapNodes4, policy.IPv6: encapNodes6}
+
 var states = [...]string{
 	frame.AnyState: "", frame.Established: "ct state established,related", frame.New: "ct state new", frame.Translated: "ct status dnat",
 	frame.Invalid: "ct state invalid",
@@ -140,6 +143,9 @@ func (s *ruleset) matches(r *frame.Rule) string {
 	}
 	if r.VNI != 0 { // RFC 7348, section 5. felix/encapguard does not check the source of other VNIs.
 		m = append(m, fmt.Sprintf("@th,96,24 %#x", r.VNI))
+	}
+	if r.ToPeer {
+		m = append(m, netKey(ip(r.Family)+" daddr", r.Family), "@"+peerSets[r.Family])
 	}
 	switch {
 	case r.FromLocal:

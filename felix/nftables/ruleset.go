@@ -173,6 +173,9 @@ func (s *ruleset) encapsulation(guards [2]model.EncapGuard) {
 	for i, g := range guards {
 		if was := s.guards[i]; g.IPIP != was.IPIP || g.VXLANPort != was.VXLANPort || g.VXLANVNI != was.VXLANVNI {
 			s.guards = guards
+			// The new rules need the peers at once. Guard applies their later changes.
+			s.members(s.t.sets[encapNodes4], guards[0].Sources)
+			s.members(s.t.sets[encapNodes6], guards[1].Sources)
 			s.hosts()
 			return
 		}

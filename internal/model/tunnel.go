@@ -4,6 +4,7 @@ import (
 	"crypto/sha1"
 	"net"
 	"net/netip"
+	"slices"
 )
 
 // Tunnel is an encapsulation. A node has at most one device of each.
@@ -99,6 +100,11 @@ type EncapGuard struct {
 	Own       netip.Addr     // the node's address, which its own IPIP packets come from; the zero Addr: whatever the kernel takes
 	// PodsIPIP and PodsVXLAN let the node's own pods send such packets, to anybody.
 	PodsIPIP, PodsVXLAN bool
+}
+
+// IsPeer reports whether an address is in Sources.
+func (g *EncapGuard) IsPeer(a netip.Addr) bool {
+	return slices.ContainsFunc(g.Sources, func(n netip.Prefix) bool { return n.Contains(a) })
 }
 
 // HostTunnel is an IPIP device of somebody else's on this node. The kernel prefers it to tunl0

@@ -187,7 +187,7 @@ func (p *packet) policy(context.Context) error {
 		p.Pass("policy", "a reply on an established connection")
 		return nil
 	}
-	if is, _ := p.encapsulated(); is || p.isExempt() {
+	if is, g := p.encapsulated(); is && (p.In != "" || g.IsPeer(p.q.To)) || p.isExempt() {
 		p.Pass("policy", "tunnel traffic between nodes is always allowed")
 		return nil
 	}

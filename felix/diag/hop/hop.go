@@ -211,7 +211,7 @@ func (p *packet) encapsulated() (bool, model.EncapGuard) {
 // guard checks that an incoming encapsulated packet has a permitted source.
 func (p *packet) guard(context.Context) error {
 	is, g := p.encapsulated()
-	if !is || p.In == "" || slices.ContainsFunc(g.Sources, func(n netip.Prefix) bool { return n.Contains(p.q.From) }) {
+	if !is || p.In == "" || g.IsPeer(p.q.From) {
 		return nil
 	}
 	p.stop("tunnel", "if the sender is a node, add the address to its Node object. externalNodesList in the FelixConfiguration admits other hosts, which can then send from any pod's address",

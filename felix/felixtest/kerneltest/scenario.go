@@ -408,7 +408,7 @@ func services(t *testing.T, n *Node, start Start) {
 	}
 }
 
-// tunnels lets the node's encapsulated packets pass host endpoints that allow nothing.
+// tunnels lets the node's encapsulated packets pass host endpoints that allow nothing, unless they go to another machine.
 func tunnels(t *testing.T, n *Node, start Start) {
 	Must(t, n.Engine.SetEndpoint(HostEndpoint("*")))
 	n.start(start)
@@ -416,19 +416,26 @@ func tunnels(t *testing.T, n *Node, start Start) {
 	n.Flush()
 	in, out := n.Packet(false, 17, "outside", "host", 4789), n.Packet(false, 17, "host", "outside", 4789)
 	through := n.Packet(false, 17, "host", "outside", 4790)
+	in6, out6 := n.Packet(true, 17, "outside", "host", 4789), n.Packet(true, 17, "host", "outside", 4789)
+	noNode, noNode6 := n.Packet(false, 17, "host", "other", 4789), n.Packet(true, 17, "host", "other", 4789)
+	set := func(vni int) {
+		v4 := model.EncapGuard{VXLANPort: 4789, VXLANVNI: vni, Sources: []netip.Prefix{netip.PrefixFrom(out.Dst, 24).Masked()}}
+		v6 := model.EncapGuard{VXLANPort: 4789, VXLANVNI: vni, Sources: []netip.Prefix{netip.PrefixFrom(out6.Dst, 128)}}
+		n.Backend.SetEncapsulation(v4, v6)
+	}
 	check := func(what string, want bool) {
 		t.Helper()
-		wrong, err := n.Lab.Check([]trace.Packet{in, out, through}, []bool{want, want, false})
+		wrong, err := n.Lab.Check([]trace.Packet{in, out, in6, out6, through, noNode, noNode6}, []bool{want, want, want, want, false, false, false})
 		if err != nil || len(wrong) > 0 {
 			t.Fatalf("%s: %v, %v", what, wrong, err)
 		}
 	}
 	check("no VXLAN", false)
-	n.Backend.SetEncapsulation(model.EncapGuard{VXLANPort: 4789}, model.EncapGuard{})
+	set(0)
 	n.Settle()
 	check("VXLAN", true)
 	// Somebody else's, which anybody may send.
-	n.Backend.SetEncapsulation(model.EncapGuard{VXLANPort: 4789, VXLANVNI: 4096}, model.EncapGuard{})
+	set(4096)
 	n.Settle()
 	n.Lab.VNI(4097)
 	check("VXLAN of another VNI", false)
