@@ -104,11 +104,14 @@ func (e *Enforcer) ReferencesRead() bool {
 }
 
 // Problems are what is wrong with policies as only the engine sees it, such as a tier that
-// is not there. They are sorted.
+// is not there. Their order is stable.
 func (e *Enforcer) Problems() []model.Problem {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.engine.Problems()
+	if !e.gate.inputs.policies || !e.gate.inputs.references {
+		return e.engine.Problems()
+	}
+	return append(e.engine.Problems(), e.engine.MissingProfiles()...)
 }
 
 // Applies reports for how many endpoints of this node a policy is in force.

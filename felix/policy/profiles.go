@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -37,6 +38,29 @@ func (e *Engine) profilesAllow(profiles []string) bool {
 		}
 	}
 	return false
+}
+
+// MissingProfiles reports the profiles of local host endpoints whose namespace or service account does not exist. The
+// result is valid only after those objects were read.
+func (e *Engine) MissingProfiles() (out []model.Problem) {
+	for _, m := range e.withProfiles {
+		for i, name := range m.Profiles {
+			owner := "namespace"
+			if strings.HasPrefix(name, model.AccountProfilePrefix) {
+				owner = "service account"
+			} else if !strings.HasPrefix(name, model.NamespaceProfilePrefix) {
+				continue // the validation reports unknown names
+			}
+			if m.Interface != "" && e.profile(name) == nil {
+				out = append(out, model.Problem{
+					Object: model.Object{Kind: "HostEndpoint", Name: m.ID.Name}, Field: fmt.Sprintf(".spec.profiles[%d]", i), Ignored: true,
+					Message: fmt.Sprintf("is %q, whose %s does not exist, and therefore denies; create the %s or remove the profile", name, owner, owner),
+				})
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b model.Problem) int { return strings.Compare(a.Object.Name, b.Object.Name) })
+	return out
 }
 
 // inheritLabels returns an endpoint's labels with those of its profiles. Its own take precedence, and then the earlier
