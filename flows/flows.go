@@ -80,6 +80,17 @@ type Decision struct {
 	Policy model.PolicyID `json:"policy,omitzero"`
 	// Rule is the index in the policy's ingress or egress list at the time of the connection, with ByRule.
 	Rule int `json:"rule"`
+	// Staged is the outcome if the endpoint's staged policies were enforced. It is zero if there are none.
+	Staged Outcome `json:"staged,omitzero"`
+}
+
+// Outcome has the fields of a Decision that depend on the policies.
+type Outcome struct {
+	Denied bool           `json:"denied,omitempty"`
+	Reason string         `json:"reason"`
+	Tier   string         `json:"tier,omitempty"`
+	Policy model.PolicyID `json:"policy,omitzero"`
+	Rule   int            `json:"rule"`
 }
 
 // Direction returns "ingress" or "egress".

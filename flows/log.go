@@ -45,6 +45,7 @@ type logLine struct {
 	ServiceIP        netip.Addr `json:"dest_service_ip,omitzero"`
 	Policies         struct {
 		Enforced []policyHit `json:"enforced_policies"`
+		Pending  []policyHit `json:"pending_policies"` // as if staged policies were enforced
 	} `json:"policies"`
 
 	// In and out are seen from the reporter's endpoint.
@@ -112,31 +113,43 @@ func lineOf(r *Record) *logLine {
 		l.DestPort, l.ICMPType = 0, new(r.Port.Number>>8)
 	}
 	l.Policies.Enforced = []policyHit{}
+	l.Policies.Pending = []policyHit{}
+	denied := false // by a staged policy, so the packet would not reach later endpoints
 	for _, d := range r.Decisions {
-		hit := policyHit{
-			Kind: cmp.Or(calicoKinds[d.Policy.Kind], string(d.Policy.Kind)), Namespace: d.Policy.Namespace, Name: d.Policy.Name, Tier: d.Tier, RuleIndex: -1,
+		enforced := Outcome{Denied: d.Denied, Reason: d.Reason, Tier: d.Tier, Policy: d.Policy, Rule: d.Rule}
+		l.Policies.Enforced = appendHits(l.Policies.Enforced, enforced)
+		if !denied {
+			l.Policies.Pending = appendHits(l.Policies.Pending, cmp.Or(d.Staged, enforced))
+			denied = d.Staged.Denied
 		}
-		switch d.Reason {
-		case ByRule:
-			hit.RuleIndex = d.Rule
-		case ByTier:
-			hit = policyHit{Kind: "EndOfTier", Tier: d.Tier, RuleIndex: -1, Trigger: new(hit)}
-		case ByDefault:
-			if d.Tier != "" {
-				l.Policies.Enforced = append(l.Policies.Enforced, passHit(hit, d))
-			}
-			hit = policyHit{Kind: "Profile", RuleIndex: -1}
-		default:
-			hit.Reason = d.Reason
-		}
-		hit.Action = calicoActions[d.Denied]
-		l.Policies.Enforced = append(l.Policies.Enforced, hit)
 	}
 	return l
 }
 
+// appendHits appends the policy hits of one endpoint.
+func appendHits(hits []policyHit, d Outcome) []policyHit {
+	hit := policyHit{
+		Kind: cmp.Or(calicoKinds[d.Policy.Kind], string(d.Policy.Kind)), Namespace: d.Policy.Namespace, Name: d.Policy.Name, Tier: d.Tier, RuleIndex: -1,
+	}
+	switch d.Reason {
+	case ByRule:
+		hit.RuleIndex = d.Rule
+	case ByTier:
+		hit = policyHit{Kind: "EndOfTier", Tier: d.Tier, RuleIndex: -1, Trigger: new(hit)}
+	case ByDefault:
+		if d.Tier != "" {
+			hits = append(hits, passHit(hit, d))
+		}
+		hit = policyHit{Kind: "Profile", RuleIndex: -1}
+	default:
+		hit.Reason = d.Reason
+	}
+	hit.Action = calicoActions[d.Denied]
+	return append(hits, hit)
+}
+
 // passHit returns the hit of the rule or tier that has passed a packet on to the profile.
-func passHit(hit policyHit, d Decision) policyHit {
+func passHit(hit policyHit, d Outcome) policyHit {
 	hit.Action = "Pass"
 	if d.Policy.Name == "" {
 		hit.Kind = "EndOfTier"

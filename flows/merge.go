@@ -149,6 +149,7 @@ func (f *Flow) include(r *Record) {
 		f.Services = append(f.Services, r.Service)
 	}
 	for _, d := range r.Decisions {
+		d.Staged = Outcome{} // a flow lists each enforced rule once
 		if d.Denied == f.Denied && !slices.Contains(f.Decisions, d) {
 			f.Decisions = append(f.Decisions, d)
 		}

@@ -154,10 +154,13 @@ type Stage struct {
 	Tier     string // with ByRule and ByTier
 	Passed   string // the last tier whose enforced policies have passed the packet on
 	Hits     []Hit  // the rules that matched, staged and logging ones too, in order
-	// Isolating has the enforced policies of Tier that select the endpoint. It is set with ByTier.
+	// Isolating has the enforced policies of Tier that select the endpoint. It is set with ByTier. In Staged it
+	// includes the staged ones.
 	Isolating []model.PolicyID
 	// Untranslated is the rule that would allow a denied packet with the address or the port that it had before DNAT.
 	Untranslated *Hit
+	// Staged is the result if staged policies were enforced, without point and endpoint. It is nil if the path has none.
+	Staged *Stage
 }
 
 // Result is what becomes of a packet. Of a packet that is not allowed the last stage has

@@ -248,12 +248,13 @@ type outcome struct {
 	tier   string
 	passed string
 	hits   []Hit
+	staged *Stage
 }
 
 // note records the stage and reports whether the packet lives on.
 func (w *way) note(at Point, e end, o outcome) bool {
 	if w.record {
-		s := Stage{Point: at, Interface: e.name, Decision: o.action, Reason: o.reason, Tier: o.tier, Passed: o.passed, Hits: o.hits}
+		s := Stage{Point: at, Interface: e.name, Decision: o.action, Reason: o.reason, Tier: o.tier, Passed: o.passed, Hits: o.hits, Staged: o.staged}
 		if e.ep != nil {
 			s.Endpoint = e.ep.ID
 		}
@@ -262,14 +263,35 @@ func (w *way) note(at Point, e end, o outcome) bool {
 	return o.action != policy.Deny
 }
 
-// path asks the tiers of a path.
-func (w *way) path(path *policy.Path, p *Packet) (o outcome) {
+// path evaluates a path. For a recorded packet it also does so with the staged policies enforced.
+func (w *way) path(path *policy.Path, p *Packet) outcome {
+	o := w.tiers(path, p, false)
+	if !w.record || !slices.ContainsFunc(path.Tiers, hasStaged) {
+		return o
+	}
+	would := w.tiers(path, p, true)
+	o.staged = &Stage{Decision: would.action, Reason: would.reason, Tier: would.tier, Passed: would.passed, Hits: would.hits}
+	if would.reason == ByTier {
+		i := slices.IndexFunc(path.Tiers, func(t policy.Tier) bool { return t.Name == would.tier })
+		for _, id := range path.Tiers[i].Chains {
+			o.staged.Isolating = append(o.staged.Isolating, id.Policy)
+		}
+	}
+	return o
+}
+
+func hasStaged(t policy.Tier) bool {
+	return slices.ContainsFunc(t.Chains, func(id policy.ChainID) bool { return id.Policy.Kind.Staged() })
+}
+
+// tiers evaluates the tiers of a path. With staged, it treats staged policies as enforced.
+func (w *way) tiers(path *policy.Path, p *Packet, staged bool) (o outcome) {
 	for i := range path.Tiers {
 		tier := &path.Tiers[i]
-		end, hit := w.tier(tier, p, &o.hits)
+		end, hit := w.tier(tier, p, &o.hits, staged)
 		switch {
 		case end == policy.Pass:
-			if !tier.Trial {
+			if staged || !tier.Trial {
 				o.passed = tier.Name
 			}
 			continue
@@ -289,7 +311,7 @@ func (w *way) path(path *policy.Path, p *Packet) (o outcome) {
 }
 
 // tier asks the chains of a tier. hit: a rule decided, not the tier's end.
-func (w *way) tier(tier *policy.Tier, p *Packet, hits *[]Hit) (action policy.Action, hit bool) {
+func (w *way) tier(tier *policy.Tier, p *Packet, hits *[]Hit, staged bool) (action policy.Action, hit bool) {
 	for _, id := range tier.Chains {
 		chain := w.prog.Chains[id]
 		rules := chain.IPv4
@@ -302,16 +324,23 @@ func (w *way) tier(tier *policy.Tier, p *Packet, hits *[]Hit) (action policy.Act
 			if !w.matches(r, p) {
 				continue
 			}
-			if w.record {
-				*hits = append(*hits, Hit{Tier: tier.Name, Chain: id, Index: r.Index, Action: r.Action})
+			action = r.Action
+			if staged && action == policy.Return {
+				action = r.Would
 			}
-			switch r.Action {
+			if w.record {
+				*hits = append(*hits, Hit{Tier: tier.Name, Chain: id, Index: r.Index, Action: action})
+			}
+			switch action {
 			case policy.Allow, policy.Deny, policy.Pass:
-				return r.Action, true
+				return action, true
 			case policy.Return:
 				break chain
 			}
 		}
+	}
+	if staged && tier.Trial {
+		return policy.Deny, false
 	}
 	return tier.End, false
 }
