@@ -291,6 +291,10 @@ func (c *Cutter) apply(ctx context.Context, resync bool) error {
 	}
 	maps.Copy(c.cutTo, r.cutTo)
 	maps.Copy(c.directions, r.directions)
+	if r.unfinished && r.progress { // without progress, the next round would be the same
+		c.pending.add(work)
+		c.loop.Poke()
+	}
 	if !work.since.IsZero() {
 		s.LastDelay = c.ended.Sub(work.since)
 	}
@@ -315,7 +319,10 @@ type round struct {
 	directions map[entryID]direction
 	sockets    map[uint8][]listener.Socket // the host's, by protocol
 	silent     map[netip.Addr]bool         // pods that did not reply to a probe
+	probed     map[netip.AddrPort]bool     // whether a pod listens
 	probing    time.Duration
+	unfinished bool // probeBudget was too small
+	progress   bool // directions has a new entry
 }
 
 func (r *round) run(addrs []netip.Addr) error {
@@ -326,6 +333,7 @@ func (r *round) run(addrs []netip.Addr) error {
 	r.own = own
 	r.directions = map[entryID]direction{}
 	r.sockets = map[uint8][]listener.Socket{}
+	r.probed = map[netip.AddrPort]bool{}
 	r.silent = map[netip.Addr]bool{}
 	err = r.c.kernel.Flows(r.ctx, addrs, func(f *Flow) {
 		r.read++

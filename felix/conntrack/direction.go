@@ -141,6 +141,7 @@ func (r *round) direction(f *Flow) direction {
 		if !sourceOK || !destinationOK {
 			return d | asTracked | byPorts(f) // port numbers alone never reverse the entry of a local end
 		}
+		r.progress = true
 	}
 	if d == 0 { // the host only forwards the connection
 		d = byPorts(f)
@@ -192,7 +193,11 @@ func (r *round) hostListens(protocol uint8, end netip.AddrPort) (listens, ok boo
 
 // podListens probes a pod's port. A pod's sockets cannot be listed on every kernel, and never in a virtual machine.
 func (r *round) podListens(end netip.AddrPort) (listens, ok bool) {
-	if r.silent[end.Addr()] || r.probing > probeBudget {
+	if listens, ok = r.probed[end]; ok || r.silent[end.Addr()] {
+		return listens, ok
+	}
+	if r.probing > probeBudget {
+		r.unfinished = true
 		return false, false
 	}
 	began := time.Now()
@@ -201,6 +206,8 @@ func (r *round) podListens(end netip.AddrPort) (listens, ok bool) {
 	if err != nil {
 		r.c.cfg.Log.Debug("cannot find the direction of a pod's connections", "port", end, "error", err)
 		r.silent[end.Addr()] = true
+		return false, false
 	}
-	return listens, err == nil
+	r.probed[end] = listens
+	return listens, true
 }

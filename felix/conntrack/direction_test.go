@@ -6,8 +6,12 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -231,3 +235,73 @@ type unconnected struct {
 }
 
 func (u unconnected) Write(b []byte) (int, error) { return u.WriteToUDPAddrPort(b, u.client) }
+
+// slowListeners finds no listener, and makes each probe take a third of a round's budget.
+type slowListeners struct{ conntrack.Listeners }
+
+func (slowListeners) Listens(context.Context, netip.AddrPort) (bool, error) {
+	time.Sleep(350 * time.Millisecond)
+	return false, nil
+}
+
+// reversedTable has reversed entries of a pod's connections to port 443. They are identified by the pod's port.
+type reversedTable struct {
+	conntrack.Kernel
+	ports     int
+	offloaded atomic.Bool
+	marked    sync.Map
+}
+
+func (*reversedTable) Own(context.Context) (map[netip.Addr]struct{}, error) { return nil, nil }
+
+func (k *reversedTable) Flows(_ context.Context, _ []netip.Addr, each func(*conntrack.Flow)) error {
+	for i := range k.ports {
+		f := flow("192.0.2.1:443", fmt.Sprint("10.0.0.1:", 40000+i), "")
+		f.Offloaded = k.offloaded.Load()
+		f.Midstream = !f.Offloaded
+		if _, marked := k.marked.Load(f.Destination); marked {
+			f.Mark = bit
+		}
+		each(f)
+	}
+	return nil
+}
+
+func (k *reversedTable) Mark(_ context.Context, _ uint32, set, allow []conntrack.Flow) ([]conntrack.Flow, error) {
+	for i := range set {
+		k.marked.Store(set[i].Destination, true)
+	}
+	for i := range allow {
+		k.marked.Delete(allow[i].Destination)
+	}
+	return nil, nil
+}
+
+// TestDirectionIsKept has more connections than one round can probe. The next rounds must follow before the resync.
+// The direction must then outlast the offload of the connections.
+func TestDirectionIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := &reversedTable{ports: 20}
+		cutter := run(t, conntrack.Config{
+			Log: slog.New(slog.DiscardHandler), Bit: bit, Kernel: k, Listeners: slowListeners{}, Resync: time.Hour,
+			IsPod: func(a netip.Addr) bool { return a.IsPrivate() },
+			Verdict: func(f *conntrack.Flow) conntrack.Verdict {
+				if f.Destination.Port() == 443 {
+					return conntrack.Pass
+				}
+				return conntrack.Cut
+			},
+		})
+		cutter.InSync()
+		time.Sleep(time.Minute)
+		if s := cutter.Stats(); s.Rounds == 0 || s.Marked != 0 {
+			t.Errorf("after the probes: %+v", s)
+		}
+		k.offloaded.Store(true)
+		cutter.Poke()
+		time.Sleep(time.Minute)
+		if s := cutter.Stats(); s.Marked != 0 {
+			t.Errorf("after the offload: %+v", s)
+		}
+	})
+}
