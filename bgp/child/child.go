@@ -40,7 +40,7 @@ type Config struct {
 	// (Linux 6.7). They cannot be widened while it lives.
 	Ports Ports
 	// Log gets the child's lines with component=speaker. Its level at the start is the
-	// child's. Required.
+	// child's, but the child always logs warnings. Required.
 	Log *slog.Logger
 	// MemoryLimit is what the agent and the child may use together, in bytes; 0 means the limit
 	// of the agent's cgroup. It is a limit of manners: what the child really needs it takes.
@@ -146,8 +146,8 @@ func launch(ctx context.Context, cfg Config) (*Instance, error) {
 	}
 	go inst.attend(p, s.Ended)
 
-	level := slog.LevelError
-	for _, l := range []slog.Level{slog.LevelWarn, slog.LevelInfo, slog.LevelDebug} {
+	level := slog.LevelWarn // NOTIFICATIONs are warnings, and LastNotification needs them at every level
+	for _, l := range []slog.Level{slog.LevelInfo, slog.LevelDebug} {
 		if cfg.Log.Enabled(ctx, l) {
 			level = l
 		}

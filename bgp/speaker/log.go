@@ -23,6 +23,7 @@ import (
 type bgpLog struct {
 	slog    *slog.Logger
 	handler slog.Handler
+	limiter burstLimiter
 	level   *slog.LevelVar
 	failed  chan string // Fatal of the gRPC listener
 	// observe is called with each Debug and Info line, in the goroutine that logs it. It may be nil.
@@ -30,26 +31,13 @@ type bgpLog struct {
 
 	mu     sync.Mutex
 	labels map[string]context.Context // by peer; see label
-	bursts map[string]*burst          // by message; see allow
-}
-
-// Whoever reaches port 179 makes GoBGP say something with every connection, and a peer with
-// every message. So much of one message is let through, and then so long nothing.
-const (
-	burstLines = 50
-	burstTime  = 10 * time.Second
-)
-
-// burst counts one message's lines since the first.
-type burst struct {
-	since time.Time
-	lines int
 }
 
 func newLog(w io.Writer, level slog.Level) *bgpLog {
-	l := &bgpLog{level: new(slog.LevelVar), failed: make(chan string, 1), labels: map[string]context.Context{}, bursts: map[string]*burst{}}
+	l := &bgpLog{level: new(slog.LevelVar), failed: make(chan string, 1), labels: map[string]context.Context{}}
 	l.level.Set(level)
 	l.handler = slog.NewJSONHandler(w, &slog.HandlerOptions{Level: l.level})
+	l.limiter = burstLimiter{handler: l.handler, bursts: map[lineKind]*burst{}}
 	l.slog = slog.New(l.handler)
 	return l
 }
@@ -68,6 +56,7 @@ func (l *bgpLog) Fatal(msg string, f log.Fields) {
 	case "failed to create routing policy":
 		l.emit(slog.LevelError, msg, f)
 	case listenFailed:
+		l.emit(slog.LevelError, msg, f)
 		select {
 		case l.failed <- describe(msg, f):
 		default:
@@ -167,40 +156,18 @@ func (l *bgpLog) emit(level slog.Level, msg string, f log.Fields) {
 	if !l.handler.Enabled(ctx, level) {
 		return
 	}
-	now := time.Now()
-	ok, left := l.allow(level, msg, now)
-	if !ok {
+	r := slog.NewRecord(time.Now(), level, msg, 0)
+	r.AddAttrs(attrs(f)...)
+	if level < slog.LevelInfo {
+		_ = l.handler.Handle(ctx, r)
 		return
 	}
-	r := slog.NewRecord(now, level, msg, 0)
-	r.AddAttrs(attrs(f)...)
-	if left > 0 {
-		r.AddAttrs(slog.Int("leftOut", left))
+	kind := lineKind{msg: msg}
+	// One peer's warnings must not suppress another's. GoBGP logs connections from unknown addresses at the level Info.
+	if level >= slog.LevelWarn && f["Topic"] == "Peer" {
+		kind.peer, _ = f["Key"].(string)
 	}
-	_ = l.handler.Handle(ctx, r)
-}
-
-// allow reports whether a line may be written now, and how many lines of the
-// same message were left out before it. GoBGP's messages are constants, so that the map stays
-// small.
-func (l *bgpLog) allow(level slog.Level, msg string, now time.Time) (ok bool, leftOut int) {
-	if level < slog.LevelInfo {
-		return true, 0
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	b := l.bursts[msg]
-	if b == nil || now.Sub(b.since) >= burstTime {
-		if b != nil {
-			leftOut = max(0, b.lines-burstLines)
-		} else if len(l.bursts) >= maxLabels {
-			clear(l.bursts)
-		}
-		b = &burst{since: now}
-		l.bursts[msg] = b
-	}
-	b.lines++
-	return b.lines <= burstLines, leftOut
+	l.limiter.write(kind, r)
 }
 
 func attrs(f log.Fields) []slog.Attr {
@@ -220,14 +187,17 @@ func attrs(f log.Fields) []slog.Attr {
 	return out
 }
 
+// maxValue limits a field's text in characters. The agent does not parse a line of over 64 KiB (bgp/child).
+const maxValue = 4096
+
 // plain makes text of what JSON would render as something else or not at all. fmt takes care of
 // Stringers that are nil pointers, which GoBGP passes.
 func plain(v any) any {
 	switch v := v.(type) {
-	case nil, bool, string, int, int8, int16, int32, int64, uint, uint8, uint16, uint32, uint64:
+	case nil, bool, int, int8, int16, int32, int64, uint, uint8, uint16, uint32, uint64:
 		return v
 	}
-	return fmt.Sprint(v)
+	return fmt.Sprintf("%.*s", maxValue, fmt.Sprint(v))
 }
 
 func describe(msg string, f log.Fields) string {

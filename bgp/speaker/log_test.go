@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/osrg/gobgp/v3/pkg/log"
@@ -55,28 +56,46 @@ func TestFatalLeavesEvidence(t *testing.T) {
 	}
 }
 
-// TestDebugOffIsCheap: GoBGP tells of every update whether debugging is on or not.
+// TestFloodIsBounded checks that a flood of lines is limited, hides no other peer's warning, and is counted at its end.
 func TestFloodIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		l := newLog(&out, slog.LevelInfo)
+		for i := range 10000 {
+			l.Warn("received notification", log.Fields{"Topic": "Peer", "Key": "10.0.0.1", "Code": i})
+		}
+		for i := range 200 {
+			l.Warn("received notification", log.Fields{"Topic": "Peer", "Key": fmt.Sprint("10.0.1.", i)})
+		}
+		if n := strings.Count(out.String(), "\n"); n != burstLines+200 {
+			t.Fatalf("%d lines, want %d of the first peer and one of each other", n, burstLines)
+		}
+		out.Reset()
+		time.Sleep(burstTime)
+		synctest.Wait()
+		want := fmt.Sprintf(`"code":9999,"peer":"10.0.0.1","topic":"Peer","leftOut":%d}`+"\n", 10000-burstLines-1)
+		if !strings.HasSuffix(out.String(), want) || strings.Count(out.String(), "\n") != 1 {
+			t.Errorf("%s: want %s", out.String(), want)
+		}
+		out.Reset()
+		for i := range 1000 {
+			l.Info("Can't find configuration for a new passive connection", log.Fields{"Topic": "Peer", "Key": fmt.Sprint("fd00::", i)})
+		}
+		if n := strings.Count(out.String(), "\n"); n != burstLines {
+			t.Errorf("%d lines about strangers, want %d", n, burstLines)
+		}
+	})
+}
+
+func TestLongValueIsCut(t *testing.T) {
 	var out bytes.Buffer
-	l := newLog(&out, slog.LevelInfo)
-	for range 10000 {
-		l.Warn("Closed an accepted connection", log.Fields{"Topic": "Peer", "Key": "10.0.0.1"})
-	}
-	l.Warn("another", nil)
-	for range 1000 {
-		l.Info("Can't find configuration for a new passive connection", nil)
-	}
-	if n := strings.Count(out.String(), "\n"); n != 2*burstLines+1 {
-		t.Fatalf("%d lines, want %d of each message and one of another", n, burstLines)
-	}
-	out.Reset()
-	l.bursts["Closed an accepted connection"].since = time.Now().Add(-burstTime)
-	l.Warn("Closed an accepted connection", nil)
-	if want := fmt.Sprintf(`"leftOut":%d`, 10000-burstLines); !strings.Contains(out.String(), want) {
-		t.Errorf("%s: want %s", out.String(), want)
+	newLog(&out, slog.LevelInfo).Warn("failed", log.Fields{"Data": make([]byte, 1<<16)})
+	if out.Len() > 2*maxValue {
+		t.Errorf("a line of %d bytes", out.Len())
 	}
 }
 
+// TestDebugOffIsCheap: GoBGP logs every update, also if debugging is off.
 func TestDebugOffIsCheap(t *testing.T) {
 	l := newLog(io.Discard, slog.LevelInfo)
 	f := log.Fields{"Topic": "Peer", "Key": "10.0.0.2"}
