@@ -8,8 +8,8 @@ import (
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
-// MaxCommunityBytes limits the communities of an Advert. GoBGP panics if it exports a route that does not fit a message.
-// With its other attributes, a route of this size stays below sanitize.MaxExported, so other nodes re-advertise it.
+// MaxCommunityBytes limits the communities of an Advert. The rest of an UPDATE is left for the additions of filters, and
+// of the nodes and routers that re-advertise the route.
 const MaxCommunityBytes = 2400
 
 // The sizes of a community (RFC 1997) and of a large community (RFC 8092).

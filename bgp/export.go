@@ -20,8 +20,8 @@ const (
 // PodLink stands for the name of any pod's interface. It matches the patterns that do not depend on the name's digits.
 const PodLink = "cali???????????"
 
-// maxAddedBytes limits the communities that prefixAdvertisements add to a re-advertised route. A route of
-// sanitize.MaxExported bytes must still fit a message after this and an import filter's operations.
+// maxAddedBytes limits the communities that prefixAdvertisements add to a re-advertised route. A route with
+// MaxCommunityBytes must still fit a message after this and a filter's operations.
 const maxAddedBytes = 600
 
 func (a Advert) with(mark string) Advert {

@@ -14,7 +14,7 @@ const isolationDelay = 5 * time.Second
 // maxNamedPeers bounds the peers that one warning names.
 const maxNamedPeers = 5
 
-// sessionWarnings reports a node without any session, peers that are held back, and malformed routes.
+// sessionWarnings reports a node without any session, peers that are held back, and malformed or unsendable routes.
 func sessionWarnings(st gobgp.Status, now time.Time) (out []string) {
 	var down []string
 	connected := false
@@ -28,6 +28,9 @@ func sessionWarnings(st gobgp.Status, now time.Time) (out []string) {
 		}
 		if !p.HeldBack.IsZero() {
 			out = append(out, fmt.Sprintf("BGP peer %s is held back, and its routes are missing: %s", p.Addr, p.HeldReason))
+		}
+		if p.Unsendable != "" {
+			out = append(out, fmt.Sprintf("BGP peer %s lacks routes whose attributes do not fit an UPDATE of 4,096 bytes: %s; shorten their AS paths or communities, or reject them in a BGPFilter", p.Addr, p.Unsendable))
 		}
 		if p.Malformed != "" {
 			out = append(out, fmt.Sprintf("BGP peer %s advertises malformed routes, which are treated as withdrawn (RFC 7606): %s; correct them at their origin", p.Addr, p.Malformed))

@@ -126,6 +126,7 @@ func speakerStatus(s gobgp.Status) (status.Speaker, []status.Peer) {
 		out := status.Peer{
 			Address: p.Addr, ASN: p.ASN, Resource: p.Resource, Pod: p.Workload, State: p.State, Since: p.Since,
 			Received: p.Received, Accepted: p.Accepted, Advertised: p.Advertised, Error: cmp.Or(p.LastError, p.Why),
+			CountedAt: p.CountedAt,
 		}
 		if p.Mesh {
 			out.Resource = status.Mesh

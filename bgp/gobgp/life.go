@@ -59,13 +59,17 @@ type life struct {
 
 	stalls stalls
 
+	counting sync.Mutex // held during a read of the counts; guards countsAt
+	countsAt time.Time  // the end of the last read
+
 	mu        sync.Mutex
 	gateAddr  netip.Addr // whose session is no peer's
 	sessions  map[netip.Addr]*session
 	locals    map[netip.Prefix]bool // prefixes whose best path came over the API
 	synced    bool
 	counts    map[netip.Addr]counts
-	countsAt  time.Time
+	countedAt time.Time            // the start of the read that returned counts
+	countsOld bool                 // a later read has failed
 	failures  map[netip.Addr]error // why a peer could not be added
 	marked    time.Time            // since when what is announced carries the marks of a graceful shutdown; zero: it does not
 	silent    bool                 // no path of our own is announced

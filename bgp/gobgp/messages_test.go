@@ -155,7 +155,7 @@ func TestUnusualAttributes(t *testing.T) {
 			t.Errorf("%s: installed: %t", s.Name, installed)
 		}
 		want, got := s.Attributes[0], to.received(prefix)
-		if exported := !s.Withdrawn && len(want.Value) < sanitize.MaxExported; exported != (got != nil) {
+		if exported := !s.Withdrawn && len(want.Value) < 4000; exported != (got != nil) {
 			t.Errorf("%s: re-advertised: %x", s.Name, got)
 		}
 		if s.Passed && !slices.ContainsFunc(got, func(a wire.Attribute) bool { return a.Type == want.Type && bytes.Equal(a.Value, want.Value) }) {

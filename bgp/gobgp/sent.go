@@ -15,10 +15,18 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// sent returns, for each prefix, the peers to which it is advertised according to the UPDATE messages of their current
-// sessions (the Adj-RIB-Out). If prefixes is empty, it returns all advertised prefixes without peers. A nil peer
-// selects all peers.
-func (q *explainer) sent(ctx context.Context, peer *peerInfo, prefixes []netip.Prefix) (map[netip.Prefix]map[netip.Addr]bool, error) {
+// delivery is the state of a route in a peer's Adj-RIB-Out.
+type delivery uint8
+
+const (
+	notSent    delivery = iota
+	written             // to the peer's socket, and not withdrawn
+	unsendable          // the route fits no UPDATE
+)
+
+// sent returns, for each prefix, its state at each peer according to the UPDATE messages of their current sessions (the
+// Adj-RIB-Out). If prefixes is empty, it returns all advertised prefixes without peers. A nil peer selects all peers.
+func (q *explainer) sent(ctx context.Context, peer *peerInfo, prefixes []netip.Prefix) (map[netip.Prefix]map[netip.Addr]delivery, error) {
 	r := &api.ListPathRequest{TableType: api.TableType_ADJ_OUT}
 	if peer != nil {
 		r.Name = peer.Addr.String()
@@ -26,13 +34,16 @@ func (q *explainer) sent(ctx context.Context, peer *peerInfo, prefixes []netip.P
 	for _, p := range prefixes {
 		r.Prefixes = append(r.Prefixes, &api.TableLookupPrefix{Prefix: p.String()})
 	}
-	out := map[netip.Prefix]map[netip.Addr]bool{}
+	out := map[netip.Prefix]map[netip.Addr]delivery{}
 	s, err := q.client.ListPath(metadata.AppendToOutgoingContext(ctx, erratum.SentKey, "1"), r)
 	err = list(s, err, func(x *api.ListPathResponse) {
-		peers := map[netip.Addr]bool{}
+		peers := map[netip.Addr]delivery{}
 		for _, p := range x.Destination.Paths {
 			if a, err := netip.ParseAddr(p.NeighborIp); err == nil {
-				peers[a] = true
+				peers[a] = written
+				if p.Filtered {
+					peers[a] = unsendable
+				}
 			}
 		}
 		if prefix, err := netip.ParsePrefix(x.Destination.Prefix); err == nil {
@@ -53,7 +64,7 @@ type exportResult struct {
 
 // advertised groups the peers by whether a prefix was advertised to them, and by the reason. paths holds the prefix's
 // Loc-RIB paths, best first. sent determines the result; the policy is evaluated only to find the reason.
-func (q *explainer) advertised(targets []peerInfo, paths []*path, sent map[netip.Addr]bool) (out []model.AdvertisedRoute) {
+func (q *explainer) advertised(targets []peerInfo, paths []*path, sent map[netip.Addr]delivery) (out []model.AdvertisedRoute) {
 	exports := make([]func(*peerInfo) exportResult, len(paths))
 	for i, p := range paths {
 		exports[i] = q.exporter(p)
@@ -64,16 +75,18 @@ func (q *explainer) advertised(targets []peerInfo, paths []*path, sent map[netip
 		expected := exportResult{why: "the node has no route to the prefix"}
 		if len(paths) > 0 && (t.Addr.Is6() == paths[0].prefix.Addr().Is6() || linkLocal(t.Addr)) {
 			expected = exports[0](t)
-		} else if !sent[t.Addr] {
+		} else if sent[t.Addr] == notSent {
 			continue // the session does not carry the family, or there is nothing to send
 		}
-		for j := 1; j < len(paths) && sent[t.Addr] && !expected.advertised; j++ { // with ADD-PATH, another path may have been sent
+		for j := 1; j < len(paths) && sent[t.Addr] == written && !expected.advertised; j++ { // with ADD-PATH, another path may have been sent
 			if other := exports[j](t); other.advertised {
 				expected = other
 			}
 		}
-		actual := exportResult{sent[t.Addr], expected.why}
+		actual := exportResult{sent[t.Addr] == written, expected.why}
 		switch {
+		case sent[t.Addr] == unsendable:
+			actual.why = "the route cannot be sent, because its attributes do not fit an UPDATE of 4,096 bytes"
 		case actual.advertised && !expected.advertised:
 			actual.why = "the route was sent earlier and has not been withdrawn, although " + expected.why
 		case !actual.advertised && expected.advertised:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/child"
+	"github.com/causeway-net/causeway/bgp/gobgp/erratum"
 )
 
 // Status is what the reconciler says about the speaker and its sessions.
@@ -52,7 +53,7 @@ type PeerStatus struct {
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"` // of the state
 	Flaps int       `json:"flaps"`          // ends of an established session in this life
-	// Counts of prefixes: received, accepted, and sent. They are read when the status is.
+	// Counts of routes: received, accepted, and written to the socket. They are read when the status is.
 	Received   uint64    `json:"received"`
 	Accepted   uint64    `json:"accepted"`
 	Advertised uint64    `json:"advertised"`
@@ -64,16 +65,16 @@ type PeerStatus struct {
 	Why        string    `json:"why,omitempty"` // there is no session
 	// Malformed describes the peer's routes that are treated as withdrawn (RFC 7606). It is read with the counts.
 	Malformed string `json:"malformed,omitempty"`
+	// Unsendable names the routes for the peer that fit no UPDATE. It is read with the counts.
+	Unsendable string `json:"unsendable,omitempty"`
+	// CountedAt is the time of the counts, if the speaker has not responded to the last request for them.
+	CountedAt time.Time `json:"countedAt,omitzero"`
 }
 
 type counts struct {
 	received, accepted, advertised uint64
-	malformed                      string
+	malformed, unsendable          string
 }
-
-// countAdvertisedUpTo bounds the tables for which the sent prefixes are counted: GoBGP goes
-// through the whole table for each peer, and does nothing else meanwhile.
-const countAdvertisedUpTo = 20000
 
 // Status describes the present state. It asks the speaker for its counts, at most once a second,
 // and waits for the answer no longer than a second.
@@ -135,7 +136,15 @@ func (r *Reconciler) peerStatus(l *life, p bgp.Peer, now time.Time) PeerStatus {
 			}
 		}
 		c := l.counts[p.Addr]
-		s.Received, s.Accepted, s.Advertised, s.Malformed = c.received, c.accepted, c.advertised, c.malformed
+		s.Received, s.Accepted, s.Malformed = c.received, c.accepted, c.malformed
+		// The counts can be older than the session.
+		if x := l.sessions[p.Addr]; x.up() && l.countedAt.After(x.since) {
+			s.Advertised = c.advertised
+			s.Unsendable = c.unsendable
+		}
+		if l.countsOld {
+			s.CountedAt = cmp.Or(l.countedAt, l.started)
+		}
 		if err := l.failures[p.Addr]; err != nil {
 			s.LastError = err.Error()
 		}
@@ -164,58 +173,61 @@ func stateName(s api.PeerState_SessionState) string {
 	return "Waiting"
 }
 
-// refreshCounts asks the speaker for the counts of every session.
+// refreshCounts reads the counts of every session, unless a read has just ended. Concurrent callers wait for one read.
 func (l *life) refreshCounts() {
-	l.mu.Lock()
-	var table uint64
-	for _, c := range l.counts {
-		table = max(table, c.received)
-	}
-	fresh := time.Since(l.countsAt) < time.Second
-	if !fresh {
-		l.countsAt = time.Now()
-	}
-	l.mu.Unlock()
-	if fresh {
+	l.counting.Lock()
+	defer l.counting.Unlock()
+	if time.Since(l.countsAt) < time.Second {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	advertised := table <= countAdvertisedUpTo
-	got := map[netip.Addr]counts{}
-	s, err := l.client.ListPeer(metadata.AppendToOutgoingContext(ctx, child.MalformedKey, "1"), &api.ListPeerRequest{EnableAdvertised: advertised})
-	err = list(s, err, func(x *api.ListPeerResponse) {
-		a, err := netip.ParseAddr(x.Peer.GetState().GetNeighborAddress())
-		if err != nil {
-			return
-		}
-		var c counts
-		for _, f := range x.Peer.AfiSafis {
-			c.received += f.GetState().GetReceived()
-			c.accepted += f.GetState().GetAccepted()
-			c.advertised += f.GetState().GetAdvertised()
-		}
-		// GoBGP counts the End-of-RIB, which it sends to peers that know of it.
-		if x.Peer.GetGracefulRestart().GetPeerRestartTime() > 0 && c.advertised > 0 {
-			c.advertised--
-		}
-		got[a.Unmap()] = c
-	})
-	if err != nil {
-		return
-	}
-	malformed := map[string]string{}
-	for _, v := range s.Trailer().Get(child.MalformedKey) {
-		peer, text, _ := strings.Cut(v, " ")
-		malformed[peer] = text
-	}
+	start := time.Now()
+	got, err := l.readCounts()
+	l.countsAt = time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for a, c := range got {
-		c.malformed = malformed[a.String()]
-		if !advertised {
-			c.advertised = l.counts[a].advertised
-		}
-		l.counts[a] = c
+	l.countsOld = err != nil
+	if err == nil {
+		l.counts = got
+		l.countedAt = start
 	}
+}
+
+func (l *life) readCounts() (map[netip.Addr]counts, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	ctx = metadata.AppendToOutgoingContext(ctx, child.MalformedKey, "1", erratum.UnsendableKey, "1")
+	var peers []*api.Peer
+	s, err := l.client.ListPeer(ctx, &api.ListPeerRequest{})
+	err = list(s, err, func(x *api.ListPeerResponse) { peers = append(peers, x.Peer) })
+	if err != nil {
+		return nil, err
+	}
+	malformed := textByPeer(s.Trailer().Get(child.MalformedKey))
+	unsendable := textByPeer(s.Trailer().Get(erratum.UnsendableKey))
+	got := map[netip.Addr]counts{}
+	for _, p := range peers {
+		a, err := netip.ParseAddr(p.GetState().GetNeighborAddress())
+		if err != nil {
+			continue
+		}
+		a = a.Unmap()
+		c := counts{malformed: malformed[a.String()], unsendable: unsendable[a.String()]}
+		for _, f := range p.AfiSafis {
+			c.received += f.GetState().GetReceived()
+			c.accepted += f.GetState().GetAccepted()
+			c.advertised += f.GetState().GetAdvertised() // erratum/adjribout.go
+		}
+		got[a] = c
+	}
+	return got, nil
+}
+
+// textByPeer splits the values of a trailer, each of which is a peer's address, a space and a text.
+func textByPeer(values []string) map[string]string {
+	out := map[string]string{}
+	for _, v := range values {
+		peer, text, _ := strings.Cut(v, " ")
+		out[peer] = text
+	}
+	return out
 }

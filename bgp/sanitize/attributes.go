@@ -2,7 +2,6 @@ package sanitize
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"slices"
 )
@@ -234,26 +233,5 @@ func (s *Session) completeAttributes() {
 	if len(u.opaque) > 0 {
 		u.attributes = append(u.attributes, attribute{optionalTransitive, attrOpaque, u.opaque})
 	}
-	s.limitSize()
 	slices.SortFunc(u.attributes, byKind)
-}
-
-// MaxExported is the size in bytes of the largest attributes that are re-advertised. GoBGP panics if it exports a route
-// whose attributes do not fit a message. The rest of a message is left for the additions of import and export filters.
-const MaxExported = 3000
-
-const noAdvertise = 0xffffff02 // RFC 1997
-
-// limitSize adds the community NO_ADVERTISE to routes with larger attributes.
-func (s *Session) limitSize() {
-	u, size := &s.update, 0
-	for _, a := range u.attributes {
-		size += 4 + len(a.value)
-	}
-	if size <= MaxExported || u.malformed != "" {
-		return
-	}
-	s.report(NotExported, fmt.Sprintf("the attributes have %d bytes, more than %d", size, MaxExported))
-	communities := binary.BigEndian.AppendUint32(u.remove(attrCommunities), noAdvertise)
-	u.attributes = append(u.attributes, attribute{optionalTransitive, attrCommunities, communities})
 }

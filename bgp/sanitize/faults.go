@@ -11,10 +11,9 @@ type Action string
 
 // The first two are the approaches of RFC 7606, section 2.
 const (
-	Withdrawn   Action = "treat-as-withdraw"
-	Discarded   Action = "attribute discard"
-	Ignored     Action = "routes ignored"
-	NotExported Action = "routes not re-advertised"
+	Withdrawn Action = "treat-as-withdraw"
+	Discarded Action = "attribute discard"
+	Ignored   Action = "routes ignored"
 )
 
 // Fault describes an UPDATE that was not passed on whole.

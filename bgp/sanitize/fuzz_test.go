@@ -49,23 +49,19 @@ func TestGenerated(t *testing.T) {
 		}
 	}
 	t.Logf("damaged messages: %v", outcomes)
-	if len(outcomes) != 5 {
+	if len(outcomes) != 4 {
 		t.Errorf("the damaged messages do not reach every kind of error handling")
 	}
 }
 
 func checkMeaning(t *testing.T, r *rig, to *Session, u wire.Generated) {
 	parsed, fault := r.receive(u.Message)
-	large := len(r.faults) == 1 && r.faults[0].Action == NotExported
-	if fault != nil || len(r.faults) > 0 && (!large || len(u.Message) < MaxExported/2) {
+	if fault != nil || len(r.faults) > 0 {
 		t.Fatalf("%x is well-formed: %v %v", u.Message, fault, r.faults)
 	}
 	got := meaningOf(parsed)
 	if !slices.Equal(got.announced, u.Announced) || !slices.Equal(got.withdrawn, u.Withdrawn) || !slices.Equal(got.asPath, u.ASPath) || got.endOfRIB != nil {
 		t.Fatalf("%x\n got %+v\nwant %+v", u.Message, got, u)
-	}
-	if large {
-		return
 	}
 	sent := export(t, to, got.attributes)
 	for _, want := range u.Transitive {

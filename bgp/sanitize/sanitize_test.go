@@ -35,8 +35,7 @@ func TestSamples(t *testing.T) {
 		passed := slices.ContainsFunc(export(t, &r.Session, got.attributes), func(a wire.Attribute) bool {
 			return a.Type == want.Type && bytes.Equal(a.Value, want.Value)
 		})
-		// The export policy decides about a route with NO_ADVERTISE.
-		if kept := want.Type == attrASPath || want.Type == attrCommunities || len(want.Value) > MaxExported; passed != s.Passed && !kept {
+		if kept := want.Type == attrASPath || want.Type == attrCommunities; passed != s.Passed && !kept {
 			t.Errorf("%s: re-advertised: %t", s.Name, passed)
 		}
 	}

@@ -26,6 +26,8 @@ type filteredConn struct {
 	confirm  lateConfirm
 	rejected atomic.Pointer[sanitize.Error]
 	closed   atomic.Bool
+	// established is called once, by the next LocalAddr. Only GoBGP's server goroutine uses it.
+	established func()
 }
 
 // newFilteredConn wraps c. accepted is true if the peer opened the connection.
@@ -93,6 +95,16 @@ func (c *filteredConn) SetWriteDeadline(t time.Time) error {
 		return nil
 	}
 	return c.Conn.SetWriteDeadline(t)
+}
+
+// LocalAddr is GoBGP's only call between the creation of an established session's queue and the start of its sender
+// (server.go, handleFSMMessage).
+func (c *filteredConn) LocalAddr() net.Addr {
+	if c.established != nil {
+		c.established()
+		c.established = nil
+	}
+	return c.Conn.LocalAddr()
 }
 
 func (c *filteredConn) Close() error {

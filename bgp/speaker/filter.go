@@ -29,14 +29,15 @@ import (
 // The filter is also GoBGP's logger, and passes the lines on.
 type filter struct {
 	log.Logger
-	srv *server.BgpServer // set before Serve
+	srv    *server.BgpServer // set before Serve
+	routes *erratum.Routes
 
 	mu    sync.Mutex
 	conns map[string]*filteredConn // by the peer's address
 }
 
-func newFilter(next log.Logger) *filter {
-	return &filter{Logger: next, conns: map[string]*filteredConn{}}
+func newFilter(next log.Logger, routes *erratum.Routes) *filter {
+	return &filter{Logger: next, routes: routes, conns: map[string]*filteredConn{}}
 }
 
 // Debug receives "state changed" in GoBGP's server goroutine, with the peer's lock held. The peer's goroutines for the new
@@ -49,16 +50,36 @@ func (f *filter) Debug(msg string, fields log.Fields) {
 	peer, _ := fields["Key"].(string)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if fields["new"] == bgp.BGP_FSM_OPENSENT.String() {
+	c := f.conns[peer]
+	switch {
+	case fields["new"] == bgp.BGP_FSM_OPENSENT.String():
 		f.conns[peer] = f.wrap(peer)
-	} else if c := f.conns[peer]; c != nil && c.closed.Load() {
+	case c == nil:
+	case fields["new"] == bgp.BGP_FSM_ESTABLISHED.String():
+		c.established = func() { f.newQueue(peer, c).install(f.fsm(peer)) }
+	case c.closed.Load():
 		delete(f.conns, peer)
 	}
 }
 
-func (f *filter) wrap(peer string) *filteredConn {
+// fsm returns the *server.fsm of a peer.
+func (f *filter) fsm(peer string) reflect.Value {
 	neighbor := unexported(reflect.ValueOf(f.srv), "neighborMap").MapIndex(reflect.ValueOf(peer))
-	fsm := unexported(neighbor, "fsm")
+	return unexported(neighbor, "fsm")
+}
+
+func (f *filter) newQueue(peer string, c *filteredConn) *sendQueue {
+	report := func(nlri bgp.AddrPrefixInterface, id uint32, fits bool) {
+		f.routes.SetUnsendable(peer, nlri, id, !fits)
+		if !fits {
+			f.Logger.Warn("a route does not fit an UPDATE; withdrawing it from the peer", log.Fields{"Topic": "Peer", "Key": peer, "Prefix": nlri})
+		}
+	}
+	return &sendQueue{closed: c.closed.Load, report: report}
+}
+
+func (f *filter) wrap(peer string) *filteredConn {
+	fsm := f.fsm(peer)
 	field := unexported(fsm, "conn")
 	conn := field.Interface().(net.Conn)
 	listenPort := unexported(fsm, "gConf").Interface().(*oc.Global).Config.Port

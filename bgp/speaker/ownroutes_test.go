@@ -13,6 +13,6 @@ func TestLinkedVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(text), module+"\n") {
-		t.Errorf("go.mod does not require %s; compare the signatures in ownroutes.go with the new version, and update this test", module)
+		t.Errorf("go.mod does not require %s; compare the signatures in ownroutes.go, queue.go and encoding.go with the new version, and update this test", module)
 	}
 }

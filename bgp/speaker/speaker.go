@@ -74,7 +74,7 @@ func Run(ctx context.Context, opts Options) error {
 	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, feed: newFeed(), log: log.slog}
 	sessions := erratum.NewSessions(log)
 	routes := erratum.NewRoutes()
-	messages := newFilter(sessions.Logger(log))
+	messages := newFilter(sessions.Logger(log), routes)
 	own := &ownRoutes{}
 	log.observe, g.feed.changed = routes.Log, routes.BestChanged
 	srv := server.NewBgpServer(

@@ -237,6 +237,10 @@ func peerLine(st status.Status, p status.Peer) string {
 	if p.HeldBack != nil {
 		note = "held back until " + p.HeldBack.Until.Format(time.RFC3339) + ": " + p.HeldBack.Reason
 	}
+	if !p.CountedAt.IsZero() {
+		old := fmt.Sprintf("the counts are %s old, because the speaker has not responded", time.Since(p.CountedAt).Round(time.Second))
+		note = strings.TrimPrefix(note+"; "+old, "; ")
+	}
 	return fmt.Sprintf("%s\t%d\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s", p.Address, p.ASN, p.Resource, p.State, since, p.Received, p.Accepted, p.Advertised, cmp.Or(note, "-"), p.BFD)
 }
 

@@ -127,7 +127,8 @@ type Peer struct {
 	Since      time.Time  `json:"since,omitzero"`     // of State
 	Received   uint64     `json:"received"`           // routes in AdjRibIn
 	Accepted   uint64     `json:"accepted"`
-	Advertised uint64     `json:"advertised"`
+	Advertised uint64     `json:"advertised"`         // routes written to the session's socket, and not withdrawn
+	CountedAt  time.Time  `json:"countedAt,omitzero"` // set if the counts are old, because the speaker has not responded
 	HeldBack   *HeldBack  `json:"heldBack,omitempty"`
 	BFD        *BFD       `json:"bfd,omitempty"` // nil: nothing but BGP watches the path
 	Error      string     `json:"error,omitempty"`

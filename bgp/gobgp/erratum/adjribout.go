@@ -11,7 +11,7 @@ import (
 
 // Upstream defect: GoBGP v3.37.0, pkg/server/server.go, getAdjRib, keeps no Adj-RIB-Out. ListPath(ADJ_OUT) runs the
 // whole Loc-RIB through the present export policy instead. It lists routes that were not sent, and omits routes that
-// were sent and never withdrawn.
+// were sent and never withdrawn. ListPeer counts the advertised routes in the same way.
 //
 // The correction records the prefixes of each UPDATE after it was written to the socket.
 //
@@ -19,7 +19,8 @@ import (
 
 // SentKey is the gRPC metadata key that makes ListPath return the recorded prefixes, of both families. The request's
 // Name is one peer, or empty for all. If the request has Prefixes, each result has a path for each peer, with only
-// NeighborIp set. Otherwise all prefixes are returned, without paths.
+// NeighborIp set, and one with Filtered for each peer that the route cannot be sent to. Otherwise all prefixes are returned,
+// without paths.
 const SentKey = "causeway-sent"
 
 // adjRIBOut holds the prefixes that each session has advertised and not withdrawn. Most prefixes go to most peers, so
@@ -33,29 +34,39 @@ type adjRIBOut struct {
 type outSession struct {
 	bit int
 	ids map[netip.Prefix][]uint32 // path identifiers, while the session may use ADD-PATH
+	// prefixes and paths count the session's bits and the elements of ids, by family.
+	prefixes, paths [2]int
+	unsendable      map[netip.Prefix][]uint32 // path identifiers; see unsendable.go
 }
 
-// record applies an UPDATE that was sent to n.
-func (a *adjRIBOut) record(n *neighbor, u update) {
-	s := a.sessions[n.addr]
+// session returns the record of a peer's session, and creates it if it is missing.
+func (a *adjRIBOut) session(peer netip.Addr) *outSession {
+	s := a.sessions[peer]
 	if s == nil {
 		if a.sessions == nil {
 			a.sessions, a.prefixes = map[netip.Addr]*outSession{}, map[netip.Prefix]*big.Int{}
 		}
-		s = &outSession{ids: map[netip.Prefix][]uint32{}}
+		s = &outSession{ids: map[netip.Prefix][]uint32{}, unsendable: map[netip.Prefix][]uint32{}}
 		for a.used.Bit(s.bit) == 1 {
 			s.bit++
 		}
 		a.used.SetBit(&a.used, s.bit, 1)
-		a.sessions[n.addr] = s
+		a.sessions[peer] = s
 	}
+	return s
+}
+
+// record applies an UPDATE that was sent to n.
+func (a *adjRIBOut) record(n *neighbor, u update) {
+	s := a.session(n.addr)
 	if n.addPath != addPathOn && n.addPath != addPathOffered {
 		s.ids = nil
 	}
 	for _, nlri := range u.withdrawn {
 		prefix := prefixOf(nlri)
-		if s.ids != nil {
-			s.ids[prefix] = slices.DeleteFunc(s.ids[prefix], func(id uint32) bool { return id == nlri.PathLocalIdentifier() })
+		if i := slices.Index(s.ids[prefix], nlri.PathLocalIdentifier()); i >= 0 {
+			s.ids[prefix] = slices.Delete(s.ids[prefix], i, i+1)
+			s.paths[familyIndex(prefix)]--
 		}
 		if len(s.ids[prefix]) == 0 {
 			delete(s.ids, prefix)
@@ -66,18 +77,39 @@ func (a *adjRIBOut) record(n *neighbor, u update) {
 		prefix := prefixOf(nlri)
 		if id := nlri.PathLocalIdentifier(); s.ids != nil && !slices.Contains(s.ids[prefix], id) {
 			s.ids[prefix] = append(s.ids[prefix], id)
+			s.paths[familyIndex(prefix)]++
 		}
 		if a.prefixes[prefix] == nil {
 			a.prefixes[prefix] = new(big.Int)
 		}
-		a.prefixes[prefix].SetBit(a.prefixes[prefix], s.bit, 1)
+		if set := a.prefixes[prefix]; set.Bit(s.bit) == 0 {
+			set.SetBit(set, s.bit, 1)
+			s.prefixes[familyIndex(prefix)]++
+		}
 	}
 }
 
 func (a *adjRIBOut) remove(prefix netip.Prefix, s *outSession) {
-	if set := a.prefixes[prefix]; set != nil && set.SetBit(set, s.bit, 0).Sign() == 0 {
+	set := a.prefixes[prefix]
+	if set == nil || set.Bit(s.bit) == 0 {
+		return
+	}
+	s.prefixes[familyIndex(prefix)]--
+	if set.SetBit(set, s.bit, 0).Sign() == 0 {
 		delete(a.prefixes, prefix)
 	}
+}
+
+// count returns the number of routes that n has in a family of unicast. With ADD-PATH each path is a route.
+func (a *adjRIBOut) count(n *neighbor, family int) int {
+	s := a.sessions[n.addr]
+	switch {
+	case s == nil:
+		return 0
+	case n.addPath == addPathOn:
+		return s.paths[family]
+	}
+	return s.prefixes[family]
 }
 
 // reset forgets a session that has ended.
@@ -108,11 +140,8 @@ func (r *Routes) listSent(stream grpc.ServerStream) error {
 	if err := stream.RecvMsg(&request); err != nil {
 		return err
 	}
-	for prefix, peers := range r.sentTo(&request) {
-		d := &api.Destination{Prefix: prefix.String()}
-		for _, peer := range peers {
-			d.Paths = append(d.Paths, &api.Path{NeighborIp: peer.String()})
-		}
+	for prefix, paths := range r.sentTo(&request) {
+		d := &api.Destination{Prefix: prefix.String(), Paths: paths}
 		if err := stream.SendMsg(&api.ListPathResponse{Destination: d}); err != nil {
 			return err
 		}
@@ -120,7 +149,7 @@ func (r *Routes) listSent(stream grpc.ServerStream) error {
 	return nil
 }
 
-func (r *Routes) sentTo(request *api.ListPathRequest) map[netip.Prefix][]netip.Addr {
+func (r *Routes) sentTo(request *api.ListPathRequest) map[netip.Prefix][]*api.Path {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var peers []*neighbor
@@ -129,12 +158,14 @@ func (r *Routes) sentTo(request *api.ListPathRequest) map[netip.Prefix][]netip.A
 			peers = append(peers, n)
 		}
 	}
-	out := map[netip.Prefix][]netip.Addr{}
+	out := map[netip.Prefix][]*api.Path{}
 	for _, lookup := range request.Prefixes {
 		prefix, _ := netip.ParsePrefix(lookup.Prefix)
 		for _, n := range peers {
 			if r.out.has(n, prefix) {
-				out[prefix] = append(out[prefix], n.addr)
+				out[prefix] = append(out[prefix], &api.Path{NeighborIp: n.addr.String()})
+			} else if s := r.out.sessions[n.addr]; s != nil && len(s.unsendable[prefix]) > 0 {
+				out[prefix] = append(out[prefix], &api.Path{NeighborIp: n.addr.String(), Filtered: true})
 			}
 		}
 	}

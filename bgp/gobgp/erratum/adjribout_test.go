@@ -21,15 +21,21 @@ func TestSentPathIdentifiers(t *testing.T) {
 	for i, step := range []struct {
 		update       update
 		plain, multi bool
+		paths        int
 	}{
-		{update{announced: path(1)}, true, true},
-		{update{announced: path(2)}, true, true},
-		{update{withdrawn: path(2)}, false, true},
-		{update{withdrawn: path(1)}, false, false},
-		{update{announced: path(1)}, true, true},
+		{update{announced: path(1)}, true, true, 1},
+		{update{announced: path(2)}, true, true, 2},
+		{update{announced: path(2)}, true, true, 2},
+		{update{withdrawn: path(2)}, false, true, 1},
+		{update{withdrawn: path(1)}, false, false, 0},
+		{update{withdrawn: path(1)}, false, false, 0},
+		{update{announced: path(1)}, true, true, 1},
 	} {
 		out.record(plain, step.update)
 		out.record(multi, step.update)
+		if want := map[bool]int{true: 1}[step.plain]; out.count(plain, 0) != want || out.count(multi, 0) != step.paths {
+			t.Errorf("step %d: %d routes without ADD-PATH, %d with it", i, out.count(plain, 0), out.count(multi, 0))
+		}
 		if out.has(plain, prefix) != step.plain || out.has(multi, prefix) != step.multi {
 			t.Errorf("step %d: %t without ADD-PATH, %t with it", i, out.has(plain, prefix), out.has(multi, prefix))
 		}

@@ -27,6 +27,7 @@
 //   - unknown.go: withdrawals of unknown prefixes use no memory.
 //   - listpath.go: ListPath sends a table in batches.
 //   - adjribout.go: the routes that were sent to each peer are recorded.
+//   - unsendable.go: the routes that fit no message are recorded.
 //   - prefixlimit.go: prefix limits cost no time for each UPDATE.
 //
 // Several corrections depend on the text and the fields of GoBGP's log lines. Their tests fail if these change.
@@ -54,7 +55,8 @@
 //     NOTIFICATION before Established. A hold time of 0 fails every write.
 //   - confirm.go: an abandoned connection ends the peer's graceful restart.
 //   - ownroutes.go: a restart also defers the node's own routes.
-//   - tap.go: WatchEvent is slow. Only this file, filter.go and ownroutes.go use unexported names.
+//   - queue.go, encoding.go: an UPDATE that is too long is dropped, or causes a panic.
+//   - tap.go: WatchEvent is slow. Only this file, filter.go, ownroutes.go, queue.go and encoding.go use unexported names.
 //   - redact.go: API responses contain passwords.
 //   - guard.go, log.go: bad arguments of a call panic or exit.
 //

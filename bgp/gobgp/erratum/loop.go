@@ -121,7 +121,9 @@ func (r *Routes) restore(response any) {
 		n := r.peers[parseAddr(m.Peer.GetState().GetNeighborAddress())]
 		for _, f := range m.Peer.GetAfiSafis() {
 			if s := f.State; n != nil && s.GetFamily().GetSafi() == api.Family_SAFI_UNICAST {
-				s.Accepted -= min(s.Accepted, uint64(len(n.refused[min(1, s.Family.Afi-api.Family_AFI_IP)])))
+				family := int(min(1, s.Family.Afi-api.Family_AFI_IP))
+				s.Accepted -= min(s.Accepted, uint64(len(n.refused[family])))
+				s.Advertised = uint64(r.out.count(n, family))
 			}
 		}
 	case *api.ListPathResponse:

@@ -103,6 +103,9 @@ func (r *Routes) Stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerIn
 	if info.FullMethod == "/apipb.GobgpApi/ListPath" && len(metadata.ValueFromIncomingContext(ss.Context(), SentKey)) > 0 {
 		return r.listSent(ss)
 	}
+	if info.FullMethod == "/apipb.GobgpApi/ListPeer" && len(metadata.ValueFromIncomingContext(ss.Context(), UnsendableKey)) > 0 {
+		ss.SetTrailer(metadata.MD{UnsendableKey: r.unsendable()})
+	}
 	return next(srv, restoringStream{batchingStream{ss}, r})
 }
 
@@ -146,6 +149,9 @@ func (r *Routes) setPeer(address string, p *api.Peer) {
 		}
 		if slices.ContainsFunc(p.AfiSafis, func(f *api.AfiSafi) bool { return f.GetAddPaths().GetConfig().GetSendMax() > 0 }) {
 			n.addPath = addPathOffered
+			if old != nil && old.addPath != addPathOff {
+				n.addPath = old.addPath // the session continues, or its end resets this
+			}
 		}
 		r.peers[a] = n
 	}
