@@ -28,6 +28,8 @@ type Input struct {
 	Routers map[string]Router
 	// Gateways are those of the node's default routes, oldest first (bgp/gateway).
 	Gateways []Gateway
+	// GatewaySessions is the state of the sessions with them.
+	GatewaySessions GatewaySessions
 	// Workloads are PeeringWorkloads.
 	Workloads []model.Workload
 	// Egress are the egress addresses for which this node translates.

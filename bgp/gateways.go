@@ -29,6 +29,12 @@ type Gateway struct {
 	Vanished bool       `json:"-"`        // the kernel no longer has the route, for less than GatewayHold
 }
 
+// GatewaySessions lists gateways by the state of their sessions.
+type GatewaySessions struct {
+	Working []netip.Addr // established now, or less than GatewayHold ago
+	Settled []netip.Addr // established for long enough to have exchanged their routes
+}
+
 // PeersWithGateways reports whether a BGPPeer with peerDefaultGateway applies to the node.
 func PeersWithGateways(snap *model.Snapshot, n *model.Node) bool {
 	return slices.ContainsFunc(snap.Peers, func(p model.BGPPeer) bool { return p.DefaultGateway != "" && p.AppliesTo(n) })
@@ -80,7 +86,7 @@ func (b *builder) gatewayWarning(r *model.BGPPeer, format string, args ...any) {
 	b.problems[len(b.problems)-1].Ignored = true
 }
 
-// selectGateways returns the gateways of one family with the lowest metric.
+// selectGateways returns the gateways of one family that are peers.
 //
 // If sessions start from the node's address, only the link with that address counts. That excludes a management
 // network, whatever its metric. A loopback address belongs to no uplink, so all links count for it.
@@ -97,8 +103,24 @@ func (b *builder) selectGateways(r *model.BGPPeer, v6 bool) ([]Gateway, error) {
 			return nil, fmt.Errorf("the link with the node's address has no default route; add one, or set sourceAddress: None to use other links, such as %s", other.Link)
 		}
 	}
-	best := slices.MinFunc(gateways, func(x, y Gateway) int { return cmp.Compare(x.Metric, y.Metric) })
-	return slices.DeleteFunc(gateways, func(g Gateway) bool { return g.Metric != best.Metric }), nil
+	return b.withoutStandbys(gateways), nil
+}
+
+// withoutStandbys removes the gateways with a higher metric than the kernel's. A vanished gateway stays beside the
+// standby that the kernel uses in its place. A standby with a working session stays until a better session has settled.
+func (b *builder) withoutStandbys(gateways []Gateway) []Gateway {
+	candidates := slices.DeleteFunc(slices.Clone(gateways), func(g Gateway) bool { return g.Vanished })
+	if len(candidates) == 0 {
+		candidates = gateways
+	}
+	best := slices.MinFunc(candidates, func(x, y Gateway) int { return cmp.Compare(x.Metric, y.Metric) })
+	settled := slices.ContainsFunc(candidates, func(g Gateway) bool {
+		return g.Metric == best.Metric && slices.Contains(b.GatewaySessions.Settled, g.Addr)
+	})
+	return slices.DeleteFunc(gateways, func(g Gateway) bool {
+		needed := !settled && slices.Contains(b.GatewaySessions.Working, g.Addr)
+		return g.Metric > best.Metric && !needed
+	})
 }
 
 // hasExplicitPeer reports whether a BGPPeer with peerIP or peerInterface has the address. That BGPPeer takes precedence

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
@@ -45,6 +46,7 @@ type plan struct {
 	peering    []model.Workload // the pods that are peers
 	pools      pastPools
 	down       downSessions
+	gateways   gatewaySessions
 	egress     []model.EgressHold // sorted by address
 	uplinks    downSessions       // of the speaker's EgressRouters
 	left       []netip.Addr       // the routers on lossy uplinks, sorted
@@ -65,6 +67,7 @@ func newPlan(log *slog.Logger, node string, dir *rundir.Dir, host Host, parts pa
 	p := &plan{log: log, node: node, dir: dir, host: host, parts: parts}
 	p.pools.load(dir.Path("pools"))
 	p.down.load(dir.Path("sessions-down"))
+	p.gateways.load(dir.Path("gateway-sessions"), time.Now())
 	p.egress = rundir.LoadList(dir.Path(egressFile), parseHold)
 	p.uplinks.load(dir.Path("egress-uplinks-down"))
 	return p
@@ -149,7 +152,7 @@ func (p *plan) update() {
 	speaker, problems := bgp.Desired(bgp.Input{
 		Snapshot: p.snap, Node: p.node, Local: p.hostRoutes, Known: p.pools.known, Links: p.links,
 		Routers: p.parts.discovered(), Addresses: p.host.Addresses(), Workloads: p.peering, Egress: p.egress,
-		Gateways: p.parts.defaultGateways(), Migrating: p.migrating,
+		Gateways: p.parts.defaultGateways(), GatewaySessions: p.gateways.GatewaySessions, Migrating: p.migrating,
 	})
 	for _, problem := range problems {
 		if !slices.Contains(p.problems, problem) {

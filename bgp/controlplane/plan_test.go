@@ -38,10 +38,11 @@ type rig struct {
 	draining  bool
 	searching bool
 	routes    []bgp.Advert
+	defaults  []bgp.Gateway
 }
 
 func (r *rig) discovered() map[string]bgp.Router       { return nil }
-func (r *rig) defaultGateways() []bgp.Gateway          { return nil }
+func (r *rig) defaultGateways() []bgp.Gateway          { return r.defaults }
 func (r *rig) discovering() bool                       { return r.searching }
 func (r *rig) serviceRoutes() []bgp.Advert             { return r.routes }
 func (r *rig) drained() bool                           { return r.draining }

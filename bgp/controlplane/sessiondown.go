@@ -72,6 +72,7 @@ func (p *plan) watchSessions(ctx context.Context, established func() map[netip.A
 func (p *plan) checkSessions(established func() map[netip.Addr]time.Time, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.checkGateways(established, now)
 	if p.speaker == nil {
 		return
 	}
