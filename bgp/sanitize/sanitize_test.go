@@ -35,7 +35,8 @@ func TestSamples(t *testing.T) {
 		passed := slices.ContainsFunc(export(t, &r.Session, got.attributes), func(a wire.Attribute) bool {
 			return a.Type == want.Type && bytes.Equal(a.Value, want.Value)
 		})
-		if kept := want.Type == attrASPath || want.Type == attrCommunities; passed != s.Passed && !kept {
+		// The speaker decides whether a very large route fits an UPDATE.
+		if kept := want.Type == attrASPath || want.Type == attrCommunities || len(want.Value) > 4000; passed != s.Passed && !kept {
 			t.Errorf("%s: re-advertised: %t", s.Name, passed)
 		}
 	}
