@@ -106,19 +106,23 @@ func (b *builder) selectGateways(r *model.BGPPeer, v6 bool) ([]Gateway, error) {
 	return b.withoutStandbys(gateways), nil
 }
 
-// withoutStandbys removes the gateways with a higher metric than the kernel's. A vanished gateway stays beside the
-// standby that the kernel uses in its place. A standby with a working session stays until a better session has settled.
+// withoutStandbys removes the gateways with a higher metric than the kernel's. A standby with a working session stays until
+// a better session has settled.
+//
+// If the kernel has another gateway, a vanished one stays only while its session does. A new connection to it could take
+// the other link, and a router on both links would then close the session that it has with that source address.
 func (b *builder) withoutStandbys(gateways []Gateway) []Gateway {
+	settled := func(g Gateway) bool { return slices.Contains(b.GatewaySessions.Settled, g.Addr) }
 	candidates := slices.DeleteFunc(slices.Clone(gateways), func(g Gateway) bool { return g.Vanished })
 	if len(candidates) == 0 {
-		candidates = gateways
+		candidates = slices.Clone(gateways)
+	} else {
+		gateways = slices.DeleteFunc(gateways, func(g Gateway) bool { return g.Vanished && !settled(g) })
 	}
 	best := slices.MinFunc(candidates, func(x, y Gateway) int { return cmp.Compare(x.Metric, y.Metric) })
-	settled := slices.ContainsFunc(candidates, func(g Gateway) bool {
-		return g.Metric == best.Metric && slices.Contains(b.GatewaySessions.Settled, g.Addr)
-	})
+	bestWorks := slices.ContainsFunc(candidates, func(g Gateway) bool { return g.Metric == best.Metric && settled(g) })
 	return slices.DeleteFunc(gateways, func(g Gateway) bool {
-		needed := !settled && slices.Contains(b.GatewaySessions.Working, g.Addr)
+		needed := !bestWorks && slices.Contains(b.GatewaySessions.Working, g.Addr)
 		return g.Metric > best.Metric && !needed
 	})
 }

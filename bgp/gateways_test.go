@@ -34,15 +34,19 @@ func TestDefaultGateways(t *testing.T) {
 		change         func(*Input)
 		peers, problem string
 	}{
-		"the node's link":  {func(*Input) {}, "tor 10.0.1.1", ""},
-		"any link":         {func(in *Input) { in.Snapshot.Peers[0].SourceNodeIP = false }, "tor 192.0.2.1", ""},
-		"another node":     {func(in *Input) { in.Snapshot.Peers[0].Node = "n2" }, "", ""},
-		"equal metrics":    {func(in *Input) { in.Gateways[2].Metric = 100 }, "tor 10.0.1.1, tor 10.0.1.2", ""},
-		"dual stack":       {func(in *Input) { in.Snapshot.Nodes[0].IPv6 = p("fd00::11/64") }, "tor 10.0.1.1, tor fe80::1%eth1", ""},
-		"IPv6":             {func(in *Input) { in.Snapshot.Peers[0].DefaultGateway = model.GatewayIPv6 }, "tor fe80::1%eth1", ""},
-		"no route":         {func(in *Input) { in.Gateways = nil }, "", "no IPv4 default route"},
-		"only management":  {func(in *Input) { in.Gateways = in.Gateways[:1] }, "", "such as mgmt"},
-		"vanished":         {func(in *Input) { in.Gateways[1].Vanished = true }, "tor 10.0.1.1, tor 10.0.1.2", "has vanished"},
+		"the node's link": {func(*Input) {}, "tor 10.0.1.1", ""},
+		"any link":        {func(in *Input) { in.Snapshot.Peers[0].SourceNodeIP = false }, "tor 192.0.2.1", ""},
+		"another node":    {func(in *Input) { in.Snapshot.Peers[0].Node = "n2" }, "", ""},
+		"equal metrics":   {func(in *Input) { in.Gateways[2].Metric = 100 }, "tor 10.0.1.1, tor 10.0.1.2", ""},
+		"dual stack":      {func(in *Input) { in.Snapshot.Nodes[0].IPv6 = p("fd00::11/64") }, "tor 10.0.1.1, tor fe80::1%eth1", ""},
+		"IPv6":            {func(in *Input) { in.Snapshot.Peers[0].DefaultGateway = model.GatewayIPv6 }, "tor fe80::1%eth1", ""},
+		"no route":        {func(in *Input) { in.Gateways = nil }, "", "no IPv4 default route"},
+		"only management": {func(in *Input) { in.Gateways = in.Gateways[:1] }, "", "such as mgmt"},
+		"vanished":        {func(in *Input) { in.Gateways[1].Vanished = true }, "tor 10.0.1.2", ""},
+		"vanished with a session": {func(in *Input) {
+			in.Gateways[1].Vanished = true
+			in.GatewaySessions.Settled = []netip.Addr{a("10.0.1.1")}
+		}, "tor 10.0.1.1, tor 10.0.1.2", "has vanished"},
 		"standby vanished": {func(in *Input) { in.Gateways[2].Vanished = true }, "tor 10.0.1.1", ""},
 		"all vanished": {func(in *Input) {
 			in.Gateways[1].Vanished = true
