@@ -107,7 +107,10 @@ func (c *filteredConn) LocalAddr() net.Addr {
 	return c.Conn.LocalAddr()
 }
 
+// Close succeeds on a closed connection. GoBGP closes it again when the peer is deleted, and would log an error.
 func (c *filteredConn) Close() error {
-	c.closed.Store(true)
+	if c.closed.Swap(true) {
+		return nil
+	}
 	return c.Conn.Close()
 }
