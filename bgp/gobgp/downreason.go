@@ -40,6 +40,9 @@ func downReason(inst Instance, p *bgp.Peer, s *session, now time.Time) string {
 			notes = append(notes, fmt.Sprintf("the peer accepts the connection and then closes it: check its log, and that it expects AS %d for this node", p.LocalASN))
 		}
 	case s.since.IsZero() || now.Sub(s.since) < noResponseAfter:
+	case p.Port != bgp.DefaultPort:
+		notes = append(notes, fmt.Sprintf("no response on TCP port %d: by default only 179 is a failsafe port of HostEndpoints, so allow this port in "+
+			"host policies (ingress and egress) and firewalls; also check the peer's address, port and password", p.Port))
 	case p.Password != "":
 		notes = append(notes, fmt.Sprintf("no response on TCP port %d: check that the peer is reachable and has the same password", p.Port))
 	default:

@@ -2,6 +2,7 @@ package gobgp
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,15 @@ type fakeNotifications struct {
 }
 
 func (r fakeNotifications) LastNotification(string) child.Notification { return r.last }
+
+// TestOtherPort checks that host policy is named, which passes only BGP's usual port.
+func TestOtherPort(t *testing.T) {
+	now := time.Now()
+	got := downReason(fakeNotifications{}, &bgp.Peer{Port: 1790}, &session{since: now.Add(-time.Hour)}, now)
+	if !strings.Contains(got, "TCP port 1790: by default only 179 is a failsafe port of HostEndpoints") {
+		t.Error(got)
+	}
+}
 
 func TestDownReason(t *testing.T) {
 	now := time.Now()

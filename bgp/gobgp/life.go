@@ -106,6 +106,7 @@ type session struct {
 	ends, refusals allowance
 
 	established   time.Time // the start of the last session
+	downSince     time.Time // its end, or the peer's first state in this life
 	collided      bool      // the last session may have lost a connection collision (retain.go)
 	lost          int       // flaps without the collisions
 	linkLookup    time.Time // the start of the session whose link was looked up
@@ -434,6 +435,9 @@ func (l *life) takePeer(p *api.Peer) {
 	}
 	if was != state {
 		s.state, s.since = state, now
+		if was == api.PeerState_ESTABLISHED || s.downSince.IsZero() {
+			s.downSince = now
+		}
 		if state == api.PeerState_ESTABLISHED {
 			s.families, s.eors = setOf(families(a)...), 0
 			s.early = earlyUpdate{}

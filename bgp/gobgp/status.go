@@ -63,6 +63,8 @@ type PeerStatus struct {
 	Deaths     int       `json:"deaths,omitempty"` // of the speaker, laid to this peer
 	LastError  string    `json:"lastError,omitempty"`
 	Why        string    `json:"why,omitempty"` // there is no session
+	// DownSince is the end of the last session, or the start of the attempts. It is zero while the session is established.
+	DownSince time.Time `json:"downSince,omitzero"`
 	// Malformed describes the peer's routes that are treated as withdrawn (RFC 7606). It is read with the counts.
 	Malformed string `json:"malformed,omitempty"`
 	// Unsendable names the routes for the peer that fit no UPDATE. It is read with the counts.
@@ -133,6 +135,7 @@ func (r *Reconciler) peerStatus(l *life, p bgp.Peer, now time.Time) PeerStatus {
 			s.ASN = cmp.Or(s.ASN, x.asn)
 			if x.state != api.PeerState_ESTABLISHED {
 				s.Why = downReason(l.inst, &p, x, now)
+				s.DownSince = x.downSince
 			}
 		}
 		c := l.counts[p.Addr]
