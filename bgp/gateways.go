@@ -27,6 +27,7 @@ type Gateway struct {
 	Metric   uint32     `json:"metric"`
 	NodeLink bool       `json:"nodeLink"` // Link has the node's address
 	Vanished bool       `json:"-"`        // the kernel no longer has the route, for less than GatewayHold
+	Diverted bool       `json:"-"`        // it has vanished, and the kernel routes Addr through another link
 }
 
 // GatewaySessions lists gateways by the state of their sessions.
@@ -109,18 +110,19 @@ func (b *builder) selectGateways(r *model.BGPPeer, v6 bool) ([]Gateway, error) {
 // withoutStandbys removes the gateways with a higher metric than the kernel's. A standby with a working session stays until
 // a better session has settled.
 //
-// If the kernel has another gateway, a vanished one stays only while its session does. A new connection to it could take
-// the other link, and a router on both links would then close the session that it has with that source address.
+// A vanished gateway stays beside the one that the kernel uses in its place, unless it is diverted. A router on both links
+// would see its connections as the other session's, because they have the same source address, and close that session.
 func (b *builder) withoutStandbys(gateways []Gateway) []Gateway {
-	settled := func(g Gateway) bool { return slices.Contains(b.GatewaySessions.Settled, g.Addr) }
 	candidates := slices.DeleteFunc(slices.Clone(gateways), func(g Gateway) bool { return g.Vanished })
 	if len(candidates) == 0 {
 		candidates = slices.Clone(gateways)
 	} else {
-		gateways = slices.DeleteFunc(gateways, func(g Gateway) bool { return g.Vanished && !settled(g) })
+		gateways = slices.DeleteFunc(gateways, func(g Gateway) bool { return g.Diverted })
 	}
 	best := slices.MinFunc(candidates, func(x, y Gateway) int { return cmp.Compare(x.Metric, y.Metric) })
-	bestWorks := slices.ContainsFunc(candidates, func(g Gateway) bool { return g.Metric == best.Metric && settled(g) })
+	bestWorks := slices.ContainsFunc(candidates, func(g Gateway) bool {
+		return g.Metric == best.Metric && slices.Contains(b.GatewaySessions.Settled, g.Addr)
+	})
 	return slices.DeleteFunc(gateways, func(g Gateway) bool {
 		needed := !bestWorks && slices.Contains(b.GatewaySessions.Working, g.Addr)
 		return g.Metric > best.Metric && !needed

@@ -42,11 +42,11 @@ func TestDefaultGateways(t *testing.T) {
 		"IPv6":            {func(in *Input) { in.Snapshot.Peers[0].DefaultGateway = model.GatewayIPv6 }, "tor fe80::1%eth1", ""},
 		"no route":        {func(in *Input) { in.Gateways = nil }, "", "no IPv4 default route"},
 		"only management": {func(in *Input) { in.Gateways = in.Gateways[:1] }, "", "such as mgmt"},
-		"vanished":        {func(in *Input) { in.Gateways[1].Vanished = true }, "tor 10.0.1.2", ""},
-		"vanished with a session": {func(in *Input) {
+		"vanished":        {func(in *Input) { in.Gateways[1].Vanished = true }, "tor 10.0.1.1, tor 10.0.1.2", "has vanished"},
+		"diverted": {func(in *Input) {
 			in.Gateways[1].Vanished = true
-			in.GatewaySessions.Settled = []netip.Addr{a("10.0.1.1")}
-		}, "tor 10.0.1.1, tor 10.0.1.2", "has vanished"},
+			in.Gateways[1].Diverted = true
+		}, "tor 10.0.1.2", ""},
 		"standby vanished": {func(in *Input) { in.Gateways[2].Vanished = true }, "tor 10.0.1.1", ""},
 		"all vanished": {func(in *Input) {
 			in.Gateways[1].Vanished = true

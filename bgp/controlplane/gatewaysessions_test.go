@@ -49,7 +49,9 @@ func TestStandbyGateway(t *testing.T) {
 	routes(vanished, standby)
 	check("the first route has vanished", 0, both)
 	up = map[netip.Addr]time.Time{standby.Addr: now}
-	check("its session has ended", time.Second, onlyStandby)
+	vanished.Diverted = true
+	routes(vanished, standby)
+	check("its link is down", time.Second, onlyStandby)
 	routes(standby)
 	check("after the hold", bgp.GatewayHold, onlyStandby)
 

@@ -188,6 +188,7 @@ func (f *Finder) publish() (changed bool) {
 	var gateways []bgp.Gateway
 	for _, e := range f.known {
 		e.Vanished = !e.expires.IsZero()
+		e.Diverted = e.Vanished && diverted(e.Gateway)
 		gateways = append(gateways, e.Gateway)
 	}
 	if slices.Equal(gateways, f.gateways) {

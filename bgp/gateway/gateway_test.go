@@ -44,6 +44,9 @@ func describe(f *Finder) string {
 		if g.Vanished {
 			text += " vanished"
 		}
+		if g.Diverted {
+			text += " diverted"
+		}
 		out = append(out, text)
 	}
 	slices.Sort(out)
@@ -72,7 +75,12 @@ func TestKernel(t *testing.T) {
 		"nexthop objects, only IDs": {{"sysctl -w net.ipv4.nexthop_compat_mode=0; " + objects, ofObjects}},
 		"a link of a multipath route": {
 			{"ip route add default nexthop via 10.0.1.1 nexthop via 10.0.2.1", "10.0.1.1 0, 10.0.2.1 0 elsewhere"},
-			{"ip link set eth2 down", "10.0.1.1 0, 10.0.2.1 0 elsewhere vanished"}, {wait, "10.0.1.1 0"},
+			{"ip link set eth2 down", "10.0.1.1 0, 10.0.2.1 0 elsewhere vanished diverted"}, {wait, "10.0.1.1 0"},
+		},
+		"a standby": {
+			{add + "; ip route add default via 10.0.2.1 metric 5", "10.0.1.1 0, 10.0.2.1 5 elsewhere"},
+			{del, "10.0.1.1 0 vanished, 10.0.2.1 5 elsewhere"},
+			{"ip link set eth1 down", "10.0.1.1 0 vanished diverted, 10.0.2.1 5 elsewhere"},
 		},
 		"renewal":     {added, deleted, added, {wait, added.want}},
 		"removal":     {added, deleted, {restart, deleted.want}, {wait, ""}, {restart, ""}},

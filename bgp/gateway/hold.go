@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-net/causeway/bgp"
 )
 
-// entry is a known gateway. Its field Vanished is never set.
+// entry is a known gateway. Its fields Vanished and Diverted are never set.
 type entry struct {
 	bgp.Gateway
 	expires time.Time // zero while the kernel has the route

@@ -82,6 +82,19 @@ func readLink(index int, addr netip.Addr) (name string, hasAddr bool, err error)
 	return link.Attrs().Name, hasAddr, err
 }
 
+// diverted reports whether the kernel routes a gateway's address through another link. It is false without a route.
+func diverted(g bgp.Gateway) bool {
+	if g.Addr.Zone() != "" {
+		return false
+	}
+	routes, err := netlink.RouteGet(g.Addr.AsSlice())
+	if err != nil || len(routes) == 0 {
+		return false
+	}
+	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
+	return err == nil && link.Attrs().Name != g.Link
+}
+
 // defaultRoutes reads the unicast default routes of the main table.
 func defaultRoutes() (routes []route, err error) {
 	socket, err := nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_ROUTE, Send: 4 << 10, Receive: 1 << 20, Read: 64 << 10})
