@@ -33,6 +33,9 @@ func (d *Dataplane) balancerWarnings() []string {
 	return out
 }
 
+// BalancerFailed reports whether the routers should avoid this node for the balanced addresses.
+func (d *Dataplane) BalancerFailed() bool { return d.balancer.Failed() }
+
 // SetService sets a Service, or deletes it if svc is nil.
 func (d *Dataplane) SetService(id model.ServiceID, svc *model.Service) {
 	d.balancer.SetService(id, svc)

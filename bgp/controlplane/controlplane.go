@@ -80,6 +80,8 @@ type Config struct {
 	ProxyHealth string
 	// HasProxyRules reports whether the kernel has kube-proxy's rules of one family. Optional.
 	HasProxyRules func(ctx context.Context, v6 bool) (bool, error)
+	// BalancerFailed reports whether the routers should avoid this node for the balanced addresses. Optional.
+	BalancerFailed func() bool
 	// Leaves is called when the speaker is about to stop. If it returns true, the routes are withdrawn first. Otherwise
 	// the peers keep them for the next agent. Optional.
 	Leaves func(context.Context) bool
@@ -110,6 +112,7 @@ type ControlPlane struct {
 	hostAddresses *hostaddr.Monitor
 	cutOff        cutOff
 	cutOffTask    task.OnDemand
+	demoted       atomic.Bool // the last result of Config.BalancerFailed
 
 	snap     atomic.Pointer[model.Snapshot]
 	bfdPeers atomic.Pointer[map[netip.Addr]bool] // the peers that have BFD enabled

@@ -62,10 +62,14 @@ func (c *ControlPlane) serviceAdverts() []bgp.Advert {
 	if c.cutOff.active.Load() {
 		return nil
 	}
+	if c.demoted.Load() {
+		return demote(c.services.Adverts(), c.snapshot().BGP.Balancer.Ranges)
+	}
 	return c.services.Adverts()
 }
 
-// watchCutOff polls the sessions and the routes until ctx is cancelled. It starts when the balancer is first enabled.
+// watchCutOff polls the sessions, the routes and the balancer until ctx is cancelled. It starts when the balancer is
+// first enabled.
 func (c *ControlPlane) watchCutOff(ctx context.Context) {
 	for {
 		select {
@@ -73,6 +77,7 @@ func (c *ControlPlane) watchCutOff(ctx context.Context) {
 			return
 		case <-time.After(sessionPoll):
 		}
+		c.pollBalancer()
 		if c.cutOff.update(len(c.speaker.Established()) > 0, c.cfg.FIB.HasLearned()) {
 			c.cfg.Log.Info("the wait of the Service routes for a learned route changed", "waiting", c.cutOff.active.Load())
 			c.plan.servicesChanged()

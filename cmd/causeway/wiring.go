@@ -132,7 +132,7 @@ func (a *agent) newBGP(stopping <-chan struct{}) error {
 	}
 	a.bgp, err = controlplane.New(controlplane.Config{
 		Log: a.log, Node: a.o.nodeName, RunDir: a.run, FIB: a.felix.FIB(), Host: a.felix.Host(), Drain: a.drain,
-		ProxyHealth: a.o.proxyURL(), HasProxyRules: felix.HasKubeProxyRules, RouteProtocol: felix.RouteProtocol,
+		ProxyHealth: a.o.proxyURL(), HasProxyRules: felix.HasKubeProxyRules, RouteProtocol: felix.RouteProtocol, BalancerFailed: a.felix.BalancerFailed,
 		Speaker: child.Config{Exe: exe, Args: []string{"speaker"}, UID: a.o.speakerUID, GID: a.o.speakerUID, AllowWrites: a.o.allowWrites, TCPAddr: a.o.gobgpTCP},
 		Leaves: func(ctx context.Context) bool {
 			select {

@@ -212,7 +212,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lacks the current rules of the balancer."
-          description: "Connections that move to it can break. kubectl causeway problems shows the reason."
+          description: "It can drop the balanced connections. kubectl causeway problems shows the reason."
       - alert: CausewayBalancerNodesUnreachable
         expr: "max(causeway_balancer_unreachable_nodes) > 0"
         for: 5m

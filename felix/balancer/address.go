@@ -97,6 +97,9 @@ func (a *address) addService(v *view, s *model.Service) {
 			sources = append(sources, p)
 		}
 	}
+	if s.Forwarding.SCTP && !s.Local {
+		a.omitted[s.ID] = "it has an SCTP port and the externalTrafficPolicy Cluster"
+	}
 	for _, port := range s.Forwarding.Ports {
 		backends := port.Backends[v.family]
 		switch taken := a.frontend(port.Protocol, port.Number); {
@@ -123,7 +126,7 @@ func (a *address) frontend(protocol uint8, port uint16) *frontend {
 // owners returns the nodes that receive new connections.
 //
 // A late node keeps its share of UDP, because another owner would take its flows for new ones.
-// If no node replies, those that still may are the owners. kube-proxy would masquerade a connection, which then cannot move.
+// If no node replies, those that still may are the owners. The guard would drop the connection otherwise.
 func (f *frontend) owners(reach map[string]reachability) []share {
 	replying := f.shares(func(node string) bool {
 		return reach[node] == reachable || reach[node].awaited() && f.protocol == model.ProtocolUDP

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 	"github.com/causeway-net/causeway/internal/process/task"
@@ -49,12 +50,17 @@ type Balancer struct {
 	in       input
 	services serviceIndex
 	inKernel bool   // the kernel may have the device or the rules
+	needed   bool   // the loop must run
 	ready    func() // the pending callback of ServicesInSync
 	err      error  // of the last pass
+	failed   bool   // the result of Failed
+	guardErr error  // of the guards in the last pass
 
 	passing    sync.Mutex // held during a pass; guards the fields below
 	session    *session   // nil while balancing is off
 	hasModules [2]bool    // by family: missingModule has found all
+	guards     []*guard
+	guarded    *model.Snapshot // the input of the guards
 }
 
 // input has the settings of a pass.
@@ -76,7 +82,12 @@ func New(cfg Config) *Balancer {
 	b := &Balancer{cfg: cfg, services: newServiceIndex()}
 	b.loop = (&reconcile.Loop{Name: b.String(), Log: cfg.Log, Apply: b.apply, Resync: cmp.Or(cfg.Resync, 30*time.Second), MaxBackoff: 5 * time.Second}).Init()
 	b.task.Run = b.run
-	_ = cfg.within(func() error { b.inKernel = leftInKernel(); return nil })
+	b.guards = []*guard{newGuard(ipv4, cfg.Log, b.loop.Poke), newGuard(ipv6, cfg.Log, b.loop.Poke)}
+	_ = cfg.within(func() error {
+		b.inKernel = linkExists(model.BalancerDevice) || hasTable(owned.Balancer)
+		b.needed = b.inKernel || hasTable(owned.BalancerGuard)
+		return nil
+	})
 	if b.inKernel {
 		cfg.Exempt(true) // before the first policy, which would otherwise cut the tunnel
 	}
@@ -126,12 +137,21 @@ func (b *Balancer) ServicesInSync(ready func()) {
 	time.AfterFunc(startTimeout, b.release)
 }
 
+// Failed reports whether the routers should avoid this node, because it cannot balance. It is false while the node has
+// masqueraded TCP connections, which would break on another node.
+func (b *Balancer) Failed() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.failed
+}
+
 // change applies a change of the input.
 func (b *Balancer) change(apply func()) {
 	b.mu.Lock()
 	apply()
 	known := b.in.snap != nil
-	needed := b.in.enabled() || b.inKernel
+	b.needed = b.needed || b.in.enabled()
+	needed := b.needed
 	b.mu.Unlock()
 	switch {
 	case needed:
@@ -158,4 +178,7 @@ func (b *Balancer) run(ctx context.Context) {
 	b.passing.Lock()
 	defer b.passing.Unlock()
 	b.endSession()
+	for _, g := range b.guards {
+		g.table.Close()
+	}
 }

@@ -11,4 +11,6 @@
 //
 // Packets enter the tunnel by the statement "dup", and the original is dropped. That is the only way to forward a packet
 // after a lookup in conntrack without creating an entry. The inner TTL carries the phase of a packet.
+//
+// Packets that these rules miss reach kube-proxy. The guard, a second table, keeps it from masquerading them.
 package balancer

@@ -29,6 +29,9 @@ type Path struct {
 	Local []netip.AddrPort
 	// MTU limits the packets that enter the tunnel, in bytes.
 	MTU int
+	// Guarded is set if the guard applies to the connection. It reports whether kube-proxy must not masquerade the
+	// connection to an endpoint.
+	Guarded func(endpoint netip.Addr) bool
 }
 
 // Owner is a node that receives new connections.
@@ -40,11 +43,10 @@ type Owner struct {
 
 const notBalanced = "not balanced, because "
 
-// Explain returns the zero Path for a client inside the cluster, and for an address that no Service has in a balanced range.
+// Explain has no summary for a client inside the cluster, and for an address that no Service has in a balanced range.
 func (b *Balancer) Explain(client netip.Addr, protocol uint8, to netip.AddrPort) Path {
-	return b.inspect(to.Addr(), func(p *plan, a *address) Path {
-		hasClient := func(n netip.Prefix) bool { return n.Contains(client) }
-		if p.view.nodes[client] || slices.ContainsFunc(p.view.pods, hasClient) {
+	path := b.inspect(to.Addr(), func(p *plan, a *address) Path {
+		if p.view.nodes[client] || contains(p.view.pods, client) {
 			return Path{}
 		}
 		f := a.frontend(protocol, to.Port())
@@ -52,9 +54,17 @@ func (b *Balancer) Explain(client netip.Addr, protocol uint8, to netip.AddrPort)
 			return Path{Summary: notBalanced + a.whyOmitted(protocol, to.Port())}
 		}
 		out := p.path(f)
-		out.Excluded = len(f.sources) > 0 && !slices.ContainsFunc(f.sources, hasClient)
+		out.Excluded = len(f.sources) > 0 && !contains(f.sources, client)
 		return out
 	})
+	b.passing.Lock()
+	defer b.passing.Unlock()
+	for _, g := range b.guards {
+		if g.view != nil && g.view.guards(client, to.Addr()) {
+			path.Guarded = g.view.inCluster
+		}
+	}
+	return path
 }
 
 // ExplainService describes the balancing of one address of a Service. It returns "" outside the balanced ranges.

@@ -68,7 +68,7 @@ func TestRepair(t *testing.T) {
 	want := n.state("")
 	for _, damage := range []string{
 		"nft delete table ip causeway-balancer", "(echo flush ruleset; nft list table inet host) | nft -f -",
-		"nft flush chain ip6 causeway-balancer balance",
+		"nft flush chain ip6 causeway-balancer balance", "nft delete table ip6 causeway-balancer-guard",
 		"ip link delete balance.cali", "ip link set balance.cali down", "ip route flush table 7180", "ip -6 route flush table 7180",
 		"ip rule delete table 7180", "ip neigh flush dev balance.cali nud permanent",
 		"(echo flush ruleset; nft list ruleset) | nft -f -", // it also shows that nft(8) can load the rules
@@ -87,6 +87,7 @@ func TestRepair(t *testing.T) {
 
 func (n *node) removed() bool {
 	state := n.state("")
+	state = strings.ReplaceAll(state, "causeway-balancer-guard", "")
 	return !strings.Contains(state, "balance") && !strings.Contains(state, "7180")
 }
 
@@ -169,6 +170,8 @@ func TestDisable(t *testing.T) {
 	l.nodes[1].stop()
 	l.nodes[1].run()
 	for _, n := range l.nodes[:2] {
-		wait.Until(t, "the removal", func() bool { return n.removed() && n.Status(true) == nil })
+		wait.Until(t, "the removal", func() bool {
+			return n.removed() && n.Status(true) == nil && !strings.Contains(n.state(""), "guard")
+		})
 	}
 }

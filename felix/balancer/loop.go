@@ -25,20 +25,26 @@ func (b *Balancer) apply(ctx context.Context, resync bool) error {
 
 	b.passing.Lock()
 	err := b.cfg.within(func() error { return b.pass(ctx, in, resync) })
+	failed := err != nil && !errors.Is(err, errWaiting)
+	// The guards follow the rules. In the other order, enabling a range would drop new connections for a moment.
+	guardErr := b.cfg.within(func() error { return b.syncGuards(ctx, in.snap, resync, failed) })
+	kept := b.guards[ipv4].kept + b.guards[ipv6].kept
 	// After a boot the members are unreachable until BGP has their routes.
 	incomplete := b.session != nil && b.session.hasMember(late, unreachable)
 	b.passing.Unlock()
 
 	b.mu.Lock()
 	b.err = err
+	b.guardErr = guardErr
+	b.failed = failed && kept == 0
 	b.mu.Unlock()
 	if errors.Is(err, errWaiting) {
-		return nil
+		return guardErr
 	}
 	if !incomplete {
 		b.release()
 	}
-	return err
+	return errors.Join(err, guardErr)
 }
 
 func (b *Balancer) pass(ctx context.Context, in input, resync bool) (err error) {
@@ -53,7 +59,7 @@ func (b *Balancer) pass(ctx context.Context, in input, resync bool) (err error) 
 		return errWaiting
 	}
 	if obstacle := b.obstacle(interfaces, in.snap, resync || b.session == nil); obstacle != nil {
-		return errors.Join(fmt.Errorf("this node does not balance, and resets the connections that move to it: %w", obstacle), b.disable(ctx))
+		return errors.Join(fmt.Errorf("this node does not balance: %w", obstacle), b.disable(ctx))
 	}
 	if b.session == nil {
 		b.setInKernel(true)
@@ -83,7 +89,7 @@ func (b *Balancer) obstacle(hostEndpoints []string, snap *model.Snapshot, thorou
 func (b *Balancer) missingModule(ranges []netip.Prefix) error {
 	for _, prefix := range ranges {
 		f := family(model.FamilyIndex(prefix.Addr().Is6()))
-		if b.hasModules[f] || f == ipv6 && !external.HasIPv6(sysctl.Dir{Root: b.cfg.ProcSys}) {
+		if b.hasModules[f] || !b.hasFamily(f) {
 			continue
 		}
 		for _, feature := range []nft.Feature{nft.Dup, nft.Hash, nft.NAT, nft.Limit} {
@@ -94,6 +100,10 @@ func (b *Balancer) missingModule(ranges []netip.Prefix) error {
 		b.hasModules[f] = true
 	}
 	return nil
+}
+
+func (b *Balancer) hasFamily(f family) bool {
+	return f == ipv4 || external.HasIPv6(sysctl.Dir{Root: b.cfg.ProcSys})
 }
 
 func (b *Balancer) takeServices(all bool) map[netip.Addr][]*model.Service {

@@ -61,6 +61,18 @@ func TestSharedAddress(t *testing.T) {
 	}
 }
 
+func TestSCTP(t *testing.T) {
+	for _, local := range []bool{false, true} {
+		s := testService("shop", serviceAddr[ipv4], 80, 1)
+		s.Forwarding.SCTP = true
+		s.Local = local
+		a := newAddress(testView(1), serviceAddr[ipv4], []*model.Service{s})
+		if len(a.frontends) != 1 || strings.Contains(a.omitted[s.ID], "SCTP") == local {
+			t.Errorf("Local is %t: %+v", local, a)
+		}
+	}
+}
+
 // TestOwners checks the shares of nodes that miss probes.
 func TestOwners(t *testing.T) {
 	nodes := []model.BackendNode{{Name: "a", Ready: 2, Terminating: 1}, {Name: "b", Terminating: 3}, {Name: "c"}}
@@ -81,7 +93,7 @@ func TestOwners(t *testing.T) {
 	}
 }
 
-// TestLastOwner checks that kube-proxy gets a connection only when the probes have given up.
+// TestLastOwner checks that a frontend has no owner only when the probes have given up.
 func TestLastOwner(t *testing.T) {
 	f := frontend{protocol: model.ProtocolTCP, Backends: model.Backends{Nodes: []model.BackendNode{{Name: "a", Ready: 1}, {Name: "no tunnel", Ready: 1}}}}
 	for state, want := range map[reachability]int{unknown: 1, starting: 1, late: 1, unreachable: 0} {

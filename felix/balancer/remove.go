@@ -14,14 +14,14 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// leftInKernel reports whether an agent has created the device or a table.
-func leftInKernel() bool {
+// hasTable reports whether the kernel has the table of either family.
+func hasTable(pair [2]owned.Table) bool {
 	tables, _ := nft.Tables() // a kernel without nf_tables has none
-	return linkExists(model.BalancerDevice) || slices.Contains(tables, owned.Balancer[ipv4].Table) || slices.Contains(tables, owned.Balancer[ipv6].Table)
+	return slices.Contains(tables, pair[ipv4].Table) || slices.Contains(tables, pair[ipv6].Table)
 }
 
 // Remove deletes the balancer from the kernel, and returns a line for each removal. The device goes before the tables,
-// which guard its port. The kernel removes the routes with the device.
+// which guard its port. The kernel removes the routes with the device. The tables owned.BalancerGuard stay.
 func Remove(ctx context.Context) (done []string, err error) {
 	if link, err := netlink.LinkByName(model.BalancerDevice); err == nil {
 		if err := netlink.LinkDel(link); err != nil {

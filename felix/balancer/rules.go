@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -53,7 +54,7 @@ const (
 )
 
 var setTypes = map[string][]string{
-	"$addr":                                 {setNodes, setAddresses, setChanged, setUnsure, setIncomplete},
+	"$addr":                                 {setAddresses, setChanged, setUnsure, setIncomplete},
 	"$addr : verdict":                       {mapSearches, mapNext},
 	"$addr" + owned.WithPort:                {setFrontends, setServed},
 	"$addr" + owned.WithPort + " : verdict": {mapSources, mapOwners, mapAffinity, mapEndpoints},
@@ -90,14 +91,26 @@ func (d dialect) fixedObjects(v *view, strict []int) []owned.Object {
 			out = append(out, owned.Set(name, d.Replace(typ)))
 		}
 	}
-	for addr := range v.nodes {
-		out = append(out, owned.Element(setNodes, addr.String(), ""))
-	}
-	return slices.Concat(out, owned.Ranges(setPods, v.pods), []owned.Object{
-		owned.Set(setPods, d.Replace("$addr"), owned.Interval),
+	return slices.Concat(out, d.clusterSets(v), []owned.Object{
 		owned.ExpiringSet(mapLocations, d.Replace("mark : $addr"), maxMoved),
 		owned.ExpiringSet(setMovedFlows, d.Replace("$addr . inet_service . $addr . inet_service"), maxMoved),
 	})
+}
+
+// internalChain accepts the clients inside the cluster. They stay with kube-proxy, which translates on their own node.
+var internalChain = regular("internal", "iifname $pod accept", `iifname "lo" accept`, "$ip saddr @pods accept", "$ip saddr @nodes accept")
+
+// clusterSets returns the sets of internalChain.
+func (d dialect) clusterSets(v *view) []owned.Object {
+	out := append(d.rangeSet(setPods, v.pods), owned.Set(setNodes, d.Replace("$addr")))
+	for addr := range v.nodes {
+		out = append(out, owned.Element(setNodes, addr.String(), ""))
+	}
+	return out
+}
+
+func (d dialect) rangeSet(name string, prefixes []netip.Prefix) []owned.Object {
+	return append(owned.Ranges(name, prefixes), owned.Set(name, d.Replace("$addr"), owned.Interval))
 }
 
 // tunnelChains returns the chains that guard the tunnel, and that exempt its packets from conntrack and host policy.
@@ -158,8 +171,9 @@ func tunnelChains(v *view) []chain {
 			fmt.Sprintf("tcp flags & 0x12 == 0x12 ct original $ip daddr @addresses tcp option maxseg size set %d", v.mtu-pick(v.family, 40, 60)),
 			"oifname != $pod $frontend @frontends goto untranslated",
 		),
-		// The routers would return the packet, and it would get a new TTL each time. 0x4000 requests kube-proxy's masquerading.
-		regular("untranslated", "jump internal", "meta mark & 0x4000 == 0 goto drop-no-endpoint"),
+		// The routers would return the packet, and it would get a new TTL each time. A Service outside the balanced
+		// ranges can have a balanced address as its endpoint.
+		regular("untranslated", "jump internal", "ct original $ip daddr != @addresses accept", "goto drop-no-endpoint"),
 	}
 }
 
@@ -178,8 +192,7 @@ func entryChains(strict []int) []chain {
 			"ct state established $tcp "+phaseSearch.notThrough(phaseOpen)+"accept",
 			"$frontend @frontends goto balance",
 		),
-		// Clients inside the cluster stay with kube-proxy, which translates on their own node.
-		regular("internal", "iifname $pod accept", `iifname "lo" accept`, "$ip saddr @pods accept", "$ip saddr @nodes accept"),
+		internalChain,
 		regular("from-router",
 			"jump internal",
 			// "dup" precedes the kernel's own check.
@@ -189,7 +202,7 @@ func entryChains(strict []int) []chain {
 			"$udp $ip daddr @changed "+phaseOwnerChanged.set(),
 			"$frontend vmap @owners",
 		),
-		// Without a reachable endpoint, kube-proxy rejects a new connection or forwards it.
+		// Without a reachable endpoint, kube-proxy rejects a new connection, or the guard drops it.
 		regular("no-owner", "iifname $tunnel return", "$syn accept", "$udp accept"),
 		// The UDP flows of a late owner can be on other members. No other node opens a new one.
 		regular("late-owner", phaseOwner.through(phaseOwnerChanged)+phaseDirect.set()+"return", phaseFound.is()+"accept", "goto drop-no-connection"),

@@ -3,6 +3,7 @@ package balancer
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,19 +24,19 @@ func (b *Balancer) Status(detailed bool) *status.Balancer {
 	out := &status.Balancer{}
 	b.passing.Lock()
 	defer b.passing.Unlock()
-	if b.session == nil {
-		return out
-	}
-	out.Active = !b.session.inherited && (err == nil || errors.Is(err, errWaiting))
-	for _, x := range b.session.stacks {
-		x.addStatus(out)
+	if b.session != nil {
+		out.Active = !b.session.inherited && (err == nil || errors.Is(err, errWaiting))
+		for _, x := range b.session.stacks {
+			x.addStatus(out)
+		}
 	}
 	out.Members = sortedSet(out.Members)
 	out.Unreachable = sortedSet(out.Unreachable)
 	if detailed {
 		_ = b.cfg.within(func() error { // counters that cannot be read are omitted
-			out.Dropped = readCounters("drop-", dropReasons)
-			out.Packets = readCounters("count-", events)
+			out.Dropped = readCounters(owned.Balancer, "drop-", dropReasons...)
+			maps.Copy(out.Dropped, readCounters(owned.BalancerGuard, "drop-", dropMasquerade))
+			out.Packets = readCounters(owned.Balancer, "count-", events...)
 			return nil
 		})
 	}
@@ -69,14 +70,14 @@ func (x *stack) addStatus(out *status.Balancer) {
 // sentPackets returns the number of clients' packets that have entered the tunnel, or 0 if it cannot be read.
 func (s *session) sentPackets() (packets uint64) {
 	_ = s.cfg.within(func() error {
-		packets = readCounters("count-", []string{"sent"})["sent"]
+		packets = readCounters(owned.Balancer, "count-", "sent")["sent"]
 		return nil
 	})
 	return packets
 }
 
 // readCounters returns the packets of both families, by the name of the chain without its prefix.
-func readCounters(prefix string, names []string) map[string]uint64 {
+func readCounters(tables [2]owned.Table, prefix string, names ...string) map[string]uint64 {
 	const attrPackets = 2 // NFTA_COUNTER_PACKETS
 	out := map[string]uint64{}
 	add := func(r nft.Rule) {
@@ -87,7 +88,7 @@ func readCounters(prefix string, names []string) map[string]uint64 {
 		}
 	}
 	_ = nft.With(func(c *nft.Conn) (err error) {
-		for _, table := range owned.Balancer {
+		for _, table := range tables {
 			for _, name := range names {
 				err = errors.Join(err, c.Rules(table.Table, prefix+name, add))
 			}
@@ -107,13 +108,17 @@ func (b *Balancer) Warnings() (out []string) {
 		return nil
 	}
 	b.mu.Lock()
-	err, snap := b.err, b.in.snap
+	err, guardErr, snap := b.err, b.guardErr, b.in.snap
 	b.mu.Unlock()
 	if err != nil && !st.Active {
-		out = append(out, "balancer: "+err.Error())
+		out = append(out, "balancer: "+err.Error()+". The node drops the balanced connections that kube-proxy would pass to other nodes")
+	}
+	if guardErr != nil {
+		out = append(out, "balancer: policies may see this node's address instead of a client's: "+guardErr.Error())
 	}
 	for _, name := range st.Unreachable[:min(len(st.Unreachable), maxListed)] {
-		out = append(out, fmt.Sprintf("balancer: %s does not reply through %s, so its endpoints get no connections from this node; "+
+		out = append(out, fmt.Sprintf("balancer: %s does not reply through %s, so its endpoints get no connections from this node. "+
+			"Connections to a Service without other endpoints are dropped; "+
 			"check its problems, its version and its addresses, and allow UDP port %d and ICMP echo replies between the nodes",
 			name, model.BalancerDevice, snap.BGP.Balancer.Port))
 	}
@@ -131,7 +136,8 @@ func (b *Balancer) omitted() (out []string) {
 	for _, x := range b.session.stacks {
 		for _, a := range x.addresses {
 			for id, reason := range a.omitted {
-				out = append(out, fmt.Sprintf("balancer: %s is not balanced at %s, because %s; change that, or use an address outside the balanced ranges", id, a.addr, reason))
+				out = append(out, fmt.Sprintf("balancer: %s is not balanced at %s, because %s; change that, or use an address outside the balanced ranges%s",
+					id, a.addr, reason, when(!x.view.nodes[a.addr], ". Its connections are dropped if a proxy translates them to another node")))
 			}
 		}
 	}

@@ -18,7 +18,9 @@ type view struct {
 	requiredLink string
 	mtu          int // of the tunnel, in bytes
 
-	pods    []netip.Prefix
+	ranges  []netip.Prefix                // the balanced ones
+	pods    []netip.Prefix                // the enabled pools of pods
+	pools   []netip.Prefix                // the same with the disabled ones
 	nodes   map[netip.Addr]bool           // all addresses of all nodes
 	peers   map[string]netip.Addr         // the other nodes to which a tunnel is possible
 	tunnels map[netip.Addr]external.Outer // by the address of the peer
@@ -37,9 +39,19 @@ func newView(snap *model.Snapshot, node string, uplinkMTU int, f family) *view {
 	if wg.Required {
 		v.requiredLink = wg.Device(int(f)).Name
 	}
+	for _, prefix := range v.config.Ranges {
+		if v.has(prefix.Addr()) {
+			v.ranges = append(v.ranges, prefix)
+		}
+	}
 	for i := range snap.Pools {
+		p := &snap.Pools[i]
+		if !v.has(p.CIDR.Addr()) || p.Allows(model.UseLoadBalancer) {
+			continue
+		}
+		v.pools = append(v.pools, p.CIDR)
 		// The blocks of a disabled pool differ between agents, but all nodes must treat a client alike.
-		if p := &snap.Pools[i]; v.has(p.CIDR.Addr()) && !p.Disabled && !p.Allows(model.UseLoadBalancer) {
+		if !p.Disabled {
 			v.pods = append(v.pods, p.CIDR)
 		}
 	}

@@ -40,6 +40,8 @@ type Forwarding struct {
 	SourceRanges []netip.Prefix
 	// Affinity is the timeout of sessionAffinity ClientIP, or 0.
 	Affinity time.Duration
+	// SCTP is set if the Service also has a port of that protocol.
+	SCTP bool
 }
 
 // ServicePort is one port of a Service.

@@ -34,6 +34,7 @@ func (p *packet) balance(ctx context.Context) error {
 	}
 	to := cmp.Or(p.q.First, netip.AddrPortFrom(p.q.To, p.q.Port))
 	path := p.cfg.Balancer(p.q.From, p.q.Protocol, to)
+	p.guarded = path.Guarded
 	if path.Outdated != nil {
 		p.Warn(explain.PlaceService, remedyBalancer, "the balancer's rules for %s may differ from this result: %v", to, path.Outdated)
 	}
@@ -58,6 +59,17 @@ func (p *packet) balance(ctx context.Context) error {
 		p.Note(explain.PlaceService, "", "%s stays with kube-proxy: it is %s", to, path.Summary)
 	}
 	return nil
+}
+
+// guardSource evaluates the balancer's guard for a packet that kube-proxy has translated.
+func (p *packet) guardSource() {
+	switch {
+	case p.guarded == nil || !p.masquerade:
+	case p.to != nil:
+		p.masquerade = false
+	case p.guarded(p.q.To) && p.nodeAt(p.q.To) != p.cfg.Name:
+		p.stop(explain.PlaceService, remedyBalancer, "the balancer drops the packet, because kube-proxy would hide the client's address from the policies of %s", p.q.To)
+	}
 }
 
 // skipUntracedReply ends the reply of a request that balance has ended without a backend. Its source is still the

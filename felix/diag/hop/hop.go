@@ -85,6 +85,7 @@ type packet struct {
 	masquerade bool // kube-proxy masquerades the packet
 	nat        firewall.Translation
 	balancing  balancerRole
+	guarded    func(netip.Addr) bool // balancer.Path.Guarded
 	role       egressRole
 	egress     egress.Path // for the role clientRequest
 	noTrack    string      // the foreign chain that exempts the packet from conntrack

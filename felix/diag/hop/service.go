@@ -147,6 +147,7 @@ func (p *packet) checkBackend() {
 	}
 	p.masquerade = found[i].Masqueraded
 	p.Pass("Service", "%s is translated to %s, one of %d backends", p.q.First, to, len(found))
+	p.guardSource()
 }
 
 // firewallPasses returns the packet as the host's firewall sees it. IPVS takes another sender's packet from the input

@@ -82,6 +82,11 @@ var features = map[owned.Table]feature{
 	owned.Services:     {buildServiceGuard, "ranges6 { fd96::/112 }"},
 }
 
+func init() {
+	features[owned.BalancerGuard[0]] = feature{buildBalancer, "nodes { 192.0.2.1 }"}
+	features[owned.BalancerGuard[1]] = feature{buildBalancer, "nodes { 2001:db8::1 }"}
+}
+
 type noPods struct{}
 
 func (noPods) Endpoints() []policy.Endpoint            { return nil }
@@ -163,7 +168,7 @@ func buildBalancer(t *testing.T) task.Task {
 		Log: discard, Node: "a", Resync: noResync, Exempt: func(bool) {}, HostEndpoints: func() ([]string, bool) { return nil, true },
 	})
 	snap := snapshot()
-	snap.BGP.Balancer = model.Balancer{Ranges: []netip.Prefix{prefix("198.51.100.0/24")}, Port: model.DefaultBalancerPort}
+	snap.BGP.Balancer = model.Balancer{Ranges: []netip.Prefix{prefix("198.51.100.0/24"), prefix("2001:db8:100::/64")}, Port: model.DefaultBalancerPort}
 	b.Set(snap)
 	b.ServicesInSync(func() {})
 	return b.Beside(idle)

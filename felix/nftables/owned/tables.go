@@ -38,6 +38,9 @@ var (
 	Services   = register(nft.INet, "causeway-services", "announced ranges of Services, where no Service has the address")
 )
 
+// BalancerGuard has the tables that keep kube-proxy from masquerading the clients of balanced addresses.
+var BalancerGuard = [2]Table{register(nft.IP, "causeway-balancer-guard", ""), register(nft.IP6, "causeway-balancer-guard", "")}
+
 var registered []Table
 
 func register(family nft.Family, name, comment string) Table {

@@ -27,6 +27,7 @@ func forwardedPort(name string, protocol corev1.Protocol, number int32) (model.N
 func (c *checker) forwarding(spec *corev1.ServiceSpec) *model.Forwarding {
 	out := &model.Forwarding{Affinity: affinityTimeout(spec)}
 	for _, p := range spec.Ports {
+		out.SCTP = out.SCTP || p.Protocol == corev1.ProtocolSCTP
 		if port, ok := forwardedPort(p.Name, p.Protocol, p.Port); ok {
 			out.Ports = append(out.Ports, model.ServicePort{NamedPortNumber: port})
 		}

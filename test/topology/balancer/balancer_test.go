@@ -40,6 +40,7 @@ func TestLongBalancer(t *testing.T) {
 	t.Run("rehash-on", rehash{bed: b, seed: seed, balanced: true, connections: 10_000, changes: 20}.run)
 	t.Run("shares", b.shares)
 	t.Run("policy", b.networkPolicy)
+	t.Run("fails-closed", b.failsClosed)
 	t.Run("source-ranges", b.sourceRanges)
 	t.Run("affinity", b.affinity)
 	t.Run("external-ips", b.externalIPs)

@@ -181,7 +181,9 @@ func (b *bed) oldAgent(t *testing.T) {
 		defer func() { must(t, old.Stop(b.labContext())) }()
 		b.startAgent(t, n, old)
 		b.awaitPods(t, false, targets...)
-		conns = b.hold(t, targets...)
+		// The balancer gives a masqueraded UDP flow another pod.
+		lasting := append(targetsOf(local), target{"tcp", cluster[0]}, target{"tcp", cluster[1]})
+		conns = b.hold(t, lasting...)
 		b.setBalanced(t, true)
 		scenario.Eventually(t, time.Minute, "a node balances", func() error {
 			_, sources, err := b.client.sample(target{"tcp", cluster[0]}, 40, hangTimeout)
@@ -192,7 +194,7 @@ func (b *bed) oldAgent(t *testing.T) {
 			return nil
 		})
 		b.awaitPods(t, false, targets...)
-		conns = append(conns, b.hold(t, targets...)...)
+		conns = append(conns, b.hold(t, lasting...)...)
 		must(t, exchangeAll(conns))
 		b.logProblems(t)
 	}()

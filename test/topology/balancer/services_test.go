@@ -6,12 +6,17 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/status"
+	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
@@ -62,10 +67,12 @@ func (b *bed) awaitSecondClient(t *testing.T, allowed bool) {
 	})
 }
 
-// switchOn keeps the connections that kube-proxy has translated. n4 has some of them, but no pod.
+// switchOn keeps the connections that kube-proxy has translated, and balances its masqueraded UDP flows. n4 has some of
+// them, but no pod.
 func (b *bed) switchOn(t *testing.T) {
 	b.start(t, false, 1, 1, 1)
-	conns := b.hold(t, targets...)
+	conns := b.hold(t, append(targetsOf(local), target{"tcp", cluster[0]}, target{"tcp", cluster[1]})...)
+	flows := b.hold(t, target{"udp", cluster[0]}, target{"udp", cluster[1]})
 	b.setBalanced(t, true)
 	scenario.Eventually(t, time.Minute, "pods see the client", func() error {
 		must(t, exchangeAll(conns))
@@ -78,6 +85,16 @@ func (b *bed) switchOn(t *testing.T) {
 	})
 	b.awaitPods(t, true, targets...)
 	must(t, exchangeAll(conns))
+	scenario.Eventually(t, time.Minute, "pods see the client of the older UDP flows", func() error {
+		return each(flows, func(c *conn) error {
+			c.pod = ""
+			err := c.exchange(probeTimeout)
+			if err == nil && c.source != firstClient.like(c.to.address).String() {
+				err = fmt.Errorf("the source is %s", c.source)
+			}
+			return err
+		})
+	})
 }
 
 func (b *bed) shares(t *testing.T) {
@@ -115,6 +132,55 @@ func (b *bed) networkPolicy(t *testing.T) {
 		namespace, firstClient[0], firstClient[1])
 	b.awaitSecondClient(t, false)
 	b.survive(t, targets...)
+}
+
+// failsClosed stops the balancers of n1 and n2, which have kube-proxy's two modes, and then those of all nodes. The
+// policy admits every source except the second client, and so also the nodes.
+func (b *bed) failsClosed(t *testing.T) {
+	b.start(t, true, 0, 0, 1)
+	b.create(t, "networkpolicies", `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: client, namespace: %s},
+  spec: {podSelector: {}, ingress: [{from: [{ipBlock: {cidr: 0.0.0.0/0, except: ["%s/32"]}}, {ipBlock: {cidr: "::/0", except: ["%s/128"]}}]}]}}`,
+		namespace, secondClient[0], secondClient[1])
+	b.awaitSecondClient(t, false)
+	b.awaitKubeProxies(t)
+	obstruct := func(nodes []*lab.Node) {
+		for _, n := range nodes {
+			b.create(t, "hostendpoints", `{%s, kind: HostEndpoint, metadata: {name: %s}, spec: {node: %[2]s, interfaceName: eth1, profiles: [projectcalico-default-allow]}}`, calico, n)
+			operator.Await(t, time.Minute, n, "the warning", func(st status.Status) error {
+				if !strings.Contains(fmt.Sprint(st.Warnings), "drops the balanced connections") {
+					return fmt.Errorf("warnings: %q", st.Warnings)
+				}
+				return nil
+			})
+		}
+	}
+	obstruct(b.nodes[:2])
+	for _, n := range b.nodes[:2] {
+		b.awaitNextHop(t, n, false, "tor1", "tor2")
+	}
+	b.awaitPods(t, true, targets...)
+
+	obstruct(b.nodes[2:])
+	for _, n := range b.nodes {
+		b.awaitNextHop(t, n, true, "tor1", "tor2")
+	}
+	b.awaitPods(t, true, targetsOf(local)...)
+	second := client{in: b.client.in, bind: secondClient}
+	var served atomic.Int32
+	must(t, each(slices.Repeat(targetsOf(cluster), 30), func(to target) error {
+		if pods, _, err := second.sample(to, 1, probeTimeout); err == nil {
+			return fmt.Errorf("the second client reaches %v", pods)
+		}
+		_, sources, err := b.client.sample(to, 1, probeTimeout)
+		if err == nil && sources[firstClient.like(to.address).String()] == 0 {
+			return fmt.Errorf("connections by source: %v", sources)
+		}
+		served.Add(int32(len(sources)))
+		return nil
+	}))
+	if served.Load() == 0 {
+		t.Error("n3 does not serve the connections that arrive on it")
+	}
 }
 
 func (b *bed) sourceRanges(t *testing.T) {

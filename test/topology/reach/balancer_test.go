@@ -103,7 +103,7 @@ func (f *fabric) balancer(t *testing.T, outside place) {
 	mustRun(t, n3, fmt.Sprintf(chain, "input priority 0; udp dport 7180"))
 	defer mustRun(t, n3, "nft delete table ip other")
 	f.compare(t, spread, "balanced to n2 (2/2); no reply through balance.cali from n3")
-	f.compare(t, toN3, "stays with kube-proxy|the source is translated")
+	f.compare(t, toN3, "stays with kube-proxy|would hide the client's address")
 }
 
 // withoutOwners drops the field that causewayctl 0.5.0 does not know.
