@@ -21,6 +21,8 @@ type address struct {
 	former map[string]time.Time
 	// omitted has the reason for each Service that stays with kube-proxy, wholly or with some ports.
 	omitted map[model.ServiceID]string
+	// ignored has the setting of each balanced Service with which kube-proxy would prefer near endpoints.
+	ignored map[model.ServiceID]string
 }
 
 // frontend is one port of an address.
@@ -36,7 +38,7 @@ type frontend struct {
 // newAddress joins the Services that have an address. Any Service can list it in externalIPs, so the namespace to which
 // it is allocated takes precedence.
 func newAddress(v *view, addr netip.Addr, services []*model.Service) *address {
-	a := &address{addr: addr, services: services, omitted: map[model.ServiceID]string{}}
+	a := &address{addr: addr, services: services, omitted: map[model.ServiceID]string{}, ignored: map[model.ServiceID]string{}}
 	var owners, guests []*model.Service
 	for _, s := range slices.SortedFunc(slices.Values(services), compareServices) {
 		if slices.Contains(s.LoadBalancerIPs, addr) {
@@ -109,7 +111,18 @@ func (a *address) addService(v *view, s *model.Service) {
 			a.omitted[s.ID] = "an endpoint has no nodeName"
 		default:
 			a.frontends = append(a.frontends, frontend{s.ID, port.Protocol, port.Number, sources, s.Forwarding.Affinity, backends})
+			a.noteTopology(s)
 		}
+	}
+}
+
+func (a *address) noteTopology(s *model.Service) {
+	switch {
+	case s.Local: // kube-proxy ignores the topology for these clients too
+	case s.Forwarding.Topology != "":
+		a.ignored[s.ID] = s.Forwarding.Topology
+	case s.Forwarding.Hints:
+		a.ignored[s.ID] = "topology hints in an EndpointSlice"
 	}
 }
 

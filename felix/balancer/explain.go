@@ -69,7 +69,9 @@ func (b *Balancer) Explain(client netip.Addr, protocol uint8, to netip.AddrPort)
 
 // ExplainService describes the balancing of one address of a Service. It returns "" outside the balanced ranges.
 func (b *Balancer) ExplainService(id model.ServiceID, addr netip.Addr) string {
-	path := b.inspect(addr, func(p *plan, a *address) Path { return Path{Summary: p.summarize(a, id)} })
+	path := b.inspect(addr, func(p *plan, a *address) Path {
+		return Path{Summary: p.summarize(a, id) + when(a.ignored[id] != "", "; it ignores %s", a.ignored[id])}
+	})
 	if path.Outdated != nil {
 		return "unknown, because " + path.Outdated.Error()
 	}

@@ -47,3 +47,33 @@ func TestExplain(t *testing.T) {
 	b.err = errors.New("an obstacle")
 	check(summary(outside, 80), "not balanced, because an obstacle")
 }
+
+func TestIgnoredTopology(t *testing.T) {
+	addr := netip.MustParseAddr("10.9.0.1")
+	for _, c := range []struct {
+		topology     string
+		hints, local bool
+		want         string
+	}{
+		{},
+		{topology: ".spec.trafficDistribution", hints: true, want: ".spec.trafficDistribution"},
+		{hints: true, want: "topology hints"},
+		{topology: ".spec.trafficDistribution", hints: true, local: true},
+	} {
+		s := testService("shop", addr, 80, 1)
+		s.Local = c.local
+		s.Forwarding.Topology = c.topology
+		s.Forwarding.Hints = c.hints
+		p := newPlan(func(string, []owned.Object) {})
+		p.setView(testView(1), tunnelLink{index: 1})
+		p.setAddress(addr, []*model.Service{s}, time.Now())
+		p.setReach(map[string]reachability{})
+		b := &Balancer{in: input{snap: &model.Snapshot{}}, inKernel: true, session: &session{stacks: []*stack{{plan: p}}}}
+		b.in.snap.BGP.Balancer = p.view.config
+
+		warnings, summary := strings.Join(b.Warnings(), "\n"), b.ExplainService(s.ID, addr)
+		if strings.Contains(warnings, "shop/port-80 has "+c.want) != (c.want != "") || strings.Contains(summary, "ignores "+c.want) != (c.want != "") {
+			t.Errorf("%+v: %q, %q", c, warnings, summary)
+		}
+	}
+}

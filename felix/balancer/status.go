@@ -122,24 +122,28 @@ func (b *Balancer) Warnings() (out []string) {
 			"check its problems, its version and its addresses, and allow UDP port %d and ICMP echo replies between the nodes",
 			name, model.BalancerDevice, snap.BGP.Balancer.Port))
 	}
-	omitted := b.omitted()
-	return append(out, omitted[:min(len(omitted), maxListed)]...)
+	omitted, ignored := b.serviceWarnings()
+	return slices.Concat(out, omitted[:min(len(omitted), maxListed)], ignored[:min(len(ignored), maxListed)])
 }
 
-// omitted describes the Services in a balanced range that stay with kube-proxy.
-func (b *Balancer) omitted() (out []string) {
+// serviceWarnings describes the Services in a balanced range that stay with kube-proxy, and those with an ignored setting.
+func (b *Balancer) serviceWarnings() (omitted, ignored []string) {
 	b.passing.Lock()
 	defer b.passing.Unlock()
 	if b.session == nil {
-		return nil
+		return nil, nil
 	}
 	for _, x := range b.session.stacks {
 		for _, a := range x.addresses {
 			for id, reason := range a.omitted {
-				out = append(out, fmt.Sprintf("balancer: %s is not balanced at %s, because %s; change that, or use an address outside the balanced ranges%s",
+				omitted = append(omitted, fmt.Sprintf("balancer: %s is not balanced at %s, because %s; change that, or use an address outside the balanced ranges%s",
 					id, a.addr, reason, when(!x.view.nodes[a.addr], ". Its connections are dropped if a proxy translates them to another node")))
+			}
+			for id, setting := range a.ignored {
+				ignored = append(ignored, fmt.Sprintf("balancer: %s has %s, but its outside clients get pods in all zones; "+
+					"remove that setting, or use an address outside the balanced ranges", id, setting))
 			}
 		}
 	}
-	return sortedSet(out)
+	return sortedSet(omitted), sortedSet(ignored)
 }

@@ -42,6 +42,10 @@ type Forwarding struct {
 	Affinity time.Duration
 	// SCTP is set if the Service also has a port of that protocol.
 	SCTP bool
+	// Topology names the setting with which kube-proxy prefers near endpoints, or is empty.
+	Topology string
+	// Hints is set if an endpoint has topology hints. kube-proxy also follows them without that setting.
+	Hints bool
 }
 
 // ServicePort is one port of a Service.

@@ -24,8 +24,9 @@ func forwardedPort(name string, protocol corev1.Protocol, number int32) (model.N
 
 // forwarding returns a Service's Forwarding without backends. It returns nil if a source range is invalid, because
 // skipping that range could admit all sources.
-func (c *checker) forwarding(spec *corev1.ServiceSpec) *model.Forwarding {
-	out := &model.Forwarding{Affinity: affinityTimeout(spec)}
+func (c *checker) forwarding(s *corev1.Service) *model.Forwarding {
+	spec := &s.Spec
+	out := &model.Forwarding{Affinity: affinityTimeout(spec), Topology: topology(s)}
 	for _, p := range spec.Ports {
 		out.SCTP = out.SCTP || p.Protocol == corev1.ProtocolSCTP
 		if port, ok := forwardedPort(p.Name, p.Protocol, p.Port); ok {
@@ -41,6 +42,19 @@ func (c *checker) forwarding(spec *corev1.ServiceSpec) *model.Forwarding {
 		out.SourceRanges = append(out.SourceRanges, prefix.Masked())
 	}
 	return out
+}
+
+// topology returns the field or annotation that requests topology hints, or "".
+func topology(s *corev1.Service) string {
+	for _, name := range []string{corev1.AnnotationTopologyMode, corev1.DeprecatedAnnotationTopologyAwareHints} {
+		if strings.EqualFold(s.Annotations[name], "auto") {
+			return "the annotation " + name
+		}
+	}
+	if s.Spec.TrafficDistribution != nil {
+		return ".spec.trafficDistribution"
+	}
+	return ""
 }
 
 func affinityTimeout(spec *corev1.ServiceSpec) time.Duration {
@@ -86,6 +100,7 @@ func (j *serviceParts) forwarding() *model.Forwarding {
 		return nil
 	}
 	out := *j.service.Forwarding
+	out.Hints = slices.ContainsFunc(j.slices, func(s namedSlice) bool { return s.hinted })
 	out.Ports = slices.Clone(out.Ports)
 	for i := range out.Ports {
 		port := &out.Ports[i]

@@ -132,7 +132,7 @@ func (c *checker) service(s *corev1.Service) any {
 		out.ProxiedIPs = c.addresses(".status.loadBalancer.ingress", proxied)
 	}
 	if len(out.LoadBalancerIPs)+len(out.ExternalIPs) > 0 {
-		out.Forwarding = c.forwarding(&s.Spec)
+		out.Forwarding = c.forwarding(s)
 	}
 	return out
 }
@@ -156,6 +156,7 @@ func (c *checker) addresses(field string, in []string) []netip.Addr {
 type endpointSlice struct {
 	service     model.ServiceID
 	v6          bool
+	hinted      bool       // an endpoint has topology hints
 	ready       []endpoint // sorted
 	terminating []endpoint // still serving; sorted
 	unready     []endpoint // they can still have connections
@@ -174,6 +175,7 @@ func (c *checker) endpointSlice(s *discoveryv1.EndpointSlice) any {
 	}
 	out.ports = slicePorts(s)
 	for _, e := range s.Endpoints {
+		out.hinted = out.hinted || e.Hints != nil && len(e.Hints.ForZones)+len(e.Hints.ForNodes) > 0
 		// Unset conditions mean ready, serving and not terminating (discoveryv1.EndpointConditions).
 		switch is := e.Conditions; {
 		case is.Ready == nil || *is.Ready:

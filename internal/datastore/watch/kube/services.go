@@ -99,7 +99,10 @@ func stripService(obj any) (any, error) {
 		return obj, nil
 	}
 	out := &corev1.Service{ObjectMeta: bare(&x.ObjectMeta), Status: corev1.ServiceStatus{LoadBalancer: x.Status.LoadBalancer}}
-	for _, name := range []string{watch.AnnotationCommunities, watch.AnnotationLocalPref, watch.AnnotationAdvertiseFrom, watch.AnnotationLinkBandwidth} {
+	for _, name := range []string{
+		watch.AnnotationCommunities, watch.AnnotationLocalPref, watch.AnnotationAdvertiseFrom, watch.AnnotationLinkBandwidth,
+		corev1.AnnotationTopologyMode, corev1.DeprecatedAnnotationTopologyAwareHints,
+	} {
 		if v, ok := x.Annotations[name]; ok {
 			if out.Annotations == nil {
 				out.Annotations = map[string]string{}
@@ -114,7 +117,7 @@ func stripService(obj any) (any, error) {
 		Type: x.Spec.Type, ClusterIP: x.Spec.ClusterIP, ClusterIPs: x.Spec.ClusterIPs, ExternalIPs: x.Spec.ExternalIPs,
 		ExternalTrafficPolicy: x.Spec.ExternalTrafficPolicy, InternalTrafficPolicy: x.Spec.InternalTrafficPolicy, HealthCheckNodePort: x.Spec.HealthCheckNodePort,
 		Ports: x.Spec.Ports, LoadBalancerSourceRanges: x.Spec.LoadBalancerSourceRanges,
-		SessionAffinity: x.Spec.SessionAffinity, SessionAffinityConfig: x.Spec.SessionAffinityConfig,
+		SessionAffinity: x.Spec.SessionAffinity, SessionAffinityConfig: x.Spec.SessionAffinityConfig, TrafficDistribution: x.Spec.TrafficDistribution,
 	}
 	return out, nil
 }
@@ -129,7 +132,7 @@ func stripSlice(obj any) (any, error) {
 	out.Labels = map[string]string{discoveryv1.LabelServiceName: x.Labels[discoveryv1.LabelServiceName]}
 	out.Endpoints = slices.Grow(out.Endpoints, len(x.Endpoints))
 	for _, e := range x.Endpoints {
-		out.Endpoints = append(out.Endpoints, discoveryv1.Endpoint{Addresses: e.Addresses, NodeName: e.NodeName, Conditions: e.Conditions})
+		out.Endpoints = append(out.Endpoints, discoveryv1.Endpoint{Addresses: e.Addresses, NodeName: e.NodeName, Conditions: e.Conditions, Hints: e.Hints})
 	}
 	return out, nil
 }
