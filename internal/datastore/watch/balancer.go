@@ -11,15 +11,17 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// These annotations on the BGPConfiguration "default" list the ranges of balanced addresses, and set the tunnel's port.
+// These annotations on the BGPConfiguration "default" list the ranges of balanced addresses, set the tunnel's port,
+// and change its cookie.
 const (
-	AnnotationBalance     = "causeway-net.github.io/balance"
-	AnnotationBalancePort = "causeway-net.github.io/balance-port"
+	AnnotationBalance         = "causeway-net.github.io/balance"
+	AnnotationBalancePort     = "causeway-net.github.io/balance-port"
+	AnnotationBalanceRotation = "causeway-net.github.io/balance-rotation"
 )
 
-// balancer parses both annotations. An invalid value is skipped with a warning.
+// balancer parses these annotations. An invalid value is skipped with a warning.
 func (c *checker) balancer(b *v3.BGPConfiguration, services *model.ServiceRanges) (out model.Balancer) {
-	if !c.isDefault(b, AnnotationBalance, AnnotationBalancePort) {
+	if !c.isDefault(b, AnnotationBalance, AnnotationBalancePort, AnnotationBalanceRotation) {
 		return out
 	}
 	port := c.balancerPort(b.Annotations[AnnotationBalancePort])
@@ -28,7 +30,7 @@ func (c *checker) balancer(b *v3.BGPConfiguration, services *model.ServiceRanges
 		c.tolerated(".metadata.uid", "is missing, so a host that forges a node's address can send through the balancer's tunnel; set it to a random text, the same on all nodes")
 	}
 	if out.Enabled() {
-		sum := sha256.Sum256([]byte(b.UID))
+		sum := sha256.Sum256([]byte(string(b.UID) + b.Annotations[AnnotationBalanceRotation]))
 		copy(out.Cookie[:], sum[:])
 		out.Port = port
 	}

@@ -43,6 +43,19 @@ spec: {serviceLoadBalancerIPs: [{cidr: 198.51.100.0/24}], serviceExternalIPs: [{
 	}
 }
 
+// TestBalancerRotation also checks that the cookie without the annotation is that of 0.6.0.
+func TestBalancerRotation(t *testing.T) {
+	cookie := func(annotation string) string {
+		o := Check(fromYAML[v3.BGPConfiguration](t, `{metadata: {name: default, uid: abc, annotations: {%s: 198.51.100.0/24, %s}},
+spec: {serviceLoadBalancerIPs: [{cidr: 198.51.100.0/24}]}}`, AnnotationBalance, annotation), Options{})
+		return fmt.Sprintf("%x", o.value.(bgpConfiguration).config.Balancer.Cookie)
+	}
+	original, first, second := cookie(""), cookie(AnnotationBalanceRotation+": a"), cookie(AnnotationBalanceRotation+": b")
+	if original != "ba7816bf8f" || first == original || second == first {
+		t.Errorf("cookies: %s, %s, %s", original, first, second)
+	}
+}
+
 // TestBackends has a named target port that a rollout changes, and an endpoint that two slices list.
 func TestBackends(t *testing.T) {
 	var got *model.Forwarding

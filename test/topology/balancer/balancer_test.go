@@ -55,6 +55,7 @@ func TestLongBalancer(t *testing.T) {
 	t.Run("firewall", b.firewall)
 	t.Run("stray-rule", b.strayRule)
 	t.Run("host-endpoints", b.hostEndpoints)
+	t.Run("rotation", b.rotation)
 	t.Run("old-agent", b.oldAgent)
 	t.Run("wireguard", b.wireGuard)
 }

@@ -161,8 +161,8 @@ func (b *bed) create(t *testing.T, resource, format string, args ...any) {
 	t.Cleanup(func() { must(t, api.Delete(b.labContext(), object.GetName(), metav1.DeleteOptions{})) })
 }
 
-func (b *bed) setBalanced(t *testing.T, balanced bool) {
-	annotations := "causeway-net.github.io/announce-interfaces: lo"
+func (b *bed) setBalanced(t *testing.T, balanced bool, more ...string) {
+	annotations := strings.Join(append(more, "causeway-net.github.io/announce-interfaces: lo"), ", ")
 	if balanced {
 		annotations += fmt.Sprintf(`, causeway-net.github.io/balance: "%s, %s"`, ranges[0], ranges[1])
 	}

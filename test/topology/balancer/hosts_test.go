@@ -163,6 +163,28 @@ func (b *bed) addHostEndpoints(t *testing.T, interfaces []string) {
 	}
 }
 
+// rotation changes the tunnel's cookie under open connections. The cookie is the address of the tunnel's neighbour.
+func (b *bed) rotation(t *testing.T) {
+	b.start(t, true, 1, 1, 1)
+	conns := b.hold(t, targets...)
+	const neighbours = "ip neighbour show dev balance.cali nud permanent"
+	before, err := b.nodes[0].Exec(b.labContext(), "sh", "-c", neighbours)
+	must(t, err)
+	cookie := strings.Fields(before)[2]
+	b.setBalanced(t, true, `causeway-net.github.io/balance-rotation: "1"`)
+	for _, n := range b.nodes {
+		scenario.Eventually(t, time.Minute, fmt.Sprint(n, " has another cookie"), func() error {
+			state, err := n.Exec(b.labContext(), "sh", "-c", neighbours+"; nft list ruleset | grep drop-not-node")
+			if err == nil && (strings.Contains(state, cookie) || strings.Contains(state, strings.ReplaceAll(cookie[1:], ":", ""))) {
+				err = errors.New(state)
+			}
+			return err
+		})
+	}
+	must(t, exchangeAll(conns))
+	b.awaitPods(t, true, targets...)
+}
+
 // oldAgent switches the balancer on while n3 runs 0.5.0, and then upgrades n3.
 func (b *bed) oldAgent(t *testing.T) {
 	if *oldAgent == "" {
