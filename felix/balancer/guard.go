@@ -32,8 +32,10 @@ type guard struct {
 	view   *view // nil while the family has no range
 	// gap is set if the table was missing or outdated since the last call of deleteFlows.
 	gap bool
-	// kept is the number of masqueraded TCP connections at that call.
+	// kept is the number of masqueraded TCP and SCTP connections after that call.
 	kept int
+	// clean is set if that call had the current ranges, and has kept none. Any such connection has then used a gap.
+	clean bool
 }
 
 func newGuard(f family, log *slog.Logger, changed func()) *guard {
@@ -46,6 +48,7 @@ func newGuard(f family, log *slog.Logger, changed func()) *guard {
 func (g *guard) setView(v *view) {
 	if v != nil && (g.view == nil || !slices.Equal(g.view.ranges, v.ranges)) {
 		g.gap = true
+		g.clean = false
 	}
 	g.view = v
 }
@@ -78,9 +81,11 @@ func (g *guard) sync(ctx context.Context, resync bool) error {
 // therefore match the destination, and not kube-proxy's mark, whose bit is configurable.
 func guardObjects(v *view, complete bool) []owned.Object {
 	const balanced = "ct original $ip daddr @ranges ct original $ip daddr != @nodes "
+	// The state "new" would also match an older flow without replies, whose machine may have migrated to another node.
+	const firstPacket = "ct status & confirmed == 0 "
 	chains := []chain{
 		// Priority 10 follows the filter table, where kube-proxy rejects the connections to a Service without endpoints.
-		base("forward", "filter hook forward priority 10", "ct state new "+balanced+"ct status dnat goto translated"),
+		base("forward", "filter hook forward priority 10", firstPacket+balanced+"ct status dnat goto translated"),
 		regular("translated",
 			"jump internal",
 			when(complete, "oifname $pod accept"),
@@ -93,7 +98,7 @@ func guardObjects(v *view, complete bool) []owned.Object {
 	if complete {
 		chains = append(chains,
 			// IPVS forwards through this hook.
-			base("output", "filter hook output priority 10", "ct state new "+balanced+"fib saddr type != local goto translated"),
+			base("output", "filter hook output priority 10", firstPacket+balanced+"fib saddr type != local goto translated"),
 			// A local pod replies through this node anyway. The first NAT of a connection is its only one.
 			base("nat", "nat hook postrouting priority 80", "oifname $pod "+balanced+"goto keep-source"),
 			regular("keep-source", "jump internal", "fib saddr type != local snat $ip to $ip saddr"),
@@ -104,7 +109,7 @@ func guardObjects(v *view, complete bool) []owned.Object {
 }
 
 // deleteFlows deletes the conntrack entries of masqueraded UDP flows. Such an entry lasts for as long as its client
-// sends. Other connections would break, so they stay until they end.
+// sends. Other connections would break, so they stay if they can be older than the guard.
 func (g *guard) deleteFlows(ctx context.Context) error {
 	table := conntrack.NewTable()
 	own, err := table.Own(ctx)
@@ -122,17 +127,21 @@ func (g *guard) deleteFlows(ctx context.Context) error {
 		if fromHost || fromPod {
 			return false
 		}
-		if f.Established() {
+		if g.clean || f.Protocol == unix.IPPROTO_UDP {
+			return true
+		}
+		if f.Established() || f.Protocol == unix.IPPROTO_SCTP {
 			g.kept++
 		}
-		return f.Protocol == unix.IPPROTO_UDP
+		return false
 	}
 	flows, err := table.Delete(ctx, uint8(g.family.number()), isMasqueradedFlow)
 	if err != nil {
-		return fmt.Errorf("delete the masqueraded UDP flows: %w", err)
+		return fmt.Errorf("delete the masqueraded flows: %w", err)
 	}
+	g.clean = g.kept == 0
 	if flows+g.kept > 0 {
-		g.log.Info("masqueraded clients of balanced addresses found", "family", g.family.String(), "deletedUDPFlows", flows, "keptTCPConnections", g.kept)
+		g.log.Info("masqueraded clients of balanced addresses found", "family", g.family.String(), "deleted", flows, "kept", g.kept)
 	}
 	return nil
 }

@@ -184,13 +184,13 @@ func TestOlderConnections(t *testing.T) {
 		wait.Until(t, "the TCP connection continues", func() bool { return c.source() != "" })
 	}
 
-	n.passing.Lock() // it delays the repair
-	l.sh(n.ns, "for f in ip ip6; do nft delete table $f causeway-balancer; nft delete table $f causeway-balancer-guard; done")
-	func() {
+	openInGap := func(network string) []*connection {
+		n.passing.Lock() // it delays the repair
 		defer n.passing.Unlock()
-		flows = l.masqueraded("udp")
-	}()
-	awaitClient(flows)
+		l.sh(n.ns, "for f in ip ip6; do nft delete table $f causeway-balancer; nft delete table $f causeway-balancer-guard; done")
+		return l.masqueraded(network)
+	}
+	awaitClient(openInGap("udp"))
 
 	n.hostEndpoints.Store(&[]string{"eth0"})
 	if err := n.applied(); err == nil || n.Failed() {
@@ -200,4 +200,10 @@ func TestOlderConnections(t *testing.T) {
 		c.Close()
 	}
 	wait.Until(t, "the routers may avoid the node", func() bool { return n.apply(t.Context(), true) != nil && n.Failed() })
+
+	n.hostEndpoints.Store(&[]string{})
+	l.settle()
+	for _, c := range openInGap("tcp") {
+		wait.Until(t, "the end of a connection that has bypassed the guard", func() bool { return c.source() == "" })
+	}
 }
