@@ -16,6 +16,7 @@ import (
 
 const (
 	proxyCluster     = "kube-proxy, Cluster"
+	proxyLocal       = "kube-proxy, Local"
 	balancedServices = 1000
 	// changePort is the port of the Service whose endpoints change.
 	changePort = connectPort + 1
@@ -32,10 +33,14 @@ func (b *bench) balancerBench(ctx context.Context) error {
 	}
 	return b.withBalancerLab(ctx, true, func(ours *balancerLab) error {
 		err := b.withBalancerLab(ctx, false, func(proxy *balancerLab) error {
-			if err := b.compareBalancer(ctx, "pod on another node", ours.wires[1], proxy.wires[1]); err != nil {
+			if err := b.compareBalancer(ctx, "pod on another node", ours.wires[1], side{wire: proxy.wires[1], name: proxyCluster, least: 1}); err != nil {
 				return err
 			}
-			return b.compareBalancer(ctx, "pod on the receiving node", ours.wires[0], proxy.wires[0])
+			if err := b.compareBalancer(ctx, "pod on the receiving node", ours.wires[0], side{wire: proxy.wires[0], name: proxyCluster, least: 1}); err != nil {
+				return err
+			}
+			// It has no goal, because kube-proxy's path has one node less.
+			return b.compareBalancer(ctx, "Local, through the tunnel", ours.local, side{wire: proxy.local, name: proxyLocal})
 		})
 		if err != nil {
 			return err
@@ -44,8 +49,9 @@ func (b *bench) balancerBench(ctx context.Context) error {
 	})
 }
 
-func (b *bench) compareBalancer(ctx context.Context, name string, ours, proxy *wire) error {
-	sides := []side{{wire: ours}, {wire: proxy, name: proxyCluster}}
+// compareBalancer applies the goal of proxy to downloads and new connections.
+func (b *bench) compareBalancer(ctx context.Context, name string, ours *wire, proxy side) error {
+	sides := []side{{wire: ours}, {wire: proxy.wire, name: proxy.name}}
 	upload := bulk(1)
 	upload.name = "upload"
 	if err := b.compareSlices(ctx, name, sides, upload, b.size.sliced/2); err != nil {
@@ -54,11 +60,11 @@ func (b *bench) compareBalancer(ctx context.Context, name string, ours, proxy *w
 	download := upload
 	download.name = "download"
 	download.step = func(s streams) error { return upload.step(streams{{from: s[0].to, to: s[0].from}}) }
-	sides[1].least = 1
+	sides[1].least = proxy.least
 	if err := b.compareSlices(ctx, name, sides, download, b.size.sliced/2); err != nil {
 		return err
 	}
-	rate := &Comparison{Name: name + ", new connections", Versus: proxyCluster, Unit: "/s", Least: 1}
+	rate := &Comparison{Name: name + ", new connections", Versus: proxy.name, Unit: "/s", Least: proxy.least}
 	for i := range 4 * b.size.pairs {
 		var rates [2]float64
 		err := inTurns(i, func(k int) (err error) {
@@ -81,7 +87,7 @@ func (b *bench) balancerChanges(ctx context.Context, l *balancerLab) error {
 	for _, pod := range l.Pods {
 		endpoints = append(endpoints, endpointOf(pod))
 	}
-	first := len(l.Pods) + 1
+	first := len(l.Pods) + 2 // after the Local Service
 	err := abreast(balancedServices-first, func(i int) error {
 		_, err := l.addService(ctx, first+i, endpoints, packetPort)
 		return err

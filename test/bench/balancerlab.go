@@ -33,6 +33,7 @@ type balancerLab struct {
 	*fabric.Fabric
 	kube  *kubelab.Cluster
 	wires []*wire // from the client to each node's Service
+	local *wire   // from the client to a Service with the policy Local
 }
 
 // withBalancerLab runs f in a new lab. The annotation applies to a whole cluster, so each side has its own API server.
@@ -79,20 +80,41 @@ func (b *bench) withBalancerLab(ctx context.Context, balanced bool, f func(*bala
 			return err
 		}
 		defer stop()
-		if err := b.poll(ctx, lab.Slow(time.Minute), "the Service", func() error { return checkBalanced(w, balanced) }); err != nil {
+		if err := b.poll(ctx, lab.Slow(time.Minute), "the Service", func() error { return checkSource(w, balanced) }); err != nil {
 			return err
 		}
+	}
+	if err := l.addLocalService(ctx, balanced); err != nil {
+		return err
+	}
+	if err := b.poll(ctx, lab.Slow(time.Minute), "the Local Service", func() error { return checkSource(l.local, true) }); err != nil {
+		return err
 	}
 	return f(l)
 }
 
-// checkBalanced identifies the path by the source address, which only the balancer keeps.
-func checkBalanced(w *wire, balanced bool) error {
+// addLocalService adds a Service with the policy Local. Without the balancer its pod is on w1, which receives the
+// packets. With the balancer it is on w2, so that each connection needs the tunnel.
+func (l *balancerLab) addLocalService(ctx context.Context, balanced bool) error {
+	pod := l.Pods[0]
+	if balanced {
+		pod = l.Pods[1]
+	}
+	number := len(l.Pods) + 1
+	l.local = &wire{from: l.Node("client"), to: pod, at: loadBalancerIP(number)}
+	s := newBenchService(number, packetPort, connectPort)
+	s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	_, err := l.createService(ctx, s, number, []kubelab.Endpoint{endpointOf(pod)})
+	return err
+}
+
+// checkSource identifies the path by the source address, which only the balancer and the policy Local keep.
+func checkSource(w *wire, kept bool) error {
 	if _, err := w.connections(3); err != nil { // has a shorter timeout than source
 		return err
 	}
 	source, err := w.source()
-	if err == nil && (source == balancerClient) != balanced {
+	if err == nil && (source == balancerClient) != kept {
 		err = fmt.Errorf("%s sees the client as %s", w.to, source)
 	}
 	return err
@@ -133,11 +155,19 @@ func endpointOf(pod *lab.Pod) kubelab.Endpoint {
 }
 
 func (l *balancerLab) addService(ctx context.Context, number int, endpoints []kubelab.Endpoint, ports ...int32) (*corev1.Service, error) {
+	return l.createService(ctx, newBenchService(number, ports...), number, endpoints)
+}
+
+func newBenchService(number int, ports ...int32) *corev1.Service {
 	s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: serviceSpace, Name: serviceName(number)}}
 	s.Spec.AllocateLoadBalancerNodePorts = new(false)
 	for _, port := range ports {
 		s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{Name: fmt.Sprint("port-", port), Port: port})
 	}
+	return s
+}
+
+func (l *balancerLab) createService(ctx context.Context, s *corev1.Service, number int, endpoints []kubelab.Endpoint) (*corev1.Service, error) {
 	s, err := l.kube.CreateLoadBalancer(ctx, s, loadBalancerIP(number))
 	if err != nil {
 		return nil, err
