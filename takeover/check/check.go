@@ -111,6 +111,8 @@ func (c *checker) run(ctx context.Context) (err error) {
 		return err
 	}
 	c.listSame()
+	c.differ("On taken nodes a policy change cuts the open connections that it forbids. In Calico they continue.",
+		"Before you take a node, make sure that the policies still allow its long-lived connections.")
 	c.differ("Taken nodes use nftables, whatever nftablesMode is, and Felix's metrics, health port and calicoctl's node status end.",
 		"Make sure that the kernels have nf_tables. Use `kubectl causeway status` and Causeway's metrics instead.")
 	return nil

@@ -43,10 +43,10 @@ func TestInstallers(t *testing.T) {
 func TestAllKinds(t *testing.T) {
 	r, text := run(t, detecttest.NewServer(t, detecttest.Fixture(t, "cluster", "manifest", "objects")))
 	data, err := json.Marshal(r)
-	if err != nil || r.Blocked() || strings.Contains(string(data), "hunter2") || len(r.Differences) != 10 {
+	if err != nil || r.Blocked() || strings.Contains(string(data), "hunter2") || len(r.Differences) != 11 {
 		t.Errorf("%v\n%s", err, text)
 	}
-	for _, want := range []string{"2 IPPools, 1 IPReservation, 1 IPAMConfiguration", "1 BGPPeer, 1 BGPFilter", "1 KubernetesNetworkPolicy, 1 NetworkPolicy, 1 GlobalNetworkPolicy, 3 Tiers"} {
+	for _, want := range []string{"2 IPPools, 1 IPReservation, 1 IPAMConfiguration", "1 BGPPeer, 1 BGPFilter", "cuts the open connections", "1 KubernetesNetworkPolicy, 1 NetworkPolicy, 1 GlobalNetworkPolicy, 3 Tiers"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in\n%s", want, text)
 		}

@@ -93,7 +93,7 @@ func (c *checker) checkKubernetes(ctx context.Context) error {
 	}
 	name := "ippools." + v3.GroupName
 	crd, err := c.client.Get(ctx, crds, name)
-	if err == nil && crd.GetName() != "" {
+	if err == nil && crd.GetName() != "" && crd.GetLabels()[takeover.TrialLabel] == "" {
 		c.block("CRDs of projectcalico.org exist beside Calico's. They would accept objects that no node reads during the takeover.",
 			"If Causeway is installed, uninstall it. Otherwise save the objects of these CRDs, and delete the CRDs.", "CustomResourceDefinition "+name)
 	}

@@ -62,7 +62,7 @@ func (c *checker) readObjects(ctx context.Context) error {
 	for _, o := range c.converted {
 		c.addConverted(o)
 	}
-	return nil
+	return c.client.Each(ctx, convert.Stored.WithResource("clusterinformations"), func(o *unstructured.Unstructured) { c.addConverted(c.convert(o)) })
 }
 
 // convert returns nil, and records a blocker, if the object cannot be converted.
@@ -86,10 +86,11 @@ func (c *checker) addConverted(o *unstructured.Unstructured) runtime.Object {
 		c.reject(model.Problem{Object: key, Message: err.Error()})
 		return nil
 	}
-	if key.Kind != v3.KindCalicoNodeStatus && !c.addObject(typed.(metav1.Object)).Valid() {
+	isInput := key.Kind != v3.KindCalicoNodeStatus && key.Kind != v3.KindClusterInformation
+	if isInput && !c.addObject(typed.(metav1.Object)).Valid() {
 		return typed // its problems include the limits of the CRD
 	}
-	for _, p := range crdschema.Validate(key.Kind, content) {
+	for _, p := range append(crdschema.Validate(key.Kind, content), refusalsOf(o, typed)...) {
 		p.Object = key
 		c.reject(p)
 	}

@@ -40,7 +40,12 @@ func (r *Rollout) Abort(ctx context.Context) error {
 		if err := r.remove(ctx, objects); err != nil {
 			return err
 		}
-		if err := withGuard(ctx, crdGuard, r.remove); err != nil {
+		for _, guard := range []string{crdGuard, holdGuard} {
+			if err := withGuard(ctx, guard, r.remove); err != nil {
+				return err
+			}
+		}
+		if err := r.removeTrial(ctx); err != nil {
 			return err
 		}
 		if err := r.retrier.Retry(ctx, func() error { return r.removeLeftovers(ctx) }); err != nil {

@@ -92,7 +92,7 @@ func (f *finisher) run(ctx context.Context) error {
 	var steps []func(context.Context) error
 	switch stage {
 	case takeover.Open:
-		steps = append(steps, f.backup, f.close)
+		steps = append(steps, f.backup, f.validate, f.close)
 		fallthrough
 	case takeover.Finishing:
 		steps = append(steps, f.saveChoice, f.stopCalico, f.moveObjects)
@@ -102,6 +102,9 @@ func (f *finisher) run(ctx context.Context) error {
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
+			cleanup, cancel := cleanupContext(ctx)
+			err = errors.Join(err, withGuard(cleanup, holdGuard, f.remove)) // users must be able to correct their objects
+			cancel()
 			return fmt.Errorf("%w\nThe takeover is not finished. Run %s again to resume", err, f.hint("finish"))
 		}
 	}
@@ -178,7 +181,7 @@ func (f *finisher) printPlan(ctx context.Context, stage takeover.Stage) error {
 	}
 	f.printf("Finishing cannot be undone: afterwards no node can return to Calico. It will:")
 	f.printf("  save Calico's objects and its installation to a file in %s", f.BackupDir)
-	f.printf("  copy %s to projectcalico.org/v3, and refuse changes of them for some seconds", plural.Count(len(objects), "object", "objects"))
+	f.printf("  validate %s with the API server, and refuse changes of them until they are copied to projectcalico.org/v3", plural.Count(len(objects), "object", "objects"))
 	f.printf("  restart each agent twice, and no other pod")
 	_, err = f.printRemoval(ctx)
 	return err

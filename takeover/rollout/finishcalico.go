@@ -17,6 +17,7 @@ import (
 // The admission policies in guards.
 const (
 	crdGuard, freezeGuard = "causeway-calico-crds", "causeway-takeover-freeze"
+	holdGuard             = "causeway-takeover-hold"
 	// These stay after the takeover.
 	reinstallGuard, ownCRDsGuard, unusedGuard = "causeway-calico-removed", "causeway-calico-own-crds", "causeway-calico-v1-unused"
 )

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/calico/takeover"
@@ -31,28 +31,40 @@ func (f *finisher) moveObjects(ctx context.Context) error {
 	}
 	if err := f.copyObjects(ctx); err != nil {
 		// The agents must be able to write their blocks again.
-		thaw, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		thaw, cancel := cleanupContext(ctx)
 		defer cancel()
 		return errors.Join(err, withGuard(thaw, freezeGuard, f.remove))
+	}
+	if err := withGuard(ctx, holdGuard, f.remove); err != nil { // the freeze replaces it
+		return err
 	}
 	return f.setStage(ctx, takeover.Finished)
 }
 
+// ownCRDs returns Causeway's CRDs of projectcalico.org.
+func (f *finisher) ownCRDs() ([]*unstructured.Unstructured, error) {
+	objects, err := Render(InstallConfig{Namespace: f.cfg.Namespace})
+	return slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
+		return o.GetKind() != crdKind || detect.Field(o, "spec", "group") != v3.SchemeGroupVersion.Group
+	}), err
+}
+
 func (f *finisher) installCRDs(ctx context.Context) error {
 	f.printf("Installing Causeway's CRDs.")
-	objects, err := Render(InstallConfig{Namespace: f.cfg.Namespace})
+	crds, err := f.ownCRDs()
 	if err != nil {
 		return err
 	}
-	crds := slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
-		return o.GetKind() != crdKind || detect.Field(o, "spec", "group") != v3.SchemeGroupVersion.Group
-	})
 	if err := f.apply(ctx, crds); err != nil {
 		return err
 	}
+	return f.awaitServed(ctx, crds, v3.SchemeGroupVersion)
+}
+
+func (f *finisher) awaitServed(ctx context.Context, crds []*unstructured.Unstructured, version schema.GroupVersion) error {
 	return f.retrier.Wait(ctx, f.cfg.Timeout, func() (string, error) {
 		for _, crd := range crds {
-			served, err := f.client.Serves(ctx, v3.SchemeGroupVersion.WithResource(detect.Field(crd, "spec", "names", "plural")))
+			served, err := f.client.Serves(ctx, version.WithResource(detect.Field(crd, "spec", "names", "plural")))
 			if !served {
 				return "waiting for the API server to serve them", err
 			}
@@ -73,15 +85,10 @@ func (f *finisher) copyObjects(ctx context.Context) error {
 	if err := withGuard(ctx, freezeGuard, f.apply); err != nil {
 		return err
 	}
-	frozen := 0
+	if err := f.awaitGuard(ctx, freezeGuard, "waiting for the freeze"); err != nil {
+		return err
+	}
 	return f.retrier.Wait(ctx, f.cfg.Timeout, func() (string, error) {
-		refused, err := f.writeIsRefused(ctx)
-		if frozen++; !refused {
-			frozen = 0
-		}
-		if frozen < freezeSettle {
-			return "waiting for the freeze", err
-		}
 		differences, err := sync()
 		if err != nil || differences == 0 {
 			return "", err
@@ -90,13 +97,29 @@ func (f *finisher) copyObjects(ctx context.Context) error {
 	})
 }
 
-// writeIsRefused reports whether the freeze refuses a dry run of a write.
-func (f *finisher) writeIsRefused(ctx context.Context) (bool, error) {
+// awaitGuard waits until a guard has refused writes for freezeSettle polls. It prints pending meanwhile.
+func (f *finisher) awaitGuard(ctx context.Context, guard, pending string) error {
+	refusals := 0
+	return f.retrier.Wait(ctx, f.cfg.Timeout, func() (string, error) {
+		refused, err := f.writeIsRefused(ctx, guard)
+		refusals++
+		if !refused {
+			refusals = 0
+		}
+		if refusals < freezeSettle {
+			return pending, err
+		}
+		return "", nil
+	})
+}
+
+// writeIsRefused reports whether a guard refuses a dry run of a write.
+func (f *finisher) writeIsRefused(ctx context.Context, guard string) (bool, error) {
 	probe := &unstructured.Unstructured{}
 	probe.SetGroupVersionKind(convert.Stored.WithKind(v3.KindGlobalNetworkSet))
-	probe.SetGenerateName(freezeGuard + "-")
+	probe.SetGenerateName(guard + "-")
 	_, err := f.dynamic.Resource(convert.Stored.WithResource("globalnetworksets")).Create(ctx, probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-	if refusedBy(freezeGuard, err) {
+	if refusedBy(guard, err) {
 		return true, nil
 	}
 	return false, err

@@ -156,3 +156,34 @@ metadata:
   name: causeway-takeover-freeze
   labels: {app.kubernetes.io/name: causeway}
 spec: {policyName: causeway-takeover-freeze, validationActions: [Deny]}
+---
+# Keeps Calico's configuration as `takeover finish` has validated it, while Calico is stopped and the objects are copied.
+# Addresses, status and deletions still pass.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: causeway-takeover-hold
+  labels: {app.kubernetes.io/name: causeway}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [crd.projectcalico.org], apiVersions: ["*"], resources: ["*"], operations: [CREATE, UPDATE]}
+    excludeResourceRules:
+      - {apiGroups: [crd.projectcalico.org], apiVersions: ["*"], resources: [ipamblocks, ipamhandles, blockaffinities], operations: ["*"]}
+  matchConditions:
+    # The API server names only one of the policies that refuse a request.
+    - name: not-a-probe-of-the-freeze
+      expression: "!(request.dryRun && object.metadata.?generateName.orValue('') == 'causeway-takeover-freeze-')"
+  validations:
+    - expression: |-
+        request.operation == 'UPDATE' && object.?spec == oldObject.?spec && object.metadata.?labels == oldObject.metadata.?labels
+        && object.metadata.?annotations == oldObject.metadata.?annotations
+      message: the takeover is being finished; repeat the change when `takeover finish` has ended
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: causeway-takeover-hold
+  labels: {app.kubernetes.io/name: causeway}
+spec: {policyName: causeway-takeover-hold, validationActions: [Deny]}

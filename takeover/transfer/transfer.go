@@ -118,11 +118,7 @@ func (t *Transfer) syncKind(ctx context.Context, kind convert.Kind, want []Objec
 
 // write creates o, or replaces the object that has resourceVersion.
 func (t *Transfer) write(ctx context.Context, api dynamic.ResourceInterface, o Object, resourceVersion string, digest [sha256.Size]byte) (err error) {
-	// `takeover check` has reported unknown fields of the configuration. A block must lose none of its fields.
-	validation := metav1.FieldValidationIgnore
-	if o.GetKind() == v3.KindIPAMBlock {
-		validation = metav1.FieldValidationStrict
-	}
+	validation := validationOf(o)
 	var stored *unstructured.Unstructured
 	if o.SetResourceVersion(resourceVersion); resourceVersion == "" {
 		stored, err = api.Create(ctx, o.Unstructured, metav1.CreateOptions{FieldManager: fieldManager, FieldValidation: validation})
@@ -144,6 +140,15 @@ func (t *Transfer) write(ctx context.Context, api dynamic.ResourceInterface, o O
 	defer t.mu.Unlock()
 	t.written[keyOf(o.Unstructured)] = done
 	return nil
+}
+
+// validationOf returns the handling of unknown fields. `takeover check` has reported those of the configuration. A block
+// must lose none of its fields.
+func validationOf(o Object) string {
+	if o.GetKind() == v3.KindIPAMBlock {
+		return metav1.FieldValidationStrict
+	}
+	return metav1.FieldValidationIgnore
 }
 
 func digestOf(o Object) [sha256.Size]byte {

@@ -115,3 +115,6 @@ const (
 	// does not count as a file of projectcalico.org/v3.
 	CopyBackupAnnotation = "causeway-net.github.io/calico-v1-backup"
 )
+
+// TrialLabel marks the CRDs that `takeover finish` creates for a dry run of its copies. They hold no objects.
+const TrialLabel = "causeway-net.github.io/takeover-trial"

@@ -64,8 +64,17 @@ type cluster struct {
 	*detect.Client
 	t        *testing.T
 	backups  string
-	calicoV1 string // the flag --calico-v1
-	written  int64  // the block's last sequence number
+	calicoV1 string            // the flag --calico-v1
+	written  int64             // the block's last sequence number
+	output   string            // of the last command
+	onPrint  func(line string) // optional
+}
+
+func (c *cluster) print(line string) {
+	c.output += line
+	if c.onPrint != nil {
+		c.onPrint(line)
+	}
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -161,10 +170,12 @@ type interrupter struct {
 	t      *testing.T
 	at     string
 	cancel func()
+	print  func(string)
 }
 
 func (i interrupter) Write(p []byte) (int, error) {
 	i.t.Log(strings.TrimSuffix(string(p), "\n"))
+	i.print(string(p))
 	if i.at != "" && strings.Contains(string(p), i.at) {
 		i.cancel()
 	}
@@ -174,7 +185,8 @@ func (i interrupter) Write(p []byte) (int, error) {
 func (c *cluster) finish(interruptAt string, dryRun, confirm bool) error {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	defer cancel()
-	r, err := rollout.New(config, rollout.Config{Out: interrupter{c.t, interruptAt, cancel}, Poll: 100 * time.Millisecond})
+	c.output = ""
+	r, err := rollout.New(config, rollout.Config{Out: interrupter{c.t, interruptAt, cancel, c.print}, Poll: 100 * time.Millisecond})
 	must(c.t, err)
 	return r.Finish(ctx, rollout.FinishConfig{
 		Check:    func(context.Context, *rest.Config) (takeover.Calico, bool, error) { return calico, false, nil },
@@ -229,7 +241,8 @@ func TestFinish(t *testing.T) {
 	if err := c.finish("", false, false); err == nil || c.stage(ctx) != takeover.Open {
 		t.Fatalf("after a dry run and a run without confirmation: stage %s, %v", c.stage(ctx), err)
 	}
-	for _, step := range []string{"Saved", "Stopping Calico", "Installing", "Copying", "waiting for the freeze"} {
+	c.checkRefusedCopies()
+	for _, step := range []string{"Saved", "waiting for the admission policy", "Stopping Calico", "Installing", "Copying", "waiting for the freeze"} {
 		if err := c.finish(step, false, true); !errors.Is(err, context.Canceled) {
 			t.Fatalf("interrupted at %q: %v", step, err)
 		}
@@ -248,6 +261,7 @@ func TestFinish(t *testing.T) {
 		t.Fatalf("interrupted before the deletion: %v", err)
 	}
 	must(t, c.finish("", false, true))
+	c.checkConverted()
 	c.checkServerSideApply()
 	c.checkOriginals()
 	c.checkBadOriginals()

@@ -47,6 +47,33 @@ func TestToV3(t *testing.T) {
     annotations: {projectcalico.org/metadata: '{"uid":"x","labels":{"a":"inner"},"annotations":{"k":"v"}}'}}, spec: {nets: [10.0.0.0/8]}`,
 		want: `kind: NetworkSet, metadata: {name: s, namespace: ns, labels: {a: inner, b: outer}, annotations: {k: v}}, spec: {nets: [10.0.0.0/8]}`,
 	}, {
+		name: "single addresses",
+		in:   `kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {types: [Egress], egress: [{source: {nets: [192.0.2.7, '::ffff:192.0.2.8']}}, {source: {notNets: ['fd00::1']}}]}`,
+		want: `kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {types: [Egress], egress: [{source: {nets: [192.0.2.7/32, 192.0.2.8/32]}}, {source: {notNets: ['fd00::1/128']}}]}`,
+	}, {
+		name: "both families",
+		in: `kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {types: [Egress], egress: [
+    {action: Deny, source: {nets: ['fd00::/8', 10.0.0.0/8]}, destination: {notNets: [192.0.2.0/24, '2001:db8::/32']}}, {action: Allow}]}`,
+		want: `kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {types: [Egress], egress: [
+    {action: Deny, source: {nets: [10.0.0.0/8]}, destination: {notNets: [192.0.2.0/24]}},
+    {action: Deny, source: {nets: ['fd00::/8']}, destination: {notNets: ['2001:db8::/32']}}, {action: Allow}]}`,
+	}, {
+		name: "Felix skips a family",
+		in: `kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {types: [Egress], egress: [{source: {nets: ['fd00::/8', 10.0.0.0/8], notNets: [10.1.0.0/16]}},
+    {ipVersion: 6, source: {nets: ['fd00::/8', 10.0.0.0/8]}}, {protocol: ICMP, source: {nets: ['fd00::/8', 10.0.0.0/8]}}]}`,
+		want: `kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {types: [Egress], egress: [{source: {nets: [10.0.0.0/8], notNets: [10.1.0.0/16]}},
+    {ipVersion: 6, source: {nets: ['fd00::/8']}}, {protocol: ICMP, source: {nets: [10.0.0.0/8]}}]}`,
+	}, {
+		name: "unclear rules stay",
+		in: `kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {types: [Egress], egress: [{source: {nets: [0.0.0.0]}},
+    {source: {nets: [10.0.0.0/8]}, destination: {nets: ['fd00::/8']}}, {source: {nets: [typo, 10.0.0.0/8, 'fd00::/8']}}]}`,
+		want: `kind: GlobalNetworkPolicy, metadata: {name: p}, spec: {types: [Egress], egress: [{source: {nets: [0.0.0.0]}},
+    {source: {nets: [10.0.0.0/8]}, destination: {nets: ['fd00::/8']}}, {source: {nets: [typo, 10.0.0.0/8, 'fd00::/8']}}]}`,
+	}, {
+		name: "a staged deletion",
+		in:   `kind: StagedGlobalNetworkPolicy, metadata: {name: p}, spec: {stagedAction: Delete, tier: sec, types: [Egress], order: 1, egress: [{action: Deny}]}`,
+		want: `kind: StagedGlobalNetworkPolicy, metadata: {name: p}, spec: {stagedAction: Delete, tier: sec, types: [Egress]}`,
+	}, {
 		name: "recorded name",
 		in:   `kind: GlobalNetworkPolicy, metadata: {name: default.web, annotations: {projectcalico.org/metadata: '{"name":"default.web"}'}}`,
 		want: `kind: GlobalNetworkPolicy, metadata: {name: default.web}, spec: {types: [Ingress, Egress]}`,

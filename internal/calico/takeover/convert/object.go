@@ -107,6 +107,7 @@ func ToV3(stored *unstructured.Unstructured) (*unstructured.Unstructured, error)
 	}
 	out.Object["spec"] = specOf(in)
 	prune(out)
+	convertPolicy(out)
 	if kind.Kind == v3.KindIPAMBlock {
 		describeBlock(out, 1)
 		if Deleted(out) {
@@ -182,7 +183,7 @@ func convertTypes(spec map[string]any) {
 	spec["types"] = directions
 }
 
-// convertPool converts the fields of Calico's API v1, which pools of old clusters still have.
+// convertPool converts the fields of Calico's API v1, which pools of old clusters still have, and an empty selector.
 func convertPool(spec map[string]any) {
 	if ipip, ok := spec["ipip"].(map[string]any); ok {
 		switch {
@@ -196,6 +197,9 @@ func convertPool(spec map[string]any) {
 	}
 	if spec["nat-outgoing"] == true {
 		spec["natOutgoing"] = true
+	}
+	if uses, _ := spec["allowedUses"].([]any); spec["nodeSelector"] == "" && slices.Contains(uses, any(string(v3.IPPoolAllowedUseLoadBalancer))) {
+		delete(spec, "nodeSelector") // it means all(), which the CRD requires of such a pool
 	}
 	delete(spec, "ipip")
 	delete(spec, "nat-outgoing")
