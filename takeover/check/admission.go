@@ -21,7 +21,10 @@ import (
 // rules of the CRDs, and the admission policy for ports. The check only reads, so it cannot use a dry run.
 // TestTakeoverCheckAgrees in test/cluster/api compares it with an API server.
 
-var rangeWithDash = regexp.MustCompile(`^[0-9]+-[0-9]+$`)
+var (
+	rangeWithDash = regexp.MustCompile(`^[0-9]+-[0-9]+$`)
+	dnsServer     = regexp.MustCompile(`^([0-9.]+|\[[0-9a-fA-F:.]+\]):[0-9]{1,5}$|^k8s-service:([-a-z0-9]+/)?[-a-z0-9]+(:[0-9]{1,5})?$`)
+)
 
 // refusals has the reasons for which the API server would refuse a copy.
 type refusals []model.Problem
@@ -52,6 +55,11 @@ func refusalsOf(o *unstructured.Unstructured, typed runtime.Object) refusals {
 		r.add(typed.Name != "default", ".metadata.name", "must be default; delete this object")
 	case *v3.BGPPeer:
 		r.add(typed.Spec.KeepOriginalNextHop && typed.Spec.NextHopMode != nil, ".spec.keepOriginalNextHop", "is set together with nextHopMode; remove it")
+	case *v3.FelixConfiguration:
+		servers, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "dnsTrustedServers")
+		for _, server := range servers {
+			r.add(net.ParseIP(server) == nil && !dnsServer.MatchString(server), ".spec.dnsTrustedServers", fmt.Sprintf("has %q; write an address, or k8s-service:NAMESPACE/NAME", server))
+		}
 	case *v3.IPPool:
 		r.checkPool(&typed.Spec)
 	case *v3.NetworkPolicy:
