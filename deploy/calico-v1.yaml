@@ -60,7 +60,15 @@ rules:
     resources: [tier.globalnetworkpolicies, tier.networkpolicies, tier.stagedglobalnetworkpolicies, tier.stagednetworkpolicies]
     verbs: [create, update, delete]
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [get, create]}
-  # Helm's client-side apply moves an object to projectcalico.org/v3 without writing it. Only the release's Secret shows that.
+---
+# Helm's client-side apply moves an object to projectcalico.org/v3 without writing it. Only the release's Secret shows that.
+# This role has no effect until a RoleBinding grants it in the namespace of such a release.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: causeway-controller-v1-helm
+  labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: calico-v1}
+rules:
   - {apiGroups: [""], resources: [secrets], verbs: [get, list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -66,7 +66,7 @@ func deletionDoubt(o *unstructured.Unstructured, crd types.UID, release Release,
 	case r.Shared || applied:
 		return "it was also written in projectcalico.org/v3"
 	case release.Name != "" && release.Forbidden:
-		return Doubt(fmt.Sprintf("the Helm release %s may define it, and the copier has no right to read Secrets", release.Name))
+		return Doubt(fmt.Sprintf("the Helm release %s may define it, and the copier has no right to read Secrets there", release.Name))
 	case release.Name != "" && !release.Found && r.Release != release.Name:
 		return Doubt(fmt.Sprintf("the Helm release %s may define it, and its Secrets were not found", release.Name))
 	}

@@ -46,6 +46,7 @@ type finisher struct {
 	keepV1  bool   // crd.projectcalico.org/v1 keeps working
 	writers string // the tools that write it
 	pruned  bool   // it has only originals
+	secrets secretsPlan
 }
 
 var errNotConfirmed = errors.New("not confirmed, so nothing was changed; type yes, or add --yes")
@@ -173,6 +174,7 @@ func (f *finisher) requireAllTaken(ctx context.Context) error {
 func (f *finisher) printPlan(ctx context.Context, stage takeover.Stage) error {
 	if stage != takeover.Open {
 		f.printf("Resuming at the stage %s.", stage)
+		f.printSecrets()
 		return nil
 	}
 	objects, err := transfer.Read(ctx, f.client, f.calico)
@@ -195,6 +197,7 @@ func (f *finisher) printRemoval(ctx context.Context) (int, error) {
 	}
 	f.printf("  refuse later installations of Calico, by the admission policies %s and %s", reinstallGuard, ownCRDsGuard)
 	f.printV1()
+	f.printSecrets()
 	if installation = slices.DeleteFunc(installation, f.stays); len(installation) == 0 {
 		return 0, nil
 	}

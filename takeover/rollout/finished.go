@@ -52,6 +52,9 @@ func (f *finisher) refinish(ctx context.Context, notStarted error) error {
 		return fmt.Errorf("%s has objects that are not applied; add --calico-v1 to apply them, or --calico-v1=false to delete them", convert.Stored)
 	}
 	f.keepV1, f.writers = f.CalicoV1 == CalicoV1On || f.CalicoV1 == CalicoV1Auto && copier.Installed, strings.Join(stored.Writers, ", ")
+	if err := f.planSecrets(ctx, stored); err != nil {
+		return err
+	}
 	f.printf("The takeover was finished before. This run will:")
 	deletions, err := f.printRemoval(ctx)
 	if err != nil || f.DryRun {

@@ -28,7 +28,7 @@ const (
 // choiceKey in the takeover's ConfigMap has the choice for a resumed run.
 const choiceKey = "calicoV1"
 
-// chooseV1 sets keepV1 and writers.
+// chooseV1 sets keepV1, writers and secrets.
 func (f *finisher) chooseV1(ctx context.Context) error {
 	cm, err := f.core.CoreV1().ConfigMaps(f.cfg.Namespace).Get(ctx, takeover.ConfigMap, metav1.GetOptions{})
 	if err != nil {
@@ -39,10 +39,13 @@ func (f *finisher) chooseV1(ctx context.Context) error {
 		return err
 	}
 	copier, err := calicov1.ReadReport(ctx, f.core, f.cfg.Namespace)
+	if err != nil {
+		return err
+	}
 	earlier := cm.Data[choiceKey]
 	f.writers = strings.Join(stored.Writers, ", ")
 	f.keepV1 = f.CalicoV1 == CalicoV1On || f.CalicoV1 == CalicoV1Auto && (copier.Installed || earlier == CalicoV1On || earlier == "" && f.writers != "")
-	return err
+	return f.planSecrets(ctx, stored)
 }
 
 func (f *finisher) printV1() {
@@ -88,6 +91,11 @@ func (f *finisher) stays(o removal.Object) bool {
 	return f.keepV1 && o.GetKind() == crdKind && slices.ContainsFunc(calicov1.Kinds, func(k convert.Kind) bool { return calicov1.CRDName(k) == o.GetName() })
 }
 
+func (f *finisher) installedByHelm(ctx context.Context) (bool, error) {
+	agents, err := f.core.AppsV1().DaemonSets(f.cfg.Namespace).Get(ctx, agentName, metav1.GetOptions{})
+	return err == nil && agents.Annotations["meta.helm.sh/release-name"] != "", err
+}
+
 // setCopier installs, upgrades or removes the copier. It only checks the copier of a Helm release.
 func (f *finisher) setCopier(ctx context.Context) error {
 	var (
@@ -95,12 +103,11 @@ func (f *finisher) setCopier(ctx context.Context) error {
 		copier calicov1.Report
 		helm   bool
 	)
-	err := f.retrier.Retry(ctx, func() error {
-		agents, err := f.core.AppsV1().DaemonSets(f.cfg.Namespace).Get(ctx, agentName, metav1.GetOptions{})
+	err := f.retrier.Retry(ctx, func() (err error) {
+		helm, err = f.installedByHelm(ctx)
 		if err != nil {
 			return err
 		}
-		helm = agents.Annotations["meta.helm.sh/release-name"] != ""
 		if c, err = f.installed(ctx); err == nil {
 			copier, err = calicov1.ReadReport(ctx, f.core, f.cfg.Namespace)
 		}
@@ -114,7 +121,9 @@ func (f *finisher) setCopier(ctx context.Context) error {
 	case helm:
 	case f.keepV1:
 		f.printf("Installing %s, which copies the objects of %s.", calicov1.Name, convert.Stored)
-		err = f.apply(ctx, objects)
+		if err = f.grantSecrets(ctx, objects); err == nil {
+			err = f.apply(ctx, objects)
+		}
 	default:
 		err = f.remove(ctx, objects)
 	}

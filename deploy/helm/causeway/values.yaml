@@ -114,6 +114,7 @@ takeover:
 # controller's logLevel, nodeSelector, tolerations and resources. It starts when takeover.enabled is false.
 calicoV1:
   enabled: false
-  # Lets the copier read all Secrets, to find Helm's releases. Otherwise each copy of a release's object stays after the
-  # deletion of its original, and is reported.
-  readHelmReleases: true
+  # The namespaces that store Helm releases with such objects. The copier may read their Secrets. Without that right, the copy
+  # of an object that a release drops stays, and is reported.
+  helmNamespaces: []
+  readHelmReleases: false # true lets the copier read the Secrets of all namespaces instead

@@ -11,15 +11,11 @@ import (
 	"io"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
@@ -37,7 +33,7 @@ func (p pair) foundRelease(ctx context.Context, original, have *unstructured.Uns
 	if id.Name == "" || calicov1.RecordOf(have).Release == id.String() {
 		return id.String(), nil
 	}
-	revision, err := p.newestRevision(ctx, id)
+	revision, err := id.NewestRevision(ctx, p.client.Metadata)
 	switch {
 	case revision != nil:
 		return id.String(), nil
@@ -50,7 +46,7 @@ func (p pair) foundRelease(ctx context.Context, original, have *unstructured.Uns
 // readRelease reads the release of a copy. Helm stores a revision before it changes an object.
 func (p pair) readRelease(ctx context.Context, have *unstructured.Unstructured) (calicov1.Release, error) {
 	id := calicov1.ReleaseOf(have)
-	revision, err := p.newestRevision(ctx, id)
+	revision, err := id.NewestRevision(ctx, p.client.Metadata)
 	release := calicov1.Release{Name: id.String(), Forbidden: apierrors.IsForbidden(err), Found: revision != nil}
 	if release.Forbidden {
 		return release, nil
@@ -66,30 +62,6 @@ func (p pair) readRelease(ctx context.Context, have *unstructured.Unstructured) 
 		return release, fmt.Errorf("its copy stays until the Helm release in the Secret %s/%s can be read: %w", revision.Namespace, revision.Name, err)
 	}
 	return release, nil
-}
-
-// newestRevision returns the metadata of a release's newest Secret, or nil (Helm's pkg/storage/driver/secrets.go).
-func (p pair) newestRevision(ctx context.Context, id calicov1.ReleaseID) (*metav1.PartialObjectMetadata, error) {
-	selector, invalid := labels.ValidatedSelectorFromSet(labels.Set{"owner": "helm", "name": id.Name})
-	for _, namespace := range id.Storage {
-		if invalid != nil || len(validation.IsDNS1123Label(namespace)) > 0 {
-			continue // Helm has not written these annotations
-		}
-		secrets := p.client.Metadata.Resource(corev1.SchemeGroupVersion.WithResource("secrets")).Namespace(namespace)
-		list, err := secrets.List(ctx, metav1.ListOptions{LabelSelector: selector.String()})
-		if err != nil {
-			return nil, fmt.Errorf("find the Helm release %s: %w", id, err)
-		}
-		if len(list.Items) > 0 {
-			return new(slices.MaxFunc(list.Items, func(a, b metav1.PartialObjectMetadata) int { return cmp.Compare(versionOf(a), versionOf(b)) })), nil
-		}
-	}
-	return nil, nil
-}
-
-func versionOf(secret metav1.PartialObjectMetadata) int {
-	version, _ := strconv.Atoi(secret.Labels["version"]) // an invalid one is the oldest
-	return version
 }
 
 // findObject returns the definition of a copy in projectcalico.org/v3, or nil. data is a revision: base64 of gzip of JSON.

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
-	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -298,7 +296,7 @@ func testHelmWithoutCopier(t *testing.T) {
 // testHelmAdoption moves policies to projectcalico.org/v3 in another release. Helm's install writes them, and its upgrade does not.
 func testHelmAdoption(t *testing.T) {
 	first := newRelease(newCluster(t), helm3)
-	second := newRelease(first.cluster, helm3)
+	second := new(*first)
 	second.release = "second"
 	must(t, first.upgrade(policy(stored, "installed", denyAll)))
 	first.apply(policy(stored, "upgraded", denyAll))
@@ -340,6 +338,7 @@ func testHelmStorage(t *testing.T) {
 	})
 	t.Run("namespace of a HelmRelease", func(t *testing.T) {
 		r := install(t, "web, labels: {helm.toolkit.fluxcd.io/namespace: kube-public}")
+		r.grantSecrets("kube-public")
 		r.stop()
 		must(t, r.upgrade(policy(own, "web", denyAll)))
 		secrets := r.Core.CoreV1().Secrets
@@ -363,29 +362,33 @@ func testHelmStorage(t *testing.T) {
 	})
 	t.Run("no rights", func(t *testing.T) {
 		r := install(t, "web")
-		defer r.withdrawSecrets()()
+		r.withdrawSecrets(r.namespace)
 		must(t, r.command("uninstall", "app"))
+		r.remedy(r.awaitDoubt("web", "no right to read Secrets"), "delete")
+		r.await(policies, "web", missing)
+	})
+	t.Run("no rights in the namespace of a HelmRelease", func(t *testing.T) {
+		r := install(t, "web, labels: {helm.toolkit.fluxcd.io/namespace: kube-node-lease}")
+		must(t, r.upgrade(""))
 		r.remedy(r.awaitDoubt("web", "no right to read Secrets"), "delete")
 		r.await(policies, "web", missing)
 	})
 }
 
-// withdrawSecrets has the effect of the chart's value calicoV1.readHelmReleases=false.
-func (c *cluster) withdrawSecrets() (undo func()) {
-	ctx, roles := c.t.Context(), c.Core.RbacV1().ClusterRoles()
-	role, err := roles.Get(ctx, calicov1.Name, metav1.GetOptions{})
-	must(c.t, err)
-	role.ResourceVersion = ""
-	set := func(role *rbacv1.ClusterRole, forbidden bool) {
-		_, err := roles.Update(ctx, role, metav1.UpdateOptions{})
-		must(c.t, err)
-		wait.Until(c.t, "the role has changed", func() bool {
-			_, err := c.asCopier().Core.CoreV1().Secrets(c.namespace).List(ctx, metav1.ListOptions{})
-			return apierrors.IsForbidden(err) == forbidden
-		})
-	}
-	reduced := role.DeepCopy()
-	reduced.Rules = slices.DeleteFunc(reduced.Rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Resources, "secrets") })
-	set(reduced, true)
-	return func() { set(role, false) }
+// grantSecrets runs the command of docs/reference/calico-v1.md.
+func (c *cluster) grantSecrets(namespace string) {
+	must(c.t, c.kubectl("", "-n", namespace, "create", "rolebinding", calicov1.HelmRole, "--clusterrole", calicov1.HelmRole, "--serviceaccount", "kube-system:"+calicov1.Name))
+	c.awaitSecrets(namespace, true)
+}
+
+func (c *cluster) withdrawSecrets(namespace string) {
+	must(c.t, c.Core.RbacV1().RoleBindings(namespace).Delete(c.t.Context(), calicov1.HelmRole, metav1.DeleteOptions{}))
+	c.awaitSecrets(namespace, false)
+}
+
+func (c *cluster) awaitSecrets(namespace string, readable bool) {
+	wait.Until(c.t, "the copier's rights have changed", func() bool {
+		_, err := c.asCopier().Core.CoreV1().Secrets(namespace).List(c.t.Context(), metav1.ListOptions{})
+		return apierrors.IsForbidden(err) != readable
+	})
 }

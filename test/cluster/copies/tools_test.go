@@ -57,7 +57,7 @@ type helmRelease struct {
 	version int // of the last chart
 }
 
-// newRelease skips the test if that version of Helm is missing.
+// newRelease lets the copier read the Secrets of the namespace. It skips the test if that version of Helm is missing.
 func newRelease(c *cluster, tool tool) *helmRelease {
 	for _, program := range []string{os.Getenv("CAUSEWAY_HELM3"), defaultHelm} {
 		if program == "" {
@@ -66,6 +66,7 @@ func newRelease(c *cluster, tool tool) *helmRelease {
 		version, err := exec.Command(program, "version", "--short").Output()
 		must(c.t, err)
 		if strings.HasPrefix(string(version), fmt.Sprintf("v%d.", tool.helm)) {
+			c.grantSecrets(c.namespace)
 			return &helmRelease{cluster: c, tool: tool, program: program, release: "app"}
 		}
 	}

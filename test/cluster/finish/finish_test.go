@@ -231,7 +231,9 @@ func TestFinish(t *testing.T) {
 		}
 	})
 
+	c.addReleases()
 	must(t, c.finish("", true, true))
+	c.printed("read the Secrets of these namespaces only, to find Helm's releases: default\n")
 	c.withoutCalicoNode(func() {
 		if err := c.finish("no longer exists", true, true); !errors.Is(err, context.Canceled) {
 			t.Errorf("finish has not noticed the missing DaemonSet: %v", err)
@@ -266,6 +268,7 @@ func TestFinish(t *testing.T) {
 	c.checkOriginals()
 	c.checkBadOriginals()
 	c.checkHelm()
+	c.checkSecrets()
 	stopCopier = c.checkPools(stopCopier)
 	stopCopier()
 	c.checkStoppedCopier()

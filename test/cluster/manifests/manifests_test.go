@@ -454,3 +454,27 @@ func TestChart(t *testing.T) {
 		}
 	}
 }
+
+// TestCopierSecrets lists the roles and bindings by which the copier reads Secrets.
+func TestCopierSecrets(t *testing.T) {
+	for values, want := range map[string]string{
+		"":                                 "[]",
+		",calicoV1.helmNamespaces={a,b}":   "[RoleBinding a/causeway-controller-v1-helm RoleBinding b/causeway-controller-v1-helm]",
+		",calicoV1.readHelmReleases=true":  "[ClusterRoleBinding /causeway-controller-v1]",
+		",calicoV1.readHelmReleases=false": "[]",
+	} {
+		out, err := template(t, "--show-only", "templates/calicov1.yaml", "--set", "calicoV1.enabled=true"+values)
+		must(t, err)
+		all := objects(t, out)
+		var bindings []string
+		for _, key := range slices.Sorted(maps.Keys(all)) {
+			ref, _ := all[key]["roleRef"].(map[string]any)
+			if strings.Contains(fmt.Sprint(all[fmt.Sprintf("%s /%s", ref["kind"], ref["name"])]), "secrets") {
+				bindings = append(bindings, key)
+			}
+		}
+		if fmt.Sprint(bindings) != want {
+			t.Errorf("%q: got %v, want %s", values, bindings, want)
+		}
+	}
+}

@@ -27,6 +27,9 @@ spec:
   template:
     metadata:
       labels: {{ $labels }}
+      {{- with .Values.calicoV1.helmNamespaces }}
+      annotations: {causeway-net.github.io/helm-namespaces: {{ join "," . | quote }}} # a restart finds the releases that exist
+      {{- end }}
     spec:
       serviceAccountName: {{ $name }}
       priorityClassName: system-cluster-critical
@@ -96,10 +99,31 @@ rules:
     resources: [tier.{{ join ", tier." $tiered }}]
     verbs: [create, update, delete]
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [get, create]}
-  {{- if dig "readHelmReleases" true .Values.calicoV1 }}
-  # Helm's client-side apply moves an object to projectcalico.org/v3 without writing it. Only the release's Secret shows that.
+  {{- if .Values.calicoV1.readHelmReleases }}
   - {apiGroups: [""], resources: [secrets], verbs: [get, list]}
   {{- end }}
+---
+# Helm's client-side apply moves an object to projectcalico.org/v3 without writing it. Only the release's Secret shows that.
+# This role has no effect until a RoleBinding grants it in the namespace of such a release.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-helm
+  labels: {{ $labels }}
+rules:
+  - {apiGroups: [""], resources: [secrets], verbs: [get, list]}
+{{- range .Values.calicoV1.helmNamespaces }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-helm
+  namespace: {{ quote . }}
+  labels: {{ $labels }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}-helm}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.Release.Namespace }}}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
