@@ -26,7 +26,13 @@ func (s fieldSet) labels() fieldSet      { return s["f:metadata"]["f:labels"] }
 func (s fieldSet) annotations() fieldSet { return s["f:metadata"]["f:annotations"] }
 func (s fieldSet) has(name string) bool  { return s["f:"+name] != nil }
 func (s fieldSet) hasSpec() bool         { return s.has("spec") }
-func (s fieldSet) isBackup() bool        { return s.annotations().has(takeover.CopyBackupAnnotation) }
+
+// isDump reports whether an applied file is a saved copy: a backup, or the output of `kubectl get`. No copy has the marks
+// of Argo CD and Flux, so a file with these is in a repository.
+func (s fieldSet) isDump() bool {
+	inRepository := s.annotations().has(argoTracking) || s.labels().has(fluxLabel)
+	return s.annotations().has(takeover.CopyBackupAnnotation) || s.annotations().has(recordAnnotation) && !inRepository
+}
 
 // names returns the names of the fields at the top of the set.
 func (s fieldSet) names() (names []string) {
@@ -114,15 +120,15 @@ func applies(o *unstructured.Unstructured) (sets []fieldSet) {
 }
 
 // appliedFile returns the fields that files of projectcalico.org/v3 define. applied is also set after an apply that does
-// not define the object: one without a spec, or one of an exported copy. A backup does not count.
+// not define the object: one without a spec, or one with some marks of a copy. A dump does not count.
 func appliedFile(o *unstructured.Unstructured) (file fieldSet, applied bool) {
 	file = fieldSet{}
 	for _, s := range applies(o) {
-		if s.isBackup() {
+		if s.isDump() {
 			continue
 		}
 		applied = true
-		if s.hasSpec() && !s.annotations().has(recordAnnotation) {
+		if s.hasSpec() && !slices.ContainsFunc(marks, s.annotations().has) {
 			file.add(s)
 		}
 	}
@@ -132,9 +138,9 @@ func appliedFile(o *unstructured.Unstructured) (file fieldSet, applied bool) {
 // dropApplied removes the records of the files with a spec. It is called when the original has replaced their values.
 func dropApplied(o *unstructured.Unstructured) { dropApplies(o, fieldSet.hasSpec) }
 
-// dropBackup removes the traces of a restore.
-func dropBackup(o *unstructured.Unstructured) {
-	dropApplies(o, fieldSet.isBackup)
+// dropDumps removes the traces of a restore. The copier's next write of the record would make a dump look like a file.
+func dropDumps(o *unstructured.Unstructured) {
+	dropApplies(o, fieldSet.isDump)
 	o.SetAnnotations(replace(o.GetAnnotations(), []string{takeover.CopyBackupAnnotation}))
 }
 

@@ -101,7 +101,7 @@ func Desired(original, have *unstructured.Unstructured, crd types.UID, release s
 	maps.DeleteFunc(last.Overridden, func(field string, value any) bool { return !Equal(value, specOf(from)[field]) })
 
 	out := have.DeepCopy()
-	dropBackup(out)
+	dropDumps(out)
 	file, applied := appliedFile(out)
 	setSpec(out, from, last.Overridden)
 	// A file can change labels while it moves, such as a chart's version. They stay until the original's change.

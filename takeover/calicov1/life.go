@@ -47,6 +47,7 @@ func WithoutOriginal(o *unstructured.Unstructured, crd types.UID, release Releas
 		o.SetAnnotations(replace(o.GetAnnotations(), marks))
 		return o, ""
 	}
+	dropDumps(o)
 	r.Doubt = string(doubt)
 	r.CRD = "" // release ef5fdc6 then keeps the object too
 	o.SetAnnotations(replace(o.GetAnnotations(), []string{originalAnnotation}, map[string]string{recordAnnotation: encode(r)}))

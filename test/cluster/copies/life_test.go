@@ -49,10 +49,9 @@ func testOldCopies(t *testing.T) {
 		c.await(policies, name, state)
 	}
 
-	t.Log("A backup of that release looks like a file that was exported from the copy.")
+	t.Log("A backup of that release is a dump of the copy.")
 	c.awaitLink(policies, "restored")
 	c.remove(stored, policies, "restored")
-	c.remedy(c.awaitDoubt("restored", "also written"), "delete")
 	c.await(policies, "restored", missing)
 
 	t.Log("A file can change a label of which the old copier was the manager.")

@@ -69,6 +69,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {
 	t.Run("stored by ef5fdc6", testOldCopies)
 	t.Run("both files", testBothFiles)
 	t.Run("restore", testRestore)
+	t.Run("dumps", testDumps)
 	t.Run("flux", testFlux)
 	t.Run("finalizers", testFinalizers)
 	t.Run("namespace", testNamespace)

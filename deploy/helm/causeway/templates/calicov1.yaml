@@ -208,6 +208,11 @@ spec:
       messageExpression: |-
         'Causeway copies this object from ' + variables.original
         + '; change that original. To move it to projectcalico.org/v3, apply it there unchanged, and then delete the original'
+    # The apply of an older dump would erase each record of the file, and the copy would be deleted with its original.
+    - expression: |-
+        request.operation != 'UPDATE' || !variables.marks[?'causeway-net.github.io/calico-v1-record'].orValue('').contains('"shared":true')
+        || object.metadata.?annotations[?'causeway-net.github.io/calico-v1-record'].orValue('"shared":true').contains('"shared":true')
+      message: this object was also written in projectcalico.org/v3 since it was saved; omit it from the dump
 ---
 # Warns about the deletions that causeway-calico-v1-copies permits.
 apiVersion: admissionregistration.k8s.io/v1
