@@ -4,10 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
@@ -19,7 +22,7 @@ const (
 	ProblemsAnnotation = "causeway-net.github.io/problems"
 	// RenewInterval is the longest time between two writes of the Lease.
 	RenewInterval = 10 * time.Second
-	// expiry allows for 30 s of clock skew.
+	// expiry allows for 30 s of clock skew between API servers.
 	expiry = RenewInterval + 35*time.Second
 )
 
@@ -40,16 +43,51 @@ func ReadReport(ctx context.Context, core kubernetes.Interface, namespace string
 	if admin.IgnoreNotFound(err) != nil {
 		return r, err
 	}
-	if err != nil || lease.Spec.RenewTime == nil || time.Since(lease.Spec.RenewTime.Time) > expiry {
+	if err == nil && lease.Spec.RenewTime != nil {
+		now, err := serverTime(ctx, core)
+		if err != nil {
+			return r, err
+		}
+		r.Running = now.Sub(renewedAt(lease)) <= expiry
+	}
+	if !r.Running {
 		r.Problems = []model.Problem{{
 			Object:  model.Object{Kind: "Deployment", Namespace: namespace, Name: Name},
 			Message: fmt.Sprintf("it does not renew its Lease, so changes in %s have no effect; see `kubectl -n %s logs deployment/%s`", convert.Stored, namespace, Name),
 		}}
 		return r, nil
 	}
-	r.Running = true
 	if err := json.Unmarshal([]byte(lease.Annotations[ProblemsAnnotation]), &r.Problems); err != nil {
 		return r, fmt.Errorf("read the annotation %s of Lease %s/%s: %w", ProblemsAnnotation, namespace, Name, err)
 	}
 	return r, nil
+}
+
+// renewedAt returns the API server's time of the copier's last write. spec.renewTime is from the clock of the copier's node.
+func renewedAt(lease *coordinationv1.Lease) time.Time {
+	for _, f := range lease.ManagedFields {
+		if f.Manager == Name && f.Time != nil {
+			return f.Time.Time
+		}
+	}
+	return lease.Spec.RenewTime.Time
+}
+
+// serverTime returns the time in the header Date of the API server. Each user may read /version.
+func serverTime(ctx context.Context, core kubernetes.Interface) (time.Time, error) {
+	client := core.Discovery().RESTClient().(*rest.RESTClient)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, client.Get().AbsPath("/version").URL().String(), nil)
+	if err != nil {
+		return time.Time{}, err
+	}
+	response, err := client.Client.Do(request)
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer response.Body.Close()
+	now, err := http.ParseTime(response.Header.Get("Date"))
+	if err != nil {
+		return time.Now(), nil // a proxy has removed the header
+	}
+	return now, nil
 }

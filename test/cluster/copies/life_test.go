@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -390,4 +391,22 @@ func (c *cluster) awaitSecrets(namespace string, readable bool) {
 		_, err := c.asCopier().Core.CoreV1().Secrets(namespace).List(c.t.Context(), metav1.ListOptions{})
 		return apierrors.IsForbidden(err) != readable
 	})
+}
+
+// testLease checks that the API server dates each renewal of the Lease. calicov1.ReadReport depends on that.
+func testLease(t *testing.T) {
+	c := newCluster(t)
+	c.stop()
+	renew := func(at time.Time) *metav1.Time {
+		lease, err := c.Core.CoordinationV1().Leases("kube-system").Patch(t.Context(), calicov1.Name, types.ApplyPatchType, fmt.Appendf(nil,
+			`{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {annotations: {%s: '[]'}}, spec: {renewTime: '%s'}}`,
+			calicov1.ProblemsAnnotation, at.UTC().Format(metav1.RFC3339Micro)), metav1.PatchOptions{FieldManager: calicov1.Name})
+		must(t, err)
+		return lease.ManagedFields[0].Time
+	}
+	first := renew(time.Now().Add(-time.Hour))
+	wait.Until(t, "a renewal has a later time", func() bool { return first.Before(renew(time.Now().Add(-time.Hour))) })
+	if report, err := calicov1.ReadReport(t.Context(), c.Core, "kube-system"); err != nil || !report.Running {
+		t.Errorf("a copier whose clock is late: %+v, %v", report, err)
+	}
 }

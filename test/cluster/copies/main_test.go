@@ -70,6 +70,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {
 	t.Run("both files", testBothFiles)
 	t.Run("restore", testRestore)
 	t.Run("dumps", testDumps)
+	t.Run("lease", testLease)
 	t.Run("flux", testFlux)
 	t.Run("finalizers", testFinalizers)
 	t.Run("namespace", testNamespace)
