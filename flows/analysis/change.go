@@ -25,10 +25,20 @@ type Change struct {
 	Release release.Owner
 	// FieldManager forces a server-side apply. By default each object is applied in the same way as before.
 	FieldManager string
+	// Replace writes each object as `kubectl replace` does.
+	Replace bool
 	// DryRun has the API server's results for objects of Apply. The others are merged by package release.
 	DryRun map[model.Object]file.Manifest
 	// Staged also enforces the cluster's staged policies.
 	Staged bool
+}
+
+// Update returns the update of a live object by a manifest of Apply. previous is optional.
+func (c *Change) Update(m file.Manifest, live, previous map[string]any) *release.Update {
+	if c.Replace {
+		return release.NewReplacement(m, live)
+	}
+	return release.NewUpdate(m, live, previous, c.FieldManager)
 }
 
 // Edit is the effect of a change on one object.
@@ -199,7 +209,7 @@ func (e *editor) apply(m, previous file.Manifest, change Change) error {
 	// An object of crd.projectcalico.org/v1 defines its whole copy, except for a configuration.
 	replaces := m.Stored != nil && !strings.HasSuffix(m.Key.Kind, "Configuration")
 	if live != nil && !e.standalone && !replaces {
-		update := release.NewUpdate(m, live, previous.Content, change.FieldManager)
+		update := change.Update(m, live, previous.Content)
 		if update.ChangesSharedPort() {
 			e.sharedPorts = append(e.sharedPorts, m.Key.String())
 		}

@@ -44,10 +44,10 @@ func (e *evaluator) review(out *Outcome, change Change) {
 		egress, _ := spec["egress"].([]any)
 		was, _ := before.byKey[m.Key].(model.Policy)
 		otherTypes := !was.ForIngress || was.ForEgress != (len(egress) > 0)
-		if was.ID.Kind == model.PolicyKubernetes && !e.cluster.Standalone && spec["policyTypes"] == nil && otherTypes {
+		if was.ID.Kind == model.PolicyKubernetes && !e.cluster.Standalone && spec["policyTypes"] == nil && otherTypes && !change.Replace {
 			const text = "%s has no policyTypes, so an update may keep the present ones; add them"
 			// The result of a client-side apply is certain with its earlier manifest, and that of a server-side apply with a dry run.
-			update := release.NewUpdate(m, live[m.Key].Content, previous[m.Key].Content, change.FieldManager)
+			update := change.Update(m, live[m.Key].Content, previous[m.Key].Content)
 			_, tried := change.DryRun[m.Key]
 			certain := update.Original != nil || update.Manager != "" && tried
 			if certain || slices.Contains(out.Edits, Edit{Object: m.Key, Action: Unchanged}) {

@@ -36,7 +36,7 @@ func DryRun(ctx context.Context, client dynamic.Interface, change *analysis.Chan
 		if release.RoleOf(m) == release.None || m.Key.Kind == "Job" || m.Key.Kind == release.Pod {
 			continue
 		}
-		result, err := dryRun(ctx, client, m, previous[m.Key], change.FieldManager)
+		result, err := dryRun(ctx, client, m, previous[m.Key], change)
 		switch {
 		case err == nil:
 			change.DryRun[m.Key] = result
@@ -58,7 +58,7 @@ func lacksRights(err error) bool {
 // isDenial reports whether a webhook has refused a request without a reason.
 func isDenial(err error) bool { return strings.Contains(err.Error(), "denied the request") }
 
-func dryRun(ctx context.Context, client dynamic.Interface, m, previous file.Manifest, fieldManager string) (file.Manifest, error) {
+func dryRun(ctx context.Context, client dynamic.Interface, m, previous file.Manifest, change *analysis.Change) (file.Manifest, error) {
 	written := m
 	if m.Stored != nil {
 		written.Content, previous.Content = m.Stored, previous.Stored
@@ -75,7 +75,7 @@ func dryRun(ctx context.Context, client dynamic.Interface, m, previous file.Mani
 		o.SetResourceVersion("")
 		stored, err = objects.Create(ctx, o, metav1.CreateOptions{DryRun: dryRunAll})
 	case err == nil:
-		stored, err = update(ctx, objects, release.NewUpdate(written, stored.Object, previous.Content, fieldManager))
+		stored, err = update(ctx, objects, change.Update(written, stored.Object, previous.Content))
 	}
 	if err != nil {
 		return m, err

@@ -201,3 +201,30 @@ func TestNodeLocalDNS(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 }
+
+// TestReplace previews a Namespace without the label that a policy needs. Only `kubectl replace` removes that label.
+func TestReplace(t *testing.T) {
+	const objects = `{apiVersion: v1, kind: Namespace, metadata: {name: ops%[1]s}}
+---
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db, namespace: shop%[1]s}, spec: {podSelector: {matchLabels: {app: db}},
+  policyTypes: [Ingress], ingress: [{from: [{namespaceSelector: {matchExpressions: [{key: %s, operator: Exists}]}}]}]}}`
+	written, saved := fmt.Sprintf(objects, "", "team"), fmt.Sprintf(objects, ", resourceVersion: '7'", "team")
+	for _, c := range []struct {
+		stdin, flags string
+		code         int
+		warning      string
+	}{
+		{written, "", 0, "`kubectl replace` would also remove the label team of Namespace ops"},
+		{written, "--replace", ExitDenied, ""},
+		{written, "--replace=false", 0, ""},
+		{saved, "", ExitDenied, "`kubectl apply` would keep the label team of Namespace ops"},
+		{saved, "--replace=false", 0, ""},
+		{saved, "--field-manager gitops", 0, ""},
+		{fmt.Sprintf(objects, "", "kubernetes.io/metadata.name"), "", 0, ""}, // no flow depends on the label
+	} {
+		out, log, code := run(c.stdin, "preview -f - "+c.flags)
+		if code != c.code || !strings.Contains(out, c.warning) || strings.Contains(out, "--replace") != (c.warning != "") {
+			t.Errorf("%q: exit code %d, want %d and the warning %q:\n%s%s", c.flags, code, c.code, c.warning, out, log)
+		}
+	}
+}

@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/flows/analysis"
 	"github.com/causeway-net/causeway/flows/query"
+	"github.com/causeway-net/causeway/flows/release"
+	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
@@ -40,11 +43,13 @@ because an agent did not answer or a flow is uncertain.`,
 	f.StringSliceVar(&p.previous, "previous", nil, "`file` or directory with the earlier version of -f; its objects that -f lacks are deleted; repeatable")
 	f.StringVar(&p.change.Release.Name, "release", "", "`name` of the Helm release, Flux Kustomization or Argo CD Application that -f replaces; its objects that -f lacks are deleted")
 	f.StringVar(&p.change.FieldManager, "field-manager", "", "apply on the server's side as this `manager` (default: in the way that each object was applied last)")
+	f.BoolVar(&p.change.Replace, "replace", false, "write the objects as kubectl replace does (default: only if all are output of kubectl get)")
 	f.BoolVar(&p.strict, "fail-on-gaps", false, "also exit with 4 if there are warnings, or times without records")
 	f.BoolVar(&p.change.Staged, "staged", false, "evaluate the cluster's staged policies as if they were enforced")
 	f.BoolVarP(&p.files.recursive, "recursive", "R", false, "also read subdirectories")
 	f.StringVarP(&p.files.namespace, "namespace", "n", "", "namespace of the Helm release, and of objects that have none (default: the context's, or \"default\" with --from)")
 	cmd.MarkFlagsOneRequired("filename", "delete", "staged")
+	cmd.MarkFlagsMutuallyExclusive("replace", "field-manager")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		o, err := p.run(cmd)
 		if err != nil {
@@ -69,23 +74,43 @@ func (p *previewer) run(cmd *cobra.Command) (*analysis.Outcome, error) {
 	if err := p.readChange(cmd, e.Cluster); err != nil {
 		return nil, err
 	}
-	var refusals []string
-	if p.in.clients != nil {
-		ctx, cancel := context.WithTimeout(cmd.Context(), objectsTimeout)
-		defer cancel()
-		if refusals, err = DryRun(ctx, p.in.clients.Dynamic, &p.change); err != nil {
-			return nil, err
-		}
+	// These flags describe an apply.
+	applies := p.change.Release.Name != "" || p.change.FieldManager != "" || len(p.previous) > 0
+	guessed := !applies && !cmd.Flags().Changed("replace") && len(p.change.Apply) > 0
+	if guessed {
+		p.change.Replace = !slices.ContainsFunc(p.change.Apply, func(m file.Manifest) bool { return !release.IsSaved(m) })
+	}
+	refusals, err := p.dryRun(cmd.Context(), &p.change)
+	if err != nil {
+		return nil, err
 	}
 	o, err := analysis.Preview(e.Report, e.Cluster, p.change)
 	if err != nil {
 		return nil, err
 	}
 	o.Missing = append(o.Missing, refusals...)
+	if guessed {
+		other := p.change
+		other.Replace = !other.Replace
+		if _, err := p.dryRun(cmd.Context(), &other); err != nil {
+			return nil, err
+		}
+		o.CompareMethod(e.Report, e.Cluster, p.change, other)
+	}
 	if len(p.files.skipped) > 0 {
 		o.Warnings = append(o.Warnings, "subdirectories are read only with --recursive: "+plural.List(p.files.skipped, maxListed))
 	}
 	return o, nil
+}
+
+// dryRun is DryRun, if the input is a cluster.
+func (p *previewer) dryRun(ctx context.Context, change *analysis.Change) (refusals []string, err error) {
+	if p.in.clients == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, objectsTimeout)
+	defer cancel()
+	return DryRun(ctx, p.in.clients.Dynamic, change)
 }
 
 func (p *previewer) readChange(cmd *cobra.Command, c *analysis.Cluster) (err error) {

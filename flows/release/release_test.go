@@ -66,3 +66,13 @@ func TestReduceOmitsConfidentialFields(t *testing.T) {
 		}
 	}
 }
+
+func TestLost(t *testing.T) {
+	before := object(t, `{metadata: {labels: {a: '1', b: '', kubernetes.io/metadata.name: x}},
+spec: {selector: {app: a, track: b}, ports: [{port: 1}, {port: 2}], rules: [{a: 1, b: 1}], order: 1}}`)
+	after := object(t, "{metadata: {labels: {a: '2'}}, spec: {selector: {app: a}, ports: [{port: 1}], rules: [{a: 1}], order: 2}}")
+	labels, fields := Lost(before, after)
+	if got := strings.Join(append(labels, fields...), " "); got != "b .spec.ports .spec.rules[].b .spec.selector.track" {
+		t.Errorf("got %s", got)
+	}
+}
