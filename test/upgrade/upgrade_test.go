@@ -18,7 +18,7 @@ import (
 
 const root = "../.."
 
-var releases = []string{"3af8cfb", "0035af7", "d06be91", "ef5fdc6", "1930301"}
+var releases = []string{"3af8cfb", "0035af7", "d06be91", "ef5fdc6", "1930301", "13187ef6"}
 
 // binVar names the directory of the old release's binaries. It is set in the process of a lab.
 const binVar = "UPGRADE_TEST_RELEASE"
