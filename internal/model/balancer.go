@@ -40,12 +40,12 @@ type Forwarding struct {
 	SourceRanges []netip.Prefix
 	// Affinity is the timeout of sessionAffinity ClientIP, or 0.
 	Affinity time.Duration
-	// SCTP is set if the Service also has a port of that protocol.
-	SCTP bool
 	// Topology names the setting with which kube-proxy prefers near endpoints, or is empty.
 	Topology string
 	// Hints is set if an endpoint has topology hints. kube-proxy also follows them without that setting.
 	Hints bool
+	// SCTP is set if the Service also has a port of that protocol.
+	SCTP bool
 }
 
 // ServicePort is one port of a Service.
