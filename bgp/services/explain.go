@@ -133,7 +133,11 @@ func (a *Announcer) explain(id model.ServiceID) (routes []model.ServiceRoute, ra
 			routes[j].Nodes = append(routes[j].Nodes, n.Name) // snap.Nodes is sorted
 		}
 	}
-	for _, addr := range s.ProxiedIPs {
+	var proxied []netip.Addr
+	if s.ProxiedIPs != nil {
+		proxied = *s.ProxiedIPs
+	}
+	for _, addr := range proxied {
 		r := model.ServiceRoute{Address: addr, Why: "its status entry has ipMode: Proxy, so the service proxy does not handle it; only its load balancer does"}
 		for i := range a.snap.Nodes {
 			r.Nodes = append(r.Nodes, a.snap.Nodes[i].Name)

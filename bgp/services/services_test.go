@@ -292,6 +292,6 @@ func TestExplain(t *testing.T) {
 	if r := n.Explain(s.ID); r[0].Why != "it is advertised as part of the range 10.96.0.0/12" {
 		t.Errorf("%+v", r)
 	}
-	n.Set(s.ID, &model.Service{ID: s.ID, ProxiedIPs: addrs("192.0.2.8")})
+	n.Set(s.ID, &model.Service{ID: s.ID, ProxiedIPs: new(addrs("192.0.2.8"))})
 	expectReason("ipMode: Proxy")
 }

@@ -97,16 +97,17 @@ type Steering struct {
 type Service struct {
 	ID                                       ServiceID
 	ClusterIPs, ExternalIPs, LoadBalancerIPs []netip.Addr
-	// ProxiedIPs are the LoadBalancer addresses with ipMode Proxy. They are never advertised.
-	ProxiedIPs []netip.Addr
+	// ProxiedIPs are the LoadBalancer addresses with ipMode Proxy, which are never advertised. It is nil without one.
+	// The pointer keeps each Service in a smaller size class.
+	ProxiedIPs *[]netip.Addr
 	// Local is externalTrafficPolicy Local. Only nodes with an endpoint accept external traffic.
 	Local bool
 	// InternalLocal is internalTrafficPolicy Local. Only nodes with an endpoint accept packets for the cluster IPs.
 	InternalLocal bool
-	// ProxyName is the label service.kubernetes.io/service-proxy-name, or nil. kube-proxy ignores a Service that has it.
-	ProxyName *string
 	// HealthPort is healthCheckNodePort, on which the service proxy reports whether this node has endpoints, or 0.
 	HealthPort uint16
+	// ProxyName is the label service.kubernetes.io/service-proxy-name, or nil. kube-proxy ignores a Service that has it.
+	ProxyName *string
 	RouteAttributes
 	Steering
 	// Problems are those of the annotations of Steering. A snapshot from Kubernetes has no problems of Services.

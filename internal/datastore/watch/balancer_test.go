@@ -73,7 +73,7 @@ ports: [{name: http, port: 80}, {name: dns, port: 53, protocol: UDP}, {name: s, 
 		s.Set(Check(fromYAML[discoveryv1.EndpointSlice](t, slice, i, content), opt))
 	}
 	const want = "{[{{http 6 80} [{[{a 1 1} {b 0 0} {c 1 0}] [10.0.0.3:9090]} {[] []}]} " +
-		"{{dns 17 53} [{[{a 0 1} {b 0 0}] [10.0.0.1:5353]} {[] []}]}] [10.0.0.0/8] 3h0m0s true  false}"
+		"{{dns 17 53} [{[{a 0 1} {b 0 0}] [10.0.0.1:5353]} {[] []}]}] [10.0.0.0/8] 3h0m0s  false true}"
 	if fmt.Sprint(*got) != want {
 		t.Errorf(" got %v\nwant %s", *got, want)
 	}

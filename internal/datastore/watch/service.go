@@ -129,7 +129,9 @@ func (c *checker) service(s *corev1.Service) any {
 	}
 	if s.Spec.Type == corev1.ServiceTypeLoadBalancer {
 		out.LoadBalancerIPs = c.addresses(".status.loadBalancer.ingress", balanced)
-		out.ProxiedIPs = c.addresses(".status.loadBalancer.ingress", proxied)
+		if len(proxied) > 0 {
+			out.ProxiedIPs = new(c.addresses(".status.loadBalancer.ingress", proxied))
+		}
 	}
 	if len(out.LoadBalancerIPs)+len(out.ExternalIPs) > 0 {
 		out.Forwarding = c.forwarding(s)

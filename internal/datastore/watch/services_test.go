@@ -125,7 +125,7 @@ func TestProxied(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, LoadBalancerIP: "192.0.2.8"},
 		Status: corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: "192.0.2.8", IPMode: &proxied}}}},
 	}
-	if s, ok := Check(o, Options{Node: "n1"}).value.(model.Service); !ok || len(s.LoadBalancerIPs) > 0 || len(s.ProxiedIPs) != 1 {
+	if s, ok := Check(o, Options{Node: "n1"}).value.(model.Service); !ok || len(s.LoadBalancerIPs) > 0 || s.ProxiedIPs == nil || len(*s.ProxiedIPs) != 1 {
 		t.Errorf("%+v", s)
 	}
 }
