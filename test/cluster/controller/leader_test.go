@@ -34,7 +34,7 @@ func TestTwoReplicas(t *testing.T) {
 	first := c.replica(long)
 	c.ready(first)
 	c.service("one")
-	c.shows("one", "10.5.0.0")
+	c.shows("one", "10.5.0.1")
 	second := c.replica(long)
 	c.ready(second)
 	if err := second.Live(); err != nil {
@@ -47,8 +47,8 @@ func TestTwoReplicas(t *testing.T) {
 		t.Errorf("the lease is held by %q (%v) after its holder ended", id, err)
 	}
 	c.service("two")
-	c.shows("two", "10.5.0.1")
-	c.holders(map[string]string{"10.5.0.0": "one", "10.5.0.1": "two"})
+	c.shows("two", "10.5.0.2")
+	c.holders(map[string]string{"10.5.0.1": "one", "10.5.0.2": "two"})
 }
 
 // TestServerRestart stops the API server under a leader: nothing is lost or freed, and what
@@ -61,7 +61,7 @@ func TestServerRestart(t *testing.T) {
 	r := c.replica()
 	c.ready(r)
 	c.service("one")
-	c.shows("one", "10.5.0.0")
+	c.shows("one", "10.5.0.1")
 	server.StopAPI()
 	// Long enough for the lease to be lost.
 	c.until(func() error {
@@ -76,7 +76,7 @@ func TestServerRestart(t *testing.T) {
 	<-timer.C
 	c.must(server.StartAPI())
 	c.service("two")
-	c.shows("two", "10.5.0.1")
+	c.shows("two", "10.5.0.2")
 	c.ready(r)
 	c.must(c.says("10.244.0.0/29", "a: 0=p"))
 	c.deleteNode("a")
