@@ -45,6 +45,13 @@ func (l *lab) signal(s syscall.Signal) {
 	}
 }
 
+// reportedStall returns the duration of the stall in the node's status, or 0.
+func (l *lab) reportedStall() time.Duration {
+	_, text, _ := strings.Cut(l.node.Glance().Error, "has not responded for ")
+	stall, _ := time.ParseDuration(text) // 0 without a report
+	return stall
+}
+
 // TestSpeakerStallsAtRestart stops a restarted speaker for longer than pace.gate, pace.window and callTimeout. No route
 // may be lost.
 func TestSpeakerStallsAtRestart(t *testing.T) {
@@ -61,7 +68,7 @@ func TestSpeakerStallsAtRestart(t *testing.T) {
 	l.kill()
 	l.eventually("peers are added again", func() bool { return strings.Count(l.log.String(), "peer added") >= 4 })
 	l.signal(syscall.SIGSTOP)
-	l.eventually("the stall is reported", func() bool { return strings.Contains(l.node.Glance().Error, "has not responded for 12s") })
+	l.eventually("the stall is reported", func() bool { return l.reportedStall() >= 12*time.Second })
 	l.signal(syscall.SIGCONT)
 	l.eventually("sync", func() bool { return l.routes.syncs() == 2 && l.node.Glance().Error == "" })
 	x.over("10.244.2.0/26")
