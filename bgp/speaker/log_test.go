@@ -59,7 +59,7 @@ func TestFatalLeavesEvidence(t *testing.T) {
 // TestFloodIsBounded checks that a flood of lines is limited, hides no other peer's warning, and is counted at its end.
 func TestFloodIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var out bytes.Buffer
+		var out lockedBuffer // a timer writes the last line of a burst
 		l := newLog(&out, slog.LevelInfo)
 		for i := range 10000 {
 			l.Warn("received notification", log.Fields{"Topic": "Peer", "Key": "10.0.0.1", "Code": i})
