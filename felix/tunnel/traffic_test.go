@@ -78,7 +78,8 @@ func (p pair) tunnelBetween(t *testing.T, k model.Tunnel) {
 				}
 			})
 		}
-		n.ip(fmt.Sprintf("%s addr add %s/%d dev lo", family, podAddrs[k][i], bits))
+		// A route cannot have a tentative address as its source.
+		n.ip(fmt.Sprintf("%s addr add %s/%d dev lo nodad", family, podAddrs[k][i], bits))
 		n.ip(fmt.Sprintf("%s route add %s/%d via %s dev %s onlink src %s", family, podAddrs[k][1-i], bits, via, k.Device(), podAddrs[k][i]))
 	}
 }
