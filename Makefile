@@ -20,6 +20,7 @@ VM_PACKAGES := qemu-system-x86 kmod
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
 .PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address test-machines test-metallb
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
+.PHONY: test-slow test-timing test-random test-fuzz
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
 all: build
@@ -42,15 +43,33 @@ demo: deps build plugins
 
 # The packages are installed while the programs compile.
 prepare-test:
-	@deploy/scripts/deps $(PACKAGES) chromium & $(MAKE) --no-print-directory build plugins; built=$$?; wait $$! && exit $$built
+	@deploy/scripts/deps $(PACKAGES) & $(MAKE) --no-print-directory build plugins; built=$$?; wait $$! && exit $$built
 
-## test: run all tests that need no Kubernetes
+## test: run the quick tests, which are deterministic and need no Kubernetes (CONTRIBUTING.md)
 test: prepare-test
-	deploy/scripts/test
+	deploy/scripts/test quick $(ARGS)
+
+## test-slow: run the deterministic tests that take longer, and the seeds of test/seeds.txt
+test-slow: prepare-test
+	@deploy/scripts/deps chromium
+	deploy/scripts/test slow $(ARGS)
+	deploy/scripts/test seeds
+
+## test-timing: run the tests of loss, BFD and load, one lab at a time; needs an idle machine
+test-timing: prepare-test kubernetes-api
+	deploy/scripts/test timing $(ARGS)
+
+## test-random: run the random tests with a new seed
+test-random: prepare-test kubernetes-api
+	deploy/scripts/test random $(ARGS)
+
+## test-fuzz: fuzz the parsers beyond their corpus
+test-fuzz: prepare-test
+	deploy/scripts/test fuzz
 
 ## race: run the unit tests with the race detector; ARGS=./ipam for some packages
 race: prepare-test
-	deploy/scripts/test --race $(ARGS)
+	deploy/scripts/test race $(ARGS)
 
 ## lint: run gofmt and go vet on all files, and golangci-lint on the files that are newer than the first release
 lint:
@@ -83,7 +102,7 @@ cluster-down:
 
 ## test-api: run the tests that need an API server, but no cluster
 test-api: deps build plugins kubernetes-api
-	deploy/scripts/test-cluster api
+	deploy/scripts/test api $(ARGS)
 
 ## test-smoke: install the Helm chart on the test cluster, and test pods, Services, a policy and the removal
 test-smoke: deps build plugins kubernetes-nodes image

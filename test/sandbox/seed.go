@@ -2,19 +2,19 @@ package sandbox
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strconv"
 )
 
-// seedVar fixes the result of Seed. deploy/scripts/repeat-if-paused sets it, so that a repeat has the same seed.
+// seedVar sets the result of Seed. `make test-random` and `make test-timing` draw a new value for each run.
 const seedVar = "CAUSEWAY_TEST_SEED"
 
-// Seed returns the seed for a random test that uses a lab. The test must print it.
+// Seed returns the seed for a random test, which is 1 by default. The test must print it.
+// With "Random" in its name, the test also runs with a new seed in `make test-random`.
 func Seed() uint64 {
 	text := os.Getenv(seedVar)
 	if text == "" {
-		return rand.Uint64N(1e9) + 1
+		return 1
 	}
 	seed, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || seed == 0 {
