@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func prefixes(ss ...string) []netip.Prefix {
@@ -63,10 +64,12 @@ func TestOutgoingNAT(t *testing.T) {
 	}
 }
 
-// TestAggregate compares random prefixes of a /24 with the set of their addresses: it is the
+// TestAggregateRandomPrefixes compares random prefixes of a /24 with the set of their addresses: it is the
 // same set, and no prefix can be joined with its sibling or is in another.
-func TestAggregate(t *testing.T) {
-	random := rand.New(rand.NewPCG(3, 4))
+func TestAggregateRandomPrefixes(t *testing.T) {
+	seed := sandbox.Seed()
+	t.Logf("seed %d", seed)
+	random := rand.New(rand.NewPCG(seed, 4))
 	for range 2000 {
 		var in []netip.Prefix
 		for range random.IntN(40) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // three nodes: b shares a's subnets, c shares neither, d has no address.
@@ -498,9 +499,10 @@ func randomSnapshot(r *rand.Rand) *model.Snapshot {
 	return s
 }
 
-// TestOverlayIsTheRule compares random clusters with the naive model.
-func TestOverlayIsTheRule(t *testing.T) {
-	seed := rand.Uint64()
+// TestRandomOverlayIsTheRule compares random clusters with the naive model.
+func TestRandomOverlayIsTheRule(t *testing.T) {
+	seed := sandbox.Seed()
+	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for step := range 2000 {
 		s := randomSnapshot(r)
