@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
@@ -384,6 +385,7 @@ func (n *node) start() *agent {
 }
 
 // idle polls until the agent has done all it can for want, or is dead; which it reports.
+// It must be called in a synctest bubble, so its timeout is simulated time.
 func (a *agent) idle(want *dataplane.Overlay, waiting string) (alive bool) {
 	a.t.Helper()
 	var s Status
@@ -400,7 +402,8 @@ func (a *agent) idle(want *dataplane.Overlay, waiting string) (alive bool) {
 		a.Overlay.mu.Unlock()
 		return there && (s.Waiting == "" || waiting != "" && len(s.Waiting) >= len(waiting) && s.Waiting[:len(waiting)] == waiting)
 	}
-	if !(sandbox.Wait{Timeout: 10 * time.Second, Interval: 200 * time.Microsecond}).Reached(idleOrDead) {
+	synctest.Wait()
+	if !(sandbox.Wait{Timeout: 10 * time.Second}).Reached(idleOrDead) {
 		a.t.Fatalf("not idle: %+v\n%s", s, a.story())
 	}
 	a.life.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
@@ -17,9 +18,9 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestAgentDown changes the encapsulation under traffic while the agent of c is down. The agent
+// TestAgentDown_Timing changes the encapsulation under traffic while the agent of c is down. The agent
 // of b restarts in the middle of each change. No packet may be lost.
-func TestAgentDown(t *testing.T) {
+func TestAgentDown_Timing(t *testing.T) {
 	t.Parallel()
 	r := newRacks(t, 0)
 	off, vxlan := r.snapshot(never, never, never), r.snapshot(never, always, always)
@@ -132,36 +133,37 @@ func TestFromTunnelToTunnel(t *testing.T) {
 		"the node never replies":             {vxlan, ipip, time.Second, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
-			n.configure = func(cfg *Config) { cfg.Probes, cfg.Timeout = others, tt.timeout }
-			others.set(tt.from, b, probe.Drained)
-			others.set(tt.to, b, probe.Active)
-			a := n.start()
-			a.tell()
-			a.Overlay.Set(snapshots[tt.from])
-			a.idle(dataplane.NewOverlay(snapshots[tt.from], "a"), "")
-			a.Overlay.Set(snapshots[tt.to])
-			if tt.old != 0 {
-				a.idle(dataplane.NewOverlay(snapshots[tt.to], "a"), "the tunnel device on c;")
-				n.mu.Lock()
-				toB, toC := n.routes[prefix("10.1.1.0/26")], n.routes[prefix("10.1.2.0/26")]
-				n.mu.Unlock()
-				if toB.Device != tt.to.Device() || toC.Device != tt.from.Device() {
-					t.Errorf("route to b %+v, to c %+v", toB, toC)
+			synctest.Test(t, func(t *testing.T) {
+				n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+				n.configure = func(cfg *Config) { cfg.Probes, cfg.Timeout = others, tt.timeout }
+				others.set(tt.from, b, probe.Drained)
+				others.set(tt.to, b, probe.Active)
+				a := n.start()
+				a.tell()
+				a.Overlay.Set(snapshots[tt.from])
+				a.idle(dataplane.NewOverlay(snapshots[tt.from], "a"), "")
+				a.Overlay.Set(snapshots[tt.to])
+				if tt.old != 0 {
+					a.idle(dataplane.NewOverlay(snapshots[tt.to], "a"), "the tunnel device on c;")
+					n.mu.Lock()
+					toB, toC := n.routes[prefix("10.1.1.0/26")], n.routes[prefix("10.1.2.0/26")]
+					n.mu.Unlock()
+					if toB.Device != tt.to.Device() || toC.Device != tt.from.Device() {
+						t.Errorf("route to b %+v, to c %+v", toB, toC)
+					}
+					others.mu.Lock()
+					if s := others.sent[remoteEnd{tt.from, c}]; s != probe.Draining {
+						t.Errorf("state sent to c for the old tunnel: %d, want Draining", s)
+					}
+					others.mu.Unlock()
+					others.set(tt.from, c, tt.old)
 				}
-				others.mu.Lock()
-				if s := others.sent[remoteEnd{tt.from, c}]; s != probe.Draining {
-					t.Errorf("state sent to c for the old tunnel: %d, want Draining", s)
+				if tt.next != 0 {
+					others.set(tt.to, c, tt.next)
 				}
-				others.mu.Unlock()
-				others.set(tt.from, c, tt.old)
-			}
-			if tt.next != 0 {
-				others.set(tt.to, c, tt.next)
-			}
-			a.idle(dataplane.NewOverlay(snapshots[tt.to], "a"), "")
-			n.check("after the change", snapshots[tt.to])
+				a.idle(dataplane.NewOverlay(snapshots[tt.to], "a"), "")
+				n.check("after the change", snapshots[tt.to])
+			})
 		})
 	}
 }
@@ -169,51 +171,55 @@ func TestFromTunnelToTunnel(t *testing.T) {
 // TestOffAndOnBeforeSync switches VXLAN off and on again before BGP has delivered any route. The
 // routes through the tunnel are the only ones, so they must stay although no node replies.
 func TestOffAndOnBeforeSync(t *testing.T) {
-	n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
-	n.configure = func(cfg *Config) { cfg.Probes = others }
-	on, off := cluster(never, always), cluster(never, never)
-	off.Pools[1].VXLANMode = never
-	partial := cluster(never, always)
-	partial.BlocksKnown, partial.Blocks = false, partial.Blocks[:1]
-	a := n.start()
-	for _, step := range []struct {
-		snap    *model.Snapshot
-		waiting string
-	}{{on, ""}, {off, "the route table"}, {partial, "the blocks"}, {on, "the tunnel device on"}} {
-		a.Overlay.Set(step.snap)
-		a.idle(dataplane.NewOverlay(step.snap, "a"), step.waiting)
-		n.mu.Lock()
-		hop := n.routes[prefix("10.1.2.0/26")]
-		n.mu.Unlock()
-		if hop.Device != model.TunnelVXLAN4.Device() {
-			t.Fatalf("while waiting for %q, the route to c is %+v", step.waiting, hop)
+	synctest.Test(t, func(t *testing.T) {
+		n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+		n.configure = func(cfg *Config) { cfg.Probes = others }
+		on, off := cluster(never, always), cluster(never, never)
+		off.Pools[1].VXLANMode = never
+		partial := cluster(never, always)
+		partial.BlocksKnown, partial.Blocks = false, partial.Blocks[:1]
+		a := n.start()
+		for _, step := range []struct {
+			snap    *model.Snapshot
+			waiting string
+		}{{on, ""}, {off, "the route table"}, {partial, "the blocks"}, {on, "the tunnel device on"}} {
+			a.Overlay.Set(step.snap)
+			a.idle(dataplane.NewOverlay(step.snap, "a"), step.waiting)
+			n.mu.Lock()
+			hop := n.routes[prefix("10.1.2.0/26")]
+			n.mu.Unlock()
+			if hop.Device != model.TunnelVXLAN4.Device() {
+				t.Fatalf("while waiting for %q, the route to c is %+v", step.waiting, hop)
+			}
 		}
-	}
+	})
 }
 
 // TestNewTunnelAfterRestart starts an agent after VXLAN was switched on. Node c has its device but no address yet.
 func TestNewTunnelAfterRestart(t *testing.T) {
-	const vxlan = model.TunnelVXLAN4
-	b, c := addr("192.0.2.2"), addr("198.51.100.3")
-	n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
-	n.configure = func(cfg *Config) { cfg.Probes, cfg.Restarted = others, true }
-	others.set(vxlan, b, probe.Active)
-	others.set(vxlan, c, probe.Draining)
-	snap := cluster(never, always)
-	snap.Pools[1].VXLANMode = never
-	a := n.start()
-	a.tell()
-	a.Overlay.Set(snap)
-	a.idle(dataplane.NewOverlay(snap, "a"), "the tunnel device on c;")
-	n.mu.Lock()
-	toB, toC := n.routes[prefix("10.1.1.0/26")], n.routes[prefix("10.1.2.0/26")]
-	n.mu.Unlock()
-	if toB.Device != vxlan.Device() || toC.Device == vxlan.Device() {
-		t.Errorf("route to b %+v, to c %+v", toB, toC)
-	}
-	others.set(vxlan, c, probe.Active)
-	a.idle(dataplane.NewOverlay(snap, "a"), "")
-	n.check("after c has its address", snap)
+	synctest.Test(t, func(t *testing.T) {
+		const vxlan = model.TunnelVXLAN4
+		b, c := addr("192.0.2.2"), addr("198.51.100.3")
+		n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+		n.configure = func(cfg *Config) { cfg.Probes, cfg.Restarted = others, true }
+		others.set(vxlan, b, probe.Active)
+		others.set(vxlan, c, probe.Draining)
+		snap := cluster(never, always)
+		snap.Pools[1].VXLANMode = never
+		a := n.start()
+		a.tell()
+		a.Overlay.Set(snap)
+		a.idle(dataplane.NewOverlay(snap, "a"), "the tunnel device on c;")
+		n.mu.Lock()
+		toB, toC := n.routes[prefix("10.1.1.0/26")], n.routes[prefix("10.1.2.0/26")]
+		n.mu.Unlock()
+		if toB.Device != vxlan.Device() || toC.Device == vxlan.Device() {
+			t.Errorf("route to b %+v, to c %+v", toB, toC)
+		}
+		others.set(vxlan, c, probe.Active)
+		a.idle(dataplane.NewOverlay(snap, "a"), "")
+		n.check("after c has its address", snap)
+	})
 }
 
 // TestNotActiveWithoutAddress checks that a node does not report Active for a device without an address, which would

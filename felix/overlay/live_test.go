@@ -76,8 +76,39 @@ func (r *racks) live(changes []change, families int, most time.Duration) (worst 
 	return worst
 }
 
-// TestLiveVXLAN changes the mode of an IPv4 and an IPv6 pool under traffic, there and back.
-func TestLiveVXLAN(t *testing.T) {
+// TestVXLANOnAndOff has the real route table, devices and probes. It checks the paths after each change, and not the loss
+// during it.
+func TestVXLANOnAndOff(t *testing.T) {
+	t.Parallel()
+	r := newRacks(t, 1)
+	off, on := r.snapshot(never, never, never), r.snapshot(never, always, always)
+	for i := range r.nodes {
+		r.start(i, off)
+	}
+	r.idle(off)
+	a := r.nodes[0]
+	r.set(on)
+	r.idle(on)
+	for family, want := range []string{"vxlan.calico", "vxlan-v6.calico"} {
+		r.send(0, 2, family).Stop()
+		if got := a.device(family, 2); got != want || a.sentBy(want) < 50 {
+			t.Errorf("packets take %s, and %s has sent %d", got, want, a.sentBy(want))
+		}
+	}
+	r.set(off)
+	r.idle(off)
+	for family := range 2 {
+		r.send(2, 0, family).Stop()
+	}
+	for _, c := range r.nodes {
+		if left := c.leftOver(); left != "" {
+			t.Errorf("left over on %s:\n%s", c.name, left)
+		}
+	}
+}
+
+// TestLiveVXLAN_Timing changes the mode of an IPv4 and an IPv6 pool under traffic, there and back.
+func TestLiveVXLAN_Timing(t *testing.T) {
 	t.Parallel()
 	changes := []change{
 		{"Never", never, never, "up0", "up0", "up0", "up0"},
@@ -94,9 +125,9 @@ func TestLiveVXLAN(t *testing.T) {
 	}
 }
 
-// TestLiveIPIP is the same with IPIP, and from IPIP to VXLAN and back. A kernel without ipip
+// TestLiveIPIP_Timing is the same with IPIP, and from IPIP to VXLAN and back. A kernel without ipip
 // holds what stood and says so; the rest runs in the virtual machine (make test-vm).
-func TestLiveIPIP(t *testing.T) {
+func TestLiveIPIP_Timing(t *testing.T) {
 	t.Parallel()
 	if !kernelHasIPIP(t, newNetNS(t)) {
 		testNoIPIP(t)
@@ -151,9 +182,9 @@ func testNoIPIP(t *testing.T) {
 	}
 }
 
-// TestRestart stops the agents of all nodes in the middle of each change and starts others
+// TestRestart_Timing stops the agents of all nodes in the middle of each change and starts others
 // with what is wanted then: all ends as it should, and no flow is lost on the way (I3, I5).
-func TestRestart(t *testing.T) {
+func TestRestart_Timing(t *testing.T) {
 	t.Parallel()
 	r := newRacks(t, 0)
 	mode := map[model.EncapMode]*model.Snapshot{never: r.snapshot(never, never, never), cross: r.snapshot(never, cross, cross), always: r.snapshot(never, always, always)}

@@ -3,6 +3,7 @@ package overlay
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
@@ -42,39 +43,40 @@ func TestResumeBehindRouter(t *testing.T) {
 		"new device, c is silent": {false, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
-			restarted := false
-			n.configure = func(cfg *Config) { cfg.Probes, cfg.Restarted, cfg.KernelRoutes = others, restarted, n.kernelRoutes }
-			for p := range n.learned {
-				n.learned[p] = router
-			}
-			others.set(vxlan, b, probe.Active)
-			others.set(vxlan, c, tt.state)
-			after := cluster(never, always)
-			after.Pools[1].VXLANMode = never
-			partial := *after
-			partial.Blocks, partial.BlocksKnown = nil, false
-			a := n.start()
-			apply := func(snap *model.Snapshot) {
-				a.Overlay.Set(snap)
-				a.idle(dataplane.NewOverlay(snap, "a"), "the tunnel device on c;")
-			}
-			a.tell()
-			if apply(cluster(never, never)); tt.inherited {
-				apply(after)
-			}
-			a.stop()
-			restarted = true
-			a = n.start()
-			apply(&partial)
-			due := time.Now().Add(tt.delay)
-			sandbox.Until(t, "passes without the blocks", func() bool { a.loop.Poke(); return time.Now().After(due) })
-			if apply(after); n.routeTo(blockOfC) != router {
-				t.Fatalf("the route to c is %+v before c has confirmed", n.routeTo(blockOfC))
-			}
-			others.set(vxlan, c, probe.Active)
-			sandbox.Until(t, "the route to c uses the tunnel", func() bool { return n.routeTo(blockOfC).Device == vxlan.Device() })
+			synctest.Test(t, func(t *testing.T) {
+				n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+				restarted := false
+				n.configure = func(cfg *Config) { cfg.Probes, cfg.Restarted, cfg.KernelRoutes = others, restarted, n.kernelRoutes }
+				for p := range n.learned {
+					n.learned[p] = router
+				}
+				others.set(vxlan, b, probe.Active)
+				others.set(vxlan, c, tt.state)
+				after := cluster(never, always)
+				after.Pools[1].VXLANMode = never
+				partial := *after
+				partial.Blocks, partial.BlocksKnown = nil, false
+				a := n.start()
+				apply := func(snap *model.Snapshot) {
+					a.Overlay.Set(snap)
+					a.idle(dataplane.NewOverlay(snap, "a"), "the tunnel device on c;")
+				}
+				a.tell()
+				if apply(cluster(never, never)); tt.inherited {
+					apply(after)
+				}
+				a.stop()
+				restarted = true
+				a = n.start()
+				apply(&partial)
+				due := time.Now().Add(tt.delay)
+				sandbox.Until(t, "passes without the blocks", func() bool { a.loop.Poke(); return time.Now().After(due) })
+				if apply(after); n.routeTo(blockOfC) != router {
+					t.Fatalf("the route to c is %+v before c has confirmed", n.routeTo(blockOfC))
+				}
+				others.set(vxlan, c, probe.Active)
+				sandbox.Until(t, "the route to c uses the tunnel", func() bool { return n.routeTo(blockOfC).Device == vxlan.Device() })
+			})
 		})
 	}
 }
@@ -93,54 +95,55 @@ func TestInheritedDevice(t *testing.T) {
 		"c is silent":                        {never, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
-			restarted := false
-			n.configure = func(cfg *Config) { cfg.Probes, cfg.Restarted, cfg.KernelRoutes = others, restarted, n.kernelRoutes }
-			before, after := cluster(tt.ipip, never), cluster(never, always)
-			after.Pools[1].VXLANMode = never
-			want := dataplane.NewOverlay(after, "a")
-			others.set(vxlan, b, probe.Active)
-			others.set(vxlan, c, tt.state)
-			others.set(model.TunnelIPIP, b, probe.Drained)
-			a := n.start()
-			a.tell()
-			a.Overlay.Set(before)
-			a.idle(dataplane.NewOverlay(before, "a"), "")
-			old := n.routeTo(blockOfC)
-			a.Overlay.Set(after)
-			a.idle(want, "the tunnel device on c;")
-			restart := func() {
-				a.stop()
-				restarted = true
-				a = n.start()
+			synctest.Test(t, func(t *testing.T) {
+				n, others := newNode(t), &remotes{states: map[remoteEnd]probe.State{}, sent: map[remoteEnd]probe.State{}}
+				restarted := false
+				n.configure = func(cfg *Config) { cfg.Probes, cfg.Restarted, cfg.KernelRoutes = others, restarted, n.kernelRoutes }
+				before, after := cluster(tt.ipip, never), cluster(never, always)
+				after.Pools[1].VXLANMode = never
+				want := dataplane.NewOverlay(after, "a")
+				others.set(vxlan, b, probe.Active)
+				others.set(vxlan, c, tt.state)
+				others.set(model.TunnelIPIP, b, probe.Drained)
+				a := n.start()
+				a.tell()
+				a.Overlay.Set(before)
+				a.idle(dataplane.NewOverlay(before, "a"), "")
+				old := n.routeTo(blockOfC)
 				a.Overlay.Set(after)
-			}
-
-			restart()
-			if tt.state == 0 {
-				a.idle(want, "the other nodes' devices")
-			} else {
 				a.idle(want, "the tunnel device on c;")
-			}
-			a.tell()
-			if got := n.routeTo(blockOfC); got != old {
-				t.Fatalf("BGP's route to c is %+v, want %+v", got, old)
-			}
-			a.idle(want, "the tunnel device on c;")
-			if got := n.routeTo(blockOfC); got != old {
-				t.Fatalf("the route to c is %+v, want %+v", got, old)
-			}
-			others.set(vxlan, c, probe.Active)
-			others.set(model.TunnelIPIP, c, probe.Drained)
-			a.idle(want, "")
-			n.check("after c has confirmed", after)
+				restart := func() {
+					a.stop()
+					restarted = true
+					a = n.start()
+					a.Overlay.Set(after)
+				}
 
-			others.set(vxlan, c, probe.Draining) // as a restarted agent reports until IPAM has its address
-			restart()
-			a.idle(want, "")
-			a.tell()
-			n.check("after a restart with the tunnel in use", after)
+				restart()
+				if tt.state == 0 {
+					a.idle(want, "the other nodes' devices")
+				} else {
+					a.idle(want, "the tunnel device on c;")
+				}
+				a.tell()
+				if got := n.routeTo(blockOfC); got != old {
+					t.Fatalf("BGP's route to c is %+v, want %+v", got, old)
+				}
+				a.idle(want, "the tunnel device on c;")
+				if got := n.routeTo(blockOfC); got != old {
+					t.Fatalf("the route to c is %+v, want %+v", got, old)
+				}
+				others.set(vxlan, c, probe.Active)
+				others.set(model.TunnelIPIP, c, probe.Drained)
+				a.idle(want, "")
+				n.check("after c has confirmed", after)
+
+				others.set(vxlan, c, probe.Draining) // as a restarted agent reports until IPAM has its address
+				restart()
+				a.idle(want, "")
+				a.tell()
+				n.check("after a restart with the tunnel in use", after)
+			})
 		})
 	}
 }
@@ -170,21 +173,23 @@ func TestKernelRoutes(t *testing.T) {
 // TestAddressChangedBeforeStart starts an agent after a peer's tunnel address has changed. The old neighbour must stay
 // until no route uses it.
 func TestAddressChangedBeforeStart(t *testing.T) {
-	n, before, after := newNode(t), cluster(never, always), cluster(never, always)
-	after.Nodes[2].Tunnels[model.TunnelVXLAN4].Addr = addr("10.1.2.7")
-	for _, snap := range []*model.Snapshot{before, after} {
-		a := n.start()
-		a.Overlay.Set(snap)
-		want := dataplane.NewOverlay(snap, "a")
-		a.idle(want, "")
-		a.tell()
-		sandbox.Until(t, "the old peers are removed", func() bool {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			return len(n.devices[model.TunnelVXLAN4]) == 2
-		})
-		a.idle(want, "")
-		n.check("after the start", snap)
-		a.stop()
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n, before, after := newNode(t), cluster(never, always), cluster(never, always)
+		after.Nodes[2].Tunnels[model.TunnelVXLAN4].Addr = addr("10.1.2.7")
+		for _, snap := range []*model.Snapshot{before, after} {
+			a := n.start()
+			a.Overlay.Set(snap)
+			want := dataplane.NewOverlay(snap, "a")
+			a.idle(want, "")
+			a.tell()
+			sandbox.Until(t, "the old peers are removed", func() bool {
+				n.mu.Lock()
+				defer n.mu.Unlock()
+				return len(n.devices[model.TunnelVXLAN4]) == 2
+			})
+			a.idle(want, "")
+			n.check("after the start", snap)
+			a.stop()
+		}
+	})
 }
