@@ -33,7 +33,7 @@ func TestReversePathDrops(t *testing.T) {
 		lab.Run(t, "sysctl", "-w", "net.ipv4.conf.all.rp_filter="+step.mode)
 		for range step.intervals {
 			packet := trace.Packet{Src: sender, Dst: host, In: step.link, Protocol: model.ProtocolUDP, SrcPort: 1000, DstPort: 2000}
-			_, err := lab.Await([]trace.Packet{packet}, []bool{step.mode == "2" || step.link == "eth0"})
+			_, err := lab.Fire([]trace.Packet{packet})
 			kerneltest.Must(t, err, lab.Within(func() error { drops.sample(); return nil }))
 		}
 		if text := strings.Join(drops.warnings(), "\n"); strings.Contains(text, "rp_filter=1 on eth0, eth1") != step.want {

@@ -8,9 +8,9 @@ import (
 	"net/netip"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -175,7 +175,7 @@ func guarded(t *testing.T, ns string, b iptables.Backend) site {
 func (s site) set(t *testing.T, v4, v6 vocabulary.EncapGuard) {
 	t.Helper()
 	s.guard.Set(v4, v6)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := s.guard.Wait(ctx); err != nil {
 		t.Fatal(err)
@@ -190,7 +190,7 @@ func forge(t *testing.T, ns, kind string, from, to netip.Addr) {
 		if kind == "ipip" {
 			return sendIPIP(from, to)
 		}
-		d := net.Dialer{Timeout: time.Second, LocalAddr: net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
+		d := net.Dialer{LocalAddr: net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
 		c, err := d.Dial("udp", netip.AddrPortFrom(to, 4789).String())
 		if err != nil {
 			return err
@@ -230,12 +230,15 @@ func sendIPIP(from, to netip.Addr) error {
 	return unix.Sendto(fd, header(unix.IPPROTO_IPIP, from, to, inner), 0, &unix.SockaddrInet4{Addr: to.As4()})
 }
 
-// TestEncapGuardPackets sends real packets to a node and, from its pod, to others: what a
+func TestEncapGuardPackets(t *testing.T)      { encapGuardPackets(t, iptables.NFT, byNFTables) }
+func TestEncapGuardPackets_Slow(t *testing.T) { encapGuardPackets(t, iptables.Legacy) }
+
+// encapGuardPackets sends real packets to a node and, from its pod, to others: what a
 // node sent is taken, and what a stranger or a pod made up is not, above all not what
 // natOutgoing would make look like the node's. Who counts is the last hook before the
 // kernel's own tunnels, so that none of them is needed.
-func TestEncapGuardPackets(t *testing.T) {
-	for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy, byNFTables} {
+func encapGuardPackets(t *testing.T, backends ...iptables.Backend) {
+	for _, b := range backends {
 		t.Run(string(b), func(t *testing.T) {
 			t.Parallel()
 			tool := string(b) // of the test's own rules
@@ -245,7 +248,7 @@ func TestEncapGuardPackets(t *testing.T) {
 			node, pod, peer := sandbox.NetNS(t), sandbox.NetNS(t), sandbox.NetNS(t)
 			in := func(ns, command string) string {
 				t.Helper()
-				return shell(t, append([]string{"ip", "netns", "exec", ns}, strings.Fields(command)...)...)
+				return shellIn(t, ns, command)
 			}
 			for _, ns := range []string{node, peer, pod} {
 				for _, s := range []string{"net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0",
@@ -291,22 +294,20 @@ func TestEncapGuardPackets(t *testing.T) {
 				in(ns, "iptables-"+tool+" -t mangle -A INPUT -p 4 -j DROP")
 				in(ns, "iptables-"+tool+" -t mangle -A FORWARD -p udp --dport 4789")
 			}
-			taken := func(ns string, v6 bool, what string) string {
+			taken := func(ns string, v6 bool, what string) int {
 				program := map[bool]string{false: "iptables-", true: "ip6tables-"}[v6] + tool
 				for l := range strings.Lines(in(ns, program+" -t mangle -nvxL INPUT")) {
 					if f := strings.Fields(l); len(f) > 3 && strings.Contains(l, map[bool]string{true: " 4 ", false: " dpt:4789"}[what == "ipip"]) ||
 						len(f) > 3 && what == "ipip" && (f[3] == "4" || f[3] == "ipencap") {
-						return f[0]
+						n, err := strconv.Atoi(f[0])
+						if err != nil {
+							t.Fatal(err)
+						}
+						return n
 					}
 				}
 				t.Fatalf("no counter for %s in %s", what, ns)
-				return ""
-			}
-			zero := func() {
-				for _, ns := range []string{node, peer} {
-					in(ns, "iptables-"+tool+" -t mangle -Z")
-					in(ns, "ip6tables-"+tool+" -t mangle -Z")
-				}
+				return 0
 			}
 			type packet struct {
 				from, kind string
@@ -316,23 +317,20 @@ func TestEncapGuardPackets(t *testing.T) {
 			fromPeer := func(kind, src, dst string) packet { return packet{peer, kind, src, dst, node} }
 			arrives := func(p packet) bool {
 				t.Helper()
-				zero()
 				src, dst := netip.MustParseAddr(p.src), netip.MustParseAddr(p.dst)
+				before := taken(p.at, dst.Is6(), p.kind)
 				// Three packets, and then one that nobody may stop, behind which nothing is on its way.
 				for range 3 {
 					forge(t, p.from, p.kind, src, dst)
 				}
-				ping := exec.Command("ip", "netns", "exec", p.from, "ping", "-q", "-c", "1", "-W", "5", "-I", p.src, p.dst)
-				if out, err := ping.CombinedOutput(); err != nil {
-					t.Fatalf("ordinary packets from %s to %s do not pass: %v\n%s", p.src, p.dst, err, out)
-				}
-				switch n := taken(p.at, dst.Is6(), p.kind); n {
-				case "3":
+				in(p.from, "ping -nq -c 1 -W 60 -I "+p.src+" "+p.dst)
+				switch n := taken(p.at, dst.Is6(), p.kind) - before; n {
+				case 3:
 					return true
-				case "0":
+				case 0:
 					return false
 				default:
-					t.Fatalf("%s of 3 packets %+v arrived", n, p)
+					t.Fatalf("%d of 3 packets %+v arrived", n, p)
 					return false
 				}
 			}
@@ -434,7 +432,7 @@ func TestIPIPSource(t *testing.T) {
 	node, peer := sandbox.NetNS(t), sandbox.NetNS(t)
 	in := func(ns, command string) string {
 		t.Helper()
-		return shell(t, append([]string{"ip", "netns", "exec", ns}, strings.Fields(command)...)...)
+		return shellIn(t, ns, command)
 	}
 	in(node, "ip link add eth0 type veth peer eth0 netns "+peer)
 	for ns, addrs := range map[string][]string{node: {"192.0.2.1/24", "192.0.2.10/24"}, peer: {"192.0.2.2/24", "192.0.2.3/24"}} {
@@ -477,7 +475,7 @@ func TestIPIPSource(t *testing.T) {
 		} else {
 			forge(t, node, "ipip", netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr(to))
 		}
-		in(node, "ping -q -c 1 -W 10 "+to) // behind it nothing is on its way
+		in(node, "ping -q -c 1 -W 60 "+to) // behind it nothing is on its way
 		for l := range strings.Lines(in(peer, "iptables-nft -t raw -nvxL PREROUTING")) {
 			if f := strings.Fields(l); len(f) > 7 && f[0] == "1" {
 				from += f[len(f)-2]

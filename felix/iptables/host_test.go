@@ -171,14 +171,14 @@ func TestWatchIsQuiet(t *testing.T) {
 	}
 }
 
-// TestFakeIsLikeReal gives the fake and the real programs the same random commands: they
+// TestFakeIsLikeRealWithRandomCommands gives the fake and the real programs the same random commands: they
 // take and refuse the same ones, and print the same table. Where the fake is stricter by
 // design the real ones are not asked.
-func TestFakeIsLikeReal(t *testing.T) {
+func TestFakeIsLikeRealWithRandomCommands(t *testing.T) {
 	for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {
 		t.Run(string(b), func(t *testing.T) {
 			t.Parallel()
-			seed := uint64(time.Now().UnixNano())
+			seed := sandbox.Seed()
 			t.Logf("seed %d", seed)
 			rng := rand.New(rand.NewPCG(seed, 0))
 			real := realRig(t, iptables.IPv4, b)

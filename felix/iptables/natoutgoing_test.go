@@ -181,7 +181,7 @@ func TestNATOutgoingPackets(t *testing.T) {
 			node, pod, transit, far := v4.netns, sandbox.NetNS(t), sandbox.NetNS(t), sandbox.NetNS(t)
 			in := func(ns, command string) {
 				t.Helper()
-				shell(t, append([]string{"ip", "netns", "exec", ns}, strings.Fields(command)...)...)
+				shellIn(t, ns, command)
 			}
 			for _, s := range []string{"net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1"} {
 				in(node, "sysctl -qw "+s)
@@ -362,7 +362,7 @@ func call(t *testing.T, ns string, to netip.AddrPort) *caller {
 	t.Helper()
 	var c net.Conn
 	err := sandbox.Do(ns, func() (err error) {
-		c, err = net.DialTimeout("tcp", to.String(), 10*time.Second)
+		c, err = net.DialTimeout("tcp", to.String(), waitTimeout)
 		return err
 	})
 	if err != nil {
@@ -374,7 +374,7 @@ func call(t *testing.T, ns string, to netip.AddrPort) *caller {
 
 func (c *caller) ask(t *testing.T) netip.AddrPort {
 	t.Helper()
-	if err := c.conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := c.conn.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := fmt.Fprintln(c.conn, "who am I"); err != nil {

@@ -47,14 +47,20 @@ func backends(t *testing.T, f func(*testing.T, *world, iptables.Backend)) {
 	}
 }
 
-func TestPolicyScenarios(t *testing.T) {
-	for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {
-		t.Run(string(b), func(t *testing.T) {
-			kerneltest.Scenarios(t, func(t testing.TB, l *kerneltest.Lab, known ...string) kerneltest.Running {
-				return running{startPolicy(t, l, b, known...)}
-			})
-		})
+func starter(b iptables.Backend) kerneltest.Start {
+	return func(t testing.TB, l *kerneltest.Lab, known ...string) kerneltest.Running {
+		return running{startPolicy(t, l, b, known...)}
 	}
+}
+
+func TestPolicyScenarios(t *testing.T) { kerneltest.Scenarios(t, starter(iptables.NFT)) }
+
+func TestPolicyScenarios_Slow(t *testing.T) {
+	t.Run("nft", func(t *testing.T) { kerneltest.SlowScenarios(t, starter(iptables.NFT)) })
+	t.Run("legacy", func(t *testing.T) {
+		kerneltest.Scenarios(t, starter(iptables.Legacy))
+		kerneltest.SlowScenarios(t, starter(iptables.Legacy))
+	})
 }
 
 // TestPolicyHooks has table mangle looked at by packets only while a host endpoint needs it.

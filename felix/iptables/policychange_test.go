@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/iptables"
@@ -127,7 +126,7 @@ func TestPolicyHeals(t *testing.T) {
 		before := rules()
 		pass, no := w.Packet(false, 6, "pod1", "pod0", 80), w.Packet(false, 6, "pod1", "pod0", 81)
 		for _, chain := range []string{"cali-wi-cali0", "cali-wl-ingress", "cali-wl-egress", "cali-FORWARD", "FORWARD", "cali-allow"} {
-			w.Lab.Run(t, program, "-w", "10", "-F", chain)
+			w.Lab.Run(t, program, "-w", "60", "-F", chain)
 			if chain != "cali-FORWARD" && chain != "FORWARD" {
 				if got, err := w.Lab.Fire([]trace.Packet{no}); err != nil || got[0] {
 					t.Errorf("chain %s is empty: a forbidden packet arrived (%v)", chain, err)
@@ -177,7 +176,7 @@ func TestPolicyRefused(t *testing.T) {
 	w.rig = startRefusing(t, w.Lab, iptables.NFT, name)
 	w.rig.InSync()
 	w.rig.Apply(d)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := w.rig.Wait(ctx, "cali0"); err == nil || !strings.Contains(err.Error(), "refused by the test") || !strings.Contains(err.Error(), "Pod red/pod0") {
 		t.Errorf("cali0: %v", err)

@@ -7,12 +7,12 @@ import (
 	"github.com/causeway-net/causeway/felix/iptables"
 )
 
-// TestPolicyAgainstGoldenModel sends random packets through random policies in both forms of
+// TestRandomPolicies sends random packets through random policies in both forms of
 // iptables; the golden model says which must arrive.
-func TestPolicyAgainstGoldenModel(t *testing.T) {
+func TestRandomPolicies(t *testing.T) {
 	for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {
 		t.Run(string(b), func(t *testing.T) {
-			kerneltest.Differential(t, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return startPolicy(t, l, b) })
+			kerneltest.Differential(t, 1500, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return startPolicy(t, l, b) })
 		})
 	}
 }

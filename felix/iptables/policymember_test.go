@@ -31,7 +31,7 @@ func expected(i int, label string) model.PolicyEndpoint {
 func (w *world) attach(iface string) {
 	w.Helper()
 	w.Backend.Apply(w.Engine.Flush())
-	ctx, cancel := context.WithTimeout(w.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(w.Context(), waitTimeout)
 	defer cancel()
 	if err := w.Backend.Wait(ctx, iface); err != nil {
 		w.Fatal(err)
@@ -151,9 +151,12 @@ func TestPolicyWaitsForItsOwn(t *testing.T) {
 	w.Expect("they are there", "pod2 > pod0:81 no", "pod2 > pod0:80 yes")
 }
 
-// TestPolicyOpens has a pod selected and let go again under traffic: what both states allow is
+func TestPolicyOpens(t *testing.T)      { policyOpens(t, 2, 6) }
+func TestPolicyOpens_Slow(t *testing.T) { policyOpens(t, 10, 90) }
+
+// policyOpens has a pod selected and let go again under traffic: what both states allow is
 // never lost, what both forbid never passes, and after Wait the new state holds.
-func TestPolicyOpens(t *testing.T) {
+func policyOpens(t *testing.T, flips, changes int) {
 	backends(t, func(t *testing.T, w *world, b iptables.Backend) {
 		kerneltest.Must(t, w.Engine.SetEndpoint(kerneltest.Pod(0, "app=a")), w.Engine.SetEndpoint(kerneltest.Pod(1, "app=b")))
 		w.start(b)
@@ -174,54 +177,34 @@ func TestPolicyOpens(t *testing.T) {
 			}
 			w.Backend.Apply(w.Engine.Flush())
 		}
-		for v := range 10 {
+		for v := range flips {
 			flip(v)
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			kerneltest.Must(t, w.Backend.Wait(ctx, "cali0"))
 			cancel()
 			open := map[bool]string{false: "no", true: "yes"}[v%2 == 1]
 			w.Expect("after Wait", "pod1 > pod0:80 yes", "pod0 > pod1:80 yes", "pod1 > pod0:81 "+open, "pod0 > pod1:81 "+open)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		defer cancel()
-		done := make(chan int)
-		go func() {
-			v := 0
-			for ; ctx.Err() == nil; v++ {
-				flip(v)
-				if v%3 > 0 { // else the next comes before this one is there
-					_ = w.Backend.Wait(ctx, "cali0")
-				}
+		var shots []trace.Packet
+		for i := range 40 {
+			from, to := "pod1", "pod0"
+			if i/2%2 == 0 {
+				from, to = to, from
 			}
-			done <- v
-		}()
-		sent := 0
-		for ctx.Err() == nil {
-			var shots []trace.Packet
-			for i := range 40 {
-				from, to := "pod1", "pod0"
-				if i/2%2 == 0 {
-					from, to = to, from
-				}
-				p := w.Packet(i%2 == 0, 6, from, to, 80)
-				p.SrcPort = uint16(2000 + i)
-				shots = append(shots, p)
-			}
-			n := len(shots)
-			shots = append(shots, w.spoofed(0, "pod1")...)
-			want := slices.Concat(slices.Repeat([]bool{true}, n), make([]bool, len(shots)-n))
-			got, err := w.Lab.Await(shots, want)
-			if err != nil {
-				t.Fatal(err)
-			}
-			sent += len(shots)
-			for i, p := range shots {
-				if got[i] != want[i] {
-					t.Errorf("%s: arrived %v", p, got[i])
-				}
-			}
+			p := w.Packet(i%2 == 0, 6, from, to, 80)
+			p.SrcPort = uint16(2000 + i)
+			shots = append(shots, p)
 		}
-		t.Logf("%d packets during %d changes", sent, <-done)
+		want := slices.Repeat([]bool{true}, len(shots))
+		for _, p := range w.spoofed(0, "pod1") {
+			shots, want = append(shots, p), append(want, false)
+		}
+		w.ExpectDuring(changes, func(v int) {
+			flip(v)
+			if v%3 > 0 { // else the next comes before this one is there
+				_ = w.Backend.Wait(t.Context(), "cali0")
+			}
+		}, shots, want)
 	})
 }
 
@@ -236,7 +219,7 @@ func TestPolicyStaysOpen(t *testing.T) {
 	w.rig.hold(func() error { return errors.New("refused by the test") })
 	kerneltest.Must(t, w.Engine.SetPolicy(kerneltest.Global("in", "app == 'a'", policy.Ingress, kerneltest.Port(model.RuleAllow, 6, 80))))
 	w.Backend.Apply(w.Engine.Flush())
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := w.Backend.Wait(ctx, "cali0"); err == nil || !strings.Contains(err.Error(), "refused by the test") || !strings.Contains(err.Error(), "not programmed yet") {
 		t.Errorf("Wait: %v", err)
@@ -304,7 +287,7 @@ func TestPolicyRestartOpen(t *testing.T) {
 		traffic := func(ctx context.Context) {
 			t.Helper()
 			for ctx.Err() == nil {
-				got, err := w.Lab.Await(shots, slices.Repeat([]bool{true}, len(shots)))
+				got, err := w.Lab.Fire(shots)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -460,9 +443,9 @@ func TestPolicyMembersHeal(t *testing.T) {
 			heals(set)
 		}
 		// Rules and sets, all at once. The hooks go last and come with the rules.
-		w.Lab.Run(t, "sh", "-c", fmt.Sprintf(`for p in iptables-%[1]s ip6tables-%[1]s; do $p -w 10 -P FORWARD DROP; $p -w 10 -F; done
+		w.Lab.Run(t, "sh", "-c", fmt.Sprintf(`for p in iptables-%[1]s ip6tables-%[1]s; do $p -w 60 -P FORWARD DROP; $p -w 60 -F; done
 			for s in $(ipset list -n); do ipset destroy $s || ipset flush $s; done
-			for p in iptables-%[1]s ip6tables-%[1]s; do $p -w 10 -P FORWARD ACCEPT; done`, b))
+			for p in iptables-%[1]s ip6tables-%[1]s; do $p -w 60 -P FORWARD ACCEPT; done`, b))
 		poll.Eventually(t, func() string {
 			got, err := w.Lab.Fire(pass)
 			if err != nil || slices.Contains(got, false) {
@@ -493,10 +476,10 @@ func TestPolicyMembersDestroyed(t *testing.T) {
 	release := make(chan struct{})
 	w.rig.hold(func() error { <-release; return nil })
 	w.rig.bad.Store("cali40open")
-	w.Lab.Run(t, "sh", "-c", "iptables-nft -w 10 -P FORWARD DROP; iptables-nft -w 10 -F; ipset destroy cali40open")
+	w.Lab.Run(t, "sh", "-c", "iptables-nft -w 60 -P FORWARD DROP; iptables-nft -w 60 -F; ipset destroy cali40open")
 	w.rig.hold(nil)
 	close(release)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	poll.Eventually(t, func() string {
 		if err := w.Backend.Wait(ctx, "cali1"); err == nil || !strings.Contains(err.Error(), "chain cali-wl-ingress") {
@@ -506,7 +489,7 @@ func TestPolicyMembersDestroyed(t *testing.T) {
 	})
 	w.none("no set", w.Packet(false, 6, "outside", "pod0", 81), w.Packet(false, 6, "outside", "pod1", 81))
 	w.rig.bad.Store("")
-	w.Lab.Run(t, "iptables-nft", "-w", "10", "-P", "FORWARD", "ACCEPT")
+	w.Lab.Run(t, "iptables-nft", "-w", "60", "-P", "FORWARD", "ACCEPT")
 	poll.Eventually(t, func() string {
 		if err := w.Backend.Wait(ctx, "cali0", "cali1"); err != nil {
 			return err.Error()

@@ -12,9 +12,8 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// lookup walks the tree as the kernel does: it returns the chain that a packet of the
-// interface ends in, and how many rules it met.
-func lookup(t *testing.T, chains []Chain, root, iface string) (leaf string, met int) {
+// chainsByName checks that the names of the chains are unique and valid.
+func chainsByName(t *testing.T, chains []Chain) map[string]Chain {
 	t.Helper()
 	byName := map[string]Chain{}
 	for _, c := range chains {
@@ -23,6 +22,13 @@ func lookup(t *testing.T, chains []Chain, root, iface string) (leaf string, met 
 		}
 		byName[c.Name] = c
 	}
+	return byName
+}
+
+// lookup walks the tree as the kernel does: it returns the chain that a packet of the
+// interface ends in, and how many rules it met.
+func lookup(t *testing.T, byName map[string]Chain, root, iface string) (leaf string, met int) {
+	t.Helper()
 	at := root
 walk:
 	for {
@@ -52,7 +58,7 @@ func TestDispatch(t *testing.T) {
 		t.Helper()
 		slices.Sort(names)
 		names = slices.Compact(names)
-		chains := dispatch(names, "-i", "root", node, leaf)
+		chains := chainsByName(t, dispatch(names, "-i", "root", node, leaf))
 		for _, n := range names {
 			got, met := lookup(t, chains, "root", n)
 			if most = max(most, met); got != leaf(n) {
@@ -140,6 +146,58 @@ func TestPolicyRules(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("got  %q\nwant %q", got, c.want)
+		}
+	}
+}
+
+// TestPortLists checks the limit of 15 ports in a multiport match, where a range counts as two.
+func TestPortLists(t *testing.T) {
+	const fourteen = "1,2,3,4,5,6,7,8,9,10,11,12,13,14"
+	for _, want := range [][]string{
+		{fourteen + ",15"},
+		{fourteen + ",15", "16"},
+		{fourteen, "20:21"},
+		{"1,2,3,4,5,6,7,8,9,10,11,12,13,20:21", "30"},
+		{"1:2,3:4,5:6,7:8,9:10,11:12,13:14", "15:16,17:18,19:20,21:22,23:24,25:26,27:28", "29:30"},
+	} {
+		if got := portLists(parsePorts(strings.Join(want, ","))); !slices.Equal(got, want) {
+			t.Errorf("got  %q\nwant %q", got, want)
+		}
+	}
+}
+
+// parsePorts parses the notation of multiport.
+func parsePorts(list string) (out []model.PortRange) {
+	for text := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		var p model.PortRange
+		if n, _ := fmt.Sscanf(text, "%d:%d", &p.First, &p.Last); n == 1 {
+			p.Last = p.First
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// TestInvertNotPorts checks that a long list of excluded ports is replaced by exactly the remaining ports.
+func TestInvertNotPorts(t *testing.T) {
+	excluded := parsePorts("0,10:20")
+	for i := range uint16(maxNotPorts) {
+		excluded = append(excluded, model.PortRange{First: 1000 + 2*i, Last: 1000 + 2*i})
+	}
+	contains := func(ranges []model.PortRange, port int) bool {
+		return slices.ContainsFunc(ranges, func(r model.PortRange) bool { return int(r.First) <= port && port <= int(r.Last) })
+	}
+	for list, remains := range map[string]bool{"": true, "5:12,15,18:21,999:1003,65535": true, "10:20,1000": false} {
+		ports := parsePorts(list)
+		peer := policy.Peer{Ports: ports, NotPorts: excluded}
+		if got := invertNotPorts(&peer); got != remains || len(peer.NotPorts) > 0 {
+			t.Errorf("ports %q: got %t, and %d excluded ranges", list, got, len(peer.NotPorts))
+		}
+		for port := range 1 << 16 {
+			want := (list == "" || contains(ports, port)) && !contains(excluded, port)
+			if contains(peer.Ports, port) != want {
+				t.Fatalf("ports %q: port %d matches: %t, want %t", list, port, !want, want)
+			}
 		}
 	}
 }

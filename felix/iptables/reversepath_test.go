@@ -22,7 +22,7 @@ func TestReversePathPackets(t *testing.T) {
 			node, pod, fabric := v4.netns, sandbox.NetNS(t), sandbox.NetNS(t)
 			in := func(ns, command string) string {
 				t.Helper()
-				return shell(t, append([]string{"ip", "netns", "exec", ns}, strings.Fields(command)...)...)
+				return shellIn(t, ns, command)
 			}
 			for _, s := range []string{"net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0", "net.ipv6.conf.all.forwarding=1", "net.ipv6.conf.default.accept_dad=0"} {
 				in(node, "sysctl -qw "+s)
@@ -85,21 +85,22 @@ func TestReversePathPackets(t *testing.T) {
 				in(fabric, program+" -t raw -F PREROUTING")
 				in(fabric, program+" -t raw -A PREROUTING -s "+source+" -i eth0 -p "+map[bool]string{true: "icmp", false: "ipv6-icmp"}[to == "192.0.2.2"]+" -j DROP")
 				in(pod, "ip address add "+source+map[bool]string{true: "/32", false: "/128 nodad"}[to == "192.0.2.2"]+" dev lo")
-				_ = exec.Command("ip", "netns", "exec", pod, "ping", "-q", "-c", "2", "-i", "0.05", "-W", "0.1", "-I", source, to).Run()
+				_ = exec.Command("ip", "netns", "exec", pod, "ping", "-q", "-c", "1", "-W", "0.01", "-I", source, to).Run()
 				in(pod, "ip address del "+source+map[bool]string{true: "/32", false: "/128"}[to == "192.0.2.2"]+" dev lo")
+				in(pod, "ping -q -c 1 -w 60 "+to) // a barrier on the same path
 				return arrived(program, source)
 			}
 			own := func() {
 				t.Helper()
 				in(fabric, "iptables-legacy -t raw -F PREROUTING")
 				in(fabric, "ip6tables-legacy -t raw -F PREROUTING")
-				in(pod, "ping -q -c 2 -i 0.05 -w 3 192.0.2.2")
-				in(pod, "ping -q -c 2 -i 0.05 -w 3 192.0.2.1") // the node itself
+				in(pod, "ping -q -c 1 -w 60 192.0.2.2")
+				in(pod, "ping -q -c 1 -w 60 192.0.2.1") // the node itself
 				in(pod, "ip -6 neighbour flush dev eth0")
-				in(pod, "ping -q -c 2 -i 0.05 -w 3 2001:db8::2")
-				in(pod, "ping -q -c 2 -i 0.05 -w 3 "+gateway+"%eth0") // from its link-local address
+				in(pod, "ping -q -c 1 -w 60 2001:db8::2")
+				in(pod, "ping -q -c 1 -w 60 "+gateway+"%eth0") // from its link-local address
 				in(node, "ip -6 neighbour flush dev cali0123456789a")
-				in(node, "ping -q -c 2 -i 0.05 -w 3 fd00:65::2") // the node asks for the pod
+				in(node, "ping -q -c 1 -w 60 fd00:65::2") // the node asks for the pod
 			}
 			own()
 			if !spoof("iptables-legacy", "10.65.0.3", "192.0.2.2") || !spoof("ip6tables-legacy", "fd00:65::3", "2001:db8::2") {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/iptables"
@@ -37,11 +38,32 @@ type rig struct {
 	netns      string // name, or empty for the fake
 }
 
-// rigs runs a scenario on the fake and on real namespaces, both backends each.
+// The tests have their own /run/xtables.lock, so that they do not wait for those of other packages.
+func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
+
+// rigs runs a scenario on the fakes and on the kernels.
 func rigs(t *testing.T, family iptables.Family, f func(*testing.T, *rig)) {
+	fakes(t, family, f)
+	kernels(t, family, f)
+}
+
+// fakes runs a scenario on the fake of each backend, in simulated time.
+func fakes(t *testing.T, family iptables.Family, f func(*testing.T, *rig)) {
 	for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {
-		t.Run("fake-"+string(b), func(t *testing.T) { t.Parallel(); f(t, fakeRig(family, b)) })
-		t.Run(string(b), func(t *testing.T) { t.Parallel(); f(t, realRig(t, family, b)) })
+		t.Run("fake-"+string(b), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { f(t, fakeRig(family, b)) })
+		})
+	}
+}
+
+// kernels runs a scenario with each backend in a real namespace.
+func kernels(t *testing.T, family iptables.Family, f func(*testing.T, *rig)) {
+	for _, b := range []iptables.Backend{iptables.NFT, iptables.Legacy} {
+		t.Run(string(b), func(t *testing.T) {
+			t.Parallel()
+			f(t, realRig(t, family, b))
+		})
 	}
 }
 
@@ -65,6 +87,20 @@ func shell(t testing.TB, args ...string) string {
 	return string(out)
 }
 
+// shellIn runs a command in a namespace. It costs less than ip netns exec, which also creates a mount namespace.
+func shellIn(t testing.TB, ns, command string) (out string) {
+	t.Helper()
+	args := strings.Fields(command)
+	err := sandbox.Do(ns, func() (err error) {
+		out, err = sandbox.Output(args[0], args[1:]...)
+		return err
+	})
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	return out
+}
+
 func program(family iptables.Family, b iptables.Backend, suffix string) string {
 	base := "iptables"
 	if family == iptables.IPv6 {
@@ -78,7 +114,7 @@ func realRig(t testing.TB, family iptables.Family, b iptables.Backend) *rig {
 	r := &rig{family: family, backend: b, netns: ns}
 	r.kernel = &spy{Kernel: iptables.NewHost(family, b, 0).Within(sandbox.Runner(ns))}
 	r.foreign = func(script string) error {
-		cmd := exec.Command("ip", "netns", "exec", ns, program(family, b, "-restore"), "--noflush", "-w", "10")
+		cmd := exec.Command("ip", "netns", "exec", ns, program(family, b, "-restore"), "--noflush", "-w", "60")
 		cmd.Stdin = strings.NewReader(script)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
@@ -101,7 +137,7 @@ func realRig(t testing.TB, family iptables.Family, b iptables.Backend) *rig {
 		if family == iptables.IPv6 {
 			to = "::1"
 		}
-		shell(t, "ip", "netns", "exec", ns, "ping", "-q", "-c", "1", "-W", "1", to)
+		shell(t, "ip", "netns", "exec", ns, "ping", "-q", "-c", "1", "-W", "60", to)
 	}
 	r.generation = func() string { return "" }
 	if b == iptables.NFT {
@@ -185,16 +221,19 @@ func wait(t testing.TB, rec *iptables.Reconciler) {
 
 func waitErr(t testing.TB, rec *iptables.Reconciler) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), sandbox.Slow(waitTimeout))
 	defer cancel()
 	err := rec.Wait(ctx)
 	if ctx.Err() != nil {
-		t.Fatal("Wait took longer than 20 s")
+		t.Fatal("Wait has timed out")
 	}
 	return err
 }
 
-var poll = sandbox.Wait{Timeout: 10 * time.Second, Interval: 10 * time.Millisecond}
+// waitTimeout limits the wait for something that must happen.
+const waitTimeout = 2 * time.Minute
+
+var poll = sandbox.Wait{Interval: 10 * time.Millisecond}
 
 var (
 	counters = regexp.MustCompile(`(?m)^\[\d+:\d+\] | \[\d+:\d+\]$`)

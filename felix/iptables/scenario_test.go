@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/causeway-net/causeway/felix/iptables"
 )
@@ -127,74 +128,75 @@ func TestInstallAdoptAndRemove(t *testing.T) {
 	}
 }
 
-// TestHeal has somebody damage what is ours in many ways; everything comes back, and
+func TestHeal(t *testing.T)      { fakes(t, iptables.IPv4, heal) }
+func TestHeal_Slow(t *testing.T) { kernels(t, iptables.IPv4, heal) }
+
+// heal has somebody damage what is ours in many ways; everything comes back, and
 // nothing else changes.
-func TestHeal(t *testing.T) {
-	rigs(t, iptables.IPv4, func(t *testing.T, r *rig) {
-		r.must(t, foreignFilter)
-		rec, _ := r.start(t)
-		rec.Set(iptables.Filter, sample())
-		wait(t, rec)
-		good, others := r.rules(iptables.Filter), r.others(iptables.Filter)
-		markOf := func(chain string, n int) string {
-			i := 0
-			for l := range strings.Lines(counters.ReplaceAllString(r.dump(iptables.Filter), "")) {
-				if strings.HasPrefix(l, "-A "+chain+" ") {
-					if i++; i == n {
-						return anyMark.FindString(l)
-					}
+func heal(t *testing.T, r *rig) {
+	r.must(t, foreignFilter)
+	rec, _ := r.start(t)
+	rec.Set(iptables.Filter, sample())
+	wait(t, rec)
+	good, others := r.rules(iptables.Filter), r.others(iptables.Filter)
+	markOf := func(chain string, n int) string {
+		i := 0
+		for l := range strings.Lines(counters.ReplaceAllString(r.dump(iptables.Filter), "")) {
+			if strings.HasPrefix(l, "-A "+chain+" ") {
+				if i++; i == n {
+					return anyMark.FindString(l)
 				}
 			}
-			t.Fatalf("no rule %d in %s", n, chain)
-			return ""
 		}
-		ownHook := func() string {
-			for l := range strings.Lines(counters.ReplaceAllString(r.dump(iptables.Filter), "")) {
-				if strings.HasPrefix(l, "-A OUTPUT") && strings.Contains(l, "-j cali-OUTPUT") {
-					return strings.TrimPrefix(strings.TrimSpace(l), "-A OUTPUT ")
-				}
-			}
-			t.Fatal("no hook")
-			return ""
-		}
-		for _, damage := range []struct {
-			name, script string
-		}{
-			{"flush one chain", "-F cali-a"},
-			{"delete a rule", "-D cali-b 2"},
-			{"append to ours", "-A cali-a -j DROP"},
-			{"swap", "-D cali-b 1\n-A cali-b -p udp -m udp --dport 53 -j ACCEPT"},
-			{"delete the hook", "-D OUTPUT " + ownHook()},
-			{"second hook", "-A OUTPUT " + ownHook()},
-			{"hook behind others", "-D OUTPUT " + ownHook() + "\n-A OUTPUT " + ownHook()},
-			{"tampered, mark kept", "-R cali-b 1 -m comment --comment " + markOf("cali-b", 1) + " -p udp -m udp --dport 54 -j ACCEPT"},
-			{"tampered hook, mark kept", "-R OUTPUT 1 -m comment --comment " + anyMark.FindString(ownHook()) + " -p tcp -j cali-OUTPUT"},
-			{"chain deleted", "-F cali-OUTPUT\n-F cali-a\n-X cali-a"},
-			{"foreign chain with our prefix", ":cali-zz - [0:0]\n-A cali-zz -j DROP\n-I cali-a 1 -j cali-zz"},
-			{"everything flushed", "-D OUTPUT " + ownHook() + "\n-F cali-OUTPUT\n-F cali-a\n-F cali-b\n-X cali-OUTPUT\n-X cali-a\n-X cali-b"},
-		} {
-			r.must(t, "*filter\n"+damage.script+"\nCOMMIT\n")
-			poll.Eventually(t, func() string {
-				if got := r.rules(iptables.Filter); got != good {
-					return fmt.Sprintf("%s: not healed:\n%s\nwant\n%s", damage.name, got, good)
-				}
-				return ""
-			})
-			if got := r.others(iptables.Filter); got != others {
-				t.Fatalf("%s: others' rules changed to\n%s", damage.name, got)
+		t.Fatalf("no rule %d in %s", n, chain)
+		return ""
+	}
+	ownHook := func() string {
+		for l := range strings.Lines(counters.ReplaceAllString(r.dump(iptables.Filter), "")) {
+			if strings.HasPrefix(l, "-A OUTPUT") && strings.Contains(l, "-j cali-OUTPUT") {
+				return strings.TrimPrefix(strings.TrimSpace(l), "-A OUTPUT ")
 			}
 		}
-		// Somebody inserts before us: we return to the head, and they keep their rule.
-		r.must(t, "*filter\n-I OUTPUT 1 -p udp -j MINE\n-A OUTPUT -p tcp -j MINE\nCOMMIT\n")
+		t.Fatal("no hook")
+		return ""
+	}
+	for _, damage := range []struct {
+		name, script string
+	}{
+		{"flush one chain", "-F cali-a"},
+		{"delete a rule", "-D cali-b 2"},
+		{"append to ours", "-A cali-a -j DROP"},
+		{"swap", "-D cali-b 1\n-A cali-b -p udp -m udp --dport 53 -j ACCEPT"},
+		{"delete the hook", "-D OUTPUT " + ownHook()},
+		{"second hook", "-A OUTPUT " + ownHook()},
+		{"hook behind others", "-D OUTPUT " + ownHook() + "\n-A OUTPUT " + ownHook()},
+		{"tampered, mark kept", "-R cali-b 1 -m comment --comment " + markOf("cali-b", 1) + " -p udp -m udp --dport 54 -j ACCEPT"},
+		{"tampered hook, mark kept", "-R OUTPUT 1 -m comment --comment " + anyMark.FindString(ownHook()) + " -p tcp -j cali-OUTPUT"},
+		{"chain deleted", "-F cali-OUTPUT\n-F cali-a\n-X cali-a"},
+		{"foreign chain with our prefix", ":cali-zz - [0:0]\n-A cali-zz -j DROP\n-I cali-a 1 -j cali-zz"},
+		{"everything flushed", "-D OUTPUT " + ownHook() + "\n-F cali-OUTPUT\n-F cali-a\n-F cali-b\n-X cali-OUTPUT\n-X cali-a\n-X cali-b"},
+	} {
+		r.must(t, "*filter\n"+damage.script+"\nCOMMIT\n")
 		poll.Eventually(t, func() string {
-			got := r.chain(iptables.Filter, "OUTPUT")
-			if want := []string{"-j cali-OUTPUT", "-p udp -j MINE", "-j MINE", "-p tcp -j MINE", "-m mark --mark 0x10/0x10 -j ACCEPT"}; !slices.Equal(got, want) {
-				return fmt.Sprintf("OUTPUT: %q, want %q", got, want)
+			if got := r.rules(iptables.Filter); got != good {
+				return fmt.Sprintf("%s: not healed:\n%s\nwant\n%s", damage.name, got, good)
 			}
 			return ""
 		})
-		wait(t, rec)
+		if got := r.others(iptables.Filter); got != others {
+			t.Fatalf("%s: others' rules changed to\n%s", damage.name, got)
+		}
+	}
+	// Somebody inserts before us: we return to the head, and they keep their rule.
+	r.must(t, "*filter\n-I OUTPUT 1 -p udp -j MINE\n-A OUTPUT -p tcp -j MINE\nCOMMIT\n")
+	poll.Eventually(t, func() string {
+		got := r.chain(iptables.Filter, "OUTPUT")
+		if want := []string{"-j cali-OUTPUT", "-p udp -j MINE", "-j MINE", "-p tcp -j MINE", "-m mark --mark 0x10/0x10 -j ACCEPT"}; !slices.Equal(got, want) {
+			return fmt.Sprintf("OUTPUT: %q, want %q", got, want)
+		}
+		return ""
 	})
+	wait(t, rec)
 }
 
 // TestUpdate changes single chains and looks at the transactions and at the counters.
@@ -257,113 +259,114 @@ func TestOptional(t *testing.T) {
 	})
 }
 
-// TestRefused: whatever the kernel refuses costs nobody else anything (I6).
-func TestRefused(t *testing.T) {
-	rigs(t, iptables.IPv4, func(t *testing.T, r *rig) {
-		rec, _ := r.start(t)
-		state := sample()
-		many := make([]string, 20)
-		for i := range many {
-			many[i] = fmt.Sprintf("-p tcp -m tcp --dport %d -j ACCEPT", i+1)
-			state.Chains = append(state.Chains, chain(fmt.Sprintf("cali-x%d", i), many[:i]...))
+func TestRefused(t *testing.T)      { fakes(t, iptables.IPv4, refusals) }
+func TestRefused_Slow(t *testing.T) { kernels(t, iptables.IPv4, refusals) }
+
+// refusals: whatever the kernel refuses costs nobody else anything (I6).
+func refusals(t *testing.T, r *rig) {
+	rec, _ := r.start(t)
+	state := sample()
+	many := make([]string, 20)
+	for i := range many {
+		many[i] = fmt.Sprintf("-p tcp -m tcp --dport %d -j ACCEPT", i+1)
+		state.Chains = append(state.Chains, chain(fmt.Sprintf("cali-x%d", i), many[:i]...))
+	}
+	bad := map[string]iptables.Chain{
+		"parse":  chain("cali-bad-parse", "-j ACCEPT", "-m nosuch --x -j ACCEPT"),
+		"kernel": chain("cali-bad-kernel", "-j ACCEPT", "-p tcp -j MASQUERADE"),
+		"callee": chain("cali-bad-callee", "-j cali-nowhere"),
+		"loop":   chain("cali-bad-loop", "-j cali-bad-loop2"),
+		"loop2":  chain("cali-bad-loop2", "-j cali-bad-loop"),
+		"text":   chain("cali-bad-text", "-j RETURN"),
+		"name":   chain("calico-with-a-name-of-29-byte"),
+		"alien":  chain("OTHER", "-j DROP"),
+	}
+	c := bad["text"]
+	c.Rules[0].Match = []string{"-m", "comment", "--comment", "two\nlines"}
+	c = bad["kernel"]
+	c.Fallback = []iptables.Rule{rule("-j DROP")}
+	bad["kernel"] = c
+	for _, c := range bad {
+		state.Chains = append(state.Chains, c)
+	}
+	calls := []string{"-j cali-bad-parse", "-j cali-bad-kernel", "-j cali-bad-callee", "-j cali-bad-loop", "-j cali-bad-text"}
+	state.Chains = append(state.Chains, chain("cali-calls", calls...))
+	state.Hooks = append(state.Hooks, hook("INPUT", "-j cali-calls"), hook("NOWHERE", "-j cali-unreached"))
+	state.Chains = append(state.Chains, chain("cali-unreached", "-j RETURN"))
+	rec.Set(iptables.Filter, state)
+	err := waitErr(t, rec)
+	if err == nil {
+		t.Fatal("no error")
+	}
+	for _, c := range bad {
+		if !strings.Contains(err.Error(), "chain "+c.Name+":") {
+			t.Errorf("the error does not name %s: %v", c.Name, err)
 		}
-		bad := map[string]iptables.Chain{
-			"parse":  chain("cali-bad-parse", "-j ACCEPT", "-m nosuch --x -j ACCEPT"),
-			"kernel": chain("cali-bad-kernel", "-j ACCEPT", "-p tcp -j MASQUERADE"),
-			"callee": chain("cali-bad-callee", "-j cali-nowhere"),
-			"loop":   chain("cali-bad-loop", "-j cali-bad-loop2"),
-			"loop2":  chain("cali-bad-loop2", "-j cali-bad-loop"),
-			"text":   chain("cali-bad-text", "-j RETURN"),
-			"name":   chain("calico-with-a-name-of-29-byte"),
-			"alien":  chain("OTHER", "-j DROP"),
+		if rec.WaitChains(context.Background(), iptables.Filter, c.Name) == nil {
+			t.Errorf("WaitChains(%s) has no error", c.Name)
 		}
-		c := bad["text"]
-		c.Rules[0].Match = []string{"-m", "comment", "--comment", "two\nlines"}
-		c = bad["kernel"]
-		c.Fallback = []iptables.Rule{rule("-j DROP")}
-		bad["kernel"] = c
-		for _, c := range bad {
-			state.Chains = append(state.Chains, c)
+	}
+	if n := len(rec.Status().Tables[iptables.Filter].Refused); n != len(bad)+1 {
+		t.Errorf("%d refused, want %d: %v", n, len(bad)+1, rec.Status().Tables[iptables.Filter].Refused)
+	}
+	if err := rec.WaitChains(context.Background(), iptables.Filter, "cali-a", "cali-calls", "cali-x19"); err != nil {
+		t.Errorf("WaitChains of good ones: %v", err)
+	}
+	if err := rec.WaitChains(context.Background(), iptables.Filter, "cali-unreached"); err == nil || !strings.Contains(err.Error(), "hook rules that jump to chain cali-unreached") {
+		t.Errorf("WaitChains of one whose hook is refused: %v", err)
+	}
+	for name, want := range map[string][]string{
+		"cali-calls": calls, "cali-x19": many[:19], "INPUT": {"-j cali-calls"},
+		"cali-bad-parse": nil, "cali-bad-kernel": {"-j DROP"}, "cali-bad-callee": nil,
+	} {
+		if got := r.chain(iptables.Filter, name); !slices.Equal(got, want) {
+			t.Errorf("%s: %q, want %q", name, got, want)
 		}
-		calls := []string{"-j cali-bad-parse", "-j cali-bad-kernel", "-j cali-bad-callee", "-j cali-bad-loop", "-j cali-bad-text"}
-		state.Chains = append(state.Chains, chain("cali-calls", calls...))
-		state.Hooks = append(state.Hooks, hook("INPUT", "-j cali-calls"), hook("NOWHERE", "-j cali-unreached"))
-		state.Chains = append(state.Chains, chain("cali-unreached", "-j RETURN"))
-		rec.Set(iptables.Filter, state)
-		err := waitErr(t, rec)
-		if err == nil {
-			t.Fatal("no error")
+	}
+	if strings.Contains(r.rules(iptables.Filter), "OTHER") {
+		t.Error("wrote a chain that is not ours")
+	}
+	// Mended, they come in; and a good chain that turns bad keeps what it was, with
+	// the chains it goes to.
+	var mended []iptables.Chain
+	for _, c := range bad {
+		if c.Name != "OTHER" && len(c.Name) < 29 {
+			mended = append(mended, chain(c.Name, "-j RETURN"))
 		}
-		for _, c := range bad {
-			if !strings.Contains(err.Error(), "chain "+c.Name+":") {
-				t.Errorf("the error does not name %s: %v", c.Name, err)
-			}
-			if rec.WaitChains(context.Background(), iptables.Filter, c.Name) == nil {
-				t.Errorf("WaitChains(%s) has no error", c.Name)
-			}
-		}
-		if n := len(rec.Status().Tables[iptables.Filter].Refused); n != len(bad)+1 {
-			t.Errorf("%d refused, want %d: %v", n, len(bad)+1, rec.Status().Tables[iptables.Filter].Refused)
-		}
-		if err := rec.WaitChains(context.Background(), iptables.Filter, "cali-a", "cali-calls", "cali-x19"); err != nil {
-			t.Errorf("WaitChains of good ones: %v", err)
-		}
-		if err := rec.WaitChains(context.Background(), iptables.Filter, "cali-unreached"); err == nil || !strings.Contains(err.Error(), "hook rules that jump to chain cali-unreached") {
-			t.Errorf("WaitChains of one whose hook is refused: %v", err)
-		}
-		for name, want := range map[string][]string{
-			"cali-calls": calls, "cali-x19": many[:19], "INPUT": {"-j cali-calls"},
-			"cali-bad-parse": nil, "cali-bad-kernel": {"-j DROP"}, "cali-bad-callee": nil,
-		} {
-			if got := r.chain(iptables.Filter, name); !slices.Equal(got, want) {
-				t.Errorf("%s: %q, want %q", name, got, want)
-			}
-		}
-		if strings.Contains(r.rules(iptables.Filter), "OTHER") {
-			t.Error("wrote a chain that is not ours")
-		}
-		// Mended, they come in; and a good chain that turns bad keeps what it was, with
-		// the chains it goes to.
-		var mended []iptables.Chain
-		for _, c := range bad {
-			if c.Name != "OTHER" && len(c.Name) < 29 {
-				mended = append(mended, chain(c.Name, "-j RETURN"))
-			}
-		}
-		rec.Update(iptables.Filter, mended, []string{"OTHER", "calico-with-a-name-of-29-byte"})
-		state.Hooks = nil
-		if err := waitErr(t, rec); err == nil || strings.Contains(err.Error(), "chain cali") || !strings.Contains(err.Error(), "NOWHERE") {
-			t.Errorf("mended: %v", err)
-		}
-		rec.Update(iptables.Filter, []iptables.Chain{
-			chain("cali-OUTPUT", "-p tcp -j MASQUERADE"), chain("cali-x1", "-j DROP"),
-		}, []string{"cali-a"})
-		if err := waitErr(t, rec); err == nil || !strings.Contains(err.Error(), "chain cali-OUTPUT") {
-			t.Errorf("turned bad: %v", err)
-		}
+	}
+	rec.Update(iptables.Filter, mended, []string{"OTHER", "calico-with-a-name-of-29-byte"})
+	state.Hooks = nil
+	if err := waitErr(t, rec); err == nil || strings.Contains(err.Error(), "chain cali") || !strings.Contains(err.Error(), "NOWHERE") {
+		t.Errorf("mended: %v", err)
+	}
+	rec.Update(iptables.Filter, []iptables.Chain{
+		chain("cali-OUTPUT", "-p tcp -j MASQUERADE"), chain("cali-x1", "-j DROP"),
+	}, []string{"cali-a"})
+	if err := waitErr(t, rec); err == nil || !strings.Contains(err.Error(), "chain cali-OUTPUT") {
+		t.Errorf("turned bad: %v", err)
+	}
+	if got := r.chain(iptables.Filter, "cali-OUTPUT"); len(got) != 3 {
+		t.Errorf("cali-OUTPUT: %q", got)
+	}
+	if got := r.chain(iptables.Filter, "cali-a"); len(got) != 2 {
+		t.Errorf("cali-a, still in use: %q", got)
+	}
+	if got := r.chain(iptables.Filter, "cali-x1"); !slices.Equal(got, []string{"-j DROP"}) {
+		t.Errorf("cali-x1: %q", got)
+	}
+	// What was kept is healed as well.
+	r.must(t, "*filter\n-F cali-OUTPUT\nCOMMIT\n")
+	poll.Eventually(t, func() string {
 		if got := r.chain(iptables.Filter, "cali-OUTPUT"); len(got) != 3 {
-			t.Errorf("cali-OUTPUT: %q", got)
+			return fmt.Sprintf("the kept version was not healed: %q", got)
 		}
-		if got := r.chain(iptables.Filter, "cali-a"); len(got) != 2 {
-			t.Errorf("cali-a, still in use: %q", got)
-		}
-		if got := r.chain(iptables.Filter, "cali-x1"); !slices.Equal(got, []string{"-j DROP"}) {
-			t.Errorf("cali-x1: %q", got)
-		}
-		// What was kept is healed as well.
-		r.must(t, "*filter\n-F cali-OUTPUT\nCOMMIT\n")
-		poll.Eventually(t, func() string {
-			if got := r.chain(iptables.Filter, "cali-OUTPUT"); len(got) != 3 {
-				return fmt.Sprintf("the kept version was not healed: %q", got)
-			}
-			return ""
-		})
-		rec.Update(iptables.Filter, []iptables.Chain{chain("cali-OUTPUT", "-j cali-b")}, nil)
-		_ = waitErr(t, rec)
-		if strings.Contains(r.rules(iptables.Filter), "cali-a") {
-			t.Error("cali-a was not deleted once nothing went to it")
-		}
+		return ""
 	})
+	rec.Update(iptables.Filter, []iptables.Chain{chain("cali-OUTPUT", "-j cali-b")}, nil)
+	_ = waitErr(t, rec)
+	if strings.Contains(r.rules(iptables.Filter), "cali-a") {
+		t.Error("cali-a was not deleted once nothing went to it")
+	}
 }
 
 // TestPinned: a chain that somebody else's rule goes to cannot go; it is emptied.
@@ -436,23 +439,25 @@ func TestCrash(t *testing.T) {
 
 // TestTemporary: a held lock and a generation that moved are tried again.
 func TestTemporary(t *testing.T) {
-	for _, message := range []string{
-		"Another app is currently holding the xtables lock; still 9s 0us time ahead to have a chance to grab the lock...",
-		"line 4: RULE_APPEND failed (Resource temporarily unavailable): rule in chain cali-a",
-	} {
-		r := fakeRig(iptables.IPv4, iptables.NFT)
-		n := 0
-		r.kernel.breakIt = func(_ []byte, run func() error) error {
-			if n++; n < 4 {
-				return &iptables.RestoreError{Message: message}
+	synctest.Test(t, func(t *testing.T) {
+		for _, message := range []string{
+			"Another app is currently holding the xtables lock; still 9s 0us time ahead to have a chance to grab the lock...",
+			"line 4: RULE_APPEND failed (Resource temporarily unavailable): rule in chain cali-a",
+		} {
+			r := fakeRig(iptables.IPv4, iptables.NFT)
+			n := 0
+			r.kernel.breakIt = func(_ []byte, run func() error) error {
+				if n++; n < 4 {
+					return &iptables.RestoreError{Message: message}
+				}
+				return run()
 			}
-			return run()
+			rec, _ := r.start(t)
+			rec.Set(iptables.Filter, sample())
+			wait(t, rec)
+			if n != 4 {
+				t.Errorf("%d attempts", n)
+			}
 		}
-		rec, _ := r.start(t)
-		rec.Set(iptables.Filter, sample())
-		wait(t, rec)
-		if n != 4 {
-			t.Errorf("%d attempts", n)
-		}
-	}
+	})
 }

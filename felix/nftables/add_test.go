@@ -131,9 +131,12 @@ func TestSwitchedAfterItsChains(t *testing.T) {
 	n.Expect("open", "outside > pod0:81 yes")
 }
 
-// TestSwitched has policies take a pod and leave it again, while packets go on that both allow, and
+func TestSwitched(t *testing.T)      { switched(t, 8) }
+func TestSwitched_Slow(t *testing.T) { switched(t, 100) }
+
+// switched has policies take a pod and leave it again, while packets go on that both allow, and
 // packets that neither does.
-func TestSwitched(t *testing.T) {
+func switched(t *testing.T, changes int) {
 	n, r := node(t)
 	p := kerneltest.Pod(0, "app=b")
 	q := kerneltest.Global("closed", "app == 'c'", policy.Ingress, kerneltest.Port(model.RuleAllow, 6, 80))
@@ -141,43 +144,20 @@ func TestSwitched(t *testing.T) {
 	web(n, "app=a")
 	r.InSync()
 	n.Flush()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	done := make(chan int)
-	go func() {
-		i := 0
-		for ; ctx.Err() == nil; i++ {
-			p.Labels = map[string]string{"app": []string{"a", "b"}[i%2]}
-			if err := n.Engine.SetEndpoint(p); err != nil {
-				t.Error(err)
-			}
-			r.Apply(n.Engine.Flush())
-			_ = r.Wait(ctx, p.Interface)
+	var shots []trace.Packet
+	var want []bool
+	for i := range 60 {
+		s := n.Packet(i%2 == 0, 6, []string{"pod0", "outside"}[i/2%2], []string{"pod1", "pod0"}[i/2%2], 80)
+		if i%3 == 0 { // a port that pod1 has closed
+			s = n.Packet(i%2 == 0, 6, "pod0", "pod1", 81)
 		}
-		done <- i
-	}()
-	sent := 0
-	for ctx.Err() == nil {
-		var shots []trace.Packet
-		var want []bool
-		for i := range 60 {
-			s := n.Packet(i%2 == 0, 6, []string{"pod0", "outside"}[i/2%2], []string{"pod1", "pod0"}[i/2%2], 80)
-			if i%3 == 0 { // a port that pod1 has closed
-				s = n.Packet(i%2 == 0, 6, "pod0", "pod1", 81)
-			}
-			s.SrcPort = uint16(2000 + i)
-			shots, want = append(shots, s), append(want, s.DstPort == 80)
-		}
-		got, err := n.Lab.Await(shots, want)
-		kerneltest.Must(t, err)
-		sent += len(shots)
-		for i, s := range shots {
-			if got[i] != want[i] {
-				t.Errorf("%s: arrived %v", s, got[i])
-			}
-		}
+		s.SrcPort = uint16(2000 + i)
+		shots, want = append(shots, s), append(want, s.DstPort == 80)
 	}
-	t.Logf("%d packets during %d changes", sent, <-done)
+	n.ExpectDuring(changes, func(i int) {
+		p.Labels = map[string]string{"app": []string{"a", "b"}[i%2]}
+		add(n, r, p)
+	}, shots, want)
 }
 
 // TestMembers brings members of every kind of set into two kernels, by netlink and by nft: what stands there

@@ -1,20 +1,20 @@
 package nftables_test
 
 import (
-	"flag"
 	"testing"
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 )
 
-// One packet costs less here than with iptables, and more are sent unless a flag says how many.
-func init() { _ = flag.Set("kernel-packets", "20000") }
+func TestRandomPolicies(t *testing.T)      { randomPolicies(t, 4000) }
+func TestRandomPolicies_Slow(t *testing.T) { randomPolicies(t, 20000) }
 
-// TestPolicyAgainstGoldenModel sends random packets through random policies; the golden model
-// says which must arrive.
-func TestPolicyAgainstGoldenModel(t *testing.T) {
-	kerneltest.Differential(t, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return starting(t, l) })
+// randomPolicies sends random packets through random policies, and compares the results with the golden model.
+func randomPolicies(t *testing.T, packets int) {
+	kerneltest.Differential(t, packets, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return starting(t, l) })
 }
+
+func TestPolicyScenarios_Slow(t *testing.T) { kerneltest.SlowScenarios(t, starting) }
 
 func TestPolicyScenarios(t *testing.T) { kerneltest.Scenarios(t, starting) }
 

@@ -118,7 +118,7 @@ func TestRefused(t *testing.T) {
 			shot := n.Packet(false, 6, "pod1", "pod0", 80)
 			other := n.Packet(false, 6, "pod2", "pod0", 80)
 			want := []bool{false, true, strings.Contains(bad, "element")}
-			if got, err := n.Lab.Await([]trace.Packet{shot, n.Packet(false, 6, "outside", "pod1", 80), other}, want); err != nil || !slices.Equal(got, want) {
+			if got, err := n.Lab.Fire([]trace.Packet{shot, n.Packet(false, 6, "outside", "pod1", 80), other}); err != nil || !slices.Equal(got, want) {
 				t.Errorf("allowed by rules that are not there, or the other pod's are lacking: %v, %v", got, err)
 			}
 			refuse.Store(false)

@@ -1,10 +1,10 @@
 package kerneltest
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,11 +15,12 @@ import (
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var (
-	packets = flag.Int("kernel-packets", 1500, "how many packets a random differential test sends through the kernel")
-	seed    = flag.Uint64("kernel-seed", 0, "seed of its first random cluster; 0: of the time")
+	packetsFlag = flag.Int("kernel-packets", 0, "how many packets a random differential test sends through the kernel; 0: its default")
+	seed        = flag.Uint64("kernel-seed", sandbox.Seed(), "seed of its first random cluster")
 )
 
 // Backend is what brings policy into the kernel: felix/iptables and felix/nftables.
@@ -76,15 +77,13 @@ func routes(w *felixtest.World) map[netip.Prefix]string {
 
 // Differential changes random clusters step by step, has the backend bring each step into
 // the kernel, and sends random packets: the golden model says which must arrive. start makes and
-// runs the backend in a Lab; a new one for each cluster.
-func Differential(t *testing.T, start func(*testing.T, *Lab) Backend) {
+// runs the backend in a Lab; a new one for each cluster. A cluster has about 800 packets.
+func Differential(t *testing.T, packets int, start func(*testing.T, *Lab) Backend) {
 	first := *seed
-	if first == 0 {
-		first = rand.Uint64()
-	}
+	packets = cmp.Or(*packetsFlag, packets)
 	began := time.Now()
 	sent, allowed, clusters := 0, 0, uint64(0)
-	for ; sent < *packets && !t.Failed(); clusters++ {
+	for ; sent < packets && !t.Failed(); clusters++ {
 		t.Run(fmt.Sprintf("seed=%d", first+clusters), func(t *testing.T) {
 			l := New(t, RandomConfig())
 			n, ok := cluster(t, l, start(t, l), first+clusters)

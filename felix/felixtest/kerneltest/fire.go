@@ -3,10 +3,10 @@ package kerneltest
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
-	"syscall"
-	"time"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -14,12 +14,8 @@ import (
 	"github.com/causeway-net/causeway/felix/trace"
 )
 
-// Waits for packets: after the last one that was sent, or arrived.
-const (
-	quiet     = 15 * time.Millisecond
-	patience  = time.Second // for those that should arrive and have not
-	batchSize = 128
-)
+// batchSize is the number of packets between two barriers. The backlog of a CPU holds 1,000.
+const batchSize = 128
 
 // flow is what connection tracking tells connections apart by.
 type flow struct {
@@ -40,54 +36,69 @@ func flowOf(p trace.Packet) flow {
 // the link that Packet.Out names, or at the host where it is empty. The packets must be
 // Possible.
 func (l *Lab) Fire(packets []trace.Packet) ([]bool, error) {
-	return l.Await(packets, make([]bool, len(packets)))
+	var arrived []bool
+	for len(packets) > 0 {
+		if err := l.Forget(); err != nil {
+			return nil, err
+		}
+		n := distinctFlows(packets)
+		got, err := l.sendAll(packets[:n])
+		if err != nil {
+			return nil, err
+		}
+		arrived = append(arrived, got...)
+		packets = packets[n:]
+	}
+	return arrived, nil
 }
 
-// Await is Fire that has patience with those packets that want says arrive.
-func (l *Lab) Await(packets []trace.Packet, want []bool) ([]bool, error) {
-	return l.fire(packets, want, patience)
+// distinctFlows returns the length of the longest batch at the start of packets in which no two share a connection.
+func distinctFlows(packets []trace.Packet) int {
+	seen := map[flow]bool{}
+	for i, p := range packets {
+		f := flowOf(p)
+		back := flow{f.dst, f.src, f.protocol, f.dport, f.sport}
+		if i == batchSize || seen[f] || seen[back] {
+			return i
+		}
+		seen[f] = true
+	}
+	return len(packets)
 }
 
-// Check sends packets and returns the indices of those whose fate is not what want says.
-// One that does not arrive and should is sent once more, with patience.
+// Check is Fire, and returns the indices of the packets whose result differs from want. A wanted packet that has not
+// arrived is sent once more, because IPVS can drop a SYN that reuses one of its connections.
 func (l *Lab) Check(packets []trace.Packet, want []bool) ([]int, error) {
-	got, err := l.fire(packets, want, quiet)
+	got, err := l.Fire(packets)
 	if err != nil {
 		return nil, err
 	}
 	var wrong []int
 	for i := range packets {
-		if got[i] == want[i] {
-			continue
-		}
-		if want[i] {
-			again, err := l.Await(packets[i:i+1], want[i:i+1])
+		if want[i] && !got[i] {
+			again, err := l.Fire(packets[i : i+1])
 			if err != nil {
 				return nil, err
 			}
-			if again[0] {
-				continue
-			}
+			got[i] = again[0]
 		}
-		wrong = append(wrong, i)
+		if got[i] != want[i] {
+			wrong = append(wrong, i)
+		}
 	}
 	return wrong, nil
 }
 
-// Follow sends packets in order, each after the one before has arrived or not, and reports
-// which did; it has patience with those that want says do. Connections are not forgotten before or in
-// between: a packet may answer another.
-func (l *Lab) Follow(packets []trace.Packet, want []bool) ([]bool, error) {
-	arrived := make([]bool, len(packets))
-	for i, p := range packets {
-		first := l.tag
-		l.tag++
-		if err := l.send(p, first); err != nil {
-			return nil, fmt.Errorf("send %s: %w", p, err)
-		}
-		if err := l.collect(first, packets[i:i+1], arrived[i:i+1], want[i:i+1], patience); err != nil {
+// Follow sends each packet after the previous one was delivered or dropped, and reports which arrived. It deletes no
+// connections, so a packet may be the reply to another.
+func (l *Lab) Follow(packets []trace.Packet) ([]bool, error) {
+	var arrived []bool
+	for i := range packets {
+		got, err := l.sendAll(packets[i : i+1])
+		if err != nil {
 			return nil, err
 		}
+		arrived = append(arrived, got...)
 	}
 	return arrived, nil
 }
@@ -103,35 +114,13 @@ func (l *Lab) Inject(packets []trace.Packet) error {
 	return nil
 }
 
-// fire waits for those that want says arrive.
-func (l *Lab) fire(packets []trace.Packet, want []bool, wait time.Duration) ([]bool, error) {
-	arrived := make([]bool, len(packets))
-	for from := 0; from < len(packets); {
-		seen := map[flow]bool{}
-		first := l.tag
-		to := from
-		if err := l.Forget(); err != nil {
-			return nil, err
-		}
-		for ; to < len(packets) && to-from < batchSize; to++ {
-			p := packets[to]
-			f := flowOf(p)
-			back := flow{f.dst, f.src, f.protocol, f.dport, f.sport}
-			if seen[f] || seen[back] {
-				break
-			}
-			seen[f] = true
-			if err := l.send(p, l.tag); err != nil {
-				return nil, fmt.Errorf("send %s: %w", p, err)
-			}
-			l.tag++
-		}
-		if err := l.collect(first, packets[from:to], arrived[from:to], want[from:to], wait); err != nil {
-			return nil, err
-		}
-		from = to
+// sendAll sends one batch, and reports which packets arrived.
+func (l *Lab) sendAll(packets []trace.Packet) ([]bool, error) {
+	first := l.tag
+	if err := l.deliver(func() error { return l.Inject(packets) }); err != nil {
+		return nil, err
 	}
-	return arrived, nil
+	return l.collect(first, packets)
 }
 
 // VNI has the next 256 datagrams look like VXLAN of that VNI: their tags stand where it does.
@@ -173,66 +162,34 @@ func (l *Lab) transmit(p trace.Packet, b []byte) error {
 	return os.NewSyscallError("sendto", err)
 }
 
-// collect reads what arrives until everything has, or nothing has for a while: of wait as long
-// as one of those is missing that want names, and of quiet then.
-func (l *Lab) collect(first uint32, packets []trace.Packet, arrived, want []bool, wait time.Duration) error {
-	fds := []unix.PollFd{{Fd: int32(l.frames), Events: unix.POLLIN}}
-	for fd := range l.arrivals {
-		fds = append(fds, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN})
+// collect empties the sockets after a barrier, and reports which packets were in them. first is the tag of packets[0].
+func (l *Lab) collect(first uint32, packets []trace.Packet) ([]bool, error) {
+	arrived := make([]bool, len(packets))
+	take := func(tag uint32, out string) {
+		if i := int(int32(tag - first)); i >= 0 && i < len(packets) && packets[i].Out == out {
+			arrived[i] = true
+		}
 	}
 	buf := make([]byte, 4096)
-	missing, wanted := len(packets), 0
-	for _, w := range want {
-		if w {
-			wanted++
-		}
-	}
-	take := func(tag uint32, out string) {
-		i := int(int32(tag - first))
-		if i >= 0 && i < len(packets) && packets[i].Out == out && !arrived[i] {
-			arrived[i] = true
-			missing--
-			if want[i] {
-				wanted--
+	for _, fd := range slices.AppendSeq([]int{l.frames}, maps.Keys(l.arrivals)) {
+		for {
+			n, from, err := unix.Recvfrom(fd, buf, 0)
+			if errors.Is(err, unix.EAGAIN) {
+				break
 			}
-		}
-	}
-	for last := time.Now(); missing > 0; {
-		patience := quiet
-		if wanted > 0 {
-			patience = wait
-		}
-		left := time.Until(last.Add(patience))
-		if left <= 0 {
-			return nil
-		}
-		n, err := unix.Poll(fds, int(left.Milliseconds())+1)
-		if err != nil && !errors.Is(err, syscall.EINTR) {
-			return os.NewSyscallError("poll", err)
-		}
-		if n > 0 {
-			last = time.Now()
-		}
-		for _, f := range fds {
-			for f.Revents != 0 {
-				n, from, err := unix.Recvfrom(int(f.Fd), buf, 0)
-				if errors.Is(err, unix.EAGAIN) {
-					break
-				}
-				if err != nil {
-					return os.NewSyscallError("recvfrom", err)
-				}
-				l.arrival(int(f.Fd), buf[:n], from, take)
+			if err != nil {
+				return nil, os.NewSyscallError("recvfrom", err)
 			}
+			l.arrival(fd, buf[:n], from, take)
 		}
 	}
-	return nil
+	return arrived, nil
 }
 
 func (l *Lab) arrival(fd int, b []byte, from unix.Sockaddr, take func(uint32, string)) {
 	if fd == l.frames {
 		at, ok := from.(*unix.SockaddrLinklayer)
-		if !ok || at.Pkttype == unix.PACKET_OUTGOING || len(b) < 14 {
+		if !ok || at.Pkttype == unix.PACKET_OUTGOING || at.Ifindex == loopbackIndex || len(b) < 14 {
 			return
 		}
 		if tag, _, ok := parse(b[14:]); ok {

@@ -21,7 +21,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -53,6 +52,7 @@ type Lab struct {
 	tag    uint32
 
 	frames   int         // AF_PACKET in FarNS
+	barrier  int         // the same, for barrier frames only
 	out4     int         // raw sockets in HostNS that packets of the host are sent by
 	out6     int         //
 	arrivals map[int]int // raw sockets in HostNS → family
@@ -121,6 +121,7 @@ func (l *Lab) build(cfg Config) error {
 		return err
 	}
 	var far strings.Builder
+	far.WriteString("link set lo up\n") // for barrier frames
 	for _, name := range cfg.Links {
 		fmt.Fprintf(&far, "link set %s arp off addrgenmode none up\n", name)
 	}
@@ -165,7 +166,7 @@ func (l *Lab) awaitLinks() error {
 // usable waits until the host takes packets to its addresses. An IPv6 address becomes so in a work queue of the
 // kernel, which waits for whatever changes links in any namespace (addrconf_dad_work in net/ipv6/addrconf.c).
 func (l *Lab) usable(addrs ...netip.Addr) error {
-	return sandbox.Wait{Timeout: 20 * time.Second}.Poll(context.Background(), func() error {
+	return sandbox.Wait{}.Poll(context.Background(), func() error {
 		routes, err := l.nl.RouteListFiltered(netlink.FAMILY_V6, &netlink.Route{Table: unix.RT_TABLE_LOCAL}, netlink.RT_FILTER_TABLE)
 		if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 			return fmt.Errorf("routes of table local: %w", err)
@@ -217,6 +218,9 @@ func (l *Lab) openFar() (err error) {
 		}
 		k.far, k.farMAC = i.Index, i.HardwareAddr
 		l.byFar[i.Index] = name
+	}
+	if l.barrier, err = socket(unix.AF_PACKET, int(hton(barrierType))); err != nil {
+		return err
 	}
 	l.frames, err = socket(unix.AF_PACKET, int(hton(unix.ETH_P_ALL)))
 	return err
@@ -275,7 +279,7 @@ func (l *Lab) close() {
 	for fd := range l.arrivals {
 		unix.Close(fd)
 	}
-	for _, fd := range []int{l.frames, l.out4, l.out6} {
+	for _, fd := range []int{l.frames, l.barrier, l.out4, l.out6} {
 		if fd != 0 {
 			unix.Close(fd)
 		}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,6 +31,9 @@ type Running interface {
 // Start makes a backend in a Lab and runs it until Stop or the test's end. known are
 // interfaces that an earlier one made rules for.
 type Start func(t testing.TB, l *Lab, known ...string) Running
+
+// waitTimeout limits the wait for a backend.
+const waitTimeout = 5 * time.Minute
 
 // NodePods is how many pods a Node has.
 const NodePods = 4
@@ -111,10 +116,10 @@ func Must(t testing.TB, errs ...error) {
 	}
 }
 
-// Eventually polls until ok says nothing, 10 s at most.
+// Eventually polls until ok says nothing, a minute at most.
 func Eventually(t testing.TB, ok func() string) {
 	t.Helper()
-	sandbox.Wait{Timeout: 10 * time.Second, Interval: 5 * time.Millisecond}.Eventually(t, ok)
+	sandbox.Wait{Interval: 5 * time.Millisecond}.Eventually(t, ok)
 }
 
 // Flush brings what the engine has into the kernel.
@@ -127,7 +132,7 @@ func (n *Node) Flush() {
 // Settle waits for the kernel.
 func (n *Node) Settle() {
 	n.Helper()
-	ctx, cancel := context.WithTimeout(n.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(n.Context(), sandbox.Slow(waitTimeout))
 	defer cancel()
 	if err := n.Backend.Wait(ctx); err != nil {
 		n.Fatal(err)
@@ -179,6 +184,36 @@ func (n *Node) Expect(what string, lines ...string) {
 	}
 	if n.Failed() {
 		n.FailNow()
+	}
+}
+
+// ExpectDuring calls change with 0 to changes-1, and sends the packets all the time. Each must arrive if want is true
+// for it, and never otherwise.
+func (n *Node) ExpectDuring(changes int, change func(int), packets []trace.Packet, want []bool) {
+	n.Helper()
+	var finished atomic.Bool
+	var traffic sync.WaitGroup
+	traffic.Go(func() {
+		sent := 0
+		for last := false; !last; sent += len(packets) {
+			last = finished.Load()
+			got, err := n.Lab.Fire(packets)
+			for i, arrived := range got {
+				if arrived != want[i] {
+					err = errors.Join(err, fmt.Errorf("%s: arrived %v", packets[i], arrived))
+				}
+			}
+			if err != nil {
+				n.Error(err)
+				return
+			}
+		}
+		n.Logf("%d packets during %d changes", sent, changes)
+	})
+	defer traffic.Wait()
+	defer finished.Store(true)
+	for i := range changes {
+		change(i)
 	}
 }
 

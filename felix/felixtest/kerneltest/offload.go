@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -54,9 +53,6 @@ func DifferentialOffload(t *testing.T, start func(*testing.T, *Lab) Backend) {
 		t.Skip("this kernel has no flowtable; run make test-vm")
 	}
 	first := *seed
-	if first == 0 {
-		first = rand.Uint64()
-	}
 	var total offloadCounts
 	n := uint64(0)
 	for ; total.cut < *offloadedCuts && n < maxClusters && !t.Failed(); n++ {
@@ -209,12 +205,11 @@ func (r *offloadRun) exchange(connections []*connection) (wrong []string) {
 	for direction := range 2 {
 		var packets []trace.Packet
 		var want []bool
-		first := r.lab.tag
 		for _, c := range connections {
 			packets, want = append(packets, c.packets[direction]), append(want, c.want[direction])
 		}
-		arrived := make([]bool, len(packets))
-		Must(r, r.lab.Inject(packets), r.lab.collect(first, packets, arrived, want, sandbox.Slow(patience)))
+		arrived, err := r.lab.sendAll(packets)
+		Must(r, err)
 		r.total.packets += len(packets)
 		for i, p := range packets {
 			if arrived[i] != want[i] {
@@ -233,7 +228,7 @@ func (r *offloadRun) mustExchange(connections []*connection) {
 	}
 }
 
-var offloadWait = sandbox.Wait{Timeout: 10 * time.Second, Interval: 200 * time.Millisecond}
+var offloadWait = sandbox.Wait{Interval: 200 * time.Millisecond}
 
 // awaitOffload sends packets until the kernel has offloaded exactly the eligible connections.
 func (r *offloadRun) awaitOffload() {

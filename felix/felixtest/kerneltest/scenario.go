@@ -1,13 +1,11 @@
 package kerneltest
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
@@ -36,11 +34,16 @@ func Scenarios(t *testing.T, start Start) {
 		{"Counters", counted},
 		{"Denied", deniedFlows},
 		{"ManyPolicies", manyPolicies},
-		{"LargePolicies", largePolicies},
-		{"UnderTraffic", underTraffic},
+		{"UnderTraffic", func(t *testing.T, n *Node, start Start) { underTraffic(t, n, start, 6) }},
 	} {
 		t.Run(s.name, func(t *testing.T) { s.run(t, NewNode(t), start) })
 	}
+}
+
+// SlowScenarios are the scenarios that take seconds.
+func SlowScenarios(t *testing.T, start Start) {
+	t.Run("LargePolicies", func(t *testing.T) { largePolicies(t, NewNode(t), start) })
+	t.Run("UnderLongTraffic", func(t *testing.T) { underTraffic(t, NewNode(t), start, 84) })
 }
 
 // notPorts has a port forbidden at either end: a packet with one of them is no packet with neither.
@@ -164,7 +167,7 @@ func connections(t *testing.T, n *Node, start Start) {
 	back.Src, back.Dst, back.SrcPort, back.DstPort, back.In, back.Out = there.Dst, there.Src, 80, 4000, "cali1", "cali0"
 	follow := func(what string, want ...bool) {
 		t.Helper()
-		got, err := n.Lab.Follow([]trace.Packet{back, there, back, there}, want)
+		got, err := n.Lab.Follow([]trace.Packet{back, there, back, there})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +197,7 @@ func linkMessages(t *testing.T, n *Node, start Start) {
 	for kind, want := range map[uint8]bool{133: true, 134: false, 135: true, 136: true, 137: false, 128: false, 143: true} {
 		p := n.Packet(true, 58, "pod0", "host", 0)
 		p.ICMPType = kind
-		got, err := n.Lab.Await([]trace.Packet{p}, []bool{want})
+		got, err := n.Lab.Fire([]trace.Packet{p})
 		if err != nil || got[0] != want {
 			t.Errorf("type %d: arrived %v, %v", kind, got, err)
 		}
@@ -308,7 +311,7 @@ func untracked(t *testing.T, n *Node, start Start) {
 			back.Src, back.Dst, back.SrcPort, back.DstPort, back.In, back.Out = there.Dst, there.Src, 80, 4000, there.Out, there.In
 			Must(t, n.Lab.Forget())
 			want := []bool{true, to != "pod0"}
-			got, err := n.Lab.Follow([]trace.Packet{there, back}, want)
+			got, err := n.Lab.Follow([]trace.Packet{there, back})
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s and its answer: arrived %v (%v)", there, got, err)
 			}
@@ -477,7 +480,7 @@ GlobalNetworkPolicy many ingress 1 allow IPv6 3/180`
 
 // underTraffic changes policies, sets and endpoints all the time while packets that every
 // version allows, and packets that none does, go on: no packet meets half a change.
-func underTraffic(t *testing.T, n *Node, start Start) {
+func underTraffic(t *testing.T, n *Node, start Start, changes int) {
 	version := func(v int) {
 		// Who may come is said by label or by net, and the rules stand in one order or the other.
 		p := Global("in", "app == 'a'", policy.Ingress, Port(model.RuleAllow, 6, 80, 1000+v%7), Port(model.RuleAllow, 6, 443))
@@ -496,37 +499,15 @@ func underTraffic(t *testing.T, n *Node, start Start) {
 	n.start(start)
 	n.Backend.InSync()
 	n.Flush()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	done := make(chan int)
-	go func() {
-		v := 0
-		for ; ctx.Err() == nil; v++ {
-			version(v)
-			n.Backend.Apply(n.Engine.Flush())
-			_ = n.Backend.Wait(ctx)
-		}
-		done <- v
-	}()
-	sent := 0
-	for ctx.Err() == nil {
-		var shots []trace.Packet
-		var want []bool
-		for i := range 60 {
-			p := n.Packet(i%2 == 0, 6, "pod1", "pod0", []int{80, 9, 443, 81}[i/2%4])
-			p.SrcPort = uint16(2000 + i)
-			shots, want = append(shots, p), append(want, p.DstPort == 80 || p.DstPort == 443)
-		}
-		got, err := n.Lab.Await(shots, want)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sent += len(shots)
-		for i, p := range shots {
-			if got[i] != want[i] {
-				t.Errorf("%s: arrived %v", p, got[i])
-			}
-		}
+	var shots []trace.Packet
+	var want []bool
+	for i := range 60 {
+		p := n.Packet(i%2 == 0, 6, "pod1", "pod0", []int{80, 9, 443, 81}[i/2%4])
+		p.SrcPort = uint16(2000 + i)
+		shots, want = append(shots, p), append(want, p.DstPort == 80 || p.DstPort == 443)
 	}
-	t.Logf("%d packets during %d changes", sent, <-done)
+	n.ExpectDuring(changes, func(v int) {
+		version(v + 1)
+		n.Flush()
+	}, shots, want)
 }

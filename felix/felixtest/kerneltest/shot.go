@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -49,20 +50,27 @@ func (notLoopback) MatchConntrackFlow(f *netlink.ConntrackFlow) bool {
 
 func (l *Lab) shoot(shots []Shot) ([]bool, error) {
 	first := l.tag
-	packets := make([]trace.Packet, len(shots))
-	for i, s := range shots {
-		packets[i] = s.Packet
-		if s.FirstDst.IsValid() {
-			s.Dst = s.FirstDst
-			s.DstPort = s.FirstDstPort
+	var packets []trace.Packet
+	for batch := range slices.Chunk(shots, batchSize) {
+		err := l.deliver(func() error {
+			for _, s := range batch {
+				packets = append(packets, s.Packet)
+				if s.FirstDst.IsValid() {
+					s.Dst = s.FirstDst
+					s.DstPort = s.FirstDstPort
+				}
+				if err := l.transmit(s.Packet, s.build(l.tag)); err != nil {
+					return fmt.Errorf("send %s: %w", s.Packet, err)
+				}
+				l.tag++
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
-		if err := l.transmit(s.Packet, s.build(l.tag)); err != nil {
-			return nil, fmt.Errorf("send %s: %w", s.Packet, err)
-		}
-		l.tag++
 	}
-	arrived := make([]bool, len(shots))
-	return arrived, l.collect(first, packets, arrived, make([]bool, len(shots)), quiet)
+	return l.collect(first, packets)
 }
 
 func (s Shot) build(tag uint32) []byte {

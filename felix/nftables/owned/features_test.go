@@ -49,8 +49,7 @@ var (
 	must    = kerneltest.Must
 	prefix  = netip.MustParsePrefix
 	discard = slog.New(slog.DiscardHandler)
-	// wait is shorter than the longest resync interval of WireGuard, which is 30 s less a tenth.
-	wait = sandbox.Wait{Timeout: 25 * time.Second, Interval: 20 * time.Millisecond}
+	wait    = sandbox.Wait{Interval: 20 * time.Millisecond}
 )
 
 // noResync is a resync interval that no test reaches.
@@ -299,25 +298,40 @@ var firstRule = regexp.MustCompile(`chain (\S+) { # handle \d+\n(?:\t\ttype .*\n
 // TestRepair damages each registered table, and checks that its feature restores it without a resync (I5).
 func TestRepair(t *testing.T) {
 	for _, table := range owned.Tables() {
-		name := table.Family.String() + " " + table.Name
-		t.Run(name, func(t *testing.T) {
-			start(t, table)
-			want := words(table)
-			damage := func(command string) {
-				sandbox.Run(t, "nft", command)
-				awaitWords(t, table, want, command)
+		t.Run(table.Family.String()+" "+table.Name, func(t *testing.T) { checkRepair(t, table) })
+	}
+}
+
+func checkRepair(t *testing.T, table owned.Table) {
+	name := table.Family.String() + " " + table.Name
+	start(t, table)
+	want := words(table)
+	damage := func(command string) {
+		sandbox.Run(t, "nft", command)
+		awaitWords(t, table, want, command)
+	}
+	damage("flush ruleset")
+	damage("flush table " + name)
+	damage("delete table " + name)
+	rule := firstRule.FindStringSubmatch(sandbox.Run(t, "nft", "-a", "list table "+name))
+	damage(fmt.Sprintf("delete rule %s %s handle %s", name, rule[1], rule[2]))
+	if element := features[table].element; element != "" {
+		damage("delete element " + name + " " + element)
+	} else if slices.Contains(want, "elements") {
+		t.Error("the table has a named set; add one of its elements to this test")
+	}
+	damage("add table " + name + " { flags dormant; }")
+}
+
+// TestWireGuardRepair_Timing checks that the repair precedes WireGuard's own resync, which is due after 27 s or more.
+func TestWireGuardRepair_Timing(t *testing.T) {
+	for _, table := range owned.WireGuard {
+		t.Run(table.Family.String(), func(t *testing.T) {
+			began := time.Now()
+			checkRepair(t, table)
+			if took := time.Since(began); took > 25*time.Second {
+				t.Errorf("the repairs took %s", took)
 			}
-			damage("flush ruleset")
-			damage("flush table " + name)
-			damage("delete table " + name)
-			rule := firstRule.FindStringSubmatch(sandbox.Run(t, "nft", "-a", "list table "+name))
-			damage(fmt.Sprintf("delete rule %s %s handle %s", name, rule[1], rule[2]))
-			if element := features[table].element; element != "" {
-				damage("delete element " + name + " " + element)
-			} else if slices.Contains(want, "elements") {
-				t.Error("the table has a named set; add one of its elements to this test")
-			}
-			damage("add table " + name + " { flags dormant; }")
 		})
 	}
 }

@@ -162,9 +162,9 @@ func TestAdoptedChain(t *testing.T) {
 	}
 }
 
-// TestRanges changes an interval set at random, and looks up addresses in the kernel.
-func TestRanges(t *testing.T) {
-	r, seed := newRig(t), rand.Uint64()
+// TestRandomRanges changes an interval set at random, and looks up addresses in the kernel.
+func TestRandomRanges(t *testing.T) {
+	r, seed := newRig(t), sandbox.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	addr := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{byte(i << 3)}) }
