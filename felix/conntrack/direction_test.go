@@ -79,17 +79,33 @@ var oldConnections = []oldConnection{
 // direction of each connection.
 func TestDirection(t *testing.T) {
 	t.Parallel()
-	checkDirections(t, oldConnections)
+	checkDirections(t, oldConnections, true)
+}
+
+var silentClient = []oldConnection{
+	{name: "silent client", client: endPod, server: endRemote, clientPort: silentPort, serverPort: 443, want: [2]required{actual, both}},
 }
 
 func TestDirectionOfSilentPod(t *testing.T) {
 	t.Parallel()
-	checkDirections(t, []oldConnection{
-		{name: "silent client", client: endPod, server: endRemote, clientPort: silentPort, serverPort: 443, want: [2]required{actual, both}},
-	})
+	checkDirections(t, silentClient, true)
 }
 
-func checkDirections(t *testing.T, cases []oldConnection) {
+func TestDirectionOfSilentPod_Timing(t *testing.T) { checkDirections(t, silentClient, false) }
+
+// noSilentProbes fails a probe of a silent port at once. Simulated time stands still during a read, so the real probe
+// would never time out.
+type noSilentProbes struct{ conntrack.Listeners }
+
+func (l noSilentProbes) Listens(ctx context.Context, to netip.AddrPort) (bool, error) {
+	if to.Port() >= silentPort {
+		return false, context.DeadlineExceeded
+	}
+	return l.Listeners.Listens(ctx, to)
+}
+
+// checkDirections uses real connections. In simulated time, a busy machine cannot make the Cutter's probes time out.
+func checkDirections(t *testing.T, cases []oldConnection, simulatedTime bool) {
 	n := newNode(t)
 	n.feed(t, "nft -f -", "table inet t { chain c { type filter hook prerouting priority 0; ct state new counter; }; }\n")
 	shell(t, fmt.Sprintf("ip netns exec %s nft table inet t { chain c { type filter hook input priority 0; tcp dport >= %d tcp flags == syn drop; }; }", n.pods[endPod], silentPort))
@@ -117,9 +133,9 @@ func checkDirections(t *testing.T, cases []oldConnection) {
 	}
 	for _, allowed := range []required{actual, opposite} {
 		// Each Cutter begins without knowledge, as after the agent's restart.
-		t.Run(fmt.Sprint("allowed ", allowed), func(t *testing.T) {
+		check := func(t *testing.T, listeners conntrack.Listeners) {
 			cutter := run(t, conntrack.Config{
-				Log: slog.New(slog.DiscardHandler), Bit: bit, Kernel: n.table, Listeners: n.table,
+				Log: slog.New(slog.DiscardHandler), Bit: bit, Kernel: n.table, Listeners: listeners,
 				IsPod: func(a netip.Addr) bool { return a == podAddr(a.Is6(), endPod) },
 				Verdict: func(f *conntrack.Flow) conntrack.Verdict {
 					if _, fromClient := byClient[f.Source]; fromClient == (allowed == actual) {
@@ -146,6 +162,13 @@ func checkDirections(t *testing.T, cases []oldConnection) {
 			}
 			if seen != len(byClient) {
 				t.Errorf("found %d entries of %d connections", seen, len(byClient))
+			}
+		}
+		t.Run(fmt.Sprint("allowed ", allowed), func(t *testing.T) {
+			if simulatedTime {
+				synctest.Test(t, func(t *testing.T) { check(t, noSilentProbes{n.table}) })
+			} else {
+				check(t, n.table)
 			}
 		})
 	}

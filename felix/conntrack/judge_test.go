@@ -2,7 +2,6 @@ package conntrack_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/causeway-net/causeway/felix/felixtest"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // flow is one of TCP, sent on by a Service when first is given.
@@ -194,11 +194,11 @@ func TestConcern(t *testing.T) {
 	step("a pod that goes")
 }
 
-// TestConcernWalk changes random clusters: wherever the verdict on a flow becomes another
+// TestConcernRandomWalk changes random clusters: wherever the verdict on a flow becomes another
 // one, the change says that one of its ends is concerned; but not of flows of a workload that
 // is gone.
-func TestConcernWalk(t *testing.T) {
-	seed := rand.Uint64()
+func TestConcernRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	became, narrow := 0, 0
 	for cluster := range uint64(12) {
@@ -320,5 +320,39 @@ func TestStandbyVerdict(t *testing.T) {
 		if got := r.Verdict(f); got != want {
 			t.Errorf("%s: verdict %d, want %d", f, got, want)
 		}
+	}
+}
+
+// TestGrantedSources checks the flows that a pod sends from its granted prefixes. The pod's egress policy applies to
+// them. They do not have the pod's address, so each change for that pod must concern all flows.
+func TestGrantedSources(t *testing.T) {
+	fromGrant := flow("192.0.2.77:999", "10.7.0.2:80", "")
+	noEgress := model.Policy{
+		ID:   model.PolicyID{Kind: model.PolicyNamespaced, Namespace: "red", Name: "no-egress"},
+		Tier: model.TierDefault, Subject: model.Subject{Selector: "app == 'db'"}, ForEgress: true,
+	}
+	for _, granted := range []string{"192.0.2.64/26", "192.0.2.77/32", "0.0.0.0/0"} {
+		t.Run(granted, func(t *testing.T) {
+			r := newRules(t)
+			r.pod(t, "db", "cali2", "10.0.0.2")
+			r.flush(t)
+			check := func(change string, want conntrack.Verdict) {
+				t.Helper()
+				if c := r.flush(t); !c.All {
+					t.Errorf("%s concerns %+v, want all", change, c)
+				}
+				if got := r.Verdict(fromGrant); got != want {
+					t.Errorf("after %s: verdict %d, want %d", change, got, want)
+				}
+			}
+			r.pod(t, "db", "cali2", "10.0.0.2", netip.MustParsePrefix(granted))
+			check("the grant", conntrack.Pass)
+			if err := r.SetPolicy(noEgress); err != nil {
+				t.Fatal(err)
+			}
+			check("a new policy", conntrack.Cut)
+			r.RemovePolicy(noEgress.ID)
+			check("its removal", conntrack.Pass)
+		})
 	}
 }

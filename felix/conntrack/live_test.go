@@ -150,10 +150,10 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// TestBeginWhileForbidden opens connections all the while a deny comes: those that begin before the
+// TestBeginWhileForbidden_Timing opens connections all the while a deny comes: those that begin before the
 // rules stand are cut, those that begin later meet the rules, and a second
 // after the poke nothing comes through, from whichever end.
-func TestBeginWhileForbidden(t *testing.T) {
+func TestBeginWhileForbidden_Timing(t *testing.T) {
 	n := newNode(t)
 	client, server := podAddr(false, 0), podAddr(false, 1)
 	n.feed(t, "iptables-legacy-restore", strings.NewReplacer("$S", server.String(), "$V", "10.96.0.1", "$B", "32").Replace(restore))

@@ -87,7 +87,7 @@ type talk struct {
 	ends         [2]net.Conn // client, server
 	heard        [2]atomic.Int64
 	span         [2]atomic.Int64 // how many frames from the first to the highest that was heard
-	last         [2]atomic.Int64 // when the last frame was heard, unix ns
+	sent         [2]atomic.Int64 // calls of Write, also failed ones
 	wg           sync.WaitGroup
 	peer         atomic.Pointer[netip.AddrPort] // of a UDP server
 	listenPacket *net.UDPConn
@@ -112,7 +112,7 @@ func dial(t testing.TB, network, clientNS string, target netip.AddrPort, serverN
 		t.Fatal(err)
 	}
 	err = sandbox.Do(clientNS, func() (err error) {
-		k.ends[0], err = (&net.Dialer{Timeout: 20 * time.Second}).Dial(network, target.String())
+		k.ends[0], err = (&net.Dialer{Timeout: time.Minute}).Dial(network, target.String())
 		return err
 	})
 	if err != nil {
@@ -166,6 +166,7 @@ func (k *talk) send(side int) {
 		} else {
 			_, err = k.ends[side].Write(frame)
 		}
+		k.sent[side].Add(1)
 		if err == nil {
 			n++
 		}
@@ -198,7 +199,6 @@ func (k *talk) hear(side int) {
 		highest = max(highest, n)
 		k.span[side].Store(int64(highest) - int64(first) + 1)
 		k.heard[side].Add(1)
-		k.last[side].Store(time.Now().UnixNano())
 	}
 }
 
@@ -217,11 +217,15 @@ func (k *talk) hears(t testing.TB) {
 	poll.Until(t, k.name+": both ends hear again", func() bool { return k.heard[0].Load() > a && k.heard[1].Load() > b })
 }
 
-// cut waits until neither end has heard anything for a while, although both send.
+// cut waits until both ends have sent ten frames in a row, and neither has received one.
 func (k *talk) cut(t testing.TB) {
 	t.Helper()
+	received := func() int64 { return k.heard[0].Load() + k.heard[1].Load() }
 	poll.Until(t, k.name+": silence", func() bool {
-		return time.Since(time.Unix(0, max(k.last[0].Load(), k.last[1].Load()))) > 600*time.Millisecond
+		before := received()
+		a, b := k.sent[0].Load(), k.sent[1].Load()
+		poll.Until(t, k.name+": both ends send", func() bool { return k.sent[0].Load() > a+10 && k.sent[1].Load() > b+10 })
+		return received() == before
 	})
 }
 
