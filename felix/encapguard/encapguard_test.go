@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/encapguard"
@@ -139,7 +140,7 @@ func (h *host) agent() (guard *encapguard.Guard, sets *ipset.Reconciler, stop fu
 	guard.Use(encapguard.IPTables{Rules4: rules[0], Rules6: rules[1], Sets: sets})
 	run(guard.Run)
 	for _, r := range rules {
-		wait, done := context.WithTimeout(ctx, 10*time.Second)
+		wait, done := context.WithTimeout(ctx, time.Minute)
 		if err := r.WaitChains(wait, iptables.Raw, iptables.ReversePathChain); err != nil {
 			h.t.Fatal(err)
 		}
@@ -152,11 +153,11 @@ func (h *host) agent() (guard *encapguard.Guard, sets *ipset.Reconciler, stop fu
 
 func wait(t *testing.T, g *encapguard.Guard) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	err := g.Wait(ctx)
 	if ctx.Err() != nil {
-		t.Fatal("Wait took longer than 10 s")
+		t.Fatal("Wait took longer than a minute")
 	}
 	return err
 }
@@ -176,7 +177,7 @@ func (h *host) named(i int, name string) string {
 	return strings.Join(out, "\n")
 }
 
-var poll = sandbox.Wait{Timeout: 5 * time.Second}
+var poll = sandbox.Wait{}
 
 func (h *host) check(t *testing.T, v4, v6, sets string) {
 	t.Helper()
@@ -223,188 +224,198 @@ var (
 
 // TestLife goes through the states of a node, and through the lives of agents in each.
 func TestLife(t *testing.T) {
-	h := newHost(t)
-	g, _, stop := h.agent()
-	set := func(v4, v6 model.EncapGuard) {
-		t.Helper()
-		g.Set(v4, v6)
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t)
+		g, _, stop := h.agent()
+		set := func(v4, v6 model.EncapGuard) {
+			t.Helper()
+			g.Set(v4, v6)
+			if err := wait(t, g); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h.check(t, "", "", "")
+		set(guard4, guard6)
+		h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+set6)
+
+		for i, want := range []string{vni4, vni6} {
+			if got := h.named(i, iptables.EncapVNIChain); got != want {
+				t.Errorf("other VNIs:\n%s\nwant\n%s", got, want)
+			}
+		}
+		if got := h.named(0, iptables.EncapDropChain); got != drop4 {
+			t.Errorf("dropped is\n%s\nwant\n%s", got, drop4)
+		}
+		if got := h.named(1, iptables.EncapDropChain); got != drop6 {
+			t.Errorf("dropped is\n%s\nwant\n%s", got, drop6)
+		}
+
+		// A tunnel of the host's own, and none again.
+		g.SetHost(hostTunnels)
 		if err := wait(t, g); err != nil {
 			t.Fatal(err)
 		}
-	}
-	h.check(t, "", "", "")
-	set(guard4, guard6)
-	h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+set6)
-
-	for i, want := range []string{vni4, vni6} {
-		if got := h.named(i, iptables.EncapVNIChain); got != want {
-			t.Errorf("other VNIs:\n%s\nwant\n%s", got, want)
+		if got, want := h.named(0, iptables.EncapHostChain), ownTunnels; got != want {
+			t.Errorf("dropped is\n%s\nwant\n%s", got, want)
 		}
-	}
-	if got := h.named(0, iptables.EncapDropChain); got != drop4 {
-		t.Errorf("dropped is\n%s\nwant\n%s", got, drop4)
-	}
-	if got := h.named(1, iptables.EncapDropChain); got != drop6 {
-		t.Errorf("dropped is\n%s\nwant\n%s", got, drop6)
-	}
+		if got, want := h.source.Load(), "192.0.2.9 2 [{invalid IP 203.0.113.5} {192.0.2.10 203.0.113.6}]"; got != want {
+			t.Errorf("the source of IPIP is told %q, want %q", got, want)
+		}
+		h.source.Store("") // as if somebody had flushed nftables
+		g.Mend()
+		poll.Until(t, "the IPIP source is set again", func() bool { return h.source.Load() != "" })
+		g.SetHost(nil)
 
-	// A tunnel of the host's own, and none again.
-	g.SetHost(hostTunnels)
-	if err := wait(t, g); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := h.named(0, iptables.EncapHostChain), ownTunnels; got != want {
-		t.Errorf("dropped is\n%s\nwant\n%s", got, want)
-	}
-	if got, want := h.source.Load(), "192.0.2.9 2 [{invalid IP 203.0.113.5} {192.0.2.10 203.0.113.6}]"; got != want {
-		t.Errorf("the source of IPIP is told %q, want %q", got, want)
-	}
-	h.source.Store("") // as if somebody had flushed nftables
-	g.Mend()
-	poll.Until(t, "the IPIP source is set again", func() bool { return h.source.Load() != "" })
-	g.SetHost(nil)
+		// The pods of a node may be trusted.
+		trusted := guard4
+		trusted.PodsIPIP = true
+		set(trusted, guard6)
+		h.check(t, strings.TrimPrefix(ipip4, "-i cali+ -p ipencap -j DROP\n")+"\n"+vxlan4, vxlan6, set4+set6)
+		trusted.PodsIPIP, trusted.PodsVXLAN = false, true
+		set(trusted, guard6)
+		h.check(t, ipip4+"\n"+strings.TrimPrefix(vxlan4, "-i cali+ -p udp -m udp --dport 4789 -j DROP\n"), vxlan6, set4+set6)
 
-	// The pods of a node may be trusted.
-	trusted := guard4
-	trusted.PodsIPIP = true
-	set(trusted, guard6)
-	h.check(t, strings.TrimPrefix(ipip4, "-i cali+ -p ipencap -j DROP\n")+"\n"+vxlan4, vxlan6, set4+set6)
-	trusted.PodsIPIP, trusted.PodsVXLAN = false, true
-	set(trusted, guard6)
-	h.check(t, ipip4+"\n"+strings.TrimPrefix(vxlan4, "-i cali+ -p udp -m udp --dport 4789 -j DROP\n"), vxlan6, set4+set6)
+		// A node that comes or goes is one member.
+		set(guard4, guard6)
+		if n := h.forgot.Load(); n != 3 {
+			t.Errorf("connections were to be forgotten %d times; it failed once, and twice IPIP of pods became forbidden", n)
+		}
+		h.sets.Log()
+		h.rules[0].Scripts()
+		more := guard4
+		more.Sources = prefixes("192.0.2.1/32", "192.0.2.2/32", "192.0.2.3/32")
+		set(more, guard6)
+		set(guard4, guard6)
+		if log := strings.Join(h.sets.Log(), ", "); log != "add cali40all-hosts-net 1, del cali40all-hosts-net 1" || len(h.rules[0].Scripts()) > 0 {
+			t.Errorf("a node's coming and going wrote %q, and rules", log)
+		}
 
-	// A node that comes or goes is one member.
-	set(guard4, guard6)
-	if n := h.forgot.Load(); n != 3 {
-		t.Errorf("connections were to be forgotten %d times; it failed once, and twice IPIP of pods became forbidden", n)
-	}
-	h.sets.Log()
-	h.rules[0].Scripts()
-	more := guard4
-	more.Sources = prefixes("192.0.2.1/32", "192.0.2.2/32", "192.0.2.3/32")
-	set(more, guard6)
-	set(guard4, guard6)
-	if log := strings.Join(h.sets.Log(), ", "); log != "add cali40all-hosts-net 1, del cali40all-hosts-net 1" || len(h.rules[0].Scripts()) > 0 {
-		t.Errorf("a node's coming and going wrote %q, and rules", log)
-	}
-
-	// The next agent changes nothing until it is told, and then nothing that is right.
-	stop()
-	h.sets.Log()
-	for i := range h.rules {
-		h.rules[i].Scripts()
-	}
-	next, sets, stop := h.agent()
-	g = next
-	h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+set6)
-	set(guard4, guard6)
-	h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+set6)
-	for i := range h.rules {
-		for _, s := range h.rules[i].Scripts() {
-			if !strings.Contains(s, "\n-C ") {
-				t.Errorf("a new agent wrote\n%s", s)
+		// The next agent changes nothing until it is told, and then nothing that is right.
+		stop()
+		h.sets.Log()
+		for i := range h.rules {
+			h.rules[i].Scripts()
+		}
+		next, sets, stop := h.agent()
+		g = next
+		h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+set6)
+		set(guard4, guard6)
+		h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+set6)
+		for i := range h.rules {
+			for _, s := range h.rules[i].Scripts() {
+				if !strings.Contains(s, "\n-C ") {
+					t.Errorf("a new agent wrote\n%s", s)
+				}
 			}
 		}
-	}
-	if log := h.sets.Log(); len(log) > 0 {
-		t.Errorf("a new agent wrote %q", log)
-	}
-
-	// Another agent finds other tunnels, and a set of an older version.
-	stop()
-	if err := h.sets.Foreign("create cali40all-vxlan-net hash:net"); err != nil {
-		t.Fatal(err)
-	}
-	g, sets, stop = h.agent()
-	h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+"create cali40all-vxlan-net hash:net family inet\n"+set6)
-	only := model.EncapGuard{IPIP: true, Sources: guard4.Sources}
-	set(only, model.EncapGuard{})
-	h.check(t, ipip4, "", set4)
-
-	// And one finds none.
-	stop()
-	g, sets, _ = h.agent()
-	set(model.EncapGuard{}, model.EncapGuard{})
-	h.check(t, "", "", "")
-	// It is said at the end of the round that took them away.
-	poll.Eventually(t, func() string {
-		if s := sets.Status(); s.Err != nil || s.Sets != 0 || s.Leaving != 0 {
-			return fmt.Sprintf("%+v", s)
+		if log := h.sets.Log(); len(log) > 0 {
+			t.Errorf("a new agent wrote %q", log)
 		}
-		return ""
+
+		// Another agent finds other tunnels, and a set of an older version.
+		stop()
+		if err := h.sets.Foreign("create cali40all-vxlan-net hash:net"); err != nil {
+			t.Fatal(err)
+		}
+		g, sets, stop = h.agent()
+		h.check(t, ipip4+"\n"+vxlan4, vxlan6, set4+"create cali40all-vxlan-net hash:net family inet\n"+set6)
+		only := model.EncapGuard{IPIP: true, Sources: guard4.Sources}
+		set(only, model.EncapGuard{})
+		h.check(t, ipip4, "", set4)
+
+		// And one finds none.
+		stop()
+		g, sets, _ = h.agent()
+		set(model.EncapGuard{}, model.EncapGuard{})
+		h.check(t, "", "", "")
+		// It is said at the end of the round that took them away.
+		poll.Eventually(t, func() string {
+			if s := sets.Status(); s.Err != nil || s.Sets != 0 || s.Leaving != 0 {
+				return fmt.Sprintf("%+v", s)
+			}
+			return ""
+		})
 	})
 }
 
 // TestNoSets: on a kernel without ipset nobody's tunnels are open, and once it has it, ours
 // are.
 func TestNoSets(t *testing.T) {
-	h := newHost(t)
-	h.bad = ipset.ErrUnsupported
-	g, _, stop := h.agent()
-	g.Set(guard4, model.EncapGuard{})
-	if err := wait(t, g); !errors.Is(err, ipset.ErrUnsupported) || g.Err() == nil {
-		t.Errorf("%v", err)
-	}
-	none := regexp.MustCompile(`-m set ! --match-set \S+ src `)
-	h.check(t, none.ReplaceAllString(ipip4+"\n"+vxlan4, ""), "", "")
-	stop()
-	h.bad = nil
-	g, _, _ = h.agent()
-	g.Set(guard4, model.EncapGuard{})
-	if err := wait(t, g); err != nil {
-		t.Fatal(err)
-	}
-	h.check(t, ipip4+"\n"+vxlan4, "", set4)
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t)
+		h.bad = ipset.ErrUnsupported
+		g, _, stop := h.agent()
+		g.Set(guard4, model.EncapGuard{})
+		if err := wait(t, g); !errors.Is(err, ipset.ErrUnsupported) || g.Err() == nil {
+			t.Errorf("%v", err)
+		}
+		none := regexp.MustCompile(`-m set ! --match-set \S+ src `)
+		h.check(t, none.ReplaceAllString(ipip4+"\n"+vxlan4, ""), "", "")
+		stop()
+		h.bad = nil
+		g, _, _ = h.agent()
+		g.Set(guard4, model.EncapGuard{})
+		if err := wait(t, g); err != nil {
+			t.Fatal(err)
+		}
+		h.check(t, ipip4+"\n"+vxlan4, "", set4)
+	})
 }
 
 // TestNoRecent: a kernel that cannot list whom it drops drops them all the same, and lets a tunnel of the host's own pass that
 // came later.
 func TestNoRecent(t *testing.T) {
-	h := newHost(t)
-	h.lacks = "recent"
-	g, _, _ := h.agent()
-	g.Set(guard4, model.EncapGuard{})
-	_ = wait(t, g)
-	g.SetHost(hostTunnels)
-	_ = wait(t, g)
-	if got := h.named(0, iptables.EncapHostChain); got != ownTunnels {
-		t.Errorf("the host's tunnels:\n%s\nwant\n%s", got, ownTunnels)
-	}
-	if got := h.named(0, iptables.EncapDropChain); got != "-j DROP" {
-		t.Errorf("what is dropped:\n%s", got)
-	}
-	if got := h.named(0, iptables.EncapVNIChain); got != vni4 {
-		t.Errorf("other VNIs:\n%s\nwant\n%s", got, vni4)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t)
+		h.lacks = "recent"
+		g, _, _ := h.agent()
+		g.Set(guard4, model.EncapGuard{})
+		_ = wait(t, g)
+		g.SetHost(hostTunnels)
+		_ = wait(t, g)
+		if got := h.named(0, iptables.EncapHostChain); got != ownTunnels {
+			t.Errorf("the host's tunnels:\n%s\nwant\n%s", got, ownTunnels)
+		}
+		if got := h.named(0, iptables.EncapDropChain); got != "-j DROP" {
+			t.Errorf("what is dropped:\n%s", got)
+		}
+		if got := h.named(0, iptables.EncapVNIChain); got != vni4 {
+			t.Errorf("other VNIs:\n%s\nwant\n%s", got, vni4)
+		}
+	})
 }
 
 // TestNoBPF checks that a kernel without xt_bpf drops all VNIs of strangers, and still lists their addresses.
 func TestNoBPF(t *testing.T) {
-	h := newHost(t)
-	h.lacks = "bpf"
-	g, _, _ := h.agent()
-	g.Set(guard4, model.EncapGuard{})
-	if err := wait(t, g); err != nil {
-		t.Fatal(err)
-	}
-	for chain, want := range map[string]string{iptables.EncapVNIChain: "-j cali-encap-drop", iptables.EncapDropChain: drop4} {
-		if got := h.named(0, chain); got != want {
-			t.Errorf("%s:\n%s\nwant\n%s", chain, got, want)
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t)
+		h.lacks = "bpf"
+		g, _, _ := h.agent()
+		g.Set(guard4, model.EncapGuard{})
+		if err := wait(t, g); err != nil {
+			t.Fatal(err)
 		}
-	}
+		for chain, want := range map[string]string{iptables.EncapVNIChain: "-j cali-encap-drop", iptables.EncapDropChain: drop4} {
+			if got := h.named(0, chain); got != want {
+				t.Errorf("%s:\n%s\nwant\n%s", chain, got, want)
+			}
+		}
+	})
 }
 
 // TestBadSource: an address that cannot be a member costs itself only, and is named.
 func TestBadSource(t *testing.T) {
-	h := newHost(t)
-	g, _, _ := h.agent()
-	bad := guard4
-	bad.Sources = append(prefixes("2001:db8::1/128"), guard4.Sources...)
-	g.Set(bad, model.EncapGuard{})
-	if err := wait(t, g); err == nil || !strings.Contains(err.Error(), "cali40all-hosts-net: member 2001:db8::1") {
-		t.Errorf("%v", err)
-	}
-	h.check(t, ipip4+"\n"+vxlan4, "", set4)
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t)
+		g, _, _ := h.agent()
+		bad := guard4
+		bad.Sources = append(prefixes("2001:db8::1/128"), guard4.Sources...)
+		g.Set(bad, model.EncapGuard{})
+		if err := wait(t, g); err == nil || !strings.Contains(err.Error(), "cali40all-hosts-net: member 2001:db8::1") {
+			t.Errorf("%v", err)
+		}
+		h.check(t, ipip4+"\n"+vxlan4, "", set4)
+	})
 }
 
 func TestConfig(t *testing.T) {

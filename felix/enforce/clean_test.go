@@ -7,9 +7,11 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func addr(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}) }
@@ -17,117 +19,119 @@ func addr(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})
 // TestBlocks: one walk makes the blocks of this node clear when they are routed, but for what others
 // have, and then nothing is looked for when a pod is attached.
 func TestBlocks(t *testing.T) {
-	w := newWorld(t)
-	w.policies.SetNamespace(model.Namespace{Name: "default"})
-	w.policies.SetPending(nil)
-	routed := make(chan struct{})
-	w.cfg.Routed = func(ctx context.Context, _ ...netip.Prefix) error {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-routed:
-			return nil
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.policies.SetNamespace(model.Namespace{Name: "default"})
+		w.policies.SetPending(nil)
+		routed := make(chan struct{})
+		w.cfg.Routed = func(ctx context.Context, _ ...netip.Prefix) error {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-routed:
+				return nil
+			}
 		}
-	}
-	client := netip.MustParseAddrPort("192.0.2.1:1000")
-	for _, i := range []int{2, 3, 4, 5, 9, 64} {
-		to := netip.AddrPortFrom(addr(i), 80)
-		w.flows.have = append(w.flows.have, conntrack.Flow{Source: client, ReplyTo: client, First: to, Destination: to})
-	}
-	w.flows.own, w.flows.routes = []netip.Addr{addr(2)}, map[netip.Addr]string{addr(3): "eth0"}
-	count := func() int {
-		w.flows.mu.Lock()
-		defer w.flows.mu.Unlock()
-		return len(w.flows.forgotten)
-	}
-	start := func(i int, walks bool) model.Endpoint {
-		t.Helper()
-		ep, object := pod(fmt.Sprintf("p%d", i), addr(i).String())
-		w.policies.SetPod(object)
-		before := count()
-		if err := w.attach(ep); err != nil {
-			t.Fatal(err)
+		client := netip.MustParseAddrPort("192.0.2.1:1000")
+		for _, i := range []int{2, 3, 4, 5, 9, 64} {
+			to := netip.AddrPortFrom(addr(i), 80)
+			w.flows.have = append(w.flows.have, conntrack.Flow{Source: client, ReplyTo: client, First: to, Destination: to})
 		}
-		if walked := count() > before; walked != walks {
-			t.Errorf("attaching %s looks for connections: %v, want %v", addr(i), walked, walks)
+		w.flows.own, w.flows.routes = []netip.Addr{addr(2)}, map[netip.Addr]string{addr(3): "eth0"}
+		count := func() int {
+			w.flows.mu.Lock()
+			defer w.flows.mu.Unlock()
+			return len(w.flows.forgotten)
 		}
-		return ep
-	}
-	running, _ := pod("running", addr(9).String())
-	w.Restore(running)
-	w.use()
-	block := netip.MustParsePrefix("10.0.0.0/26")
-	blocks := []netip.Prefix{block, netip.MustParsePrefix("10.9.9.9/32"), netip.MustParsePrefix("fd00::/64")}
-	w.SetBlocks(blocks, []netip.Addr{addr(4), addr(9)}) // that of a running pod is not another's
-	start(6, true)
-	walked := func() [][]netip.Prefix {
-		w.flows.mu.Lock()
-		defer w.flows.mu.Unlock()
-		return slices.Clone(w.flows.walked)
-	}
-	if len(walked()) > 0 {
-		t.Error("blocks are made clear that are not routed")
-	}
-	close(routed)
-	clear := func(a netip.Addr) bool {
+		start := func(i int, walks bool) model.Endpoint {
+			t.Helper()
+			ep, object := pod(fmt.Sprintf("p%d", i), addr(i).String())
+			w.policies.SetPod(object)
+			before := count()
+			if err := w.attach(ep); err != nil {
+				t.Fatal(err)
+			}
+			if walked := count() > before; walked != walks {
+				t.Errorf("attaching %s looks for connections: %v, want %v", addr(i), walked, walks)
+			}
+			return ep
+		}
+		running, _ := pod("running", addr(9).String())
+		w.Restore(running)
+		w.use()
+		block := netip.MustParsePrefix("10.0.0.0/26")
+		blocks := []netip.Prefix{block, netip.MustParsePrefix("10.9.9.9/32"), netip.MustParsePrefix("fd00::/64")}
+		w.SetBlocks(blocks, []netip.Addr{addr(4), addr(9)}) // that of a running pod is not another's
+		start(6, true)
+		walked := func() [][]netip.Prefix {
+			w.flows.mu.Lock()
+			defer w.flows.mu.Unlock()
+			return slices.Clone(w.flows.walked)
+		}
+		if len(walked()) > 0 {
+			t.Error("blocks are made clear that are not routed")
+		}
+		close(routed)
+		clear := func(a netip.Addr) bool {
+			w.Enforcer.mu.Lock()
+			defer w.Enforcer.mu.Unlock()
+			return w.addrs.isClear(a)
+		}
+		w.sees("the blocks clear", func() bool { return clear(addr(7)) })
+		left := func() (out []int) {
+			w.flows.mu.Lock()
+			defer w.flows.mu.Unlock()
+			for _, f := range w.flows.have {
+				out = append(out, int(f.Destination.Addr().As4()[3]))
+			}
+			return out
+		}
+		// Connections of an address that is lent are nobody's while no route leads there.
+		if got, want := left(), []int{2, 3, 9, 64}; !slices.Equal(got, want) {
+			t.Errorf("left are connections of %v, want %v", got, want)
+		}
+		if got, want := walked(), []netip.Prefix{block, blocks[2]}; len(got) != 1 || !slices.Equal(got[0], want) {
+			t.Errorf("walks over %v, want one over %v", got, want)
+		}
+		seven := start(7, false)
+		start(6, false) // an ADD that is repeated
+		start(2, true)
+		start(3, true)
+		start(4, true)
+		start(64, true)
+		w.Taken(addr(8), addr(7))
+		start(7, false)
+		start(8, true)
+
+		w.Detach(seven)
+		seven = start(7, true) // sooner than what is left of it was forgotten
+		w.Detach(seven)
+		w.sees("its connections forgotten", func() bool { return clear(addr(7)) })
+		start(7, false)
+		late := seven
+		late.Key.ContainerID = "c-late"
+		w.Detach(late) // of a container before, whose address has gone on
+		start(7, false)
+
+		w.SetBlocks(nil, nil)
+		start(7, false) // a pod outlives its block
+		start(10, true)
+		w.SetBlocks(blocks, nil)
+		w.sees("the block clear again", func() bool { return clear(addr(11)) })
+		start(11, false)
 		w.Enforcer.mu.Lock()
 		defer w.Enforcer.mu.Unlock()
-		return w.addrs.isClear(a)
-	}
-	w.sees("the blocks clear", func() bool { return clear(addr(7)) })
-	left := func() (out []int) {
-		w.flows.mu.Lock()
-		defer w.flows.mu.Unlock()
-		for _, f := range w.flows.have {
-			out = append(out, int(f.Destination.Addr().As4()[3]))
+		if n := len(w.addrs.single); n > 12 {
+			t.Errorf("%d addresses are kept one by one", n)
 		}
-		return out
-	}
-	// Connections of an address that is lent are nobody's while no route leads there.
-	if got, want := left(), []int{2, 3, 9, 64}; !slices.Equal(got, want) {
-		t.Errorf("left are connections of %v, want %v", got, want)
-	}
-	if got, want := walked(), []netip.Prefix{block, blocks[2]}; len(got) != 1 || !slices.Equal(got[0], want) {
-		t.Errorf("walks over %v, want one over %v", got, want)
-	}
-	seven := start(7, false)
-	start(6, false) // an ADD that is repeated
-	start(2, true)
-	start(3, true)
-	start(4, true)
-	start(64, true)
-	w.Taken(addr(8), addr(7))
-	start(7, false)
-	start(8, true)
-
-	w.Detach(seven)
-	seven = start(7, true) // sooner than what is left of it was forgotten
-	w.Detach(seven)
-	w.sees("its connections forgotten", func() bool { return clear(addr(7)) })
-	start(7, false)
-	late := seven
-	late.Key.ContainerID = "c-late"
-	w.Detach(late) // of a container before, whose address has gone on
-	start(7, false)
-
-	w.SetBlocks(nil, nil)
-	start(7, false) // a pod outlives its block
-	start(10, true)
-	w.SetBlocks(blocks, nil)
-	w.sees("the block clear again", func() bool { return clear(addr(11)) })
-	start(11, false)
-	w.Enforcer.mu.Lock()
-	defer w.Enforcer.mu.Unlock()
-	if n := len(w.addrs.single); n > 12 {
-		t.Errorf("%d addresses are kept one by one", n)
-	}
+	})
 }
 
-// TestClearance walks at random: an address is clear if, and only if, a slow model that knows of
+// TestClearanceRandomWalk walks at random: an address is clear if, and only if, a slow model that knows of
 // each address for itself says so.
-func TestClearance(t *testing.T) {
+func TestClearanceRandomWalk(t *testing.T) {
 	const addresses = 64
-	seed := rand.Uint64()
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	blocks := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/28"), netip.MustParsePrefix("10.0.0.16/28"), netip.MustParsePrefix("10.0.0.32/28")}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	networkingv1 "k8s.io/api/networking/v1"
@@ -32,6 +33,7 @@ type kernel struct {
 	encap   [2]model.EncapGuard
 	hold    chan struct{} // Wait waits for it to be closed; nil: not at all
 	wrong   map[string]error
+	latency time.Duration // of each Wait
 }
 
 func newKernel() *kernel {
@@ -56,6 +58,7 @@ func (k *kernel) InSync() {
 }
 func (k *kernel) SetEncapsulation(v4, v6 model.EncapGuard) { k.encap = [2]model.EncapGuard{v4, v6} }
 func (k *kernel) Wait(ctx context.Context, interfaces ...string) error {
+	time.Sleep(k.latency)
 	k.mu.Lock()
 	hold := k.hold
 	k.mu.Unlock()
@@ -216,11 +219,11 @@ func (w *world) use() {
 // sees waits for something to hold.
 func (w *world) sees(what string, holds func() bool) {
 	w.t.Helper()
-	sandbox.Wait{Timeout: 10 * time.Second}.Until(w.t, what, holds)
+	sandbox.Wait{Interval: 10 * time.Millisecond}.Until(w.t, what, holds)
 }
 
 func (w *world) attach(ep model.Endpoint) error {
-	ctx, cancel := context.WithTimeout(w.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	return w.Attach(ctx, ep)
 }
@@ -248,238 +251,251 @@ func only(app, from string) *watch.Object {
 }
 
 func TestNothingBeforeAllIsKnown(t *testing.T) {
-	w := newWorld(t)
-	web, object := pod("web", "10.0.0.1")
-	w.Restore(web)
-	w.policies.SetNamespace(model.Namespace{Name: "default"})
-	w.policies.SetPod(object)
-	w.policies.SetPending([]string{"networkpolicies"})
-	w.use()
-	w.sees("that changes wait", func() bool {
-		st := w.Status()
-		return st.Waiting && slices.Equal(st.Missing, []string{"networkpolicies"})
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		web, object := pod("web", "10.0.0.1")
+		w.Restore(web)
+		w.policies.SetNamespace(model.Namespace{Name: "default"})
+		w.policies.SetPod(object)
+		w.policies.SetPending([]string{"networkpolicies"})
+		w.use()
+		w.sees("that changes wait", func() bool {
+			st := w.Status()
+			return st.Waiting && slices.Equal(st.Missing, []string{"networkpolicies"})
+		})
+		if _, there := w.kernel.endpoint("caliweb"); there || w.kernel.synced {
+			t.Error("the kernel was given something before policies were read")
+		}
+		late, _ := pod("late", "10.0.0.2")
+		if err := w.attach(late); err != nil {
+			t.Errorf("a pod must start without what is not known, with nothing passing: %v", err)
+		}
+		w.policies.SetPending(nil)
+		w.sees("rules", func() bool { _, there := w.kernel.endpoint("caliweb"); return there && w.Status().Synced })
+		if ep, _ := w.kernel.endpoint("calilate"); ep.Ingress.Default != policy.Deny {
+			t.Errorf("a pod whose object is not known: %+v", ep)
+		}
+		<-w.retired
 	})
-	if _, there := w.kernel.endpoint("caliweb"); there || w.kernel.synced {
-		t.Error("the kernel was given something before policies were read")
-	}
-	late, _ := pod("late", "10.0.0.2")
-	if err := w.attach(late); err != nil {
-		t.Errorf("a pod must start without what is not known, with nothing passing: %v", err)
-	}
-	w.policies.SetPending(nil)
-	w.sees("rules", func() bool { _, there := w.kernel.endpoint("caliweb"); return there && w.Status().Synced })
-	if ep, _ := w.kernel.endpoint("calilate"); ep.Ingress.Default != policy.Deny {
-		t.Errorf("a pod whose object is not known: %+v", ep)
-	}
-	<-w.retired
 }
 
 func TestAttachWaitsForTheKernel(t *testing.T) {
-	w := newWorld(t)
-	w.policies.SetNamespace(model.Namespace{Name: "default"})
-	w.policies.SetPending(nil)
-	web, object := pod("web", "10.0.0.1")
-	w.policies.SetPod(object)
-	done := make(chan error, 1)
-	go func() { done <- w.attach(web) }()
-	select {
-	case err := <-done:
-		t.Fatalf("attached without a backend: %v", err)
-	case <-time.After(300 * time.Millisecond): // longer than its patience
-	}
-	hold := make(chan struct{})
-	w.kernel.hold = hold
-	w.use()
-	w.sees("the endpoint", func() bool { _, there := w.kernel.endpoint("caliweb"); return there })
-	select {
-	case err := <-done:
-		t.Fatalf("attached before the rules were in the kernel: %v", err)
-	default:
-	}
-	close(hold)
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	refused := errors.New("no such match")
-	other, object := pod("other", "10.0.0.2")
-	w.policies.SetPod(object)
-	w.kernel.mu.Lock()
-	w.kernel.wrong["caliother"] = refused
-	w.kernel.mu.Unlock()
-	if err := w.attach(other); !errors.Is(err, refused) {
-		t.Errorf("rules that the kernel refuses: %v", err)
-	}
-	w.Detach(other)
-	w.sees("that it is gone", func() bool { _, there := w.kernel.endpoint("caliother"); return !there })
-	w.sees("that its connections are forgotten", func() bool {
-		w.flows.mu.Lock()
-		defer w.flows.mu.Unlock()
-		return slices.Equal(w.flows.forgotten, slices.Concat(web.Addresses, other.Addresses, other.Addresses)) // before each came, and when one went
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.policies.SetNamespace(model.Namespace{Name: "default"})
+		w.policies.SetPending(nil)
+		web, object := pod("web", "10.0.0.1")
+		w.policies.SetPod(object)
+		done := make(chan error, 1)
+		go func() { done <- w.attach(web) }()
+		select {
+		case err := <-done:
+			t.Fatalf("attached without a backend: %v", err)
+		case <-time.After(300 * time.Millisecond): // longer than its patience
+		}
+		hold := make(chan struct{})
+		w.kernel.hold = hold
+		w.use()
+		w.sees("the endpoint", func() bool { _, there := w.kernel.endpoint("caliweb"); return there })
+		select {
+		case err := <-done:
+			t.Fatalf("attached before the rules were in the kernel: %v", err)
+		default:
+		}
+		close(hold)
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		refused := errors.New("no such match")
+		other, object := pod("other", "10.0.0.2")
+		w.policies.SetPod(object)
+		w.kernel.mu.Lock()
+		w.kernel.wrong["caliother"] = refused
+		w.kernel.mu.Unlock()
+		if err := w.attach(other); !errors.Is(err, refused) {
+			t.Errorf("rules that the kernel refuses: %v", err)
+		}
+		w.Detach(other)
+		w.sees("that it is gone", func() bool { _, there := w.kernel.endpoint("caliother"); return !there })
+		w.sees("that its connections are forgotten", func() bool {
+			w.flows.mu.Lock()
+			defer w.flows.mu.Unlock()
+			return slices.Equal(w.flows.forgotten, slices.Concat(web.Addresses, other.Addresses, other.Addresses)) // before each came, and when one went
+		})
 	})
 }
 
 // TestAnAddressHandedOn: what was established with who had an address is forgotten before the
 // next one is attached, and what that one begins is not.
 func TestAnAddressHandedOn(t *testing.T) {
-	w := newWorld(t)
-	w.policies.SetNamespace(model.Namespace{Name: "default"})
-	w.policies.SetPending(nil)
-	w.use()
-	forgotten := func(a netip.Addr) (n int) {
-		w.flows.mu.Lock()
-		defer w.flows.mu.Unlock()
-		for _, f := range w.flows.forgotten {
-			if f == a {
-				n++
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.policies.SetNamespace(model.Namespace{Name: "default"})
+		w.policies.SetPending(nil)
+		w.use()
+		forgotten := func(a netip.Addr) (n int) {
+			w.flows.mu.Lock()
+			defer w.flows.mu.Unlock()
+			for _, f := range w.flows.forgotten {
+				if f == a {
+					n++
+				}
 			}
+			return n
 		}
-		return n
-	}
-	running, _ := pod("running", "10.0.0.9")
-	w.Restore(running)
-	if err := w.attach(running); err != nil { // an ADD that is repeated
-		t.Fatal(err)
-	}
-	if n := forgotten(running.Addresses[0]); n != 0 {
-		t.Error("the connections of a pod that ran before the agent were forgotten")
-	}
-	const rounds = 20
-	var addr netip.Addr
-	for i := range rounds {
-		ep, object := pod(fmt.Sprintf("p%d", i), "10.0.0.1")
-		addr = ep.Addresses[0]
-		w.policies.SetPod(object)
-		if err := w.attach(ep); err != nil {
+		running, _ := pod("running", "10.0.0.9")
+		w.Restore(running)
+		if err := w.attach(running); err != nil { // an ADD that is repeated
 			t.Fatal(err)
 		}
-		// Once for whoever had it before this agent, and once for each that went: no block says that
-		// nobody else can have had it.
-		if n := forgotten(addr); n != i+1 {
-			t.Fatalf("with pod %d attached, connections of its address were forgotten %d times, want %d", i, n, i+1)
+		if n := forgotten(running.Addresses[0]); n != 0 {
+			t.Error("the connections of a pod that ran before the agent were forgotten")
 		}
-		if i < rounds-1 {
-			w.Detach(ep)
+		const rounds = 20
+		var addr netip.Addr
+		for i := range rounds {
+			ep, object := pod(fmt.Sprintf("p%d", i), "10.0.0.1")
+			addr = ep.Addresses[0]
+			w.policies.SetPod(object)
+			if err := w.attach(ep); err != nil {
+				t.Fatal(err)
+			}
+			// Once for whoever had it before this agent, and once for each that went: no block says that
+			// nobody else can have had it.
+			if n := forgotten(addr); n != i+1 {
+				t.Fatalf("with pod %d attached, connections of its address were forgotten %d times, want %d", i, n, i+1)
+			}
+			if i < rounds-1 {
+				w.Detach(ep)
+			}
 		}
-	}
-	other, object := pod("other", "10.0.0.2")
-	w.policies.SetPod(object)
-	if err := w.attach(other); err != nil {
-		t.Fatal(err)
-	}
-	w.Detach(other)
-	w.sees("the other's connections forgotten", func() bool { return forgotten(other.Addresses[0]) == 2 }) // by nobody's Attach
-	if n := forgotten(addr); n != rounds {
-		t.Errorf("connections of a running pod were forgotten: %d times, want %d", n, rounds)
-	}
+		other, object := pod("other", "10.0.0.2")
+		w.policies.SetPod(object)
+		if err := w.attach(other); err != nil {
+			t.Fatal(err)
+		}
+		w.Detach(other)
+		w.sees("the other's connections forgotten", func() bool { return forgotten(other.Addresses[0]) == 2 }) // by nobody's Attach
+		if n := forgotten(addr); n != rounds {
+			t.Errorf("connections of a running pod were forgotten: %d times, want %d", n, rounds)
+		}
+	})
 }
 
 // TestANameUsedAgain: the rules of a new pod are its own, however alike it is to the one before.
 func TestANameUsedAgain(t *testing.T) {
-	w := newWorld(t)
-	w.policies.SetNamespace(model.Namespace{Name: "default"})
-	w.policies.SetPending(nil)
-	w.use()
-	web, object := pod("web", "10.0.0.1")
-	w.policies.Set(only("web", "client"))
-	w.policies.SetPod(object)
-	if err := w.attach(web); err != nil {
-		t.Fatal(err)
-	}
-	w.Detach(web)
-	again := web
-	again.Key.ContainerID, again.PodUID = "c-2", "u-2"
-	if err := w.attach(again); err != nil {
-		t.Fatal(err)
-	}
-	if ep, _ := w.kernel.endpoint("caliweb"); ep.Ingress.Default != policy.Deny || len(ep.Ingress.Tiers) != 0 {
-		t.Errorf("it has what the pod before had: %+v", ep.Ingress)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.policies.SetNamespace(model.Namespace{Name: "default"})
+		w.policies.SetPending(nil)
+		w.use()
+		web, object := pod("web", "10.0.0.1")
+		w.policies.Set(only("web", "client"))
+		w.policies.SetPod(object)
+		if err := w.attach(web); err != nil {
+			t.Fatal(err)
+		}
+		w.Detach(web)
+		again := web
+		again.Key.ContainerID, again.PodUID = "c-2", "u-2"
+		if err := w.attach(again); err != nil {
+			t.Fatal(err)
+		}
+		if ep, _ := w.kernel.endpoint("caliweb"); ep.Ingress.Default != policy.Deny || len(ep.Ingress.Tiers) != 0 {
+			t.Errorf("it has what the pod before had: %+v", ep.Ingress)
+		}
+	})
 }
 
 // TestRemotePods: rules that name pods of other nodes wait until those are known.
 func TestRemotePods(t *testing.T) {
-	w := newWorld(t)
-	w.policies.SetNamespace(model.Namespace{Name: "default"})
-	w.policies.SetPending(nil)
-	w.use()
-	web, object := pod("web", "10.0.0.1")
-	w.policies.SetPod(object)
-	if err := w.attach(web); err != nil {
-		t.Fatal(err)
-	}
-	w.mu.Lock()
-	w.known = false
-	w.mu.Unlock()
-	w.policies.Set(only("web", "client"))
-	w.sees("that it asks for pods", func() bool { w.mu.Lock(); defer w.mu.Unlock(); return w.asked && w.Status().Waiting })
-	if ep, _ := w.kernel.endpoint("caliweb"); len(ep.Ingress.Tiers) != 0 {
-		t.Error("a policy is in force whose pods are not known")
-	}
-	_, client := pod("client", "10.0.1.1")
-	client.Node = "n2"
-	w.mu.Lock()
-	w.known = true
-	w.mu.Unlock()
-	w.policies.SetRemote(client)
-	w.sees("the policy", func() bool { ep, _ := w.kernel.endpoint("caliweb"); return len(ep.Ingress.Tiers) == 1 })
-	if w.Status().Waiting {
-		t.Error("still waiting")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.policies.SetNamespace(model.Namespace{Name: "default"})
+		w.policies.SetPending(nil)
+		w.use()
+		web, object := pod("web", "10.0.0.1")
+		w.policies.SetPod(object)
+		if err := w.attach(web); err != nil {
+			t.Fatal(err)
+		}
+		w.mu.Lock()
+		w.known = false
+		w.mu.Unlock()
+		w.policies.Set(only("web", "client"))
+		w.sees("that it asks for pods", func() bool { w.mu.Lock(); defer w.mu.Unlock(); return w.asked && w.Status().Waiting })
+		if ep, _ := w.kernel.endpoint("caliweb"); len(ep.Ingress.Tiers) != 0 {
+			t.Error("a policy is in force whose pods are not known")
+		}
+		_, client := pod("client", "10.0.1.1")
+		client.Node = "n2"
+		w.mu.Lock()
+		w.known = true
+		w.mu.Unlock()
+		w.policies.SetRemote(client)
+		w.sees("the policy", func() bool { ep, _ := w.kernel.endpoint("caliweb"); return len(ep.Ingress.Tiers) == 1 })
+		if w.Status().Waiting {
+			t.Error("still waiting")
+		}
+	})
 }
 
 // TestConnections: those that a policy forbids are marked, and unmarked when it goes.
 func TestConnections(t *testing.T) {
-	w := newWorld(t)
-	w.policies.SetNamespace(model.Namespace{Name: "default"})
-	w.policies.SetPending(nil)
-	flow := func(from, to string) conntrack.Flow {
-		f := conntrack.Flow{Protocol: model.ProtocolTCP, Source: netip.MustParseAddrPort(from), Destination: netip.MustParseAddrPort(to)}
-		f.First, f.ReplyTo = f.Destination, f.Source
-		return f
-	}
-	w.flows.have = []conntrack.Flow{flow("10.0.1.1:1000", "10.0.0.1:80"), flow("10.0.1.2:1000", "10.0.0.1:80")}
-	w.use()
-	web, object := pod("web", "10.0.0.1")
-	w.policies.SetPod(object)
-	if err := w.attach(web); err != nil {
-		t.Fatal(err)
-	}
-	_, client := pod("client", "10.0.1.1")
-	client.Node = "n2"
-	w.policies.SetRemote(client)
-	marks := func() (out [2]bool) {
-		w.flows.mu.Lock()
-		defer w.flows.mu.Unlock()
-		for i := range out {
-			out[i] = w.flows.have[i].Mark&w.cfg.Marks.Forbidden != 0
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.policies.SetNamespace(model.Namespace{Name: "default"})
+		w.policies.SetPending(nil)
+		flow := func(from, to string) conntrack.Flow {
+			f := conntrack.Flow{Protocol: model.ProtocolTCP, Source: netip.MustParseAddrPort(from), Destination: netip.MustParseAddrPort(to)}
+			f.First, f.ReplyTo = f.Destination, f.Source
+			return f
 		}
-		return out
-	}
-	w.policies.Set(only("web", "client"))
-	w.sees("the one that is forbidden cut", func() bool { return marks() == [2]bool{false, true} })
-	w.policies.Remove(only("web", "client").Key)
-	w.sees("neither cut", func() bool { return marks() == [2]bool{} })
-	if w.Status().Flows.Cut != 1 {
-		t.Errorf("%+v", w.Status().Flows)
-	}
+		w.flows.have = []conntrack.Flow{flow("10.0.1.1:1000", "10.0.0.1:80"), flow("10.0.1.2:1000", "10.0.0.1:80")}
+		w.use()
+		web, object := pod("web", "10.0.0.1")
+		w.policies.SetPod(object)
+		if err := w.attach(web); err != nil {
+			t.Fatal(err)
+		}
+		_, client := pod("client", "10.0.1.1")
+		client.Node = "n2"
+		w.policies.SetRemote(client)
+		marks := func() (out [2]bool) {
+			w.flows.mu.Lock()
+			defer w.flows.mu.Unlock()
+			for i := range out {
+				out[i] = w.flows.have[i].Mark&w.cfg.Marks.Forbidden != 0
+			}
+			return out
+		}
+		w.policies.Set(only("web", "client"))
+		w.sees("the one that is forbidden cut", func() bool { return marks() == [2]bool{false, true} })
+		w.policies.Remove(only("web", "client").Key)
+		w.sees("neither cut", func() bool { return marks() == [2]bool{} })
+		if w.Status().Flows.Cut != 1 {
+			t.Errorf("%+v", w.Status().Flows)
+		}
+	})
 }
 
 // TestRetire: what another backend left is taken away, however often that fails.
 func TestRetire(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.policies.SetPending(nil)
-	var mu sync.Mutex
-	tries := 0
-	w.Use(w.kernel, func(context.Context) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if tries++; tries == 1 {
-			return errors.New("busy")
-		}
-		return nil
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.policies.SetPending(nil)
+		var mu sync.Mutex
+		tries := 0
+		w.Use(w.kernel, func(context.Context) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if tries++; tries == 1 {
+				return errors.New("busy")
+			}
+			return nil
+		})
+		w.sees("a second try", func() bool { mu.Lock(); defer mu.Unlock(); return tries == 2 })
 	})
-	w.sees("a second try", func() bool { mu.Lock(); defer mu.Unlock(); return tries == 2 })
 }
 
 // Attach publishes the pending policy updates first, as the datastore's pod lookup does in a CNI ADD.

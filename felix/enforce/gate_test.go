@@ -6,10 +6,12 @@ import (
 	"net/netip"
 	"reflect"
 	"testing"
+	"testing/synctest"
 
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func (k *kernel) wasOpen(iface string) bool {
@@ -29,28 +31,30 @@ func TestNoIntermediateState(t *testing.T) {
 		"an update": func(w *world) { w.policies.SetNamespace(model.Namespace{Name: "more"}); w.policies.Flush() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			db, object := pod("db", "10.0.0.1")
-			w.Restore(db)
-			w.use()
-			w.policies.SetNamespace(model.Namespace{Name: "default"})
-			w.policies.SetPod(object)
-			w.policies.SetPending([]string{"networkpolicies"})
-			w.policies.Flush()
-			flush(w)
-			w.policies.Set(only("db", "web"))
-			w.policies.SetPending(nil)
-			w.policies.Flush()
-			if ep, _ := w.kernel.endpoint("calidb"); len(ep.Ingress.Tiers) != 1 || w.kernel.wasOpen("calidb") {
-				t.Errorf("ingress %+v, open before: %t", ep.Ingress, w.kernel.wasOpen("calidb"))
-			}
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				db, object := pod("db", "10.0.0.1")
+				w.Restore(db)
+				w.use()
+				w.policies.SetNamespace(model.Namespace{Name: "default"})
+				w.policies.SetPod(object)
+				w.policies.SetPending([]string{"networkpolicies"})
+				w.policies.Flush()
+				flush(w)
+				w.policies.Set(only("db", "web"))
+				w.policies.SetPending(nil)
+				w.policies.Flush()
+				if ep, _ := w.kernel.endpoint("calidb"); len(ep.Ingress.Tiers) != 1 || w.kernel.wasOpen("calidb") {
+					t.Errorf("ingress %+v, open before: %t", ep.Ingress, w.kernel.wasOpen("calidb"))
+				}
+			})
 		})
 	}
 }
 
-// TestMergeWalk opens and closes the gate at random. After each release the backend must have the engine's state.
-func TestMergeWalk(t *testing.T) {
-	seed := rand.Uint64()
+// TestMergeRandomWalk opens and closes the gate at random. After each release the backend must have the engine's state.
+func TestMergeRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	engine, g, backend := policy.New(policy.Config{}), newGate(), policy.NewProgram()
@@ -108,46 +112,50 @@ func TestMergeWalk(t *testing.T) {
 // TestLostEndpoints checks that no rule changes until the pods that are missing from the journal are restored. A pod
 // that remains unidentified has all traffic denied.
 func TestLostEndpoints(t *testing.T) {
-	w := newWorld(t)
-	w.pods.unidentified = func(ep model.Endpoint) bool { return ep.Pod == "" }
-	db, object := pod("db", "10.0.0.1")
-	unidentified, _ := pod("stranger", "10.0.0.2")
-	lost := db
-	lost.Namespace, lost.Pod, unidentified.Namespace, unidentified.Pod = "", "", "", ""
-	w.Recovering(true)
-	w.Restore(lost, unidentified)
-	w.use()
-	w.policies.SetNamespace(model.Namespace{Name: "default"})
-	w.policies.SetPod(object)
-	w.policies.Set(only("db", "web"))
-	w.policies.SetPending(nil)
-	w.policies.Flush()
-	if st := w.Status(); st.Synced || !st.Waiting || len(st.Missing) != 1 {
-		t.Errorf("before the recovery: %+v", st)
-	}
-	w.Restore(db)
-	w.Recovering(false)
-	if ep, _ := w.kernel.endpoint("calidb"); len(ep.Ingress.Tiers) != 1 || w.kernel.wasOpen("calidb") {
-		t.Errorf("restored pod: %+v", ep.Ingress)
-	}
-	if ep, _ := w.kernel.endpoint("calistranger"); ep.Ingress.Default != policy.Deny || ep.Egress.Default != policy.Deny {
-		t.Errorf("unidentified pod: %+v", ep)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.pods.unidentified = func(ep model.Endpoint) bool { return ep.Pod == "" }
+		db, object := pod("db", "10.0.0.1")
+		unidentified, _ := pod("stranger", "10.0.0.2")
+		lost := db
+		lost.Namespace, lost.Pod, unidentified.Namespace, unidentified.Pod = "", "", "", ""
+		w.Recovering(true)
+		w.Restore(lost, unidentified)
+		w.use()
+		w.policies.SetNamespace(model.Namespace{Name: "default"})
+		w.policies.SetPod(object)
+		w.policies.Set(only("db", "web"))
+		w.policies.SetPending(nil)
+		w.policies.Flush()
+		if st := w.Status(); st.Synced || !st.Waiting || len(st.Missing) != 1 {
+			t.Errorf("before the recovery: %+v", st)
+		}
+		w.Restore(db)
+		w.Recovering(false)
+		if ep, _ := w.kernel.endpoint("calidb"); len(ep.Ingress.Tiers) != 1 || w.kernel.wasOpen("calidb") {
+			t.Errorf("restored pod: %+v", ep.Ingress)
+		}
+		if ep, _ := w.kernel.endpoint("calistranger"); ep.Ingress.Default != policy.Deny || ep.Egress.Default != policy.Deny {
+			t.Errorf("unidentified pod: %+v", ep)
+		}
+	})
 }
 
 // TestNoRulesOfAPredecessor checks that a new pod does not start with the rules of an earlier pod that had the same
 // interface name.
 func TestNoRulesOfAPredecessor(t *testing.T) {
-	w := newWorld(t)
-	web, _ := pod("web", "10.0.0.1")
-	w.Restore(web)
-	w.use()
-	if err := w.attach(web); err != nil {
-		t.Errorf("repeated ADD: %v", err)
-	}
-	w.Detach(web)
-	web.Key.ContainerID, web.PodUID = "c-2", "u-2"
-	if err := w.attach(web); err == nil {
-		t.Error("a pod was attached to the rules of its predecessor")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		web, _ := pod("web", "10.0.0.1")
+		w.Restore(web)
+		w.use()
+		if err := w.attach(web); err != nil {
+			t.Errorf("repeated ADD: %v", err)
+		}
+		w.Detach(web)
+		web.Key.ContainerID, web.PodUID = "c-2", "u-2"
+		if err := w.attach(web); err == nil {
+			t.Error("a pod was attached to the rules of its predecessor")
+		}
+	})
 }

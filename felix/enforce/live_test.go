@@ -149,7 +149,7 @@ func startNode(t testing.TB, by string) *node {
 // settle waits until nothing is on its way into the kernel.
 func (n *node) settle(t testing.TB) {
 	t.Helper()
-	sandbox.Wait{Timeout: 20 * time.Second}.Succeeds(t, func() error {
+	sandbox.Wait{}.Succeeds(t, func() error {
 		n.Enforcer.mu.Lock()
 		done := len(n.addrs.waiting()) == 0 && len(n.addrs.leaving) == 0 && len(n.standing) == 0 && n.synced
 		n.Enforcer.mu.Unlock()
@@ -177,7 +177,7 @@ func (n *node) expect(t testing.TB, kind string) model.Endpoint {
 	t.Helper()
 	ep, object := n.pod(kind)
 	n.policies.SetPod(object)
-	sandbox.Wait{Timeout: 20 * time.Second}.Until(t, "the engine has the pod", func() bool {
+	sandbox.Until(t, "the engine has the pod", func() bool {
 		n.Enforcer.mu.Lock()
 		defer n.Enforcer.mu.Unlock()
 		_, known := n.engine.Addresses(model.PolicyEndpointID{Namespace: "default", Name: ep.Pod})

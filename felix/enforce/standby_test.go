@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/trace"
@@ -36,97 +37,105 @@ func (w *world) forgot(a netip.Addr) bool {
 }
 
 func TestStandbyKeepsConnections(t *testing.T) {
-	w := newSyncedWorld(t)
-	vm, _ := pod("vm", "10.0.0.1")
-	vm.Standby = true
-	w.mustAttach(vm)
-	w.SetStandby(vm.Key, false)
-	vm.Standby = false
-	w.mustAttach(vm) // a repeated ADD
-	vm.Standby = true
-	w.Detach(vm)
-	if w.forgot(addr(1)) {
-		t.Error("the machine's connections were deleted")
-	}
-	next, _ := pod("next", "10.0.0.1")
-	w.mustAttach(next)
-	if !w.forgot(addr(1)) {
-		t.Error("the address's next pod inherits the connections")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newSyncedWorld(t)
+		vm, _ := pod("vm", "10.0.0.1")
+		vm.Standby = true
+		w.mustAttach(vm)
+		w.SetStandby(vm.Key, false)
+		vm.Standby = false
+		w.mustAttach(vm) // a repeated ADD
+		vm.Standby = true
+		w.Detach(vm)
+		if w.forgot(addr(1)) {
+			t.Error("the machine's connections were deleted")
+		}
+		next, _ := pod("next", "10.0.0.1")
+		w.mustAttach(next)
+		if !w.forgot(addr(1)) {
+			t.Error("the address's next pod inherits the connections")
+		}
+	})
 }
 
 // An address that moves to another node before the sweep gets new connections there.
 func TestStandbyLoanStaysDirty(t *testing.T) {
-	w := newSyncedWorld(t)
-	blocks := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/26")}
-	isClear := func() bool {
-		w.Enforcer.mu.Lock()
-		defer w.Enforcer.mu.Unlock()
-		return w.addrs.isClear(addr(1))
-	}
-	w.SetBlocks(blocks, nil)
-	w.sees("a clear block", isClear)
-	db, _ := pod("db", "10.0.0.1")
-	w.mustAttach(db)
-	w.Detach(db)
-	w.SetBlocks(blocks, db.Addresses)
-	if !w.forgot(addr(1)) || isClear() {
-		t.Error("the address must be swept, and stay dirty")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newSyncedWorld(t)
+		blocks := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/26")}
+		isClear := func() bool {
+			w.Enforcer.mu.Lock()
+			defer w.Enforcer.mu.Unlock()
+			return w.addrs.isClear(addr(1))
+		}
+		w.SetBlocks(blocks, nil)
+		w.sees("a clear block", isClear)
+		db, _ := pod("db", "10.0.0.1")
+		w.mustAttach(db)
+		w.Detach(db)
+		w.SetBlocks(blocks, db.Addresses)
+		if !w.forgot(addr(1)) || isClear() {
+			t.Error("the address must be swept, and stay dirty")
+		}
+	})
 }
 
 // A standby pod without an object denies everything. That must not cut the connections to the active pod.
 func TestStandbyCutsNothing(t *testing.T) {
-	w := newSyncedWorld(t)
-	vm, _ := pod("vm", "10.0.0.1")
-	vm.Standby = true
-	w.mustAttach(vm)
-	to := netip.AddrPortFrom(addr(1), 80)
-	flow := &conntrack.Flow{Protocol: model.ProtocolTCP, Source: netip.AddrPortFrom(addr(2), 1000), First: to, Destination: to}
-	w.sees("an unchanged flow", func() bool { return w.judge.Verdict(flow) == conntrack.Leave })
-	w.SetStandby(vm.Key, false)
-	w.sees("a cut flow after the switch", func() bool { return w.judge.Verdict(flow) == conntrack.Cut })
+	synctest.Test(t, func(t *testing.T) {
+		w := newSyncedWorld(t)
+		vm, _ := pod("vm", "10.0.0.1")
+		vm.Standby = true
+		w.mustAttach(vm)
+		to := netip.AddrPortFrom(addr(1), 80)
+		flow := &conntrack.Flow{Protocol: model.ProtocolTCP, Source: netip.AddrPortFrom(addr(2), 1000), First: to, Destination: to}
+		w.sees("an unchanged flow", func() bool { return w.judge.Verdict(flow) == conntrack.Leave })
+		w.SetStandby(vm.Key, false)
+		w.sees("a cut flow after the switch", func() bool { return w.judge.Verdict(flow) == conntrack.Cut })
+	})
 }
 
 // The address stays in a selector's set until the machine's last pod ends, wherever the pods are.
 func TestStandbySharedMember(t *testing.T) {
-	for _, nodes := range [][2]string{{"n1", "n2"}, {"n2", "n1"}, {"n2", "n3"}} {
-		w := newSyncedWorld(t)
-		db, object := pod("db", "10.0.0.9")
-		w.policies.SetPod(object)
-		w.policies.Set(only("db", "vm"))
-		w.mustAttach(db)
-		known := func(name string) bool {
-			_, err := w.addresses("", End{Namespace: "default", Name: name})
-			return err == nil
-		}
-		allowed := func() bool {
-			w.kernel.mu.Lock()
-			defer w.kernel.mu.Unlock()
-			return trace.Allowed(w.kernel.program, trace.Packet{In: "eth0", Out: "calidb", Src: addr(1), Dst: addr(9), Protocol: model.ProtocolTCP})
-		}
-		var ends []func()
-		for _, node := range nodes {
-			ep, object := pod(node, "10.0.0.1")
-			ep.Standby, object.Node, object.Labels["app"] = true, node, "vm"
-			if node == "n1" {
-				w.policies.SetPod(object)
-				w.mustAttach(ep)
-				ends = append(ends, func() { w.policies.RemovePod("default", node); w.Detach(ep) })
-			} else {
-				w.policies.SetRemote(object)
-				ends = append(ends, func() { w.policies.RemoveRemote("default", node) })
+	synctest.Test(t, func(t *testing.T) {
+		for _, nodes := range [][2]string{{"n1", "n2"}, {"n2", "n1"}, {"n2", "n3"}} {
+			w := newSyncedWorld(t)
+			db, object := pod("db", "10.0.0.9")
+			w.policies.SetPod(object)
+			w.policies.Set(only("db", "vm"))
+			w.mustAttach(db)
+			known := func(name string) bool {
+				_, err := w.addresses("", End{Namespace: "default", Name: name})
+				return err == nil
 			}
-			w.sees("the pod", func() bool { return w.Label(model.PolicyEndpointID{Namespace: "default", Name: node}, "app") == "vm" })
-		}
-		for i, end := range ends {
-			end()
-			w.sees("the pod's end", func() bool { return !known(nodes[i]) })
-			if got := allowed(); got != (i == 0) {
-				t.Errorf("pods on %v, %d ended: allowed is %v", nodes, i+1, got)
+			allowed := func() bool {
+				w.kernel.mu.Lock()
+				defer w.kernel.mu.Unlock()
+				return trace.Allowed(w.kernel.program, trace.Packet{In: "eth0", Out: "calidb", Src: addr(1), Dst: addr(9), Protocol: model.ProtocolTCP})
+			}
+			var ends []func()
+			for _, node := range nodes {
+				ep, object := pod(node, "10.0.0.1")
+				ep.Standby, object.Node, object.Labels["app"] = true, node, "vm"
+				if node == "n1" {
+					w.policies.SetPod(object)
+					w.mustAttach(ep)
+					ends = append(ends, func() { w.policies.RemovePod("default", node); w.Detach(ep) })
+				} else {
+					w.policies.SetRemote(object)
+					ends = append(ends, func() { w.policies.RemoveRemote("default", node) })
+				}
+				w.sees("the pod", func() bool { return w.Label(model.PolicyEndpointID{Namespace: "default", Name: node}, "app") == "vm" })
+			}
+			for i, end := range ends {
+				end()
+				w.sees("the pod's end", func() bool { return !known(nodes[i]) })
+				if got := allowed(); got != (i == 0) {
+					t.Errorf("pods on %v, %d ended: allowed is %v", nodes, i+1, got)
+				}
 			}
 		}
-	}
+	})
 }
 
 // The route alone decides whether a standby pod can send, also without rp_filter.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/ipset"
@@ -29,9 +30,12 @@ type rig struct {
 	netns   string
 }
 
-// rigs runs a scenario on the fake and in a real namespace.
+// rigs runs a scenario on the fake in simulated time, and in a real namespace.
 func rigs(t *testing.T, f func(*testing.T, *rig)) {
-	t.Run("fake", func(t *testing.T) { t.Parallel(); f(t, fakeRig()) })
+	t.Run("fake", func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, func(t *testing.T) { f(t, fakeRig()) })
+	})
 	t.Run("kernel", func(t *testing.T) { t.Parallel(); f(t, realRig(t)) })
 }
 
@@ -144,16 +148,16 @@ func wait(t testing.TB, rec *ipset.Reconciler, names ...string) {
 
 func waitErr(t testing.TB, rec *ipset.Reconciler, names ...string) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), sandbox.Slow(time.Minute))
 	defer cancel()
 	err := rec.Wait(ctx, names...)
 	if ctx.Err() != nil {
-		t.Fatal("Wait took longer than 20 s")
+		t.Fatal("Wait took longer than a minute")
 	}
 	return err
 }
 
-var poll = sandbox.Wait{Timeout: 10 * time.Second, Interval: 5 * time.Millisecond}
+var poll = sandbox.Wait{Interval: 5 * time.Millisecond}
 
 func (r *rig) must(t testing.TB, commands ...string) {
 	t.Helper()

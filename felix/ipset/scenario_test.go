@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/ipset"
@@ -70,36 +71,38 @@ func TestTypes(t *testing.T) {
 
 // TestDelta: only what differs is written, in place, additions first.
 func TestDelta(t *testing.T) {
-	r := fakeRig()
-	rec, _ := r.start(t, nil)
-	rec.Replace(ipset.Set{Name: "cali40a", Type: ipset.HashIP, Family: ipset.IPv4, Members: ips("10.0.0.1", "10.0.0.2", "10.0.0.3")})
-	wait(t, rec)
-	r.fake.Log()
-	for _, tt := range []struct {
-		name   string
-		change func()
-		want   string
-	}{
-		{"the same", func() {
-			rec.Replace(ipset.Set{Name: "cali40a", Type: ipset.HashIP, Family: ipset.IPv4, Members: ips("10.0.0.3", "10.0.0.2", "10.0.0.1")})
-		}, ""},
-		{"one more", func() { rec.Update("cali40a", ips("10.0.0.4"), nil) }, "add cali40a 1"},
-		{"there already", func() { rec.Update("cali40a", ips("10.0.0.4"), ips("10.7.7.7")) }, ""},
-		{"both lists", func() { rec.Update("cali40a", ips("10.0.0.5"), ips("10.0.0.4", "10.0.0.5")) }, "add cali40a 1, del cali40a 1"},
-		{"there and back", func() { rec.Update("cali40a", ips("10.0.0.9"), nil); rec.Update("cali40a", nil, ips("10.0.0.9")) }, ""},
-		{"others", func() {
-			rec.Replace(ipset.Set{Name: "cali40a", Type: ipset.HashIP, Family: ipset.IPv4, Members: ips("10.0.0.1", "10.0.0.8")})
-		}, "add cali40a 1, del cali40a 3"},
-		{"deleted", func() { rec.Delete("cali40a") }, "destroy cali40a"},
-	} {
-		tt.change()
+	synctest.Test(t, func(t *testing.T) {
+		r := fakeRig()
+		rec, _ := r.start(t, nil)
+		rec.Replace(ipset.Set{Name: "cali40a", Type: ipset.HashIP, Family: ipset.IPv4, Members: ips("10.0.0.1", "10.0.0.2", "10.0.0.3")})
 		wait(t, rec)
-		// What comes and goes between two rounds may be written, if a round lies between.
-		got := strings.Join(r.fake.Log(), ", ")
-		if got != tt.want && !(tt.name == "there and back" && got == "add cali40a 1, del cali40a 1") {
-			t.Errorf("%s: written %q, want %q", tt.name, got, tt.want)
+		r.fake.Log()
+		for _, tt := range []struct {
+			name   string
+			change func()
+			want   string
+		}{
+			{"the same", func() {
+				rec.Replace(ipset.Set{Name: "cali40a", Type: ipset.HashIP, Family: ipset.IPv4, Members: ips("10.0.0.3", "10.0.0.2", "10.0.0.1")})
+			}, ""},
+			{"one more", func() { rec.Update("cali40a", ips("10.0.0.4"), nil) }, "add cali40a 1"},
+			{"there already", func() { rec.Update("cali40a", ips("10.0.0.4"), ips("10.7.7.7")) }, ""},
+			{"both lists", func() { rec.Update("cali40a", ips("10.0.0.5"), ips("10.0.0.4", "10.0.0.5")) }, "add cali40a 1, del cali40a 1"},
+			{"there and back", func() { rec.Update("cali40a", ips("10.0.0.9"), nil); rec.Update("cali40a", nil, ips("10.0.0.9")) }, ""},
+			{"others", func() {
+				rec.Replace(ipset.Set{Name: "cali40a", Type: ipset.HashIP, Family: ipset.IPv4, Members: ips("10.0.0.1", "10.0.0.8")})
+			}, "add cali40a 1, del cali40a 3"},
+			{"deleted", func() { rec.Delete("cali40a") }, "destroy cali40a"},
+		} {
+			tt.change()
+			wait(t, rec)
+			// What comes and goes between two rounds may be written, if a round lies between.
+			got := strings.Join(r.fake.Log(), ", ")
+			if got != tt.want && !(tt.name == "there and back" && got == "add cali40a 1, del cali40a 1") {
+				t.Errorf("%s: written %q, want %q", tt.name, got, tt.want)
+			}
 		}
-	}
+	})
 }
 
 // TestHeal: what others do to our sets is noticed at the next look and undone; what does
@@ -333,31 +336,33 @@ func TestWrongType(t *testing.T) {
 
 // TestTrouble: when the way to the kernel breaks, everything is read again and put right.
 func TestTrouble(t *testing.T) {
-	r := fakeRig()
-	rec, _ := r.start(t, nil)
-	broken := errors.New("no way")
-	r.fake.Fail(broken)
-	rec.Replace(ipset.Set{Name: "cali40a", Type: ipset.HashIP, Family: ipset.IPv4, Members: ips("10.0.0.1")})
-	poll.Eventually(t, func() string {
-		if err := waitErr(t, rec, "cali40a"); err != nil {
-			return err.Error()
-		}
-		return ""
-	})
-	for n := range 4 {
-		for range n {
-			r.fake.Fail(nil)
-		}
+	synctest.Test(t, func(t *testing.T) {
+		r := fakeRig()
+		rec, _ := r.start(t, nil)
+		broken := errors.New("no way")
 		r.fake.Fail(broken)
-		rec.Update("cali40a", ips(fmt.Sprintf("10.0.1.%d", n)), nil)
+		rec.Replace(ipset.Set{Name: "cali40a", Type: ipset.HashIP, Family: ipset.IPv4, Members: ips("10.0.0.1")})
 		poll.Eventually(t, func() string {
 			if err := waitErr(t, rec, "cali40a"); err != nil {
 				return err.Error()
 			}
 			return ""
 		})
-	}
-	r.becomes(t, "create cali40a hash:ip family inet", "add cali40a 10.0.0.1", "add cali40a 10.0.1.0", "add cali40a 10.0.1.1", "add cali40a 10.0.1.2", "add cali40a 10.0.1.3")
+		for n := range 4 {
+			for range n {
+				r.fake.Fail(nil)
+			}
+			r.fake.Fail(broken)
+			rec.Update("cali40a", ips(fmt.Sprintf("10.0.1.%d", n)), nil)
+			poll.Eventually(t, func() string {
+				if err := waitErr(t, rec, "cali40a"); err != nil {
+					return err.Error()
+				}
+				return ""
+			})
+		}
+		r.becomes(t, "create cali40a hash:ip family inet", "add cali40a 10.0.0.1", "add cali40a 10.0.1.0", "add cali40a 10.0.1.1", "add cali40a 10.0.1.2", "add cali40a 10.0.1.3")
+	})
 }
 
 // TestMany: members in the number that needs several messages and many reads.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/ipset/ipsettest"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // golden is what should stand: sets with their members as ipset prints them.
@@ -42,6 +43,8 @@ func (g golden) lines() []string {
 	return out
 }
 
+func byText(a, b ipset.Member) int { return strings.Compare(a.String(), b.String()) }
+
 func randomMember(rng *rand.Rand, t ipset.Type, f ipset.Family) ipset.Member {
 	a, bits := netip.AddrFrom4([4]byte{10, 0, 0, byte(1 + rng.IntN(30))}), 32
 	if f == ipset.IPv6 {
@@ -60,16 +63,16 @@ func randomMember(rng *rand.Rand, t ipset.Type, f ipset.Family) ipset.Member {
 	return m
 }
 
-// TestWalk wanders through states while somebody damages ours and changes theirs, rules come
+// TestRandomWalk wanders through states while somebody damages ours and changes theirs, rules come
 // and go, agents are replaced and the way to the kernel breaks; after each step the sets
 // converge to exactly the wanted ones, and theirs are theirs.
-func TestWalk(t *testing.T) {
+func TestRandomWalk(t *testing.T) {
 	rigs(t, func(t *testing.T, r *rig) {
 		steps := 600
 		if r.fake == nil {
 			steps = 60
 		}
-		seed := uint64(time.Now().UnixNano())
+		seed := sandbox.Seed()
 		t.Logf("seed %d", seed)
 		rng := rand.New(rand.NewPCG(seed, 0))
 		r.must(t, "create theirs hash:ip", "add theirs 10.0.0.1")
@@ -135,12 +138,13 @@ func TestWalk(t *testing.T) {
 					r.fake.Fail(slices.Repeat([]error{nil}, rng.IntN(4))...)
 					r.fake.Fail(fmt.Errorf("no way"))
 				}
-				for n, s := range g {
+				for _, n := range slices.Sorted(maps.Keys(g)) {
+					s := g[n]
 					// Some are declared, and the others adopted; of an adopted half nobody knows
 					// whose half it is.
 					set := ipset.Set{Name: n, Type: s.typ, Family: s.family}
 					adopted := map[ipset.Member]bool{}
-					for m := range s.members {
+					for _, m := range slices.SortedFunc(maps.Keys(s.members), byText) {
 						if m.Prefix.Bits() < 2 || rng.IntN(2) == 0 {
 							set.Members = append(set.Members, m)
 						} else {
