@@ -12,9 +12,9 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// TestWrongProgramIsFound shows that the comparison sees: a program with one kind of fault
+// TestWrongProgramIsFound_Slow shows that the comparison sees: a program with one kind of fault
 // in it does not agree with the golden model for long.
-func TestWrongProgramIsFound(t *testing.T) {
+func TestWrongProgramIsFound_Slow(t *testing.T) {
 	rule := func(f func(r *policy.Rule)) func(*policy.Program) {
 		return func(p *policy.Program) {
 			for id, c := range p.Chains {

@@ -2,14 +2,15 @@ package felixtest
 
 import (
 	"flag"
-	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var (
 	packets = flag.Int("packets", 20000, "how many packets golden model and engine are asked about")
-	seed    = flag.Uint64("seed", 0, "seed of the first random cluster; 0: of the time")
+	seed    = flag.Uint64("seed", sandbox.Seed(), "seed of the first random cluster")
 )
 
 const (
@@ -17,14 +18,11 @@ const (
 	packetsPerChange  = 16
 )
 
-// TestEngineAgainstGoldenModel changes random clusters step by step. After each step the
+// TestRandomClusters changes random clusters step by step. After each step the
 // engine's delta must apply in its order, and the tracer and the golden model must agree
 // about random packets; now and then a fresh engine must come to the same program.
-func TestEngineAgainstGoldenModel(t *testing.T) {
+func TestRandomClusters(t *testing.T) {
 	first := *seed
-	if first == 0 {
-		first = rand.Uint64()
-	}
 	t.Logf("seed %d", first)
 	start := time.Now()
 	asked, allowed, clusters := 0, 0, uint64(0)

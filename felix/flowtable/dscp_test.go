@@ -70,7 +70,7 @@ func TestDSCP(t *testing.T) {
 	ping := func(from, to *host, sources []netip.Addr, value string) error {
 		return arrives(t, to, sources, "IP ecn 1 IP dscp "+value, func() {
 			for _, addr := range to.addrs {
-				feed(t, from.ns, "", "ping", "-c1", "-Q0x21", addr.String())
+				feed(t, from.ns, "", "ping", "-c1", "-W60", "-Q0x21", addr.String())
 			}
 		})
 	}

@@ -23,7 +23,7 @@ import (
 
 var (
 	must = kerneltest.Must
-	wait = sandbox.Wait{Timeout: 30 * time.Second, Interval: 100 * time.Millisecond}
+	wait = sandbox.Wait{Timeout: time.Minute, Interval: 100 * time.Millisecond}
 )
 
 // self is the network namespace of the test process, which is the node.

@@ -249,8 +249,8 @@ func TestNets(t *testing.T) {
 	}
 }
 
-// TestCut holds without and joined against asking address by address.
-func TestCut(t *testing.T) {
+// TestRandomCut holds without and joined against asking address by address.
+func TestRandomCut(t *testing.T) {
 	in := func(of []netip.Prefix, a netip.Addr) bool {
 		return slices.ContainsFunc(of, func(p netip.Prefix) bool { return p.Contains(a) })
 	}

@@ -8,10 +8,11 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func newRand(t *testing.T) *rand.Rand {
-	seed := rand.Uint64()
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

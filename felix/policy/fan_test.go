@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestFans: whoever goes by the fans asks, of any packet, exactly the chains that ask for its port, and all that are
+// TestRandomFans: whoever goes by the fans asks, of any packet, exactly the chains that ask for its port, and all that are
 // bound to none, in order.
-func TestFans(t *testing.T) {
-	seed := rand.Uint64()
+func TestRandomFans(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 1))
 	protocols := []uint8{model.ProtocolTCP, model.ProtocolUDP, model.ProtocolSCTP}

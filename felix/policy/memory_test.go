@@ -8,8 +8,8 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// TestMemoryComesBack checks that a large set releases its memory when it shrinks to one network.
-func TestMemoryComesBack(t *testing.T) {
+// TestMemoryComesBack_Slow checks that a large set releases its memory when it shrinks to one network.
+func TestMemoryComesBack_Slow(t *testing.T) {
 	r := newRig(t)
 	must(t, r.SetPolicy(from(`app == "api"`)))
 	hold := func(count int) uint64 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // world is every object that an Engine was given, for an Engine or an oracle that is given all
@@ -365,15 +366,12 @@ func (w *world) steady(t *testing.T, e *Engine) {
 	must(t, e.SetEndpoint(x))
 }
 
-// TestWalk changes a random world step by step. All deltas together must be what an Engine
+// TestRandomWalk changes a random world step by step. All deltas together must be what an Engine
 // makes of the final world at once, whatever the order, and every packet must fare as the
 // oracle says, who looks at nothing but the objects.
-func TestWalk(t *testing.T) {
-	for i := range 24 {
-		seed := rand.Uint64()
-		if i == 0 {
-			seed = 1
-		}
+func TestRandomWalk(t *testing.T) {
+	for i := range uint64(24) {
+		seed := sandbox.Seed() + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			walk(t, generator{rand.New(rand.NewPCG(seed, 0))}, 60)

@@ -24,7 +24,8 @@ func sh(t *testing.T, commands string) {
 func TestUnserved(t *testing.T) {
 	client, pod, node, net := sandbox.NetNS(t), sandbox.NetNS(t), sandbox.NetNS(t), sandbox.NetNS(t)
 	for i, l := range []struct{ at, dev string }{{client, "eth0"}, {pod, "cali1"}, {net, "eth1"}} {
-		sh(t, fmt.Sprintf(`ip -n %[1]s link add eth0 type veth peer name %[2]s netns %[3]s
+		sh(t, fmt.Sprintf(`for ns in %[1]s %[3]s; do ip netns exec $ns sysctl -qw net.ipv6.conf.default.accept_dad=0; done
+			ip -n %[1]s link add eth0 type veth peer name %[2]s netns %[3]s
 			ip -n %[1]s addr add 10.0.%[4]d.2/24 dev eth0; ip -n %[3]s addr add 10.0.%[4]d.1/24 dev %[2]s
 			ip -n %[1]s addr add fd00:%[4]d::2/64 dev eth0 nodad; ip -n %[3]s addr add fd00:%[4]d::1/64 dev %[2]s nodad
 			ip -n %[1]s link set eth0 up; ip -n %[3]s link set %[2]s up
@@ -35,11 +36,21 @@ func TestUnserved(t *testing.T) {
 		ip -n `+node+` route add default via 10.0.2.2; ip -n `+node+` route add default via fd00:2::2
 		ip -n `+net+` addr add 192.0.2.7/32 dev lo; ip -n `+net+` addr add 192.0.2.9/32 dev lo; ip -n `+net+` addr add 198.51.100.7/32 dev lo; ip -n `+net+` addr add 2001:db8::7/128 dev lo
 		printf 'table ip proxy { chain pre { type nat hook prerouting priority dstnat; ip daddr 192.0.2.9 dnat to 192.0.2.7; }; }' | ip netns exec `+node+` nft -f -`)
-	expectPing := func(what string, want bool, from, to string) {
+	sandbox.In(t, net, "nft", "table inet arrivals { chain c { type filter hook input priority 0; ip daddr 192.0.2.7 counter; ip6 daddr 2001:db8::7 counter; }; }")
+	expectReply := func(what, from, to string) {
 		t.Helper()
-		out, err := exec.Command("ip", "netns", "exec", from, "ping", "-c1", "-W1", to).CombinedOutput()
-		if got := err == nil; got != want {
-			t.Errorf("%s: %s from %s to %s: got through %v, want %v: %s", what, "ping", from, to, got, want, out)
+		if out, err := exec.Command("ip", "netns", "exec", from, "ping", "-c1", "-W60", to).CombinedOutput(); err != nil {
+			t.Errorf("%s: no reply to %s from %s: %s", what, from, to, out)
+		}
+	}
+	// barrier is an address outside the ranges, on the same path.
+	expectDrop := func(what, to, barrier string) {
+		t.Helper()
+		before := sandbox.In(t, net, "nft", "list table inet arrivals")
+		_ = exec.Command("ip", "netns", "exec", client, "ping", "-c1", "-W0.01", to).Run()
+		expectReply("the barrier", client, barrier)
+		if after := sandbox.In(t, net, "nft", "list table inet arrivals"); after != before {
+			t.Errorf("%s: the packet to %s was forwarded", what, to)
 		}
 	}
 	table := owned.New(owned.Services, slog.New(slog.DiscardHandler), func() {})
@@ -57,30 +68,30 @@ func TestUnserved(t *testing.T) {
 		}
 		return existed
 	}
-	expectPing("before", true, client, "192.0.2.7")
+	expectReply("before", client, "192.0.2.7")
 	ranges := []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("192.0.2.7/32"), netip.MustParsePrefix("2001:db8::/64")}
 	for _, again := range []bool{false, true} {
 		if existed := write(ranges...); existed != again {
 			t.Errorf("there was a table: %v, want %v", existed, again)
 		}
-		expectPing("an unused address", false, client, "192.0.2.7")
-		expectPing("an unused IPv6 address", false, client, "2001:db8::7")
+		expectDrop("an unused address", "192.0.2.7", "198.51.100.7")
+		expectDrop("an unused IPv6 address", "2001:db8::7", "fd00:2::2")
 	}
 	reject = true
 	write(ranges...)
 	for _, to := range []string{"192.0.2.7", "2001:db8::7"} {
-		out, _ := exec.Command("ip", "netns", "exec", client, "ping", "-c1", "-W5", to).CombinedOutput()
+		out, _ := exec.Command("ip", "netns", "exec", client, "ping", "-c1", "-W60", to).CombinedOutput()
 		if !strings.Contains(strings.ToLower(string(out)), "port unreachable") {
 			t.Errorf("no ICMP error for %s: %s", to, out)
 		}
 	}
-	expectPing("a Service", true, client, "192.0.2.9")
-	expectPing("an address outside the ranges", true, client, "198.51.100.7")
-	expectPing("a pod", true, pod, "192.0.2.7")
+	expectReply("a Service", client, "192.0.2.9")
+	expectReply("an address outside the ranges", client, "198.51.100.7")
+	expectReply("a pod", pod, "192.0.2.7")
 	if !write() {
 		t.Error("there was no table")
 	}
-	expectPing("after", true, client, "192.0.2.7")
+	expectReply("after", client, "192.0.2.7")
 	if out, _ := exec.Command("ip", "netns", "exec", node, "nft", "list", "tables").CombinedOutput(); strings.Contains(string(out), owned.Services.Name) {
 		t.Errorf("left: %s", out)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // walk keeps a plain list of answers beside a node.
@@ -31,9 +32,9 @@ const walkTargets = 3
 
 func pick[T any](w *walk, of ...T) T { return of[w.rand.IntN(len(of))] }
 
-// TestWalk compares the expanded rules with the rules that have names, under random changes and restarts.
-func TestWalk(t *testing.T) {
-	seed := rand.Uint64()
+// TestRandomWalk compares the expanded rules with the rules that have names, under random changes and restarts.
+func TestRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	w := &walk{newNode(t, DefaultLimits), rand.New(rand.NewPCG(seed, 0)), map[answer]time.Time{}}
 	byName := 0

@@ -53,10 +53,37 @@ func (l *loopback) exchange() (kinds []Kind) {
 	return kinds
 }
 
-func (l *loopback) want(when string, kinds ...Kind) {
+func (l *loopback) wantNothing(when string) {
 	l.Helper()
-	if got := l.exchange(); !slices.Equal(got, kinds) {
-		l.Errorf("%s: captured %v, want %v", when, got, kinds)
+	if got := l.exchange(); len(got) > 0 {
+		l.Errorf("%s: captured %v, want nothing", when, got)
+	}
+}
+
+// whileActive sends a heartbeat and calls f. If a busy machine has let the heartbeat expire meanwhile, it starts again.
+func (l *loopback) whileActive(f func()) {
+	l.Helper()
+	sandbox.Until(l, "an attempt within one heartbeat", func() bool {
+		l.drain()
+		expiry := time.Now().Add(HeartbeatTimeout / 2)
+		l.must(Heartbeat())
+		f()
+		return time.Now().Before(expiry)
+	})
+}
+
+func (l *loopback) drain() {
+	l.Helper()
+	sandbox.Until(l, "an empty socket", func() bool { return errors.Is(l.socket.ReceiveNow(func(Packet) {}), unix.EAGAIN) })
+}
+
+// wantCapture checks that a query and its answer are captured after a heartbeat.
+func (l *loopback) wantCapture(when string) {
+	l.Helper()
+	var got []Kind
+	l.whileActive(func() { got = l.exchange() })
+	if !slices.Equal(got, []Kind{Query, Answer}) {
+		l.Errorf("%s: captured %v, want a query and an answer", when, got)
 	}
 }
 
@@ -64,15 +91,16 @@ func (l *loopback) want(when string, kinds ...Kind) {
 func (l *loopback) checkBacklog() {
 	const queries = 4 * MaxBatch
 	send := func() {
-		l.must(Heartbeat())
 		for range queries {
 			_, err := l.client.Write([]byte("query"))
 			l.must(err)
 		}
 	}
-	send()
-	l.must(l.socket.MarkBacklog())
-	send()
+	l.whileActive(func() {
+		send()
+		l.must(l.socket.MarkBacklog())
+		send()
+	})
 	l.socket.SetDeadline(time.Now())
 	var err error
 	received := 0
@@ -82,7 +110,7 @@ func (l *loopback) checkBacklog() {
 	if !errors.Is(err, os.ErrDeadlineExceeded) || received < queries || received > queries+MaxBatch {
 		l.Errorf("%v after %d packets, want the deadline within one batch after %d", err, received, queries)
 	}
-	sandbox.Until(l, "an empty socket", func() bool { return errors.Is(l.socket.ReceiveNow(func(Packet) {}), unix.EAGAIN) })
+	l.drain()
 }
 
 func TestCapture(t *testing.T) {
@@ -109,18 +137,16 @@ func TestCapture(t *testing.T) {
 	table, clients := owned.New(owned.DNS, slog.Default(), func() {}), Clients([]string{"cali1"}, true, QueueStatement())
 	defer table.Close()
 	l.must(table.Sync(t.Context(), slices.Concat(clients, Servers(model.DNSServers{Trusted: []netip.AddrPort{addr}})), true))
-	l.want("before a heartbeat")
+	l.wantNothing("before a heartbeat")
 	have, err := table.Read()
 	l.must(err)
 	l.must(table.Sync(t.Context(), slices.Concat(clients, KeepServers(have)), true))
-	l.must(Heartbeat())
-	l.want("with the kept servers", Query, Answer)
+	l.wantCapture("with the kept servers")
 	// Operators save their firewall with nft(8), which must be able to load it again. This kernel may lack nft_queue.
 	sandbox.Run(t, "sh", "-c", "nft list ruleset | grep -iv queue | unshare -n nft -f -")
 	sandbox.Until(t, "the end of the heartbeat", func() bool { return len(l.exchange()) == 0 })
-	l.must(Heartbeat())
-	l.want("after the next heartbeat", Query, Answer)
+	l.wantCapture("after the next heartbeat")
 	l.checkBacklog()
 	l.must(l.socket.Bypass())
-	l.want("after Bypass")
+	l.wantNothing("after Bypass")
 }

@@ -22,10 +22,12 @@ const UID = 65531
 
 const (
 	startTimeout = 30 * time.Second
-	parseTimeout = 2 * time.Second
 	exitTimeout  = 50 * time.Millisecond // answers wait meanwhile
 	maxStderr    = 8 << 10
 )
+
+// parseTimeout is a variable for tests.
+var parseTimeout = 2 * time.Second
 
 // Process is the child. It is not safe for concurrent use.
 type Process struct {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -35,6 +36,7 @@ func TestMain(m *testing.M) {
 		}
 		fmt.Print(p.child.Pid)
 	default:
+		parseTimeout = time.Minute // a busy machine can stall the child
 		m.Run()
 	}
 }
@@ -85,7 +87,12 @@ func TestSignals(t *testing.T) {
 		p := start(t)
 		must(t, p.child.Signal(signal))
 		if want != "<nil>" {
+			timeout := parseTimeout
+			if signal == unix.SIGSTOP {
+				parseTimeout = 10 * time.Millisecond
+			}
 			sandbox.Until(t, "Parse fails", func() bool { _, err := p.Parse(nil); return err != nil })
+			parseTimeout = timeout
 			_ = p.child.Signal(unix.SIGCONT) // a late reply must not count for the next batch
 		}
 		for range 100 {

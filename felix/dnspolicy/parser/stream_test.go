@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // conn builds the packets of a TCP connection.
@@ -80,9 +82,9 @@ func TestTCP(t *testing.T) {
 	}
 }
 
-// TestReassembly cuts streams at random, with overlaps, duplicates and any order. antrea#4724 lost such answers.
-func TestReassembly(t *testing.T) {
-	seed := rand.Uint64()
+// TestRandomReassembly cuts streams at random, with overlaps, duplicates and any order. antrea#4724 lost such answers.
+func TestRandomReassembly(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	random, sizes := rand.New(rand.NewPCG(seed, 0)), []int{1, 4094, 2, 3, 100}
 	var queries, answers []byte
