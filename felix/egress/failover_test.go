@@ -150,11 +150,23 @@ func TestRelayWithTimestamps(t *testing.T) {
 	}
 }
 
-// TestHandover checks that the previous holder releases the ports of the connections that have moved.
-func TestHandover(t *testing.T) { testHandover(t, false) }
+// TestHandover_Slow checks that the previous holder releases the ports of the connections that have moved.
+func TestHandover_Slow(t *testing.T) { testHandover(t, false) }
 
 // TestHandoverAcrossRestart is the same for an upgrade, in which the address moves while the holder has no agent.
+// It skips the handover's time, which TestHandoverAfterRestart checks.
 func TestHandoverAcrossRestart(t *testing.T) { testHandover(t, true) }
+
+// shortenHandovers ends each running handover at the next reply.
+func (n *node) shortenHandovers() {
+	for _, s := range n.session.stacks {
+		s.prober.mu.Lock()
+		for _, t := range s.prober.targets {
+			t.remaining = min(t.remaining, 1)
+		}
+		s.prober.mu.Unlock()
+	}
+}
 
 func testHandover(t *testing.T, restart bool) {
 	l := newLab(t)
@@ -177,6 +189,9 @@ func testHandover(t *testing.T, restart bool) {
 		l.a.sync(l.snap, true)
 	}
 	l.awaitHolder(l.b, l.nodes()...)
+	if restart {
+		l.a.shortenHandovers()
+	}
 	wait.Until(t, "the previous holder has no entries", func() bool { return !strings.Contains(translated(), "ESTABLISHED") })
 	for _, c := range all {
 		c.exchange(t, 1000)

@@ -136,8 +136,8 @@ func (n *node) awaitWarning(text string) {
 	})
 }
 
-// TestOutagesAreReported checks the warning of each outage that is no error of the node itself.
-func TestOutagesAreReported(t *testing.T) {
+// TestOutagesAreReported_Slow checks the warning of each outage that is no error of the node itself.
+func TestOutagesAreReported_Slow(t *testing.T) {
 	for name, c := range map[string]struct {
 		begin   func(*lab)
 		warning string
@@ -169,8 +169,8 @@ func TestOutagesAreReported(t *testing.T) {
 	}
 }
 
-// TestOutageEnds checks that explain shows an outage, and that its warning ends with it.
-func TestOutageEnds(t *testing.T) {
+// TestOutageEnds_Slow checks that explain shows an outage, and that its warning ends with it.
+func TestOutageEnds_Slow(t *testing.T) {
 	l := newLab(t)
 	p := l.c.addPod(via(first))
 	l.awaitHolder(l.a, l.c)

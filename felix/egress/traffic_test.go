@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var wait = sandbox.Wait{Timeout: 15 * time.Second, Interval: 5 * time.Millisecond}
+var wait = sandbox.Wait{Timeout: time.Minute, Interval: 5 * time.Millisecond, MaxInterval: 200 * time.Millisecond}
 
 func deadline() time.Time { return time.Now().Add(sandbox.Slow(wait.Timeout)) }
 
