@@ -14,15 +14,18 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestWalk changes the states of endpoints at random. The nodes read each change one by one.
-func TestWalk(t *testing.T) {
+func TestRandomWalk(t *testing.T)      { walk(t, 3) }
+func TestRandomWalk_Slow(t *testing.T) { walk(t, 8) }
+
+// walk changes the states of endpoints at random. The nodes read each change one by one.
+func walk(t *testing.T, steps int) {
 	e := endpoints{"r", "u", "u", "u"}
 	l := newLab(t, e)
 	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var busy, idle []*connection
-	for range 8 {
+	for range steps {
 		busy = append(busy, l.open(10, "tcp", "udp")...)
 		idle = append(idle, l.open(10, "tcp")...)
 		for range 2 {
@@ -145,8 +148,8 @@ func TestAffinity(t *testing.T) {
 	l.useEverywhere(first)
 }
 
-// TestLostNode cuts off a node whose endpoints stay ready.
-func TestLostNode(t *testing.T) {
+// TestLostNode_Slow cuts off a node whose endpoints stay ready.
+func TestLostNode_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "", "", "r"})
 	moved := l.open(10, "tcp", "udp")
 	l.set(endpoints{"", "r", "r", "r"})
@@ -209,8 +212,8 @@ func TestLateOwner(t *testing.T) {
 	l.use(flows)
 }
 
-// TestLostProbes checks that connections survive on a node that only ignores the probes.
-func TestLostProbes(t *testing.T) {
+// TestLostProbes_Slow checks that connections survive on a node that only ignores the probes.
+func TestLostProbes_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "r", ""})
 	connections := l.open(20, "tcp")
 	l.sh(l.nodes[1].ns, "sysctl -qw net.ipv4.icmp_echo_ignore_all=1 net.ipv6.icmp.echo_ignore_all=1")

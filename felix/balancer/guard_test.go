@@ -1,7 +1,6 @@
 package balancer
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -59,12 +58,7 @@ func (l *lab) checkDropped(situation string) {
 	l.t.Helper()
 	for _, network := range []string{"tcp", "udp"} {
 		for _, from := range clientAddr(1) {
-			before := l.count(dropMasquerade)
-			_, err := l.dial(network, from, silenceTimeout)
-			if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {
-				l.t.Fatalf("%s: %s from %s: %v", situation, network, from, err)
-			}
-			wait.Until(l.t, situation+": the guard's counter", func() bool { return l.count(dropMasquerade) > before })
+			l.dialDropped(situation, network, from, dropMasquerade)
 		}
 	}
 }
@@ -74,8 +68,8 @@ func (n *node) warns(text string) {
 	wait.Until(n.lab.t, text, func() bool { return strings.Contains(strings.Join(n.Warnings(), "\n"), text) })
 }
 
-// TestNoMasquerade visits the situations in which n0 leaves a packet to kube-proxy.
-func TestNoMasquerade(t *testing.T) {
+// TestNoMasquerade_Slow visits the situations in which n0 leaves a packet to kube-proxy.
+func TestNoMasquerade_Slow(t *testing.T) {
 	l := newLab(t, endpoints{})
 	n := l.nodes[0]
 	n.proxy(l.nodes[1].pod(0))

@@ -64,10 +64,7 @@ func TestSourceRanges(t *testing.T) {
 		l.route(receiver)
 		l.open(1, "tcp", "udp")
 		for f, network := range []string{"tcp", "udp"} {
-			before := l.count("source")
-			if _, err := l.dial(network, clientAddr(1)[f], silenceTimeout); err == nil || l.count("source") == before {
-				t.Errorf("%s from another source through n%d: %v", network, receiver, err)
-			}
+			l.dialDropped("another source through "+l.nodes[receiver].name, network, clientAddr(1)[f], "source")
 		}
 	}
 }
@@ -75,9 +72,10 @@ func TestSourceRanges(t *testing.T) {
 func TestStrictReversePath(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "", ""})
 	l.sh(l.nodes[0].ns, "ip route add %s dev cali1", clientAddr(0)[ipv4])
-	if _, err := l.dial("udp", clientAddr(0)[ipv4], silenceTimeout); !errors.Is(err, os.ErrDeadlineExceeded) || l.count("source") != 1 {
+	if _, err := l.dial("udp", clientAddr(0)[ipv4], silenceTimeout); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a source that is routed to another link: %v", err)
 	}
+	wait.Until(t, "the packet is dropped", func() bool { return l.count("source") == 1 })
 }
 
 // TestLoop has an endpoint with the Service's own address, as a tenant can write it.

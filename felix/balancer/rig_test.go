@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -22,7 +24,7 @@ func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
 
 var families = []family{ipv4, ipv6}
 
-var wait = sandbox.Wait{Interval: 20 * time.Millisecond}
+var wait = sandbox.Wait{Interval: 20 * time.Millisecond, MaxInterval: 200 * time.Millisecond}
 
 // numbered returns 10.a.b.c and fd00:a:b::c.
 func numbered(a, b, c int) [2]netip.Addr {
@@ -73,27 +75,47 @@ type node struct {
 // endpoints has a letter for each pod of each node: r is ready, t terminating, u unready, and a space none.
 type endpoints [nodeCount]string
 
-func (l *lab) sh(ns, format string, args ...any) string {
+func (l *lab) sh(ns, format string, args ...any) (out string) {
 	l.t.Helper()
-	return sandbox.In(l.t, ns, "sh", "-ec", fmt.Sprintf(format, args...))
+	must(l.t, sandbox.Do(ns, func() error {
+		out = sandbox.Run(l.t, "sh", "-ec", fmt.Sprintf(format, args...))
+		return nil
+	}))
+	return out
+}
+
+// ip runs lines of ip(8) in one process.
+func (l *lab) ip(ns, format string, args ...any) {
+	l.t.Helper()
+	cmd := exec.Command("ip", "-batch", "-")
+	cmd.Stdin = strings.NewReader(fmt.Sprintf(format+"\n", args...))
+	var out []byte
+	if err := sandbox.Do(ns, func() (err error) { out, err = cmd.CombinedOutput(); return err }); err != nil {
+		l.t.Fatalf("ip %s: %v\n%s", fmt.Sprintf(format, args...), err, out)
+	}
 }
 
 func (l *lab) namespace() string {
 	ns := sandbox.NetNS(l.t)
-	l.sh(ns, "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.ip_nonlocal_bind=1 net.ipv6.conf.all.forwarding=1 net.ipv6.conf.all.accept_dad=0 net.ipv6.conf.default.accept_dad=0")
+	for name, value := range map[string]string{
+		"ipv4/ip_forward": "1", "ipv6/ip_nonlocal_bind": "1", "ipv6/conf/all/forwarding": "1",
+		"ipv6/conf/all/accept_dad": "0", "ipv6/conf/default/accept_dad": "0",
+	} {
+		must(l.t, sandbox.Do(ns, func() error { return os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) }))
+	}
 	return ns
 }
 
 // attach returns a namespace with the subnet numbered(a, b, 0) behind a link of parent. It has count addresses from 2.
 func (l *lab) attach(parent, link string, a, b, count int) string {
 	ns, gateway := l.namespace(), numbered(a, b, 1)
-	l.sh(parent, "ip link add %s up type veth peer eth0 netns %s; ip addr add %s/24 dev %[1]s; ip addr add %[4]s/64 dev %[1]s", link, ns, gateway[0], gateway[1])
+	l.ip(parent, "link add %s up type veth peer eth0 netns %s\naddr add %s/24 dev %[1]s\naddr add %[4]s/64 dev %[1]s", link, ns, gateway[0], gateway[1])
 	var batch strings.Builder
 	for i := range count {
 		addr := numbered(a, b, 2+i)
 		fmt.Fprintf(&batch, "addr add %s/24 dev eth0\naddr add %s/64 dev eth0\n", addr[0], addr[1])
 	}
-	l.sh(ns, "echo 'link set eth0 up\n%s' | ip -batch -; ip route add default via %s; ip route add default via %s", &batch, gateway[0], gateway[1])
+	l.ip(ns, "link set eth0 up\n%sroute add default via %s\nroute add ::/0 via %s", &batch, gateway[0], gateway[1])
 	return ns
 }
 
@@ -241,7 +263,7 @@ func (l *lab) set(e endpoints, only ...int) {
 // route makes the router send the Service's packets to one node.
 func (l *lab) route(node int) {
 	via := l.nodes[node].addr
-	l.sh(l.router, "ip route replace %s via %s; ip route replace %s via %s", serviceAddr[0], via[0], serviceAddr[1], via[1])
+	l.ip(l.router, "route replace %s via %s\nroute replace %s via %s", serviceAddr[0], via[0], serviceAddr[1], via[1])
 }
 
 // endWindows advances the nodes' clocks beyond all windows.

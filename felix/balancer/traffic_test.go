@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -52,7 +53,7 @@ type connection struct {
 	pod      string // the sender of the first reply
 }
 
-func replyTimeout() time.Duration { return sandbox.Slow(10 * time.Second) }
+func replyTimeout() time.Duration { return sandbox.Slow(time.Minute) }
 
 // silenceTimeout is the wait for a reply that must not arrive, or that may be lost.
 const silenceTimeout = 200 * time.Millisecond
@@ -79,14 +80,29 @@ func (l *lab) dial(network string, from netip.Addr, timeout time.Duration) (*con
 	return c, c.exchange(0, timeout)
 }
 
+// dialDropped opens connections until a counter shows the drop of one. Each must time out. After a stall, a TCP
+// connection can do so before it has sent a packet.
+func (l *lab) dialDropped(situation, network string, from netip.Addr, counter string) {
+	l.t.Helper()
+	before := l.count(counter)
+	wait.Until(l.t, situation+": the counter "+counter, func() bool {
+		_, err := l.dial(network, from, silenceTimeout)
+		if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {
+			l.t.Fatalf("%s: %s from %s: %v", situation, network, from, err)
+		}
+		return l.count(counter) > before
+	})
+}
+
 // exchange sends a request of at least size bytes. The first pod must reply, and must see the client's address.
 func (c *connection) exchange(size int, timeout time.Duration) error {
 	c.sequence++
 	request := fmt.Sprintf("%0*d", size, c.sequence)
-	_ = c.SetDeadline(time.Now().Add(timeout))
+	_ = c.SetWriteDeadline(time.Now().Add(replyTimeout()))
 	if _, err := fmt.Fprintln(c, request); err != nil {
 		return err
 	}
+	_ = c.SetReadDeadline(time.Now().Add(timeout))
 	for {
 		line, err := c.replies.ReadString('\n')
 		if err != nil {
