@@ -32,7 +32,7 @@ func (f *fabric) wantClean(t *testing.T) {
 	}
 }
 
-func TestOutagesAreNoLoss(t *testing.T) {
+func TestRandomOutagesAreNoLoss(t *testing.T) {
 	f := startSmall(t)
 	for range 100 {
 		s := f.running[f.random.IntN(len(f.running))]
@@ -67,7 +67,7 @@ func lossOn(passes func(route) bool, rate float64) func(route) float64 {
 	}
 }
 
-func TestOverloadIsNoLoss(t *testing.T) {
+func TestRandomOverloadIsNoLoss(t *testing.T) {
 	f := startSmall(t)
 	s := f.byIndex[0]
 	f.loss = lossOn(func(r route) bool { return r.from == 0 || r.to == 0 }, 0.2)
@@ -81,7 +81,7 @@ func TestOverloadIsNoLoss(t *testing.T) {
 	}
 }
 
-func TestBurstIsNoFault(t *testing.T) {
+func TestRandomBurstIsNoFault(t *testing.T) {
 	f := startSmall(t)
 	background := func(route) float64 { return 3e-4 }
 	f.loss = background
@@ -97,7 +97,7 @@ func TestBurstIsNoFault(t *testing.T) {
 	}
 }
 
-func TestOneFamily(t *testing.T) {
+func TestRandomLossOfOneFamily(t *testing.T) {
 	f := startSmall(t)
 	f.loss = lossOn(func(r route) bool { return r.from == 0 && r.up == 1 && r.v6 }, 0.1)
 	began := f.now.Add(f.byIndex[0].skew).Unix() // by the simulated clock
@@ -117,7 +117,7 @@ func TestOneFamily(t *testing.T) {
 	}
 }
 
-func TestBlackHole(t *testing.T) {
+func TestBlackHoleWithRandomPorts(t *testing.T) {
 	f := startSmall(t)
 	f.aliases = false
 	f.loss = lossOn(func(r route) bool { return r.spine == 1 && r.up == 0 && !r.v6 }, 1)
@@ -132,8 +132,8 @@ func TestBlackHole(t *testing.T) {
 	}
 }
 
-// TestReplay sends some recorded packets again, to all nodes. An accepted probe would be a train with losses.
-func TestReplay(t *testing.T) {
+// TestRandomReplay sends some recorded packets again, to all nodes. An accepted probe would be a train with losses.
+func TestRandomReplay(t *testing.T) {
 	f := startSmall(t)
 	var recorded []Arrival
 	f.tap = func(_ *simulated, a Arrival) {
@@ -163,8 +163,8 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// TestWrongKey also covers an older agent, which must get one small packet per second.
-func TestWrongKey(t *testing.T) {
+// TestWrongKeyWithRandomPorts also covers an older agent, which must get one small packet per second.
+func TestWrongKeyWithRandomPorts(t *testing.T) {
 	f := startSmall(t)
 	other := f.byIndex[0]
 	other.sealer = newSealer([]byte("another key"))
@@ -185,7 +185,7 @@ func TestWrongKey(t *testing.T) {
 	}
 }
 
-func TestPortsRotate(t *testing.T) {
+func TestRandomPortsRotate(t *testing.T) {
 	f := startSmall(t)
 	s := f.byIndex[0]
 	first := slices.Clone(s.peers[0].flows)
@@ -213,9 +213,11 @@ func TestSelectPeers(t *testing.T) {
 	}
 }
 
-// TestClaims lets all of 120 nodes claim at once.
-func TestClaims(t *testing.T) {
-	f := newFabric(shape{racks: 12, perRack: 10, spines: 2}, newRandom(t))
+func TestRandomClaims(t *testing.T) { testClaims(t, shape{racks: 4, perRack: 3, spines: 2}) }
+
+// testClaims lets all nodes claim at once.
+func testClaims(t *testing.T, s shape) {
+	f := newFabric(s, newRandom(t))
 	for node := range f.cluster {
 		f.startAround(node)
 	}

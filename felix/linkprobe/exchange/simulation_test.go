@@ -1,79 +1,19 @@
+// These simulations have one goroutine, so the race detector would only make them ten times slower.
+
+//go:build !race
+
 package exchange
 
 import (
 	"flag"
-	"fmt"
-	"math"
 	"math/rand/v2"
-	"net/netip"
 	"slices"
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/status"
 )
 
-var trials = flag.Int("trials", 0, "random trials for each row of TestSimulation; 0 runs a few with a fixed seed")
-
-// injected is a fault, with the diagnosis that an operator expects.
-type injected struct {
-	kind, place, direction string
-	spine                  int
-	rate                   float64
-	above                  int // affects only larger packets
-	passes                 func(route) bool
-}
-
-func (i *injected) String() string {
-	return fmt.Sprintf("%s %s %s, spine %d, %.0f %% above %d", i.kind, i.place, i.direction, i.spine, 100*i.rate, i.above)
-}
-
-var places = []string{"uplink", "node", "ToR", "spine link", "spine"}
-
-// inject returns a fault on the paths of a node.
-func (f *fabric) inject(place string, node int, rate float64) *injected {
-	side, spine := f.random.IntN(2), f.random.IntN(f.spines)
-	tor := node/f.perRack*2 + side
-	direction := []string{"out", "in", "both"}[f.random.IntN(3)]
-	directed := func(out, in bool) bool { return out && direction != "in" || in && direction != "out" }
-	i := map[string]*injected{
-		"uplink": {kind: "uplink", place: fmt.Sprintf("n%d/eth%d", node, side), direction: direction, passes: func(r route) bool {
-			return directed(r.from == node && r.up == tor, r.to == node && r.down == tor) && (!f.bonds || r.member == 0)
-		}},
-		"node": {kind: "node", place: fmt.Sprint("n", node), direction: direction, passes: func(r route) bool { return directed(r.from == node, r.to == node) }},
-		"ToR":  {kind: "router", place: torID(tor).String(), direction: "both", passes: func(r route) bool { return r.up == tor || r.down == tor }},
-		"spine link": {kind: "path", place: torID(tor).String(), direction: direction, passes: func(r route) bool {
-			return r.spine == spine && directed(r.up == tor, r.down == tor)
-		}},
-		"spine": {kind: "router", place: "fabric", direction: "both", passes: func(r route) bool { return r.spine == spine }},
-	}[place]
-	i.spine = spine
-	i.rate = rate
-	if place == "spine" && f.noICMP {
-		i.kind = "path"
-	}
-	if rate == 0 {
-		i.rate = float64(1+f.random.IntN(20)) / 100
-		if f.random.IntN(5) == 0 {
-			i.rate = 1
-			i.above = 600 + f.random.IntN(890)
-		}
-	}
-	return i
-}
-
-// names reports whether a cause is a true statement about the fault. It may lack a direction or the spine.
-func (i *injected) names(c status.LinkCause) bool {
-	otherSpine := func(hop netip.Addr) bool {
-		_, spine := numbers(hop)
-		return spine != i.spine
-	}
-	return c.Place == i.place && (c.Kind == i.kind || c.Place == "fabric") && !slices.ContainsFunc(c.Hops, otherSpine)
-}
-
-func (i *injected) exactly(f status.LinkFault) bool {
-	plausible := math.Abs(f.Loss-i.rate) < 0.005+i.rate/3 && f.LargeOnly == (i.above > 0) && f.MinSize > i.above
-	return i.names(f.LinkCause) && f.Kind == i.kind && f.Direction == i.direction && len(f.Alternatives) == 0 && plausible
-}
+var trials = flag.Int("trials", 0, "random trials for each row of TestSimulation_Slow; 0 runs a few with a fixed seed")
 
 type tally struct {
 	faults, wrong int
@@ -138,8 +78,8 @@ func (s *tally) trial(t *testing.T, f *fabric, observer *simulated, faults ...*i
 	}
 }
 
-// TestSimulation measures the accuracy, the time to a diagnosis and the rate of a node.
-func TestSimulation(t *testing.T) {
+// TestSimulation_Slow measures the accuracy, the time to a diagnosis and the rate of a node.
+func TestSimulation_Slow(t *testing.T) {
 	large := shape{racks: 125, perRack: 40, spines: 4}
 	for _, row := range []struct {
 		name       string
@@ -201,3 +141,5 @@ func TestSimulation(t *testing.T) {
 		})
 	}
 }
+
+func TestRandomClaims_Slow(t *testing.T) { testClaims(t, shape{racks: 12, perRack: 10, spines: 2}) }

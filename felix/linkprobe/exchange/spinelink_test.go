@@ -1,3 +1,7 @@
+// These simulations have one goroutine, so the race detector would only make them ten times slower.
+
+//go:build !race
+
 package exchange
 
 import (
@@ -6,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestSpineLink drops 1 % on a ToR-spine link. It carries few flows of each node, so the whole rack is simulated.
-func TestSpineLink(t *testing.T) {
+// TestSpineLink_Slow drops 1 % on a ToR-spine link. It carries few flows of each node, so the whole rack is simulated.
+func TestSpineLink_Slow(t *testing.T) {
 	if *trials == 0 {
 		if _, named := spineLinkTrial(t, 4, rand.New(rand.NewPCG(1, 0))); !named {
 			t.Error("no node names the link")
@@ -34,21 +38,5 @@ func spineLinkTrial(t *testing.T, spines int, random *rand.Rand) (seconds int, n
 		f.startAround(node)
 	}
 	f.run(5)
-	fault := f.inject("spine link", 0, 0.01)
-	f.loss = func(r route) float64 {
-		if fault.passes(r) {
-			return fault.rate
-		}
-		return 0
-	}
-	for ; seconds < 120 && !named; seconds++ {
-		f.second()
-		for _, r := range f.faults() {
-			if !slices.ContainsFunc(r.Causes(), fault.names) {
-				t.Errorf("%v is reported as %v", fault, r)
-			}
-			named = named || fault.exactly(r)
-		}
-	}
-	return seconds, named
+	return f.awaitDiagnosis(t, f.inject("spine link", 0, 0.01), 120)
 }
