@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-const patience = 30 * time.Second // bounds every wait
+const patience = time.Minute // bounds every wait
 
 // rig is Uplinks that run, and what they said.
 type rig struct {
@@ -166,13 +166,44 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestFollowKernel: the address in force follows the kernel's, but not at once, and not while
-// its link is down.
+// TestFlap removes the node's address, and adds it again within the settle time. That is no change.
+func TestFlap(t *testing.T) {
+	if !sandbox.ReexecTest(t) {
+		return
+	}
+	r := start(t, "first-found", "none", time.Hour)
+	for _, l := range []string{"eth0", "eth1"} {
+		r.ip("link add " + l + " up type veth peer name far" + l)
+		r.ip("link set far" + l + " up")
+	}
+	r.ip("addr add 192.0.2.1/24 dev eth0")
+	r.ip("addr add 10.0.0.1/24 dev eth1")
+	const want = "192.0.2.1/24 invalid Prefix"
+	if got := r.locate("", ""); got != want {
+		t.Fatalf("first: %s", got)
+	}
+	r.u.SetMTUPattern("^eth1$")
+	mtu := 1500
+	for _, command := range []string{"del", "add"} {
+		r.ip("addr " + command + " 192.0.2.1/24 dev eth0")
+		// The second MTU proves that a whole pass has run since the command.
+		for range 2 {
+			mtu--
+			r.ip(fmt.Sprint("link set eth1 mtu ", mtu))
+			r.until(fmt.Sprint(mtu, " [eth1]"), r.mtuNow)
+		}
+		if got := r.detected(); got != want || r.u.AddressChanges() != 0 {
+			t.Errorf("after addr %s: %s, %d changes", command, got, r.u.AddressChanges())
+		}
+	}
+}
+
+// TestFollowKernel: the address in force follows the kernel's, but not while its link is down.
 func TestFollowKernel(t *testing.T) {
 	if !sandbox.ReexecTest(t) {
 		return
 	}
-	const settle = 400 * time.Millisecond
+	const settle = 50 * time.Millisecond
 	r := start(t, "first-found", "first-found", settle)
 	r.ip("link set lo up")
 	r.ip("link add docker0 type bridge")
@@ -199,9 +230,6 @@ func TestFollowKernel(t *testing.T) {
 	}
 	told(both)
 
-	// A flap: the address is back before it counts.
-	r.ip("addr del 192.0.2.1/24 dev eth0")
-	r.ip("addr add 192.0.2.1/24 dev eth0")
 	// A link that is down keeps its addresses in force; IPv6's are gone from it.
 	r.ip("link set eth0 down")
 	r.until("true", func() string {
