@@ -53,14 +53,16 @@ func podAddr(v6 bool, i int) netip.Addr {
 func hostAddr(v6 bool, i int) netip.Addr { return podAddr(v6, i).Prev() }
 
 func newNode(t testing.TB) *node {
+	const noDAD = "net.ipv6.conf.default.accept_dad=0" // a tentative link-local address delays the first packets
 	n := &node{name: sandbox.NetNS(t)}
 	n.table = conntrack.NewTableIn(sandbox.Runner(n.name))
-	for _, s := range []string{"net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1"} {
+	for _, s := range []string{"net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1", noDAD} {
 		shell(t, "ip netns exec "+n.name+" sysctl -qw "+s)
 	}
 	for i := range n.pods {
 		ns := sandbox.NetNS(t)
 		n.pods[i] = ns
+		shell(t, "ip netns exec "+ns+" sysctl -qw "+noDAD)
 		link := fmt.Sprintf("cali%d", i)
 		shell(t, "ip -n "+n.name+" link add "+link+" type veth peer name eth0 netns "+ns)
 		for _, v6 := range []bool{false, true} {

@@ -297,6 +297,9 @@ func encapGuardPackets(t *testing.T, backends ...iptables.Backend) {
 			taken := func(ns string, v6 bool, what string) int {
 				program := map[bool]string{false: "iptables-", true: "ip6tables-"}[v6] + tool
 				for l := range strings.Lines(in(ns, program+" -t mangle -nvxL INPUT")) {
+					if strings.HasPrefix(l, "Chain ") {
+						continue // it has the policy's counter
+					}
 					if f := strings.Fields(l); len(f) > 3 && strings.Contains(l, map[bool]string{true: " 4 ", false: " dpt:4789"}[what == "ipip"]) ||
 						len(f) > 3 && what == "ipip" && (f[3] == "4" || f[3] == "ipencap") {
 						n, err := strconv.Atoi(f[0])

@@ -186,6 +186,9 @@ func TestNATOutgoingPackets(t *testing.T) {
 			for _, s := range []string{"net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1"} {
 				in(node, "sysctl -qw "+s)
 			}
+			for _, ns := range []string{node, pod, transit, far} {
+				in(ns, "sysctl -qw net.ipv6.conf.default.accept_dad=0")
+			}
 			for dev, w := range map[string]struct {
 				peer         string
 				ours, theirs [2]string
