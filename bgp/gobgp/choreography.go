@@ -186,7 +186,7 @@ func (l *life) openGate(ctx context.Context, want *bgp.Speaker) error {
 	if _, err := l.client.AddPeer(ctx, &api.AddPeerRequest{Peer: gatePeer(addr, want.ASN)}); err != nil {
 		return fmt.Errorf("AddPeer %s: %w", addr, err)
 	}
-	g, err := openGate(ctx, addr, netip.AddrPortFrom(listener, want.ListenPort), want.ASN, want.RouterID)
+	g, err := openGate(ctx, l.r.dial, addr, netip.AddrPortFrom(listener, want.ListenPort), want.ASN, want.RouterID)
 	if err != nil {
 		_ = l.deletePeer(ctx, addr.String())
 		return err

@@ -104,15 +104,21 @@ func gateAddr(listener netip.Addr, peers []bgp.Peer) (netip.Addr, error) {
 	return netip.Addr{}, fmt.Errorf("no free loopback address: %s is a peer's address", listener)
 }
 
+// dialer opens a connection from a local address.
+type dialer func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
+
+func dialTCP(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error) {
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: from.AsSlice()}}
+	return d.DialContext(ctx, "tcp", to.String())
+}
+
 // openGate establishes the session. The speaker must know the gatePeer already.
-func openGate(ctx context.Context, addr netip.Addr, listener netip.AddrPort, asn uint32, routerID netip.Addr) (*gate, error) {
-	target := listener.String()
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: addr.AsSlice()}}
+func openGate(ctx context.Context, dial dialer, addr netip.Addr, target netip.AddrPort, asn uint32, routerID netip.Addr) (*gate, error) {
 	// The speaker closes what arrives before the neighbor has left the idle state.
 	var err error
 	for {
 		var conn net.Conn
-		if conn, err = d.DialContext(ctx, "tcp", target); err == nil {
+		if conn, err = dial(ctx, addr, target); err == nil {
 			g := &gate{addr: addr, conn: conn, released: make(chan struct{}), done: make(chan struct{})}
 			if err = g.handshake(ctx, asn, routerID); err == nil {
 				go g.run()

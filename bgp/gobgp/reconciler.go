@@ -109,6 +109,7 @@ type Reconciler struct {
 	cfg  Config
 	log  *slog.Logger
 	pace pace
+	dial dialer        // of the restart gate
 	poke chan struct{} // a new desired state, for the time without a life
 
 	absent absentPeers // belongs to the loop of the current life
@@ -139,6 +140,7 @@ func New(cfg Config) *Reconciler {
 		cfg:      cfg,
 		log:      cfg.Log.With("reconciler", "bgp"),
 		pace:     defaultPace,
+		dial:     dialTCP,
 		poke:     make(chan struct{}, 1),
 		suspects: suspects{},
 		grace:    map[netip.Addr]time.Time{},

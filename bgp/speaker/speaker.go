@@ -69,6 +69,30 @@ func Run(ctx context.Context, opts Options) error {
 	}
 	syscall.Umask(0o177) // the socket becomes 0600
 
+	srv, failed := Start(ctx, opts, listen)
+	if err := awaitListener(ctx, failed); err != nil {
+		return err
+	}
+	if err := in.Ready(); err != nil {
+		return child.ErrOrphaned
+	}
+	word := make(chan error, 1)
+	go func() { word <- in.AwaitStop() }()
+	select {
+	case <-ctx.Done():
+		return nil
+	case err := <-word:
+		if err == nil {
+			err = srv.StopBgp(ctx, &api.StopBgpRequest{})
+		}
+		return err
+	}
+}
+
+// Start starts GoBGP in this process, with the guard, the message filter and the corrections. Its API listens on the
+// comma-separated addresses of listen. failed receives the reason if that is impossible.
+func Start(ctx context.Context, opts Options, listen string) (_ *server.BgpServer, failed <-chan string) {
+	in := opts.Inheritance
 	log := newLog(opts.Stderr, in.LogLevel)
 	limits := erratum.NewPrefixLimits()
 	g := guard{token: in.Token, open: in.AllowWrites, limits: limits, feed: newFeed(), log: log.slog}
@@ -98,24 +122,7 @@ func Run(ctx context.Context, opts Options) error {
 	go srv.Serve() // for as long as the process lives; GoBGP has no way to end it
 	go limits.Run(ctx, srv)
 	go routes.Run(ctx, srv, func(paths []*api.Path) { g.feed.event(tableEvent(paths)) }, log.slog)
-
-	if err := awaitListener(ctx, log.failed); err != nil {
-		return err
-	}
-	if err := in.Ready(); err != nil {
-		return child.ErrOrphaned
-	}
-	word := make(chan error, 1)
-	go func() { word <- in.AwaitStop() }()
-	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-word:
-		if err == nil {
-			err = srv.StopBgp(ctx, &api.StopBgpRequest{})
-		}
-		return err
-	}
+	return srv, log.failed
 }
 
 // awaitListener returns when the socket accepts. GoBGP listens in its own time and says
