@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// These tests cover the workarounds of package erratum with the real speaker process and the real policies.
+// These tests cover the workarounds of package erratum with the real speaker and the real policies.
 
 var checked = netip.MustParsePrefix("203.0.113.0/24")
 
@@ -50,9 +50,9 @@ func (l *lab) filter(x *fakePeer, f model.BGPFilter) {
 
 // TestRefusedReplacement checks that a rejected path removes the peer's previous path, even if a filter accepts all
 // routes.
-func TestRefusedReplacement(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestRefusedReplacement(t *testing.T) { simulate(t, testRefusedReplacement) }
+
+func testRefusedReplacement(t *testing.T, l *lab) {
 	tor, backup := l.fakePeer(65001, false, nil), l.fakePeer(65002, false, nil)
 	l.filter(tor, model.BGPFilter{Name: "all", ImportV4: []model.FilterRule{{Accept: true}}})
 	l.want.Own = []netip.Addr{l.want.RouterID}
@@ -81,9 +81,9 @@ func TestRefusedReplacement(t *testing.T) {
 
 // TestTorsOfOneAS checks that the node's route is withdrawn from both ToRs although the next best path contains their
 // AS. Before the withdrawal, that path must not replace the node's own route, which has a lower LOCAL_PREF.
-func TestTorsOfOneAS(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestTorsOfOneAS(t *testing.T) { simulate(t, testTorsOfOneAS) }
+
+func testTorsOfOneAS(t *testing.T, l *lab) {
 	tor1, tor2, internal := l.fakePeer(65001, false, nil), l.fakePeer(65001, false, nil), l.fakePeer(ownASN, false, nil)
 	l.want.Adverts = []bgp.Advert{{Prefix: checked, LocalPref: 50}}
 	l.start()
@@ -110,10 +110,10 @@ func TestTorsOfOneAS(t *testing.T) {
 
 // TestWellKnownCommunities checks that no filter overrides NO_EXPORT, NO_EXPORT_SUBCONFED or NO_ADVERTISE, and that a
 // NO_EXPORT added by an export filter reaches the peer.
-func TestWellKnownCommunities(t *testing.T) {
-	t.Parallel()
+func TestWellKnownCommunities(t *testing.T) { simulate(t, testWellKnownCommunities) }
+
+func testWellKnownCommunities(t *testing.T, l *lab) {
 	const noExport, noAdvertise = "65535:65281", "65535:65282"
-	l := newLab(t)
 	source, external, internal := l.fakePeer(65001, false, nil), l.fakePeer(65002, false, nil), l.fakePeer(ownASN, false, nil)
 	l.filter(external, model.BGPFilter{Name: "pass", ExportV4: []model.FilterRule{{Accept: true, Operations: []model.FilterOperation{{AddCommunity: noExport}}}}})
 	l.start()
@@ -133,9 +133,9 @@ func TestWellKnownCommunities(t *testing.T) {
 	}
 }
 
-func TestMEDOfTwoASes(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestMEDOfTwoASes(t *testing.T) { simulate(t, testMEDOfTwoASes) }
+
+func testMEDOfTwoASes(t *testing.T, l *lab) {
 	a, b := l.fakePeer(65001, false, nil), l.fakePeer(65002, false, nil)
 	l.start()
 	l.established(a, b)
@@ -185,9 +185,9 @@ protocol bgp node {
 
 // TestExportByInterface checks that a route is withdrawn when it moves to a link that the export filter rejects. It
 // also changes the filter and the links while the sessions are up.
-func TestExportByInterface(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestExportByInterface(t *testing.T) { simulate(t, testExportByInterface) }
+
+func testExportByInterface(t *testing.T, l *lab) {
 	first, second, edge := l.fakePeer(65001, false, nil), l.fakePeer(65002, false, nil), l.fakePeer(65003, false, nil)
 	link := func(name string, x *fakePeer) bgp.Link {
 		return bgp.Link{Name: name, Nets: []netip.Prefix{netip.PrefixFrom(x.addr, 32)}}
@@ -250,9 +250,9 @@ func TestLinkTags(t *testing.T) {
 
 // TestImportByInterface checks that an interface rule uses the next hop of MP_REACH_NLRI, even if the UPDATE also has a
 // NEXT_HOP.
-func TestImportByInterface(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestImportByInterface(t *testing.T) { simulate(t, testImportByInterface) }
+
+func testImportByInterface(t *testing.T, l *lab) {
 	x := l.fakePeer(65001, true, nil)
 	l.want.Links = []bgp.Link{{Name: "eth1", Nets: []netip.Prefix{netip.MustParsePrefix("fd00:1::/64")}}}
 	l.filter(x, model.BGPFilter{Name: "in", ImportV6: []model.FilterRule{{Interface: "eth1"}}})

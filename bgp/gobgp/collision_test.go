@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestCollisionAtRestart lets a restarted speaker dial its routers at the moment at which it accepts their connections.
+// TestCollisionAtRestart_Timing lets a restarted speaker dial its routers at the moment at which it accepts their connections.
 // No router may drop a route. The order inside the speaker is a race, so there are several routers.
-func TestCollisionAtRestart(t *testing.T) {
+func TestCollisionAtRestart_Timing(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	var routers []*router

@@ -19,12 +19,43 @@ const longRestart = "graceful restart time 3600;"
 
 // TestHoldTimerExpires checks that a silent peer's routes are removed when the hold timer expires, without waiting for
 // its restart time.
-func TestHoldTimerExpires(t *testing.T) {
+func TestHoldTimerExpires(t *testing.T) { simulate(t, testHoldTimerExpires) }
+
+func testHoldTimerExpires(t *testing.T, l *lab) {
+	r := l.router(65001)
+	r.restartTime = time.Hour
+	r.start(keptRoute)
+	l.start()
+	l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+	time.Sleep(2 * bgp.DefaultHoldTime)
+	if s := l.status(r.addr); s.Flaps != 0 {
+		t.Fatalf("a session with KEEPALIVEs has ended: %+v", s)
+	}
+
+	// The last KEEPALIVE is at most a third of the hold time old.
+	r.fake.silence()
+	time.Sleep(bgp.DefaultHoldTime*2/3 - time.Second)
+	if l.routes.len() != 1 {
+		t.Error("the route was removed before the hold timer had expired")
+	}
+	l.within(bgp.DefaultHoldTime/3+2*time.Second, "no route", func() bool { return l.routes.len() == 0 })
+	l.eventually("the reason", func() bool { return strings.Contains(l.status(r.addr).Why, "sent NOTIFICATION: Hold Timer Expired") })
+	r.start(keptRoute)
+	l.eventually("the route again", func() bool { return l.routes.len() == 1 && l.status(r.addr).EndOfRIB })
+
+	// When the session goes down the next time, graceful restart applies again.
+	r.crashAndRefuse()
+	if lost := l.routes.lost(); len(lost) != 1 {
+		t.Errorf("removed %v", lost)
+	}
+}
+
+func TestHoldTimerExpires_Slow(t *testing.T) {
 	t.Parallel()
 	setUp := func(t *testing.T, form string) (*lab, directRouter) {
 		t.Parallel()
 		l := newLab(t)
-		r := l.directRouter(form, func(p *bgp.Peer) { p.HoldTime, p.Keepalive = 6*time.Second, time.Second })
+		r := l.directRouter(form, func(p *bgp.Peer) { p.HoldTime, p.Keepalive = 12*time.Second, time.Second })
 		r.configure(longRestart + "keepalive time 1;")
 		r.startBird()
 		return l, r
@@ -58,40 +89,37 @@ func TestHoldTimerExpires(t *testing.T) {
 
 // TestCarrierLoss checks that a directly connected peer's routes are removed when its link goes down, and do not return
 // without a new session.
-func TestCarrierLoss(t *testing.T) {
+func TestCarrierLoss(t *testing.T) { testCarrierLoss(t, "IPv4", "", func(directRouter) {}) }
+
+func TestCarrierLoss_Slow(t *testing.T) {
 	t.Parallel()
-	for _, x := range []struct {
-		name, form, password string
-		before               func(directRouter)
-	}{
-		{"established", "IPv4", "", func(directRouter) {}},
-		{"link-local with a password", "link-local", "lab-only", func(directRouter) {}},
-		{"in graceful restart", "IPv6", "", func(r directRouter) { r.crashAndRefuse() }},
-	} {
-		t.Run(x.name, func(t *testing.T) {
-			t.Parallel()
-			l := newLab(t)
-			r := l.directRouter(x.form, func(p *bgp.Peer) { p.Password, p.HoldTime = x.password, time.Hour })
-			extra := longRestart + "hold time 3600;"
-			if x.password != "" {
-				extra += withPassword
-			}
-			r.configure(extra)
-			r.run("sysctl", "-qw", "net.ipv6.conf.eth0.keep_addr_on_down=1")
-			r.startBird()
-			l.start()
-			l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
-			x.before(r)
-			r.silence()
-			r.run("ip", "link", "set", "eth0", "down")
-			l.eventually("no route", func() bool { return l.routes.len() == 0 })
-			l.eventually("the reason", func() bool { return l.status(r.addr).Why == "link v"+r.name+" is down" })
-			r.run("ip", "link", "set", "eth0", "up")
-			l.eventually("the link is back", func() bool { return !strings.Contains(l.status(r.addr).Why, "is down") })
-			if s := l.status(r.addr); l.routes.len() != 0 || s.State == "Established" || s.Flaps != 1 {
-				t.Errorf("routes %v, status %+v", l.routes, s)
-			}
-		})
+	t.Run("link-local with a password", func(t *testing.T) { testCarrierLoss(t, "link-local", "lab-only", func(directRouter) {}) })
+	t.Run("in graceful restart", func(t *testing.T) { testCarrierLoss(t, "IPv6", "", func(r directRouter) { r.crashAndRefuse() }) })
+}
+
+// testCarrierLoss calls before when the route is installed, and then takes the link down.
+func testCarrierLoss(t *testing.T, form, password string, before func(directRouter)) {
+	t.Parallel()
+	l := newLab(t)
+	r := l.directRouter(form, func(p *bgp.Peer) { p.Password, p.HoldTime = password, time.Hour })
+	extra := longRestart + "hold time 3600;"
+	if password != "" {
+		extra += withPassword
+	}
+	r.configure(extra)
+	r.run("sysctl", "-qw", "net.ipv6.conf.eth0.keep_addr_on_down=1")
+	r.startBird()
+	l.start()
+	l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+	before(r)
+	r.silence()
+	r.run("ip", "link", "set", "eth0", "down")
+	l.eventually("no route", func() bool { return l.routes.len() == 0 })
+	l.eventually("the reason", func() bool { return l.status(r.addr).Why == "link v"+r.name+" is down" })
+	r.run("ip", "link", "set", "eth0", "up")
+	l.eventually("the link is back", func() bool { return !strings.Contains(l.status(r.addr).Why, "is down") })
+	if s := l.status(r.addr); l.routes.len() != 0 || s.State == "Established" || s.Flaps != 1 {
+		t.Errorf("routes %v, status %+v", l.routes, s)
 	}
 }
 
@@ -129,39 +157,39 @@ func (r directRouter) recreateLink() (tries <-chan struct{}) {
 	must(t, "ip", "addr", "add", "fe80::11/64", "dev", link, "nodad")
 	r.run("ip", "link", "set", "eth0", "up")
 	r.run("ip", "addr", "add", "fe80::1/64", "dev", "eth0", "nodad")
-	tries, _ = r.refuse("179")
+	tries, _ = r.refuse(179)
 	return tries
 }
 
-// TestLinkIsCreatedAgain checks that a link-local peer is reached over a new link of the same name. The test is not
-// parallel, because other tests would refresh this process's cache of interface indexes.
-func TestLinkIsCreatedAgain(t *testing.T) {
-	t.Run("plain GoBGP", func(t *testing.T) {
-		l := newLab(t)
-		r := l.directRouter("link-local", func(*bgp.Peer) {})
-		s := l.startPlain()
-		failures := func() int { return strings.Count(s.log.String(), "failed to connect") }
-		l.eventually("an attempt over the old link", func() bool { return failures() > 0 })
-		tries := r.recreateLink()
-		before := failures()
-		l.eventually("two attempts with the old index", func() bool { return failures() >= before+2 })
-		if len(tries) > 0 {
-			t.Error("GoBGP uses the new link")
-		}
-	})
-	t.Run("corrected", func(t *testing.T) {
-		t.Parallel()
-		l := newLab(t)
-		r := l.directRouter("link-local", func(*bgp.Peer) {})
-		r.configure("passive on;")
-		r.startBird()
-		l.start()
-		l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
-		r.killBird()
-		tries := r.recreateLink()
-		l.eventually("a connection over the new link", func() bool { return len(tries) > 0 })
-		l.eventually("the link is up", func() bool { return !strings.Contains(l.status(r.addr).Why, "is down") })
-	})
+// TestPlainGoBGPKeepsOldLink_Slow shows the defect that erratum/zonecache.go corrects. The test is not parallel,
+// because other tests would refresh this process's cache of interface indexes.
+func TestPlainGoBGPKeepsOldLink_Slow(t *testing.T) {
+	l := newLab(t)
+	r := l.directRouter("link-local", func(*bgp.Peer) {})
+	s := l.startPlain()
+	failures := func() int { return strings.Count(s.log.String(), "failed to connect") }
+	l.eventually("an attempt over the old link", func() bool { return failures() > 0 })
+	tries := r.recreateLink()
+	before := failures()
+	l.eventually("two attempts with the old index", func() bool { return failures() >= before+2 })
+	if len(tries) > 0 {
+		t.Error("GoBGP uses the new link")
+	}
+}
+
+// TestLinkIsCreatedAgain_Slow checks that a link-local peer is reached over a new link of the same name.
+func TestLinkIsCreatedAgain_Slow(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	r := l.directRouter("link-local", func(*bgp.Peer) {})
+	r.configure("passive on;")
+	r.startBird()
+	l.start()
+	l.eventually("the route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+	r.killBird()
+	tries := r.recreateLink()
+	l.eventually("a connection over the new link", func() bool { return len(tries) > 0 })
+	l.eventually("the link is up", func() bool { return !strings.Contains(l.status(r.addr).Why, "is down") })
 }
 
 // TestNotificationBeforeEstablished checks that the status names the NOTIFICATION with which either side rejects an

@@ -65,6 +65,26 @@ func rackOf(t *testing.T, asn uint32, nodes ...*lab) *router {
 	return r
 }
 
+// rackKind is a kind of ToR.
+type rackKind struct {
+	name       string
+	asn        uint32
+	start      func(*router, string, ...*lab)
+	option     string // of start
+	allowOwnAS int    // of the nodes' sessions
+}
+
+var (
+	birdRacks = []rackKind{
+		{name: "BIRD eBGP", asn: 65001, start: (*router).birdRack},
+		{name: "BIRD iBGP", asn: ownASN, start: (*router).birdRack, option: "rr client;"},
+	}
+	frrRacks = []rackKind{
+		{name: "FRR eBGP", asn: 65001, start: (*router).frrRack, option: "as-override"},
+		{name: "FRR iBGP", asn: ownASN, start: (*router).frrRack, option: "route-reflector-client"},
+	}
+)
+
 // frrRack starts FRR with ECMP. option is set on every neighbour.
 func (r *router) frrRack(option string, nodes ...*lab) {
 	config := fmt.Sprintf("router bgp %d\n bgp router-id %s\n no bgp ebgp-requires-policy\n no bgp default ipv4-unicast\n bgp bestpath as-path multipath-relax\n", r.asn, r.addr)
@@ -99,7 +119,7 @@ func (r *router) birdRackConfig(option string, nodes ...*lab) string {
 // awaitDelivery waits until the router's kernel routes both egress addresses to the node, and to no other.
 func (r *router) awaitDelivery(to *lab, when string) {
 	r.l.t.Helper()
-	sandbox.Wait{Timeout: time.Minute}.Eventually(r.l.t, func() string {
+	labWait.Eventually(r.l.t, func() string {
 		for i, family := range []string{"-4", "-6"} {
 			out, _ := exec.Command("ip", family, "-n", r.name, "route", "show", egressPrefixes[i].String()).CombinedOutput()
 			if strings.Count(string(out), " dev ") != 1 || !strings.Contains(string(out), fmt.Sprintf(" dev egress%d ", to.id)) {
@@ -119,19 +139,13 @@ func (l *lab) awaitEgressRoutes(via []netip.Addr, when string) {
 }
 
 // TestEgressOrder checks which of two holders a ToR prefers, and the holders' own routes to the address.
-func TestEgressOrder(t *testing.T) {
+func TestEgressOrder(t *testing.T) { testEgressOrder(t, birdRacks) }
+
+func TestEgressOrder_Slow(t *testing.T) { testEgressOrder(t, frrRacks) }
+
+func testEgressOrder(t *testing.T, racks []rackKind) {
 	t.Parallel()
-	for _, c := range []struct {
-		name   string
-		asn    uint32
-		start  func(*router, string, ...*lab)
-		option string
-	}{
-		{"FRR eBGP", 65001, (*router).frrRack, "as-override"},
-		{"FRR iBGP", ownASN, (*router).frrRack, "route-reflector-client"},
-		{"BIRD eBGP", 65001, (*router).birdRack, ""},
-		{"BIRD iBGP", ownASN, (*router).birdRack, "rr client;"},
-	} {
+	for _, c := range racks {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			first, second := newLab(t), newLab(t)
@@ -173,8 +187,8 @@ func TestEgressOrder(t *testing.T) {
 	}
 }
 
-// TestEgressASPerRack checks the order across two racks that have an AS each, and iBGP between node and ToR.
-func TestEgressASPerRack(t *testing.T) {
+// TestEgressASPerRack_Slow checks the order across two racks that have an AS each, and iBGP between node and ToR.
+func TestEgressASPerRack_Slow(t *testing.T) {
 	t.Parallel()
 	first, second := newLab(t), newLab(t)
 	second.want.ASN = ownASN + 1
@@ -211,11 +225,9 @@ func TestEgressASPerRack(t *testing.T) {
 }
 
 // TestEgressReadvertised checks the order among nodes, and at a ToR that peers only with a third node.
-func TestEgressReadvertised(t *testing.T) {
-	t.Parallel()
-	t.Run("mesh", func(t *testing.T) { testEgressReadvertised(t, false) })
-	t.Run("reflector", func(t *testing.T) { testEgressReadvertised(t, true) })
-}
+func TestEgressReadvertised(t *testing.T) { testEgressReadvertised(t, false) }
+
+func TestEgressReflected_Slow(t *testing.T) { testEgressReadvertised(t, true) }
 
 func testEgressReadvertised(t *testing.T, reflector bool) {
 	t.Parallel()
@@ -239,7 +251,7 @@ func testEgressReadvertised(t *testing.T, reflector bool) {
 	first.hold(0, false)
 	second.hold(1, false)
 	for _, l := range nodes {
-		l.start()
+		l.startPaced(patientPace)
 	}
 	tor.birdRack("", border)
 	torPadding := func(want int, when string) {

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,55 +19,63 @@ import (
 // TestBadPeerDoesNotBlockSync checks that one unusable peer does not prevent the table from syncing after an agent
 // restart, and that updates from the other peers still arrive.
 func TestBadPeerDoesNotBlockSync(t *testing.T) {
-	peer := func(a netip.Addr) bgp.Peer {
-		return bgp.Peer{
-			Addr: a, Port: 1790, ASN: 65009, LocalASN: ownASN, Multihop: true, RestartTime: bgp.DefaultRestartTime,
-			HoldTime: bgp.DefaultHoldTime, Keepalive: bgp.DefaultHoldTime / 3, NextHopMode: model.NextHopAuto, Resource: "trouble",
+	runSimulated(t, "its interface does not exist", func(t *testing.T, l *lab) {
+		s := testBadPeer(t, l, netip.MustParseAddr("fe80::1%absent"), closedPort)
+		if !strings.Contains(s.LastError, "no such network interface") {
+			t.Errorf("the status lacks the reason: %+v", s)
 		}
+	})
+	runSimulated(t, "it is unreachable", func(t *testing.T, l *lab) { testBadPeer(t, l, l.addr(99, 1), closedPort) })
+	runSimulated(t, "it sends no End-of-RIB", func(t *testing.T, l *lab) {
+		r := l.router(65009)
+		r.evil().graceful.Store(true)
+		l.want.Peers = nil // testBadPeer adds it
+		testBadPeer(t, l, r.addr, 179)
+	})
+}
+
+// TestLocalPeerDoesNotBlockSync_Slow has a peer at an address of the node, where the restart gate has its socket.
+func TestLocalPeerDoesNotBlockSync_Slow(t *testing.T) {
+	t.Parallel()
+	t.Run("it is a daemon of this host", func(t *testing.T) {
+		t.Parallel()
+		l := newLab(t)
+		testBadPeer(t, l, l.addr(1, 1), closedPort)
+	})
+	t.Run("it has the loopback address", func(t *testing.T) {
+		t.Parallel()
+		testBadPeer(t, newLab(t), netip.MustParseAddr("127.0.0.1"), closedPort)
+	})
+}
+
+// testBadPeer returns the last status of the bad peer.
+func testBadPeer(t *testing.T, l *lab, bad netip.Addr, port uint16) PeerStatus {
+	a, b := l.router(65001), l.router(65002)
+	l.want.Peers = append(l.want.Peers, bgp.Peer{
+		Addr: bad, Port: port, ASN: 65009, LocalASN: ownASN, Multihop: true, RestartTime: bgp.DefaultRestartTime,
+		HoldTime: bgp.DefaultHoldTime, Keepalive: bgp.DefaultHoldTime / 3, NextHopMode: model.NextHopAuto, Resource: "trouble",
+	})
+	l.start(func(c *Config) { c.Restarting = true })
+	a.start("192.0.2.0/24")
+	b.start("198.51.100.0/24")
+	l.up(a, b)
+	l.eventually("sync", func() bool { return l.routes.syncs() == 1 })
+	l.eventually("both routes", func() bool {
+		return len(l.routes.via("192.0.2.0/24")) == 1 && len(l.routes.via("198.51.100.0/24")) == 1
+	})
+	if a.fake != nil {
+		a.fake.replace("192.0.2.0/24", "203.0.113.0/24")
+	} else {
+		a.birdConfig([]string{"203.0.113.0/24"}, "")
+		a.birdc("configure")
 	}
-	for name, badPeer := range map[string]func(*lab) netip.Addr{
-		"its interface does not exist": func(*lab) netip.Addr { return netip.MustParseAddr("fe80::1%absent") },
-		"it is a daemon of this host":  func(l *lab) netip.Addr { return l.want.ListenAddrs[0] },
-		"it has the loopback address":  func(*lab) netip.Addr { return netip.MustParseAddr("127.0.0.1") },
-		"it is unreachable":            func(l *lab) netip.Addr { return l.addr(99, 1) },
-		"it sends no End-of-RIB": func(l *lab) netip.Addr {
-			r := l.router(65009)
-			e := r.evil()
-			e.graceful.Store(true)
-			l.want.Peers = slices.DeleteFunc(l.want.Peers, func(p bgp.Peer) bool { return p.Addr == r.addr })
-			return r.addr
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l := newLab(t)
-			a, b := l.router(65001), l.router(65002)
-			p := peer(badPeer(l))
-			if name == "it sends no End-of-RIB" {
-				p.Port = 179
-			}
-			l.want.Peers = append(l.want.Peers, p)
-			l.start(func(c *Config) { c.Restarting = true })
-			a.bird([]string{"192.0.2.0/24"}, "")
-			b.bird([]string{"198.51.100.0/24"}, "")
-			l.up(a, b)
-			l.eventually("sync", func() bool { return l.routes.syncs() == 1 })
-			l.eventually("both routes", func() bool {
-				return len(l.routes.via("192.0.2.0/24")) == 1 && len(l.routes.via("198.51.100.0/24")) == 1
-			})
-			a.birdConfig([]string{"203.0.113.0/24"}, "")
-			a.birdc("configure")
-			l.eventually("the changed routes", func() bool {
-				return l.routes.via("192.0.2.0/24") == nil && len(l.routes.via("203.0.113.0/24")) == 1
-			})
-			if s := l.status(p.Addr); strings.Contains(name, "interface") && !strings.Contains(s.LastError, "no such network interface") {
-				t.Errorf("the status lacks the reason: %+v", s)
-			}
-			if strings.Contains(l.log.String(), "no restart gate") {
-				t.Error("the peers returned without the gate")
-			}
-		})
+	l.eventually("the changed routes", func() bool {
+		return l.routes.via("192.0.2.0/24") == nil && len(l.routes.via("203.0.113.0/24")) == 1
+	})
+	if strings.Contains(l.log.String(), "no restart gate") {
+		t.Error("the peers returned without the gate")
 	}
+	return l.status(bad)
 }
 
 // TestPortTaken checks that the status names the remedy if another process uses the BGP port, and that the speaker
@@ -91,28 +98,38 @@ func TestPortTaken(t *testing.T) {
 // TestStaleRoutesAfterPeerRestart checks that a route is removed if the peer does not advertise it again after its
 // restart, whether it reconnects with or without graceful restart (RFC 4724, section 4.2).
 func TestStaleRoutesAfterPeerRestart(t *testing.T) {
-	for name, now := range map[string]string{"graceful": "", "not graceful": "graceful restart off;"} {
+	runSimulated(t, "graceful", func(t *testing.T, l *lab) { testStaleRoutes(t, l, bgp.DefaultRestartTime) })
+	runSimulated(t, "not graceful", func(t *testing.T, l *lab) { testStaleRoutes(t, l, 0) })
+}
+
+func TestStaleRoutesAfterPeerRestart_Slow(t *testing.T) {
+	t.Parallel()
+	for name, restartTime := range map[string]time.Duration{"graceful": bgp.DefaultRestartTime, "not graceful": 0} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t)
-			r := l.router(65001)
-			l.advertise("10.244.1.0/26")
-			l.start()
-			const stays, goes = "192.0.2.0/24", "198.51.100.0/24"
-			r.bird([]string{stays, goes}, "")
-			l.up(r)
-			l.eventually("both routes", func() bool { return l.routes.len() == 2 })
-			r.killBird()
-			l.eventually("the session is down", func() bool { return l.status(r.addr).State != "Established" })
-			if l.routes.len() != 2 {
-				t.Errorf("routes were dropped at once: %v", l.routes)
-			}
-			r.birdConfig([]string{stays}, now)
-			r.startBird()
-			l.eventually("the stale route is removed", func() bool { return l.routes.via(goes) == nil })
-			l.eventually("both sides have the remaining routes", func() bool { return len(l.routes.via(stays)) == 1 && r.has("10.244.1.0/26") })
+			testStaleRoutes(t, newLab(t), restartTime)
 		})
 	}
+}
+
+// testStaleRoutes restarts a router, which returns with the given restart time.
+func testStaleRoutes(t *testing.T, l *lab, restartTime time.Duration) {
+	r := l.router(65001)
+	l.advertise("10.244.1.0/26")
+	l.start()
+	const stays, goes = "192.0.2.0/24", "198.51.100.0/24"
+	r.start(stays, goes)
+	l.up(r)
+	l.eventually("both routes", func() bool { return l.routes.len() == 2 })
+	r.crash()
+	l.eventually("the session is down", func() bool { return l.status(r.addr).State != "Established" })
+	if l.routes.len() != 2 {
+		t.Errorf("routes were dropped at once: %v", l.routes)
+	}
+	r.restartTime = restartTime
+	r.start(stays)
+	l.eventually("the stale route is removed", func() bool { return l.routes.via(goes) == nil })
+	l.eventually("both sides have the remaining routes", func() bool { return len(l.routes.via(stays)) == 1 && r.has("10.244.1.0/26") })
 }
 
 // TestListensWhenConfigured checks that the first accepted connection receives an OPEN. A peer whose connection is
@@ -163,7 +180,7 @@ func slowly(l *lab) func(*Config) {
 			if err != nil {
 				return nil, err
 			}
-			speaker, err := os.FindProcess(l.inst.Load().PID()) // uses a pidfd, so a reused PID is never signalled
+			speaker, err := os.FindProcess(l.inst.Load().pid) // uses a pidfd, so a reused PID is never signalled
 			if err != nil {
 				return nil, err
 			}
@@ -189,9 +206,9 @@ func slowly(l *lab) func(*Config) {
 	}
 }
 
-// TestKilledSlow checks that a restart of a CPU-starved speaker loses no routes, although the peers try to connect
-// before they are configured.
-func TestKilledSlow(t *testing.T) {
+// TestKilledStarved_Timing checks that a restart of a CPU-starved speaker loses no routes, although the peers try to
+// connect before they are configured.
+func TestKilledStarved_Timing(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	a, b, c := l.router(65001), l.router(65002), l.router(65003)

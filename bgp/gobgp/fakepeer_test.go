@@ -69,13 +69,7 @@ func (l *lab) listenAsPeer(asn uint32, v6 bool) (netip.Addr, net.Listener) {
 		}
 		at, far = six(2*l.links), six(2*l.links+1)
 	}
-	for _, a := range []netip.Addr{at, far} {
-		must(l.t, "ip", "addr", "replace", netip.PrefixFrom(a, a.BitLen()).String(), "dev", "lo", "nodad")
-	}
-	listener, err := net.Listen("tcp", netip.AddrPortFrom(at, 179).String())
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	listener := l.listenOnLoopback(at, far)
 	l.t.Cleanup(func() { listener.Close() })
 	l.want.Peers = append(l.want.Peers, bgp.Peer{
 		Addr: at, Port: 179, ASN: asn, LocalASN: ownASN, LocalAddr: far, Multihop: asn != ownASN,
@@ -83,6 +77,23 @@ func (l *lab) listenAsPeer(asn uint32, v6 bool) (netip.Addr, net.Listener) {
 	})
 	l.want.ListenAddrs = append(l.want.ListenAddrs, far)
 	return at, listener
+}
+
+// listenOnLoopback listens at a peer's address. In a real lab it adds both addresses of the session to lo.
+func (l *lab) listenOnLoopback(peer, node netip.Addr) net.Listener {
+	l.t.Helper()
+	at := netip.AddrPortFrom(peer, 179)
+	if l.sim != nil {
+		return l.sim.listen(at, "", 0)
+	}
+	for _, a := range []netip.Addr{peer, node} {
+		must(l.t, "ip", "addr", "replace", netip.PrefixFrom(a, a.BitLen()).String(), "dev", "lo", "nodad")
+	}
+	listener, err := net.Listen("tcp", at.String())
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return listener
 }
 
 func (x *fakePeer) serve(c net.Conn) {

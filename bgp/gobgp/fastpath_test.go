@@ -5,18 +5,18 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"time"
 
 	api "github.com/osrg/gobgp/v3/api"
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestFastPath checks that the import policy gives the same verdicts and attributes with and without the fast path. It
-// uses random filters and routes from every type of peer.
-func TestFastPath(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+// TestFastPathRandom checks that the import policy gives the same verdicts and attributes with and without the fast
+// path. It uses random filters and routes from every type of peer.
+func TestFastPathRandom(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	addr := netip.MustParseAddr
 	all, passed, short := 0, 0, 0

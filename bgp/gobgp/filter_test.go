@@ -201,23 +201,17 @@ func (w *generator) expected(s *bgp.Speaker, from, to *bgp.Peer, r wireRoute) (w
 	return out, true
 }
 
-// TestFilters compares the speaker's handling of random routes and filters with the behaviour that Calico documents
-// (bgp.Speaker.Decide). It uses two eBGP peers and one iBGP peer, whose sessions must stay up.
-func TestFilters(t *testing.T) {
-	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	for _, v6 := range []bool{false, true} {
-		t.Run(map[bool]string{false: "IPv4", true: "IPv6"}[v6], func(t *testing.T) {
-			t.Parallel()
-			t.Logf("seed %d", seed)
-			filterWalk(t, newGenerator(rand.New(rand.NewPCG(seed, map[bool]uint64{true: 6}[v6])), v6))
-		})
-	}
+// TestRandomFilters compares the speaker's handling of random routes and filters with the behaviour that Calico
+// documents (bgp.Speaker.Decide). It uses two eBGP peers and one iBGP peer, whose sessions must stay up.
+func TestRandomFilters(t *testing.T) {
+	runSimulated(t, "IPv4", func(t *testing.T, l *lab) { filterWalk(t, l, false) })
+	runSimulated(t, "IPv6", func(t *testing.T, l *lab) { filterWalk(t, l, true) })
 }
 
-func filterWalk(t *testing.T, w *generator) {
+func filterWalk(t *testing.T, l *lab, v6 bool) {
 	const each, rounds = 40, 20
-	l := newLab(t)
+	t.Logf("seed %d", sandbox.Seed())
+	w := newGenerator(rand.New(rand.NewPCG(sandbox.Seed(), map[bool]uint64{true: 6}[v6])), v6)
 	var peers []*fakePeer
 	for i, asn := range []uint32{65001, 65002, ownASN} {
 		peers = append(peers, l.fakePeer(asn, w.v6, w.routes(each, i+1, asn)))
@@ -296,7 +290,7 @@ func filterWalk(t *testing.T, w *generator) {
 			}
 			return len(bad) == 0
 		}
-		if !(sandbox.Wait{}).Reached(converged) {
+		if !l.reached(time.Minute, converged) {
 			for _, p := range want.Peers {
 				t.Logf("%s: %s", p.Addr, p.Filters)
 			}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -35,14 +36,15 @@ const ownASN = 64512
 var labs atomic.Int32
 
 // lab is one node under test, in the namespace of this process, with routers around it. Every
-// lab has its own addresses, so that tests can run side by side.
+// lab has its own addresses, so that tests can run side by side. See simulate for a lab in simulated time.
 type lab struct {
 	t      *testing.T
 	id     int
 	node   *Reconciler
 	want   bgp.Speaker
 	routes *recorder
-	inst   atomic.Pointer[child.Instance]
+	inst   atomic.Pointer[process]
+	sim    *simulation // nil in a real lab
 	log    *testLog
 	links  int
 	alone6 bool // loopback6 is locked
@@ -50,9 +52,17 @@ type lab struct {
 	stop   context.CancelFunc
 }
 
-func newLab(t *testing.T) *lab {
-	t.Helper()
-	l := &lab{t: t, id: int(labs.Add(1)), routes: &recorder{table: map[netip.Prefix][]netip.Addr{}}, log: &testLog{}}
+// process is the current speaker of a lab.
+type process struct {
+	Instance
+	pid    int
+	signal func(syscall.Signal) error
+}
+
+func newLab(t *testing.T) *lab { return labOf(t, int(labs.Add(1)), nil) }
+
+func labOf(t *testing.T, id int, sim *simulation) *lab {
+	l := &lab{t: t, id: id, sim: sim, routes: &recorder{table: map[netip.Prefix][]netip.Addr{}}, log: &testLog{}}
 	l.want = bgp.Speaker{ASN: ownASN, RouterID: l.addr(0, 1), ListenPort: 179}
 	t.Cleanup(func() {
 		l.end()
@@ -64,6 +74,9 @@ func newLab(t *testing.T) *lab {
 }
 
 func (l *lab) addr(link, host int) netip.Addr {
+	if l.sim != nil {
+		return netip.AddrFrom4([4]byte{172, 16, byte(link), byte(host)})
+	}
 	return netip.AddrFrom4([4]byte{10, byte(100 + l.id), byte(link), byte(host)})
 }
 
@@ -73,12 +86,20 @@ func (l *lab) start(change ...func(*Config)) {
 	l.startPaced(defaultPace, change...)
 }
 
+// patientPace waits for all peers after a restart, so that the result does not depend on the speed of real routers.
+var patientPace = func() pace {
+	p := defaultPace
+	p.gate = 2 * time.Minute
+	p.window = 2 * time.Minute
+	return p
+}()
+
 // loopback6 is held by a lab whose speaker has IPv6 alone: there is one address that its gate can listen at.
 var loopback6 sync.Mutex
 
 func (l *lab) startPaced(p pace, change ...func(*Config)) {
 	l.t.Helper()
-	if !l.alone6 && gateListener(&l.want).Is6() {
+	if l.sim == nil && !l.alone6 && gateListener(&l.want).Is6() {
 		loopback6.Lock()
 		l.alone6 = true
 		l.t.Cleanup(func() {
@@ -95,11 +116,16 @@ func (l *lab) startPaced(p pace, change ...func(*Config)) {
 	cfg := Config{
 		Log: log,
 		Start: func(ctx context.Context) (Instance, error) {
-			inst, err := child.Start(ctx, child.Config{Exe: exe, Args: []string{"speaker"}, RunDir: run, AllowWrites: true, Log: log})
+			if l.sim != nil {
+				s := l.sim.startSpeaker(l.log)
+				l.inst.Store(&process{s, s.pid, s.signal})
+				return s, nil
+			}
+			inst, err := child.Start(ctx, child.Config{Exe: exe, Args: []string{"speaker"}, RunDir: run, AllowWrites: true, Log: log, ReadyWithin: time.Minute})
 			if err != nil {
 				return nil, err
 			}
-			l.inst.Store(inst)
+			l.inst.Store(&process{inst, inst.PID(), func(s syscall.Signal) error { return syscall.Kill(inst.PID(), s) }})
 			return inst, nil
 		},
 		Routes: l.routes.update, Replace: l.routes.replace, Synced: l.routes.markSynced, Installed: l.routes.byGateway,
@@ -109,6 +135,9 @@ func (l *lab) startPaced(p pace, change ...func(*Config)) {
 	}
 	l.node = New(cfg)
 	l.node.pace = p
+	if l.sim != nil {
+		l.node.dial = l.sim.dialSpeaker
+	}
 	l.set()
 	ctx, cancel := context.WithCancel(context.Background())
 	l.stop = cancel
@@ -177,8 +206,31 @@ func (l *lab) eventually(what string, holds func() bool) {
 
 func (l *lab) within(d time.Duration, what string, holds func() bool) {
 	l.t.Helper()
-	if !(sandbox.Wait{Timeout: d, Interval: 10 * time.Millisecond}).Reached(holds) {
+	if !l.reached(d, holds) {
 		l.t.Fatalf("not within %v: %s; routes %v; status %+v", d, what, l.routes, l.node.Status())
+	}
+}
+
+// labWait pauses for longer after a check that runs a program.
+var labWait = sandbox.Wait{Interval: 30 * time.Millisecond, MaxInterval: 200 * time.Millisecond}
+
+// reached polls, and reports whether holds became true before the timeout.
+func (l *lab) reached(timeout time.Duration, holds func() bool) bool {
+	wait := labWait
+	wait.Timeout = timeout
+	return wait.Reached(func() bool {
+		if l.sim != nil {
+			l.sim.settle()
+		}
+		return holds()
+	})
+}
+
+// awaitTable waits until the node has n routes. The timeout applies to a standstill.
+func (l *lab) awaitTable(n int) {
+	l.t.Helper()
+	for was := l.routes.len(); was != n; was = l.routes.len() {
+		l.within(2*time.Minute, fmt.Sprintf("progress towards %d routes", n), func() bool { return l.routes.len() != was })
 	}
 }
 
@@ -196,9 +248,7 @@ func (l *lab) woken(r *router) int {
 // kill ends the speaker as an operator or the kernel would.
 func (l *lab) kill() {
 	l.t.Helper()
-	if err := syscall.Kill(l.inst.Load().PID(), syscall.SIGKILL); err != nil {
-		l.t.Fatal(err)
-	}
+	l.signal(syscall.SIGKILL)
 }
 
 // recorder plays the kernel's table.
@@ -325,22 +375,23 @@ type router struct {
 	addr, far netip.Addr // its address, and the node's on the link
 	asn       uint32
 	dir       string
+	fake      *fakeRouter // nil in a real lab
+
+	// These are options of start.
+	restartTime time.Duration // of its graceful restart capability; 0 omits the capability
+	password    string
 }
 
 // router makes the namespace and the link, and wants a session with it.
 func (l *lab) router(asn uint32, change ...func(*bgp.Peer)) *router {
 	l.t.Helper()
 	l.links++
-	r := &router{l: l, name: fmt.Sprintf("r%d-%d", l.id, l.links), addr: l.addr(l.links, 2), far: l.addr(l.links, 1), asn: asn, dir: l.t.TempDir()}
-	sandbox.AddNetNS(l.t, r.name)
-	v := "v" + r.name
-	must(l.t, "ip", "link", "add", v, "type", "veth", "peer", "name", "eth0", "netns", r.name)
-	must(l.t, "ip", "addr", "add", r.far.String()+"/24", "dev", v)
-	must(l.t, "ip", "link", "set", v, "up")
-	r.run("ip", "link", "set", "lo", "up")
-	r.run("ip", "addr", "add", r.addr.String()+"/24", "dev", "eth0")
-	r.run("ip", "link", "set", "eth0", "up")
-	l.t.Cleanup(func() { _ = exec.Command("ip", "link", "del", v).Run() })
+	r := &router{l: l, name: fmt.Sprintf("r%d-%d", l.id, l.links), addr: l.addr(l.links, 2), far: l.addr(l.links, 1), asn: asn, restartTime: bgp.DefaultRestartTime}
+	if l.sim != nil {
+		r.fake = newFakeRouter(r)
+	} else {
+		r.connect()
+	}
 	p := bgp.Peer{
 		Addr: r.addr, Port: 179, ASN: asn, LocalASN: ownASN, LocalAddr: r.far,
 		Multihop: asn != ownASN, RestartTime: bgp.DefaultRestartTime,
@@ -353,6 +404,70 @@ func (l *lab) router(asn uint32, change ...func(*bgp.Peer)) *router {
 	l.want.Peers = append(l.want.Peers, p)
 	l.want.ListenAddrs = append(l.want.ListenAddrs, r.far)
 	return r
+}
+
+// connect creates the router's namespace and link.
+func (r *router) connect() {
+	t, link := r.l.t, "v"+r.name
+	t.Helper()
+	r.dir = t.TempDir()
+	sandbox.AddNetNS(t, r.name)
+	batch := func(commands string, options ...string) {
+		r.write("ip.batch", commands)
+		must(t, "ip", append(options, "-batch", filepath.Join(r.dir, "ip.batch"))...)
+	}
+	batch(fmt.Sprintf("link add %[1]s type veth peer name eth0 netns %[2]s\naddr add %[3]s/24 dev %[1]s\nlink set %[1]s up\n", link, r.name, r.far))
+	batch(fmt.Sprintf("link set lo up\naddr add %s/24 dev eth0\nlink set eth0 up\n", r.addr), "-n", r.name)
+}
+
+// start starts the router with static routes. It is BIRD in a real lab.
+func (r *router) start(routes ...string) {
+	r.l.t.Helper()
+	if r.fake != nil {
+		r.fake.start(routes)
+		return
+	}
+	extra := "graceful restart off;"
+	if r.restartTime > 0 {
+		extra = fmt.Sprintf("graceful restart time %d;", int(r.restartTime.Seconds()))
+	}
+	if r.password != "" {
+		extra += fmt.Sprintf(" password %q;", r.password)
+	}
+	r.bird(routes, extra)
+}
+
+// startAsFRR is start with FRR in a real lab.
+func (r *router) startAsFRR(routes ...string) {
+	r.l.t.Helper()
+	if r.fake != nil {
+		r.fake.start(routes)
+		return
+	}
+	r.frr(routes...)
+}
+
+// crash ends the router without a NOTIFICATION, and waits until its port is free.
+func (r *router) crash() {
+	r.l.t.Helper()
+	if r.fake != nil {
+		r.fake.crash()
+		return
+	}
+	r.killBird()
+	r.l.eventually("the port is free", func() bool { return !strings.Contains(r.run("ss", "-ltn"), ":179") })
+}
+
+// listen opens a listener at the router's address, until the test ends.
+func (r *router) listen(port uint16) (ln net.Listener) {
+	r.l.t.Helper()
+	if r.fake != nil {
+		ln = r.l.sim.listen(netip.AddrPortFrom(r.addr, port), r.password, r.fake.latency)
+	} else if err := sandbox.Do(r.name, func() (err error) { ln, err = net.Listen("tcp", fmt.Sprint(":", port)); return err }); err != nil {
+		r.l.t.Fatal(err)
+	}
+	r.l.t.Cleanup(func() { ln.Close() })
+	return ln
 }
 
 func must(t *testing.T, name string, args ...string) string {
@@ -481,8 +596,11 @@ func (r *router) write(name, text string) {
 	}
 }
 
-// has reports whether BIRD learned the prefix from the node.
+// has reports whether the router learned the prefix from the node.
 func (r *router) has(prefix string) bool {
+	if r.fake != nil {
+		return r.fake.has(prefix)
+	}
 	out, _ := exec.Command("birdc", "-s", r.dir+"/ctl", "show", "route", prefix, "protocol", "node", "all").CombinedOutput()
 	return strings.Contains(string(out), prefix)
 }
@@ -497,6 +615,9 @@ func (r *router) details(prefix string) string {
 // prefix.
 func (r *router) monitor() *testLog {
 	r.l.t.Helper()
+	if r.fake != nil {
+		return r.fake.monitor()
+	}
 	ns, err := netns.GetFromName(r.name)
 	if err != nil {
 		r.l.t.Fatal(err)

@@ -45,9 +45,9 @@ func TestReleaseLast(t *testing.T) {
 
 // TestAllPeersKill has two routers that both crash the speaker, as one route through both would. The node keeps its
 // routes, and recovers without a hold when the cause is gone.
-func TestAllPeersKill(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestAllPeersKill(t *testing.T) { simulate(t, testAllPeersKill) }
+
+func testAllPeersKill(t *testing.T, l *lab) {
 	routers := []*router{l.router(65001), l.router(65002)}
 	l.start()
 	var peers []*evil

@@ -38,7 +38,7 @@ func TestLeftRouter(t *testing.T) {
 	lossy, good := l.router(65001), l.router(65002)
 	l.want.Exchange = &bgp.Exchange{} // enables the fast path
 	l.advertise(ownBlock)
-	l.start()
+	l.startPaced(patientPace)
 	const drain = "if net = " + drained + " then bgp_community.add((65535,0));"
 	lossy.birdFilter([]string{both, drained, only}, drain)
 	good.birdFilter([]string{both, drained}, drain)
@@ -119,21 +119,16 @@ func TestLeftRouter(t *testing.T) {
 
 // TestLeftRouterKeepsEgress checks that a left ToR prefers another path to a Service, but not a standby holder.
 func TestLeftRouterKeepsEgress(t *testing.T) {
+	byOrigin := rackKind{name: "BIRD eBGP by ORIGIN alone", asn: 65001, start: (*router).birdRack, allowOwnAS: 1}
+	testLeftRouterKeepsEgress(t, append([]rackKind{byOrigin}, birdRacks...))
+}
+
+func TestLeftRouterKeepsEgress_Slow(t *testing.T) { testLeftRouterKeepsEgress(t, frrRacks) }
+
+func testLeftRouterKeepsEgress(t *testing.T, racks []rackKind) {
 	t.Parallel()
 	services := map[string]string{"-4": "198.51.100.7/32", "-6": "2001:db8:5::7/128"}
-	for _, c := range []struct {
-		name       string
-		asn        uint32
-		start      func(*router, string, ...*lab)
-		option     string
-		allowOwnAS int
-	}{
-		{"FRR eBGP", 65001, (*router).frrRack, "as-override", 0},
-		{"FRR iBGP", ownASN, (*router).frrRack, "route-reflector-client", 0},
-		{"BIRD eBGP", 65001, (*router).birdRack, "", 0},
-		{"BIRD eBGP by ORIGIN alone", 65001, (*router).birdRack, "", 1},
-		{"BIRD iBGP", ownASN, (*router).birdRack, "rr client;", 0},
-	} {
+	for _, c := range racks {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			first, second := newLab(t), newLab(t)

@@ -13,7 +13,11 @@ import (
 // TestLinkLocalPeers uses two routers with the same link-local address on two links. One session also carries IPv4
 // (RFC 8950). Routes must be exchanged in both directions, use the right link, and be re-advertised with this node as
 // next hop.
-func TestLinkLocalPeers(t *testing.T) {
+func TestLinkLocalPeers(t *testing.T) { testLinkLocalPeers(t, false) }
+
+func TestLinkLocalPeers_Slow(t *testing.T) { testLinkLocalPeers(t, true) }
+
+func testLinkLocalPeers(t *testing.T, restarts bool) {
 	t.Parallel()
 	l := newLab(t)
 	unnumbered := func(asn uint32, families ...string) *router {
@@ -46,7 +50,7 @@ protocol bgp node {
 	}
 	l.advertise("10.244.1.0/26", "fd44::/122")
 	one, two, internal := unnumbered(65001, "ipv6"), unnumbered(65002, "ipv6", "ipv4"), l.router(ownASN)
-	l.start()
+	l.startPaced(patientPace)
 	one.startBird()
 	two.startBird()
 	internal.bird(nil, "")
@@ -67,6 +71,9 @@ protocol bgp node {
 	l.eventually("the internal peer's next hop is the node", func() bool {
 		return strings.Contains(internal.details("192.0.2.0/24"), "BGP.next_hop: "+internal.far.String())
 	})
+	if !restarts {
+		return
+	}
 
 	// The routes survive a crash of the speaker.
 	l.eventually("in sync", func() bool { return l.routes.syncs() == 1 })

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"testing"
 
 	"github.com/causeway-net/causeway/bgp/child"
@@ -23,11 +24,11 @@ func TestMain(m *testing.M) {
 		}
 		exit(err)
 	}
-	// The tests mostly wait for timers of the routers.
-	flag.Parse()
-	if err := flag.Set("test.parallel", "8"); err != nil {
+	// The tests with real routers mostly wait for their timers. The command line overrides this default.
+	if err := flag.Set("test.parallel", "32"); err != nil {
 		exit(err)
 	}
+	debug.SetGCPercent(400) // a simulated speaker has a small heap and much garbage
 	sandbox.Main(m, sandbox.Config{PrivateMounts: true})
 }
 
@@ -39,12 +40,15 @@ func exit(err error) {
 	os.Exit(0)
 }
 
+// crashLine is the part of a log line at which the speaker of a test crashes.
+const crashLine = "unknown message type 99"
+
 // crashOnUnknownType is the speaker's log. It simulates a defect of GoBGP that the message filter misses: it panics in the
 // peer's goroutine when the message type 99 is logged.
 type crashOnUnknownType struct{}
 
 func (crashOnUnknownType) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("unknown message type 99")) {
+	if bytes.Contains(line, []byte(crashLine)) {
 		panic("simulated crash")
 	}
 	return os.Stderr.Write(line)

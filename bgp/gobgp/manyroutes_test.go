@@ -15,10 +15,6 @@ import (
 	wire "github.com/causeway-net/causeway/test/bgpwire"
 )
 
-// manyRoutes is the number of routes of each family in TestManyRoutes. It is also enough for several full UPDATEs of
-// withdrawals.
-const manyRoutes = 5000
-
 // receiver adds a BIRD without routes of its own. With v6 its session is link-local, and carries both families.
 func (l *lab) receiver(asn uint32, v6 bool, options string, change ...func(*bgp.Peer)) *router {
 	r := l.router(asn, change...)
@@ -54,9 +50,14 @@ func (r *router) count(where string) (n int) {
 	return n
 }
 
-// TestManyRoutes advertises full UPDATEs to BIRD with every operation of a filter: at a session's start, after a change of
-// the filter, and after restarts of the speaker and of the agent. Each step has other values, so no stale route matches.
-func TestManyRoutes(t *testing.T) {
+// TestManyRoutes advertises full UPDATEs to BIRD with every operation of a filter, at a session's start.
+func TestManyRoutes(t *testing.T) { testManyRoutes(t, 1000, false) }
+
+// TestManyRoutes_Slow also does so after a change of the filter, and after restarts of the speaker and of the agent.
+// Each step has other values, so no stale route matches.
+func TestManyRoutes_Slow(t *testing.T) { testManyRoutes(t, manyRoutes, true) }
+
+func testManyRoutes(t *testing.T, routes int, changes bool) {
 	t.Parallel()
 	l := newLab(t)
 	routers := []*router{
@@ -69,7 +70,7 @@ func TestManyRoutes(t *testing.T) {
 			p.AddPath = true
 		}),
 	}
-	for i := range manyRoutes {
+	for i := range routes {
 		l.advertise(fmt.Sprintf("198.18.%d.%d/32", i/256, i%256), fmt.Sprintf("2001:db8::%x/128", i+1))
 	}
 	// operate sets the operations of a step, and returns BIRD's expression for their result.
@@ -101,23 +102,26 @@ func TestManyRoutes(t *testing.T) {
 	for _, r := range routers {
 		r.startBird()
 	}
-	check("at the start", where, manyRoutes)
+	check("at the start", where, routes)
+	if !changes {
+		return
+	}
 
 	where = operate(2)
 	l.set()
-	check("after a change of the filter", where, manyRoutes)
-	if n := routers[3].count("bgp_local_pref = 202"); n != manyRoutes {
+	check("after a change of the filter", where, routes)
+	if n := routers[3].count("bgp_local_pref = 202"); n != routes {
 		t.Errorf("%d routes have the priority", n)
 	}
 
 	l.kill()
 	l.eventually("a new speaker", func() bool { return l.node.Glance().Restarts == 1 })
-	check("after a crash of the speaker", where, manyRoutes)
+	check("after a crash of the speaker", where, routes)
 
 	l.end()
 	where = operate(3)
 	l.start(func(c *Config) { c.Restarting = true })
-	check("after a restart of the agent", where, manyRoutes)
+	check("after a restart of the agent", where, routes)
 
 	l.want.Adverts = all[:2]
 	l.set()
@@ -210,9 +214,9 @@ func TestLargestUpdate(t *testing.T) {
 }
 
 // TestOldCounts checks that counts are marked while the speaker does not respond.
-func TestOldCounts(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestOldCounts(t *testing.T) { simulate(t, testOldCounts) }
+
+func testOldCounts(t *testing.T, l *lab) {
 	to := l.plainPeer(65001, 90)
 	l.advertise("10.244.1.0/26")
 	l.start()
@@ -221,13 +225,8 @@ func TestOldCounts(t *testing.T) {
 		return s.Advertised == 1 && s.CountedAt.IsZero()
 	}
 	l.eventually("the count", current)
-	signal := func(s syscall.Signal) {
-		if err := syscall.Kill(l.inst.Load().PID(), s); err != nil {
-			t.Fatal(err)
-		}
-	}
-	signal(syscall.SIGSTOP)
+	l.signal(syscall.SIGSTOP)
 	l.eventually("the mark", func() bool { return !l.status(to.addr).CountedAt.IsZero() })
-	signal(syscall.SIGCONT)
+	l.signal(syscall.SIGCONT)
 	l.eventually("the count without the mark", current)
 }

@@ -12,9 +12,9 @@ import (
 
 // TestMaxPrefix checks that a peer that exceeds its prefix limit is held back and loses its routes, and that other
 // peers are not affected.
-func TestMaxPrefix(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestMaxPrefix(t *testing.T) { simulate(t, testMaxPrefix) }
+
+func testMaxPrefix(t *testing.T, l *lab) {
 	table := func(first byte, n int) (out []wireRoute) {
 		for i := range n {
 			out = append(out, wireRoute{prefix: netip.PrefixFrom(netip.AddrFrom4([4]byte{20, first, byte(i >> 8), byte(i)}), 32), path: []uint32{65001}, hop: netip.MustParseAddr("192.0.2.9")})
@@ -49,12 +49,12 @@ func TestMaxPrefix(t *testing.T) {
 	l.eventually("both tables", func() bool { return l.routes.len() == 2*limit })
 }
 
-func TestRaisedLimitReleasesPeer(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestRaisedLimitReleasesPeer(t *testing.T) { simulate(t, testRaisedLimitReleasesPeer) }
+
+func testRaisedLimitReleasesPeer(t *testing.T, l *lab) {
 	r := l.router(65001, func(p *bgp.Peer) { p.MaxPrefixes = 1 })
 	l.start()
-	r.bird([]string{keptRoute, staleRoute, "203.0.113.0/24"}, "")
+	r.start(keptRoute, staleRoute, "203.0.113.0/24")
 	for _, limit := range []uint32{1, 2} {
 		l.peer(r.addr).MaxPrefixes = limit
 		l.set()

@@ -7,14 +7,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
-var flapping = flag.Int("flapping", 2*fullTable, "how many prefixes come and go in TestFlapping")
+var flapping = flag.Int("flapping", 2*fullTable, "how many prefixes come and go in TestFlapping_Slow")
 
-// TestFlapping lets a table come and go, and bounds the memory that the speaker takes for it:
+// TestFlapping_Slow lets a table come and go, and bounds the memory that the speaker takes for it:
 // what is withdrawn is garbage, and is collected before it piles up.
-func TestFlapping(t *testing.T) {
+func TestFlapping_Slow(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	big := l.router(65001)
 	routes := make([]string, *flapping)
@@ -23,20 +23,14 @@ func TestFlapping(t *testing.T) {
 	}
 	l.start()
 	big.bird(routes, "")
-	have := func(n int) {
-		t.Helper()
-		for was := l.routes.len(); was != n; was = l.routes.len() { // the deadline is for a standstill
-			l.within(2*time.Minute, fmt.Sprintf("progress towards %d routes", n), func() bool { return l.routes.len() != was })
-		}
-	}
-	have(len(routes))
-	pid := l.inst.Load().PID()
+	l.awaitTable(len(routes))
+	pid := l.inst.Load().pid
 	t.Logf("with %d routes: %d MB", len(routes), memory(t, pid, "VmRSS"))
 	for range 2 {
 		big.birdc("disable", "static1")
-		have(0)
+		l.awaitTable(0)
 		big.birdc("enable", "static1")
-		have(len(routes))
+		l.awaitTable(len(routes))
 	}
 	peak := memory(t, pid, "VmHWM")
 	t.Logf("after they came and went twice: %d MB, at most %d MB", memory(t, pid, "VmRSS"), peak)

@@ -20,11 +20,12 @@ import (
 	"github.com/causeway-net/causeway/bgp/sanitize"
 	"github.com/causeway-net/causeway/internal/model"
 	wire "github.com/causeway-net/causeway/test/bgpwire"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var (
-	updateSeed  = flag.Uint64("update-seed", 1, "seed of TestGeneratedUpdates; 0: a random one")
-	updateCount = flag.Int("updates", 3600, "number of messages of TestGeneratedUpdates")
+	updateSeed  = flag.Uint64("update-seed", sandbox.Seed(), "seed of TestRandomUpdates; 0: a random one")
+	updateCount = flag.Int("updates", 3600, "number of messages of TestRandomUpdates_Slow")
 )
 
 // wirePeer is a peer that sends the bytes that a test gives it.
@@ -136,9 +137,9 @@ func (l *lab) unharmed(peers ...*wirePeer) {
 }
 
 // TestUnusualAttributes replaces a route by one with each sample's attributes.
-func TestUnusualAttributes(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestUnusualAttributes(t *testing.T) { simulate(t, testUnusualAttributes) }
+
+func testUnusualAttributes(t *testing.T, l *lab) {
 	from, to := l.plainPeer(wire.SampleAS, 90), l.plainPeer(65002, 90)
 	l.transit()
 	l.start()
@@ -177,9 +178,9 @@ func prefixf(format string, args ...any) netip.Prefix {
 var largestOperations = slices.Repeat([]model.FilterOperation{{Prepend: slices.Repeat([]uint32{4200000001}, 10)}}, 10)
 
 // TestLargeAttributes has routes that grow beyond a message on their way through the node. Plain GoBGP panics.
-func TestLargeAttributes(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestLargeAttributes(t *testing.T) { simulate(t, testLargeAttributes) }
+
+func testLargeAttributes(t *testing.T, l *lab) {
 	from, to := l.plainPeer(65001, 90), l.plainPeer(ownASN, 90)
 	l.transit(largestOperations...)
 	l.start()
@@ -194,9 +195,9 @@ func TestLargeAttributes(t *testing.T) {
 }
 
 // TestManyCommunities originates the largest route that bgp.WithoutOversized keeps, and one at which GoBGP panics.
-func TestManyCommunities(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestManyCommunities(t *testing.T) { simulate(t, testManyCommunities) }
+
+func testManyCommunities(t *testing.T, l *lab) {
 	to := l.plainPeer(65001, 90)
 	l.transit(largestOperations...)
 	adverts := []bgp.Advert{{Prefix: prefixf("203.0.113.0/32")}, {Prefix: prefixf("203.0.113.1/32"), Padding: 56}}
@@ -239,16 +240,16 @@ func TestSessionReset(t *testing.T) {
 			return bytes.Equal(p.notification, c.notification) && l.routes.via(prefix.String()) == nil
 		})
 		l.eventually("the reason", func() bool {
-			return strings.Contains(describeNotification(lastNotification(l.inst.Load(), p.addr), l.peer(p.addr), l.node.began), c.reason)
+			return strings.Contains(describeNotification(lastNotification(l.inst.Load().Instance, p.addr), l.peer(p.addr), l.node.began), c.reason)
 		})
 	}
 	l.unharmed()
 }
 
 // TestUnusualOpen has peers whose OPEN breaks plain GoBGP's session or API.
-func TestUnusualOpen(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestUnusualOpen(t *testing.T) { simulate(t, testUnusualOpen) }
+
+func testUnusualOpen(t *testing.T, l *lab) {
 	peers := []*wirePeer{
 		l.plainPeer(65001, 0),
 		l.plainPeer(65002, 90, wire.Capability(73, 2, 0xff, 0xfe, 0)),
@@ -266,9 +267,9 @@ func TestUnusualOpen(t *testing.T) {
 }
 
 // TestUpdateOfTTL changes a TTL over the API, as the gobgp CLI does.
-func TestUpdateOfTTL(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestUpdateOfTTL(t *testing.T) { simulate(t, testUpdateOfTTL) }
+
+func testUpdateOfTTL(t *testing.T, l *lab) {
 	p := l.plainPeer(65001, 90)
 	l.start()
 	p.send()
@@ -286,13 +287,20 @@ func TestUpdateOfTTL(t *testing.T) {
 	l.unharmed()
 }
 
-// TestGeneratedUpdates sends random UPDATEs on sessions of every kind, and lets the node re-advertise them with the
+// TestRandomUpdates sends random UPDATEs on sessions of every kind, and lets the node re-advertise them with the
 // largest additions that a filter can make. A third of the UPDATEs are damaged.
-func TestGeneratedUpdates(t *testing.T) {
-	t.Parallel()
+// Simulated time stands still while the speaker works, so a slow machine does not make it unresponsive.
+func TestRandomUpdates(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) { testRandomUpdates(t, l, 1200) })
+}
+
+func TestRandomUpdates_Slow(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) { testRandomUpdates(t, l, *updateCount) })
+}
+
+func testRandomUpdates(t *testing.T, l *lab, count int) {
 	seed := cmp.Or(*updateSeed, rand.Uint64())
-	t.Logf("seed %d, %d messages", seed, *updateCount)
-	l := newLab(t)
+	t.Logf("seed %d, %d messages", seed, count)
 	var peers []*wirePeer
 	var generators []*wire.Generator
 	for i := range 12 {
@@ -308,7 +316,7 @@ func TestGeneratedUpdates(t *testing.T) {
 	l.transit(largestOperations...)
 	l.start()
 	const batch = 100
-	for round := 0; round*batch < *updateCount; round++ {
+	for round := 0; round*batch < count; round++ {
 		p, g := peers[round%len(peers)], generators[round%len(peers)]
 		// Damage that would end the session is left out. A session takes seconds to return.
 		var model sanitize.Session

@@ -23,19 +23,13 @@ func (l *lab) machine(preference model.Preference) {
 }
 
 // TestMigrationOrder checks that a ToR without a policy sends all packets to the target while both nodes advertise.
-func TestMigrationOrder(t *testing.T) {
+func TestMigrationOrder(t *testing.T) { testMigrationOrder(t, birdRacks) }
+
+func TestMigrationOrder_Slow(t *testing.T) { testMigrationOrder(t, frrRacks) }
+
+func testMigrationOrder(t *testing.T, racks []rackKind) {
 	t.Parallel()
-	for _, c := range []struct {
-		name   string
-		asn    uint32
-		start  func(*router, string, ...*lab)
-		option string
-	}{
-		{"FRR eBGP", 65001, (*router).frrRack, "as-override"},
-		{"FRR iBGP", ownASN, (*router).frrRack, "route-reflector-client"},
-		{"BIRD eBGP", 65001, (*router).birdRack, ""},
-		{"BIRD iBGP", ownASN, (*router).birdRack, "rr client;"},
-	} {
+	for _, c := range racks {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			first, second := newLab(t), newLab(t)

@@ -10,10 +10,10 @@ import (
 
 // TestNextHopBesideReach checks that a route in MP_REACH_NLRI uses that attribute's next hop. A NEXT_HOP in the same
 // UPDATE applies only to the routes outside MP_REACH_NLRI (RFC 4760, section 3).
-func TestNextHopBesideReach(t *testing.T) {
-	t.Parallel()
+func TestNextHopBesideReach(t *testing.T) { simulate(t, testNextHopBesideReach) }
+
+func testNextHopBesideReach(t *testing.T, l *lab) {
 	const other = "198.51.100.9"
-	l := newLab(t)
 	peers := map[bool]*fakePeer{false: l.fakePeer(65001, false, nil), true: l.fakePeer(65002, true, nil)}
 	l.start()
 	for _, c := range []struct {
@@ -62,9 +62,9 @@ func TestNextHopBesideReach(t *testing.T) {
 
 // TestReachWithoutNextHop sends an MP_REACH_NLRI with an empty next hop. Its routes must not be
 // installed, not even with the UPDATE's NEXT_HOP. The session and its other routes must not be affected.
-func TestReachWithoutNextHop(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestReachWithoutNextHop(t *testing.T) { simulate(t, testReachWithoutNextHop) }
+
+func testReachWithoutNextHop(t *testing.T, l *lab) {
 	x := l.fakePeer(65001, true, nil)
 	l.start()
 	l.eventually("the session is up", func() bool { return l.status(x.addr).State == "Established" })

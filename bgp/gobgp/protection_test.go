@@ -88,9 +88,13 @@ const (
 
 // TestPassword checks TCP MD5 for every form of address and both directions. A session must come up only if the router
 // has the password. After the password is removed from the peer, the router can connect without it.
-func TestPassword(t *testing.T) {
+func TestPassword(t *testing.T) { testPassword(t, "IPv4") }
+
+func TestPassword_Slow(t *testing.T) { testPassword(t, "IPv6", "link-local") }
+
+func testPassword(t *testing.T, forms ...string) {
 	t.Parallel()
-	for _, form := range []string{"IPv4", "IPv6", "link-local"} {
+	for _, form := range forms {
 		for _, outgoing := range []bool{true, false} {
 			setUp := func(t *testing.T) (*lab, directRouter, string) {
 				t.Parallel()
@@ -140,9 +144,9 @@ func TestPassword(t *testing.T) {
 	}
 }
 
-// TestPasswordsOfOneAddress checks that routers with the same link-local address on three links each need their own
+// TestPasswordsOfOneAddress_Slow checks that routers with the same link-local address on three links each need their own
 // password, and that a speaker restart loses none of their routes.
-func TestPasswordsOfOneAddress(t *testing.T) {
+func TestPasswordsOfOneAddress_Slow(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	var routers []directRouter
@@ -156,7 +160,7 @@ func TestPasswordsOfOneAddress(t *testing.T) {
 	for _, r := range routers {
 		r.startBird()
 	}
-	l.start()
+	l.startPaced(patientPace)
 	l.eventually("two routes", func() bool { return l.routes.via(right.route) != nil && l.routes.via(open.route) != nil })
 	l.eventually("attempts with another link's password", func() bool {
 		return wrong.counter("TcpExtTCPSynRetrans")+wrong.counter("TcpActiveOpens") >= 4 && wrong.counter("TcpExtTCPMD5Failure") > 0
@@ -276,8 +280,8 @@ func TestTTLSecurityOfIncomingConnection(t *testing.T) {
 	}
 }
 
-// TestTTLSecurityOfLinkLocalPeer checks that, in both directions, a session comes up only if the router sends TTL 255.
-func TestTTLSecurityOfLinkLocalPeer(t *testing.T) {
+// TestTTLSecurityOfLinkLocalPeer_Slow checks that, in both directions, a session comes up only if the router sends TTL 255.
+func TestTTLSecurityOfLinkLocalPeer_Slow(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	r := l.directRouter("link-local", func(p *bgp.Peer) { p.TTLSecurity, p.Multihop = 1, false })

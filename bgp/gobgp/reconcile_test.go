@@ -72,8 +72,8 @@ func TestExport(t *testing.T) {
 	})
 }
 
-// TestOnlyWhatChanged changes one thing after another and watches that nothing else moves.
-func TestOnlyWhatChanged(t *testing.T) {
+// TestOnlyWhatChanged_Slow changes one thing after another and watches that nothing else moves.
+func TestOnlyWhatChanged_Slow(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	still := l.router(65001)
@@ -229,14 +229,14 @@ func TestRouteReflector(t *testing.T) {
 }
 
 // TestDrift changes the speaker behind the agent's back in every way the CLI has.
-func TestDrift(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestDrift(t *testing.T) { simulate(t, testDrift) }
+
+func testDrift(t *testing.T, l *lab) {
 	a, b := l.router(65001), l.router(65002)
 	l.advertise("10.244.1.0/26")
 	l.start()
-	a.bird([]string{"192.0.2.0/24"}, "")
-	b.bird([]string{"198.51.100.0/24"}, "")
+	a.start("192.0.2.0/24")
+	b.start("198.51.100.0/24")
 	l.up(a, b)
 	l.eventually("advert", func() bool { return a.has("10.244.1.0/26") && b.has("10.244.1.0/26") })
 
@@ -341,8 +341,8 @@ protocol bgp node {
 `, r.addr, i, near, r.asn, far, ownASN))
 		r.addr, r.far = near, far
 	}
-	l.advertise("fd44::40/122")
-	l.start()
+	l.advertise("fd44::40/122", "fd44::7/128")
+	l.startPaced(patientPace)
 	for _, r := range []*router{a, b} {
 		r.daemon(io.Discard, "bird", "-f", "-c", r.dir+"/bird.conf", "-s", r.dir+"/ctl", "-P", r.dir+"/pid")
 	}
@@ -351,7 +351,7 @@ protocol bgp node {
 		return slices.Equal(l.routes.via("2001:db8:0::/48"), []netip.Addr{a.addr}) && slices.Equal(l.routes.via("2001:db8:1::/48"), []netip.Addr{b.addr})
 	})
 	l.eventually("advert", func() bool {
-		return strings.Contains(a.details("fd44::40/122"), "next_hop: "+a.far.String()) && b.has("fd44::40/122")
+		return strings.Contains(a.details("fd44::40/122"), "next_hop: "+a.far.String()) && b.has("fd44::40/122") && b.has("fd44::7/128")
 	})
 	l.eventually("sync", func() bool { return l.routes.syncs() == 1 })
 	l.kill()
@@ -364,8 +364,9 @@ protocol bgp node {
 	}
 }
 
-// TestFullTable takes a full table, and lets go of it.
-func TestFullTable(t *testing.T) {
+// TestFullTable_Slow takes a full table, and lets go of it.
+func TestFullTable_Slow(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	big := l.router(65001)
 	const n = fullTable
@@ -375,11 +376,11 @@ func TestFullTable(t *testing.T) {
 	}
 	l.start()
 	big.bird(routes, "")
-	l.within(60*time.Second, "first route", func() bool { return l.routes.len() > 0 })
+	l.eventually("first route", func() bool { return l.routes.len() > 0 })
 	begin := time.Now()
-	l.within(60*time.Second, "all routes", func() bool { return l.routes.len() == n })
+	l.awaitTable(n)
 	t.Logf("%d routes in %v", n, time.Since(begin))
 	l.eventually("sync", func() bool { return l.routes.syncs() == 1 })
 	big.birdc("disable", "node")
-	l.within(60*time.Second, "no route", func() bool { return l.routes.len() == 0 })
+	l.awaitTable(0)
 }

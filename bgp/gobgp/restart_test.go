@@ -15,7 +15,6 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // frr starts FRR's zebra and bgpd, in a mount namespace where /etc/frr and /run are their own.
@@ -66,6 +65,9 @@ exec /usr/lib/frr/bgpd -f /etc/frr/bgpd.conf`, r.dir))
 
 // kernelHas reports whether the router's kernel routes the prefix to the node.
 func (r *router) kernelHas(prefix string) bool {
+	if r.fake != nil {
+		return r.fake.has(prefix)
+	}
 	out, _ := exec.Command("ip", "-n", r.name, "route", "show", prefix).CombinedOutput()
 	return strings.Contains(string(out), r.far.String())
 }
@@ -107,7 +109,7 @@ func (x *restart) watch() {
 // again kills the speaker and waits until all sessions are back.
 func (x *restart) again() {
 	x.t.Helper()
-	pid := x.inst.Load().PID()
+	pid := x.inst.Load().pid
 	begin := time.Now()
 	x.kill()
 	x.eventually("another speaker", func() bool { s := x.node.Status(); return s.Running && s.PID != pid })
@@ -138,15 +140,20 @@ func (x *restart) over(prefix string) {
 
 // TestKilled kills the speaker of a node below its ToRs, and again 1 s after all are back: no
 // router may drop a route, nor may the node.
-func TestKilled(t *testing.T) {
+func TestKilled(t *testing.T) { simulate(t, testKilled) }
+
+func TestKilled_Timing(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	testKilled(t, newLab(t))
+}
+
+func testKilled(t *testing.T, l *lab) {
 	a, b, c := l.router(65001), l.router(65002), l.router(65003)
 	l.advertise("10.244.1.0/26")
 	l.start()
-	a.frr("192.0.2.0/24")
-	b.frr("203.0.113.0/24")
-	c.bird([]string{"198.51.100.0/24"}, "")
+	a.startAsFRR("192.0.2.0/24")
+	b.startAsFRR("203.0.113.0/24")
+	c.start("198.51.100.0/24")
 	x := l.watched(a, b, c)
 	x.watch()
 	x.again()
@@ -160,18 +167,23 @@ func TestKilled(t *testing.T) {
 
 // TestKilledBetween does the same to a node that passes routes on between AS and fabric, with a
 // peer that never comes. Then the agent itself is replaced.
-func TestKilledBetween(t *testing.T) {
+func TestKilledBetween(t *testing.T) { simulate(t, testKilledBetween) }
+
+func TestKilledBetween_Timing(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	testKilledBetween(t, newLab(t))
+}
+
+func testKilledBetween(t *testing.T, l *lab) {
 	ext1, internal, ext2 := l.router(65001), l.router(ownASN), l.router(65003)
 	l.router(65004)
 	l.advertise("10.244.1.0/26")
 	quick := defaultPace
 	quick.gate, quick.window = 5*time.Second, 5*time.Second
 	l.startPaced(quick)
-	ext1.frr("192.0.2.0/24")
-	internal.frr("203.0.113.0/24")
-	ext2.bird([]string{"198.51.100.0/24"}, "")
+	ext1.startAsFRR("192.0.2.0/24")
+	internal.startAsFRR("203.0.113.0/24")
+	ext2.start("198.51.100.0/24")
 	x := l.watched(ext1, internal, ext2)
 	for _, r := range []*router{ext1, ext2} {
 		l.eventually("internal route at "+r.name, func() bool { return r.kernelHas("203.0.113.0/24") })
@@ -214,11 +226,7 @@ func (e *evil) turn() {
 func (r *router) evil() *evil {
 	r.l.t.Helper()
 	e := &evil{}
-	ln, err := listenIn(r.name, net.JoinHostPort(r.addr.String(), "179"))
-	if err != nil {
-		r.l.t.Fatal(err)
-	}
-	r.l.t.Cleanup(func() { ln.Close() })
+	ln := r.listen(179)
 	go func() {
 		for {
 			c, err := ln.Accept()
@@ -263,26 +271,25 @@ func (e *evil) talk(r *router, c net.Conn) {
 	}
 }
 
-// listenIn opens a listener in a network namespace.
-func listenIn(ns, addr string) (ln net.Listener, err error) {
-	err = sandbox.Do(ns, func() (err error) { ln, err = net.Listen("tcp", addr); return err })
-	return ln, err
-}
-
 // TestPeerThatKills: the first death of a peer's bytes holds nobody back, the peer returns last;
 // the second holds it back, and everybody else is up without it.
-func TestPeerThatKills(t *testing.T) {
+func TestPeerThatKills(t *testing.T) { simulate(t, testPeerThatKills) }
+
+func TestPeerThatKills_Timing(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	testPeerThatKills(t, newLab(t))
+}
+
+func testPeerThatKills(t *testing.T, l *lab) {
 	bad := l.router(65066)
 	frr, bird1, bird2 := l.router(65001), l.router(65002), l.router(65003)
 	others := []*router{frr, bird1, bird2}
 	l.advertise("10.244.1.0/26")
 	l.start()
 	e := bad.evil()
-	frr.frr("192.0.2.0/24")
-	bird1.bird([]string{"198.51.100.0/24"}, "")
-	bird2.bird([]string{"203.0.113.0/24"}, "")
+	frr.startAsFRR("192.0.2.0/24")
+	bird1.start("198.51.100.0/24")
+	bird2.start("203.0.113.0/24")
 	l.up(append(others, bad)...)
 	l.eventually("routes", func() bool { return l.routes.len() == 4 && l.routes.syncs() == 1 })
 	monitors := map[*router]*testLog{}
@@ -319,9 +326,9 @@ func TestPeerThatKills(t *testing.T) {
 	}
 }
 
-// TestMeshKilled kills the speaker of one of three nodes of a mesh. The others run GoBGP too,
+// TestMeshKilled_Timing kills the speaker of one of three nodes of a mesh. The others run GoBGP too,
 // which after the end of a session refuses every connection for 5 s.
-func TestMeshKilled(t *testing.T) {
+func TestMeshKilled_Timing(t *testing.T) {
 	t.Parallel()
 	nodes := []*lab{newLab(t), newLab(t), newLab(t)}
 	for i, l := range nodes {
@@ -352,7 +359,7 @@ func TestMeshKilled(t *testing.T) {
 	}
 	up()
 	for range 2 {
-		pid := nodes[0].inst.Load().PID()
+		pid := nodes[0].inst.Load().pid
 		begin := time.Now()
 		nodes[0].kill()
 		nodes[0].eventually("another speaker", func() bool { s := nodes[0].node.Status(); return s.Running && s.PID != pid })
@@ -368,13 +375,9 @@ func TestMeshKilled(t *testing.T) {
 
 // refuse accepts connections and closes them, as GoBGP does while it rests, until stop; tries
 // gets one entry for each.
-func (r *router) refuse(port string) (tries <-chan struct{}, stop func()) {
+func (r *router) refuse(port uint16) (tries <-chan struct{}, stop func()) {
 	r.l.t.Helper()
-	ln, err := listenIn(r.name, net.JoinHostPort("", port))
-	if err != nil {
-		r.l.t.Fatal(err)
-	}
-	r.l.t.Cleanup(func() { ln.Close() })
+	ln := r.listen(port)
 	at := make(chan struct{}, 100)
 	go func() {
 		for {
@@ -392,21 +395,20 @@ func (r *router) refuse(port string) (tries <-chan struct{}, stop func()) {
 // TestRefused: a peer that refuses the connection, as GoBGP does while it rests, is tried again
 // soon, also when the speaker has long been up. Two that wait 5 s after each refusal can keep
 // missing each other for minutes.
-func TestRefused(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestRefused(t *testing.T) { simulate(t, testRefused) }
+
+func testRefused(t *testing.T, l *lab) {
 	r := l.router(ownASN)
-	tries, _ := r.refuse("1790")
+	tries, _ := r.refuse(1790)
 	p := defaultPace
 	p.window = 100 * time.Millisecond
 	l.startPaced(p) // nobody listens on port 179
 	l.eventually("sync", func() bool { return l.node.Status().Synced })
 	l.want.Peers[0].Port = 1790
 	l.set()
-	<-tries
+	l.eventually("the first attempt", func() bool { return len(tries) >= 1 })
 	before := l.woken(r)
-	<-tries
-	<-tries
+	l.eventually("two more attempts", func() bool { return len(tries) >= 3 })
 	if l.woken(r) == before {
 		t.Error("GoBGP rested as long as it wanted to between the attempts")
 	}

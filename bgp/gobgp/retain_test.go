@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,19 +17,18 @@ import (
 
 const keptRoute, staleRoute = "192.0.2.0/24", "198.51.100.0/24"
 
-// crashAndRefuse kills BIRD and closes the node's next two connections, like a daemon that is not configured yet.
+// crashAndRefuse kills the router and closes the node's next two connections, like a daemon that is not configured yet.
 func (r *router) crashAndRefuse() {
 	r.l.t.Helper()
-	r.killBird()
-	r.l.eventually("the port is free", func() bool { return !strings.Contains(r.run("ss", "-ltn"), ":179") })
-	tries, stop := r.refuse("179")
+	r.crash()
+	tries, stop := r.refuse(179)
 	defer stop()
 	r.l.eventually("two connections", func() bool { return len(tries) >= 2 })
 }
 
-// returnsWithFewer restarts BIRD without staleRoute, and checks that no other route was ever removed.
+// returnsWithFewer restarts the router without staleRoute, and checks that no other route was ever removed.
 func returnsWithFewer(l *lab, r *router) {
-	r.bird([]string{keptRoute}, "")
+	r.start(keptRoute)
 	l.eventually("the stale route is removed", func() bool { return l.routes.via(staleRoute) == nil })
 	if lost := fmt.Sprint(l.routes.lost()); lost != "["+staleRoute+"]" {
 		l.t.Errorf("removed %s", lost)
@@ -40,7 +38,6 @@ func returnsWithFewer(l *lab, r *router) {
 // TestFailedConnectionInRestart checks that a restarting peer's routes survive failed connections (RFC 4724,
 // section 4.2). They are removed when the peer returns without them, is deleted, or gets another filter.
 func TestFailedConnectionInRestart(t *testing.T) {
-	t.Parallel()
 	removed := func(l *lab) {
 		l.set()
 		l.eventually("its routes are removed", func() bool { return l.routes.len() == 0 })
@@ -53,13 +50,11 @@ func TestFailedConnectionInRestart(t *testing.T) {
 			removed(l)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l := newLab(t)
+		runSimulated(t, name, func(t *testing.T, l *lab) {
 			r := l.router(65001, func(p *bgp.Peer) { p.Filters = "f" })
 			l.want.Filters = []model.BGPFilter{{Name: "f"}}
 			l.start()
-			r.bird([]string{keptRoute, staleRoute}, "")
+			r.start(keptRoute, staleRoute)
 			l.eventually("its routes", func() bool { return l.routes.len() == 2 && l.routes.syncs() == 1 })
 			r.crashAndRefuse()
 			if lost := l.routes.lost(); len(lost) > 0 {
@@ -75,10 +70,9 @@ func (r *router) shortSession(subcode byte) {
 	t := r.l.t
 	t.Helper()
 	flaps := r.l.status(r.addr).Flaps
-	ln, err := listenIn(r.name, ":179")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := r.listen(179)
+	timeout := time.AfterFunc(time.Minute, func() { ln.Close() })
+	defer timeout.Stop()
 	c, err := ln.Accept()
 	ln.Close()
 	if err != nil {
@@ -96,20 +90,20 @@ func (r *router) shortSession(subcode byte) {
 
 // TestCollisionInRestart checks that a restarting peer's routes survive a session that is closed by a connection
 // collision. They are removed when a session is closed with another NOTIFICATION.
-func TestCollisionInRestart(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestCollisionInRestart(t *testing.T) { simulate(t, testCollisionInRestart) }
+
+func testCollisionInRestart(t *testing.T, l *lab) {
 	r := l.router(65001)
 	l.start()
-	r.bird([]string{keptRoute}, longRestart)
+	r.restartTime = time.Hour
+	r.start(keptRoute)
 	l.eventually("its route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
-	r.killBird()
-	l.eventually("the port is free", func() bool { return !strings.Contains(r.run("ss", "-ltn"), ":179") })
+	r.crash()
 	l.eventually("the session is down", func() bool { return l.status(r.addr).Flaps == 1 })
 	for range 2 { // GoBGP holds the route before the first collision, and the agent before the second
 		r.shortSession(7)
 	}
-	tries, stop := r.refuse("179")
+	tries, stop := r.refuse(179)
 	l.eventually("the next connection", func() bool { return len(tries) > 0 })
 	stop()
 	if lost := l.routes.lost(); len(lost) > 0 {
@@ -119,31 +113,36 @@ func TestCollisionInRestart(t *testing.T) {
 	l.eventually("its route is removed", func() bool { return l.routes.len() == 0 })
 }
 
-func TestRetainedRoutesExpire(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestRetainedRoutesExpire(t *testing.T) { simulate(t, testRetainedRoutesExpire) }
+
+func testRetainedRoutesExpire(t *testing.T, l *lab) {
 	r := l.router(65001)
 	l.start()
-	r.bird([]string{staleRoute}, "graceful restart time 7;")
+	r.start(staleRoute)
 	l.eventually("its route", func() bool { return l.routes.len() == 1 && l.routes.syncs() == 1 })
+	expiry := time.Now().Add(r.restartTime)
 	r.crashAndRefuse()
-	l.eventually("its route is removed", func() bool { return l.routes.len() == 0 })
+	time.Sleep(time.Until(expiry) - time.Second)
+	if l.routes.len() != 1 {
+		t.Error("its route was removed before the restart time had expired")
+	}
+	l.within(5*time.Second, "its route is removed", func() bool { return l.routes.len() == 0 })
 }
 
 // TestPeersAbsentAtRestart checks that a restarted speaker retains the routes through a mesh peer that reconnects late,
 // but not the routes through a router.
-func TestPeersAbsentAtRestart(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestPeersAbsentAtRestart(t *testing.T) { simulate(t, testPeersAbsentAtRestart) }
+
+func testPeersAbsentAtRestart(t *testing.T, l *lab) {
 	node, tor := l.router(ownASN, func(p *bgp.Peer) { p.Mesh = true }), l.router(65001)
 	quick := defaultPace
 	quick.gate, quick.window = time.Second, time.Second
 	l.startPaced(quick)
-	node.bird([]string{keptRoute, staleRoute}, "")
-	tor.bird([]string{"203.0.113.0/24"}, "")
+	node.start(keptRoute, staleRoute)
+	tor.start("203.0.113.0/24")
 	l.eventually("routes", func() bool { return l.routes.len() == 3 && l.routes.syncs() == 1 })
-	node.killBird()
-	tor.killBird()
+	node.crash()
+	tor.crash()
 	l.kill()
 	l.eventually("in sync again", func() bool { return l.routes.syncs() == 2 })
 	if lost := fmt.Sprint(l.routes.lost()); lost != "[203.0.113.0/24]" {

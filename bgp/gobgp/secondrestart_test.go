@@ -47,10 +47,10 @@ func (l *lab) birdOnNode(tors ...*router) (kill func()) {
 	return kill
 }
 
-// TestSecondRestart replaces BIRD by the speaker, as a takeover does. It kills the speaker while End-of-RIB is deferred
-// for a mesh peer. The ToRs then delete the routes that are still stale (RFC 4724, section 4.2). The node's own block
-// must not be among them.
-func TestSecondRestart(t *testing.T) {
+// TestSecondRestart_Slow replaces BIRD by the speaker, as a takeover does. It kills the speaker while End-of-RIB is
+// deferred for a mesh peer. The ToRs then delete the routes that are still stale (RFC 4724, section 4.2). The node's
+// own block must not be among them.
+func TestSecondRestart_Slow(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	tors := []*router{l.router(65001), l.router(65002)}
@@ -64,7 +64,23 @@ func TestSecondRestart(t *testing.T) {
 		monitors[r] = r.monitor()
 	}
 	killBird()
+	l.restartTwice(tors, monitors)
+}
 
+// TestSecondRestart is TestSecondRestart_Slow with a router that has the stale routes from the start.
+func TestSecondRestart(t *testing.T) {
+	simulate(t, func(_ *testing.T, l *lab) {
+		tor := l.router(65001)
+		l.router(ownASN, func(p *bgp.Peer) { p.Mesh = true }) // it never connects
+		tor.start()
+		tor.fake.keepStale(ownBlock, foreignBlock)
+		l.restartTwice([]*router{tor}, map[*router]*testLog{tor: tor.monitor()})
+	})
+}
+
+// restartTwice starts the agent below ToRs that keep ownBlock and foreignBlock, and kills its first speaker.
+func (l *lab) restartTwice(tors []*router, monitors map[*router]*testLog) {
+	t := l.t
 	l.advertise(ownBlock, newBlock)
 	l.startDeferring()
 	for _, r := range tors {
@@ -97,15 +113,15 @@ func (l *lab) startDeferring() {
 	l.startPaced(p, func(c *Config) { c.Restarting = true })
 	l.t.Cleanup(func() {
 		l.stop()
-		_ = syscall.Kill(l.inst.Load().PID(), syscall.SIGKILL) // an orderly stop would wait for the gate
+		_ = l.inst.Load().signal(syscall.SIGKILL) // an orderly stop would wait for the gate
 	})
 }
 
 // TestEarlyRoutesAreFiltered checks that export filters apply to the routes that are sent during the deferral. The peer
 // has no graceful restart (osrg/gobgp#2596).
-func TestEarlyRoutesAreFiltered(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestEarlyRoutesAreFiltered(t *testing.T) { simulate(t, testEarlyRoutesAreFiltered) }
+
+func testEarlyRoutesAreFiltered(t *testing.T, l *lab) {
 	tor := l.fakePeer(65001, false, nil)
 	l.router(ownASN) // it never connects
 	rejected := netip.MustParsePrefix(newBlock)
@@ -124,12 +140,12 @@ func TestEarlyRoutesAreFiltered(t *testing.T) {
 
 // TestWithdrawAfterTheGate deletes a route after the restart gate is gone, while GoBGP still waits for the End-of-RIB
 // of a connected peer (cloudnativelabs/kube-router#1323).
-func TestWithdrawAfterTheGate(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestWithdrawAfterTheGate(t *testing.T) { simulate(t, testWithdrawAfterTheGate) }
+
+func testWithdrawAfterTheGate(t *testing.T, l *lab) {
 	tor := l.router(65001)
 	l.router(65002).evil().graceful.Store(true)
-	tor.bird(nil, "")
+	tor.start()
 	l.advertise(ownBlock)
 	p := defaultPace
 	p.gate = 4 * time.Second

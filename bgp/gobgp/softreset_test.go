@@ -17,10 +17,10 @@ import (
 // TestFilterChanges changes the filters of a ToR with a large table and of a route reflector. Newly rejected routes
 // must be withdrawn and newly accepted ones advertised, without a session reset. The reflector's export filter must not
 // affect the other iBGP peer.
-func TestFilterChanges(t *testing.T) {
-	t.Parallel()
+func TestFilterChanges(t *testing.T) { simulate(t, testFilterChanges) }
+
+func testFilterChanges(t *testing.T, l *lab) {
 	const routes, changes = 4000, 6
-	l := newLab(t)
 	table := make([]wireRoute, routes)
 	for i := range table {
 		table[i] = wireRoute{prefix: netip.PrefixFrom(netip.AddrFrom4([4]byte{20, byte(i >> 16), byte(i >> 8), byte(i)}), 32), path: []uint32{65001}, hop: netip.MustParseAddr("192.0.2.9")}
@@ -30,7 +30,6 @@ func TestFilterChanges(t *testing.T) {
 	count := func(x *fakePeer) int { x.mu.Lock(); defer x.mu.Unlock(); return len(x.received) }
 	l.eventually("the table is everywhere", func() bool { return l.routes.len() == routes && count(reflector) == routes && count(other) == routes })
 	low := netip.MustParsePrefix("20.0.0.0/22") // contains 1024 of the routes
-	var slowest time.Duration
 	for i := range changes {
 		f := model.BGPFilter{Name: "f"}
 		in, out := routes, routes
@@ -42,14 +41,11 @@ func TestFilterChanges(t *testing.T) {
 		}
 		l.want.Filters = []model.BGPFilter{f}
 		l.peer(tor.addr).Filters, l.peer(reflector.addr).Filters = "f", "f"
-		began := time.Now()
 		l.set()
 		l.eventually(fmt.Sprintf("change %d: %d routes here, %d at the reflector, %d at the other", i, in, out, in), func() bool {
 			return l.routes.len() == in && count(reflector) == out && count(other) == in
 		})
-		slowest = max(slowest, time.Since(began))
 	}
-	t.Logf("slowest change of %d routes: %v", routes, slowest)
 	for _, x := range []*fakePeer{tor, reflector, other} {
 		if !x.firstSessionUp() {
 			t.Errorf("the session with %s went down", x.addr)
@@ -59,9 +55,9 @@ func TestFilterChanges(t *testing.T) {
 
 // TestMissingFilter checks that a missing filter rejects all routes until it is created. Removing the filter together
 // with its peer must not leak routes to that peer.
-func TestMissingFilter(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestMissingFilter(t *testing.T) { simulate(t, testMissingFilter) }
+
+func testMissingFilter(t *testing.T, l *lab) {
 	initial := []wireRoute{{prefix: netip.MustParsePrefix("192.0.2.0/24"), path: []uint32{65001}, hop: netip.MustParseAddr("198.51.100.9")}}
 	tor := l.fakePeer(65001, false, initial)
 	own := netip.MustParsePrefix("10.244.1.0/26")
@@ -86,21 +82,21 @@ func TestMissingFilter(t *testing.T) {
 	}
 }
 
-// TestFiltersUnderFlaps repeatedly changes the filters of two ToRs with the same prefixes, and of a route reflector,
-// while routes flap. After each change all routes must match the model. No peer supports route refresh (RFC 2918).
-func TestFiltersUnderFlaps(t *testing.T) {
-	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	for _, v6 := range []bool{false, true} {
-		t.Run(map[bool]string{false: "IPv4", true: "IPv6"}[v6], func(t *testing.T) {
-			t.Parallel()
-			t.Logf("seed %d", seed)
-			flapWalk(t, rand.New(rand.NewPCG(seed, 0)), v6)
-		})
-	}
+// TestRandomFiltersUnderFlaps repeatedly changes the filters of two ToRs with the same prefixes, and of a route
+// reflector, while routes flap. After each change all routes must match the model. No peer supports route refresh
+// (RFC 2918).
+func TestRandomFiltersUnderFlaps(t *testing.T) {
+	runSimulated(t, "IPv4", func(t *testing.T, l *lab) { flapWalk(t, l, false) })
+	runSimulated(t, "IPv6", func(t *testing.T, l *lab) { flapWalk(t, l, true) })
 }
 
-// flapModel is the lab of TestFiltersUnderFlaps, with the state from which the expected routes are computed.
+// TestRandomFiltersUnderFlaps_Slow uses the speaker process, whose timers also fire while it works.
+func TestRandomFiltersUnderFlaps_Slow(t *testing.T) {
+	t.Parallel()
+	flapWalk(t, newLab(t), false)
+}
+
+// flapModel is the lab of flapWalk, with the state from which the expected routes are computed.
 type flapModel struct {
 	*lab
 	tors      [2]*fakePeer
@@ -111,8 +107,8 @@ type flapModel struct {
 	routes    [2][]wireRoute      // the routes of each ToR
 }
 
-func newFlapModel(t *testing.T, v6 bool) *flapModel {
-	w := &flapModel{lab: newLab(t), inside: netip.MustParsePrefix("20.0.0.0/17")}
+func newFlapModel(l *lab, v6 bool) *flapModel {
+	w := &flapModel{lab: l, inside: netip.MustParsePrefix("20.0.0.0/17")}
 	hops := [2]string{"192.0.2.1", "192.0.2.2"}
 	if v6 {
 		w.inside, hops = netip.MustParsePrefix("2001:db8::/33"), [2]string{"2001:db8:ffff::1", "2001:db8:ffff::2"}
@@ -190,8 +186,10 @@ func (w *flapModel) mismatches() (out []string) {
 	return out
 }
 
-func flapWalk(t *testing.T, r *rand.Rand, v6 bool) {
-	w := newFlapModel(t, v6)
+func flapWalk(t *testing.T, l *lab, v6 bool) {
+	t.Logf("seed %d", sandbox.Seed())
+	r := rand.New(rand.NewPCG(sandbox.Seed(), 0))
+	w := newFlapModel(l, v6)
 	for i := range 40 {
 		w.want.Filters = nil
 		for _, name := range []string{"a", "b", "c"} {
@@ -212,7 +210,7 @@ func flapWalk(t *testing.T, r *rand.Rand, v6 bool) {
 			w.flap(r)
 		}
 		var bad []string
-		if !(sandbox.Wait{}).Reached(func() bool { bad = w.mismatches(); return len(bad) == 0 }) {
+		if !l.reached(time.Minute, func() bool { bad = w.mismatches(); return len(bad) == 0 }) {
 			t.Fatalf("change %d, filters %+v: %d differ, such as\n%s", i, w.want.Filters, len(bad), strings.Join(bad[:min(len(bad), 8)], "\n"))
 		}
 	}

@@ -10,15 +10,15 @@ import (
 
 // TestTurns: an edit that changes every session replaces them one after the other, so that a
 // route which several peers tell never goes away.
-func TestTurns(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestTurns(t *testing.T) { simulate(t, testTurns) }
+
+func testTurns(t *testing.T, l *lab) {
 	routers := []*router{l.router(65001), l.router(65002), l.router(65003)}
 	const shared = "192.0.2.0/24"
 	l.advertise("10.244.1.0/26")
 	l.start()
 	for _, r := range routers {
-		r.bird([]string{shared}, "")
+		r.start(shared)
 	}
 	l.up(routers...)
 	l.eventually("ECMP", func() bool { return len(l.routes.via(shared)) == len(routers) })
@@ -47,16 +47,17 @@ func TestTurns(t *testing.T) {
 
 // TestTurnsGoOn: a peer that does not come back, since it has not got the new password yet, does
 // not keep the others from theirs for long.
-func TestTurnsGoOn(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestTurnsGoOn(t *testing.T) { simulate(t, testTurnsGoOn) }
+
+func testTurnsGoOn(t *testing.T, l *lab) {
 	old := func(p *bgp.Peer) { p.Password = "old" }
 	a, b := l.router(65001, old), l.router(65002, old)
 	pace := defaultPace
 	pace.replace = 4 * time.Second
 	l.startPaced(pace)
 	for _, r := range []*router{a, b} {
-		r.bird(nil, `password "old";`)
+		r.password = "old"
+		r.start()
 	}
 	l.up(a, b)
 	l.eventually("sync", func() bool { return l.routes.syncs() == 1 })
@@ -71,24 +72,25 @@ func TestTurnsGoOn(t *testing.T) {
 	}
 	l.eventually("the second is replaced", func() bool { return down(a) && down(b) })
 	for _, r := range []*router{a, b} {
-		r.birdConfig(nil, `password "new";`)
-		r.birdc("configure")
+		r.crash()
+		r.password = "new"
+		r.start()
 	}
 	l.up(a, b)
 }
 
 // TestMeshAtOnce: sessions of the mesh do not wait for each other, and neither does one that
 // becomes somebody else's.
-func TestMeshAtOnce(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestMeshAtOnce(t *testing.T) { simulate(t, testMeshAtOnce) }
+
+func testMeshAtOnce(t *testing.T, l *lab) {
 	mesh := func(p *bgp.Peer) { p.Mesh = true }
 	a, b := l.router(ownASN, mesh), l.router(ownASN, mesh)
 	pace := defaultPace
 	pace.replace = time.Hour
 	l.startPaced(pace)
 	for _, r := range []*router{a, b} {
-		r.bird(nil, "")
+		r.start()
 	}
 	l.up(a, b)
 	l.eventually("sync", func() bool { return l.routes.syncs() == 1 })

@@ -40,7 +40,7 @@ func TestDeadlineExcludesStalls(t *testing.T) {
 
 func (l *lab) signal(s syscall.Signal) {
 	l.t.Helper()
-	if err := syscall.Kill(l.inst.Load().PID(), s); err != nil {
+	if err := l.inst.Load().signal(s); err != nil {
 		l.t.Fatal(err)
 	}
 }
@@ -54,14 +54,14 @@ func (l *lab) reportedStall() time.Duration {
 
 // TestSpeakerStallsAtRestart stops a restarted speaker for longer than pace.gate, pace.window and callTimeout. No route
 // may be lost.
-func TestSpeakerStallsAtRestart(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestSpeakerStallsAtRestart(t *testing.T) { simulate(t, testSpeakerStallsAtRestart) }
+
+func testSpeakerStallsAtRestart(t *testing.T, l *lab) {
 	a, b := l.router(65001), l.router(65002)
 	l.advertise("10.244.1.0/26")
 	l.start()
-	a.bird([]string{keptRoute}, "")
-	b.bird([]string{staleRoute}, "")
+	a.start(keptRoute)
+	b.start(staleRoute)
 	x := l.watched(a, b)
 	l.eventually("routes", func() bool { return l.routes.len() == 2 })
 	x.watch()
@@ -74,15 +74,20 @@ func TestSpeakerStallsAtRestart(t *testing.T) {
 	x.over("10.244.2.0/26")
 }
 
-func TestHungSpeakerIsReplaced(t *testing.T) {
+func TestHungSpeakerIsReplaced(t *testing.T) { simulate(t, testHungSpeakerIsReplaced) }
+
+func TestHungSpeakerIsReplaced_Slow(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	testHungSpeakerIsReplaced(t, newLab(t))
+}
+
+func testHungSpeakerIsReplaced(t *testing.T, l *lab) {
 	r := l.router(65001)
 	l.advertise("10.244.1.0/26")
-	p := defaultPace
+	p := patientPace
 	p.hung = callTimeout
 	l.startPaced(p)
-	r.bird([]string{keptRoute}, "")
+	r.start(keptRoute)
 	x := l.watched(r)
 	x.watch()
 	l.signal(syscall.SIGSTOP)
@@ -91,9 +96,9 @@ func TestHungSpeakerIsReplaced(t *testing.T) {
 }
 
 // TestIfDown deletes a peer with an established session, with and without the precondition erratum.IfDown.
-func TestIfDown(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestIfDown(t *testing.T) { simulate(t, testIfDown) }
+
+func testIfDown(t *testing.T, l *lab) {
 	peer := l.fakePeer(65001, false, nil)
 	l.start()
 	l.eventually("session", func() bool { return l.status(peer.addr).State == "Established" })
@@ -112,26 +117,28 @@ func TestIfDown(t *testing.T) {
 	l.eventually("plain GoBGP ends the session", func() bool { return !peer.firstSessionUp() })
 }
 
-// transitLab returns a lab whose export filter lets the node re-advertise the second router's routes to the first.
-func transitLab(t *testing.T) (l *lab, first, second *router) {
-	l = newLab(t)
+// transitRouters adds two routers. An export filter lets the node re-advertise the second router's routes to the first.
+func (l *lab) transitRouters() (first, second *router) {
 	first, second = l.router(65001, func(p *bgp.Peer) { p.Filters = "f" }), l.router(65002)
 	l.want.Filters = []model.BGPFilter{{Name: "f", ExportV4: []model.FilterRule{{Accept: true}}}}
 	l.advertise("10.244.1.0/26")
-	return l, first, second
+	return first, second
 }
 
 // TestRestartDoesNotWaitForAbsentPeer checks that End-of-RIB is not deferred for a peer that had no session under the
 // previous agent.
 func TestRestartDoesNotWaitForAbsentPeer(t *testing.T) {
-	t.Parallel()
-	l, tor, absent := transitLab(t)
+	simulate(t, testRestartDoesNotWaitForAbsentPeer)
+}
+
+func testRestartDoesNotWaitForAbsentPeer(t *testing.T, l *lab) {
+	tor, absent := l.transitRouters()
 	file := filepath.Join(t.TempDir(), "absent-peers")
 	withFile := func(c *Config) { c.AbsentFile = file }
 	p := defaultPace
 	p.window = time.Second
 	l.startPaced(p, withFile)
-	tor.bird([]string{keptRoute}, "")
+	tor.start(keptRoute)
 	x := l.watched(tor)
 	x.watch()
 	l.eventually("the absent peer is saved", func() bool {
@@ -144,18 +151,19 @@ func TestRestartDoesNotWaitForAbsentPeer(t *testing.T) {
 	l.up(tor)
 	l.eventually("the gate is released", func() bool { return strings.Contains(l.log.String(), "sync finished") })
 	x.over("10.244.2.0/26")
-	absent.bird(nil, "")
+	absent.start()
 	l.eventually("the peer is no longer absent", func() bool { _, err := os.Stat(file); return os.IsNotExist(err) })
 }
 
 // TestStopWhileEndOfRIBIsDeferred stops the agent while one peer has reconnected and the node waits for the other.
-func TestStopWhileEndOfRIBIsDeferred(t *testing.T) {
-	t.Parallel()
-	l, tor, _ := transitLab(t)
+func TestStopWhileEndOfRIBIsDeferred(t *testing.T) { simulate(t, testStopWhileEndOfRIBIsDeferred) }
+
+func testStopWhileEndOfRIBIsDeferred(t *testing.T, l *lab) {
+	tor, _ := l.transitRouters()
 	p := defaultPace
 	p.window = time.Second
 	l.startPaced(p)
-	tor.bird([]string{keptRoute}, "")
+	tor.start(keptRoute)
 	x := l.watched(tor)
 	x.watch()
 	for range 2 {
@@ -168,13 +176,13 @@ func TestStopWhileEndOfRIBIsDeferred(t *testing.T) {
 
 // TestWithdrawDuringDeferral checks that a route that is deleted while GoBGP suppresses updates is withdrawn
 // afterwards.
-func TestWithdrawDuringDeferral(t *testing.T) {
-	t.Parallel()
-	l := newLab(t)
+func TestWithdrawDuringDeferral(t *testing.T) { simulate(t, testWithdrawDuringDeferral) }
+
+func testWithdrawDuringDeferral(t *testing.T, l *lab) {
 	tor := l.router(65001)
 	l.router(65002)
 	l.advertise("10.244.1.0/26")
-	tor.bird(nil, "")
+	tor.start()
 	l.start(func(c *Config) { c.Restarting = true })
 	l.eventually("advertised", func() bool { return tor.has("10.244.1.0/26") })
 	l.want.Adverts = nil

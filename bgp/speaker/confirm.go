@@ -1,7 +1,7 @@
 // Upstream defect: GoBGP v3.37.0, pkg/server/fsm.go, active does not resolve a connection collision (RFC 4271, section
 // 6.8). If it accepts a connection while it dials the same peer, it abandons the dialled one. The peer can reach
 // Established first, and only then accept the abandoned connection. It takes that for a second restart, and deletes the
-// routes that it kept for the first (RFC 4724, section 4.2). Test: bgp/gobgp.TestCollisionAtRestart.
+// routes that it kept for the first (RFC 4724, section 4.2). Test: bgp/gobgp.TestCollisionAtRestart_Timing.
 
 package speaker
 

@@ -1,6 +1,6 @@
 // Upstream defect: GoBGP v3.37.0, pkg/server/fsm.go, established treats an expired hold timer as a graceful restart and
 // keeps the peer's routes for its restart time. A NOTIFICATION ends a session without graceful restart unless both
-// sides have set the N bit (RFC 4724, section 4; RFC 8538). Test: bgp/gobgp.TestHoldTimerExpires.
+// sides have set the N bit (RFC 4724, section 4; RFC 8538). Test: bgp/gobgp.TestHoldTimerExpires_Slow.
 
 package erratum
 

@@ -2,7 +2,7 @@
 // sets the key for "::" instead, on the listener and on outgoing connections (osrg/gobgp#3369). pkg/server/server.go,
 // addNeighbor only logs that a listener refused a key (osrg/gobgp#2221). Both leave the session unsigned. DeletePeer
 // leaves the key on the listeners.
-// Tests: bgp/gobgp.TestPassword, TestPasswordsOfOneAddress, TestListenerRefusesKey.
+// Tests: bgp/gobgp.TestPassword_Slow, TestPasswordsOfOneAddress_Slow, TestListenerRefusesKey.
 
 package erratum
 

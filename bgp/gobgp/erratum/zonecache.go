@@ -1,6 +1,6 @@
 // Upstream defect: GoBGP v3.37.0, pkg/server/fsm.go, connectLoop dials a link-local peer by its link's name. Package net
 // caches the link's index for a minute, so a link that was created again is unreachable for that long.
-// Test: bgp/gobgp.TestLinkIsCreatedAgain.
+// Test: bgp/gobgp.TestLinkIsCreatedAgain_Slow.
 
 package erratum
 
