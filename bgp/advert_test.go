@@ -5,14 +5,14 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestChanges checks on random lists that Apply(from, Changes(from, to)) equals to, and that no change is redundant.
-func TestChanges(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+// TestRandomChanges checks on random lists that Apply(from, Changes(from, to)) equals to, and that no change is redundant.
+func TestRandomChanges(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	random := func() (out []Advert) {

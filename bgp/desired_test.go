@@ -479,6 +479,24 @@ func TestAdvertsInsideSubnet(t *testing.T) {
 	}
 }
 
+// TestHostRoutes checks that a single address is advertised with the full prefix length of its family.
+func TestHostRoutes(t *testing.T) {
+	s := base()
+	s.Pools = []model.Pool{{CIDR: prefix("10.244.0.0/16"), BlockSize: 26}, {CIDR: prefix("fd44::/64"), BlockSize: 122}}
+	s.Blocks = []model.Block{
+		{CIDR: prefix("10.244.2.0/26"), Node: "b"}, {CIDR: prefix("fd44::80/122"), Node: "b"},
+		{CIDR: prefix("192.0.2.0/26"), Node: "a"}, {CIDR: prefix("fd55::/122"), Node: "a"}, // of no pool
+	}
+	s.Nodes[0].Tunnels[model.TunnelVXLAN4].Addr = addr("192.0.2.1")
+	s.Nodes[0].Tunnels[model.TunnelVXLAN6].Addr = addr("fd55::1")
+	borrowed := []netip.Addr{addr("10.244.2.7"), addr("fd44::87")}
+	got, _ := Desired(Input{Snapshot: s, Node: "a", Local: borrowed})
+	want := []Advert{{Prefix: prefix("10.244.2.7/32")}, {Prefix: prefix("192.0.2.1/32")}, {Prefix: prefix("fd44::87/128")}, {Prefix: prefix("fd55::1/128")}}
+	if !slices.EqualFunc(got.Adverts, want, Advert.Equal) {
+		t.Errorf("got %v, want %v", got.Adverts, want)
+	}
+}
+
 // TestDeterministic gives the same for the same input, in whatever order its unordered parts come.
 func TestDeterministic(t *testing.T) {
 	s := base()
@@ -486,9 +504,10 @@ func TestDeterministic(t *testing.T) {
 	s.Blocks = []model.Block{{CIDR: prefix("10.244.1.0/26"), Node: "a"}, {CIDR: prefix("10.244.3.0/26"), Node: "a"}}
 	local := []netip.Addr{addr("10.244.7.1"), addr("10.244.8.1"), addr("10.244.9.1")}
 	first, _ := Desired(Input{Snapshot: s, Node: "a", Local: local})
+	r := rand.New(rand.NewPCG(1, 0))
 	for range 20 {
-		rand.Shuffle(len(local), func(i, j int) { local[i], local[j] = local[j], local[i] })
-		rand.Shuffle(len(s.Blocks), func(i, j int) { s.Blocks[i], s.Blocks[j] = s.Blocks[j], s.Blocks[i] })
+		r.Shuffle(len(local), func(i, j int) { local[i], local[j] = local[j], local[i] })
+		r.Shuffle(len(s.Blocks), func(i, j int) { s.Blocks[i], s.Blocks[j] = s.Blocks[j], s.Blocks[i] })
 		if again, _ := Desired(Input{Snapshot: s, Node: "a", Local: local}); !reflect.DeepEqual(first, again) {
 			t.Fatalf("%+v\n%+v", first, again)
 		}

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // golden is a reference model that follows the text of RFC 5880 literally. It gets the same inputs as a Session. It
@@ -159,9 +161,9 @@ func (g *golden) check(t *testing.T, now time.Time, out []Packet) {
 	}
 }
 
-// TestWalk compares a Session with the golden model over random packets, times and settings.
-func TestWalk(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+// TestRandomWalk compares a Session with the golden model over random packets, times and settings.
+func TestRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	ms := func(from, to int) time.Duration { return time.Duration(from+rnd.IntN(to-from)) * time.Millisecond }
@@ -334,10 +336,11 @@ func TestResume(t *testing.T) {
 	usual := Timers{MinTx: 300 * time.Millisecond, MinRx: 300 * time.Millisecond, Mult: 3}
 	w := pair(usual, usual)
 	w.until(w.both(Up))
+	jitter := rand.New(rand.NewPCG(3, 4))
 	for range 20 {
 		saved := w.ends[0].Save()
 		w.now = w.now.Add(50 * time.Millisecond)
-		w.ends[0] = Resume(saved, w.now, rand.Float64)
+		w.ends[0] = Resume(saved, w.now, jitter.Float64)
 		w.due[0] = w.now
 		end := w.now.Add(time.Second)
 		w.until(func() bool { return w.now.After(end) })

@@ -12,11 +12,12 @@ import (
 	"github.com/osrg/gobgp/v3/pkg/apiutil"
 
 	wire "github.com/causeway-net/causeway/test/bgpwire"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var (
-	seedFlag     = flag.Uint64("seed", 1, "seed of TestGenerated; 0: a random one")
-	messagesFlag = flag.Int("messages", 100_000, "number of messages of TestGenerated")
+	seedFlag     = flag.Uint64("seed", sandbox.Seed(), "seed of TestRandomUpdates; 0: a random one")
+	messagesFlag = flag.Int("messages", 100_000, "number of messages of TestRandomUpdates")
 )
 
 func generator(seed uint64, kind byte) *wire.Generator {
@@ -27,9 +28,9 @@ func generator(seed uint64, kind byte) *wire.Generator {
 	return g
 }
 
-// TestGenerated checks that well-formed UPDATEs keep their meaning, and that GoBGP accepts the result of damaged ones.
+// TestRandomUpdates checks that well-formed UPDATEs keep their meaning, and that GoBGP accepts the result of damaged ones.
 // Half of the messages are damaged.
-func TestGenerated(t *testing.T) {
+func TestRandomUpdates(t *testing.T) {
 	seed := cmp.Or(*seedFlag, rand.Uint64())
 	t.Logf("seed %d, %d messages", seed, *messagesFlag)
 	const kinds = 8

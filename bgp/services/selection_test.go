@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // steered returns the nodes a, b and c, each with a label of its name, and a pool within the range 192.0.2.0/24.
@@ -137,9 +137,9 @@ func TestMissingNode(t *testing.T) {
 	}
 }
 
-// TestSteeringWalk compares routes and cached problems after random changes with those of a new Announcer.
-func TestSteeringWalk(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+// TestRandomSteering compares routes and cached problems after random changes with those of a new Announcer.
+func TestRandomSteering(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	pick := func(of ...string) string { return of[r.IntN(len(of))] }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func prefixes(s ...string) []netip.Prefix {
@@ -83,6 +84,32 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+// TestHostRoutes checks that a Service's address is advertised with the full prefix length of its family.
+func TestHostRoutes(t *testing.T) {
+	a, err := New(Config{Node: "n", Log: slog.New(slog.DiscardHandler), File: filepath.Join(t.TempDir(), "services.json"), Changed: func() {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.SetSnapshot(&model.Snapshot{
+		Revision: 1, Nodes: []model.Node{{Name: "n"}},
+		BGP: model.BGPConfig{Services: model.ServiceRanges{LoadBalancerIPs: prefixes("192.0.2.0/24", "2001:db8::/64")}},
+	})
+	s := model.Service{
+		ID: model.ServiceID{Namespace: "shop", Name: "web"}, Local: true,
+		LoadBalancerIPs: addrs("192.0.2.7", "2001:db8::7"), Ready: [2][]string{{"n"}, {"n"}},
+	}
+	a.Set(s.ID, &s)
+	a.InSync()
+	a.recompute()
+	var got []netip.Prefix
+	for _, advert := range a.Adverts() {
+		got = append(got, advert.Prefix)
+	}
+	if want := "[192.0.2.0/24 192.0.2.7/32 2001:db8::/64 2001:db8::7/128]"; fmt.Sprint(got) != want {
+		t.Errorf("advertised %v, want %s", got, want)
+	}
+}
+
 // kubeProxy is a fake of kube-proxy's health endpoints on the loopback interface.
 type kubeProxy struct {
 	*httptest.Server
@@ -143,7 +170,7 @@ func (n *node) flush() {
 // awaitAdverts waits until exactly these prefixes are advertised.
 func (n *node) awaitAdverts(want ...string) {
 	n.t.Helper()
-	deadline := time.After(30 * time.Second)
+	deadline := time.After(sandbox.Slow(time.Minute))
 	for {
 		var got []string
 		for _, a := range n.Adverts() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // wanted is the reference model: it computes all routes from scratch.
@@ -52,11 +53,11 @@ func betterNode(ranges *model.ServiceRanges, services map[model.ServiceID]*model
 	return m && !n
 }
 
-// TestWalk compares the incremental result with the reference model after random changes. It changes Services that
+// TestRandomWalk compares the incremental result with the reference model after random changes. It changes Services that
 // share addresses, the ranges, the node's exclusion label and the proxy's health. The state file must always hold the
 // same routes.
-func TestWalk(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+func TestRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	file := filepath.Join(t.TempDir(), "services.json")

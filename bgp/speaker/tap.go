@@ -15,7 +15,7 @@ import (
 // This file uses unexported names of GoBGP (v3.37.0, pkg/server/server.go:
 // BgpServer.watcherMap, watcher.filters, and the watchEvent types). The public WatchEvent API passes each path through
 // three goroutines and encodes all its attributes, which takes as long as the routing itself. Reflection checks names
-// and types; no memory layout is assumed. TestFeedMatchesWatchEvent compares the events of both.
+// and types; no memory layout is assumed. TestRandomFeedMatchesWatchEvent compares the events of both.
 
 // bestPath holds the fields of a path that the agent reads (bgp/gobgp/rib.go), except the prefix.
 type bestPath struct {

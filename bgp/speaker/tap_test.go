@@ -19,6 +19,8 @@ import (
 	"github.com/osrg/gobgp/v3/pkg/server"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // transcript records the events of a watch, with one line for each session state, End-of-RIB and prefix. It decodes
@@ -168,16 +170,16 @@ func randomUpdate(r *rand.Rand) *bgp.BGPMessage {
 	}[r.IntN(5)]
 }
 
-// TestFeedMatchesWatchEvent checks that the feed reports the same events as GoBGP's public WatchEvent API. Three peers
+// TestRandomFeedMatchesWatchEvent checks that the feed reports the same events as GoBGP's public WatchEvent API. Three peers
 // send random updates, mixed with local paths, policy changes and closed sessions.
-func TestFeedMatchesWatchEvent(t *testing.T) {
+func TestRandomFeedMatchesWatchEvent(t *testing.T) {
 	for _, multipath := range []bool{true, false} {
 		t.Run(fmt.Sprint("multipath ", multipath), func(t *testing.T) { compareWatches(t, multipath) })
 	}
 }
 
 func compareWatches(t *testing.T, multipath bool) {
-	seed := uint64(time.Now().UnixNano())
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var serving sync.WaitGroup

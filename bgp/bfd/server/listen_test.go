@@ -15,10 +15,13 @@ import (
 
 var addrA, addrB = netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("10.1.0.2")
 
-// want configures one session. Its detection time of 15 s outlasts the start of a process on a busy machine.
+// patientMult makes the detection time longer than a minute, so that no load on the machine ends a session.
+const patientMult = 255
+
+// want configures one session.
 func (e *host) want(local, peer netip.Addr, link string) {
 	timers := defaultTimers
-	timers.Mult = 50
+	timers.Mult = patientMult
 	e.agent.Set([]control.Wanted{{Peer: peer, Local: local, Link: link, Timers: timers}}, false)
 }
 
@@ -90,7 +93,7 @@ func TestSameAddressOnTwoLinks(t *testing.T) {
 		timers := defaultTimers
 		for _, link := range []string{"bfd1", "bfd0"} {
 			out = append(out, control.Wanted{Peer: netip.MustParseAddr(peer).WithZone(link), Local: netip.MustParseAddr(local).WithZone(link), Link: link, Timers: timers})
-			timers.Mult = 50 // the session on bfd0 must survive a busy machine
+			timers.Mult = patientMult // the session on bfd0 must survive a busy machine
 		}
 		return out
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-const within = 30 * time.Second
+const within = time.Minute
 
 var defaultTimers = bfd.Timers{MinTx: 300 * time.Millisecond, MinRx: 300 * time.Millisecond, Mult: 3}
 
@@ -161,10 +161,10 @@ func (e *host) await(what string, peer netip.Addr, ok func(control.Session) bool
 
 func up(s control.Session) bool { return s.State == bfd.Up && !s.Polling }
 
-// TestSessions brings up single-hop IPv4, multihop IPv6 and link-local sessions between two processes. They must
-// survive a handover, a crash and a partial configuration. A stopped peer must be detected, and a removed session must
-// send AdminDown.
-func TestSessions(t *testing.T) {
+// TestSessions_Timing brings up single-hop IPv4, multihop IPv6 and link-local sessions between two processes. They
+// must survive a handover, a crash and a partial configuration. A stopped peer must be detected, and a removed session
+// must send AdminDown.
+func TestSessions_Timing(t *testing.T) {
 	a, b := newHosts(t)
 	linkLocal := func(e *host) netip.Addr {
 		argv := []string{"ip", "-6", "-o", "addr", "show", "dev", "bfd0", "scope", "link"}

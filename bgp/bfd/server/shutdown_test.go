@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 )
 
-// TestShutdown checks that the peer receives AdminDown only if no process takes over the session and no agent runs.
-func TestShutdown(t *testing.T) {
+// TestShutdown_Timing checks that the peer receives AdminDown only if no process takes over the session and no agent runs.
+func TestShutdown_Timing(t *testing.T) {
 	a, b := newHosts(t)
 	process := a.start()
 	b.start()
@@ -34,11 +34,11 @@ func TestShutdown(t *testing.T) {
 	// kubectl delete pod, and the next pod starts late
 	_ = next.Process.Signal(syscall.SIGTERM)
 	_ = next.Wait()
-	if s := b.await("parked", addrA, func(s control.Session) bool { return s.Detection > time.Minute }); s.State != bfd.Up || s.Detection != parkedMult*parkedTx {
+	if s := b.await("parked", addrA, func(s control.Session) bool { return s.Detection > 2*time.Minute }); s.State != bfd.Up || s.Detection != parkedMult*parkedTx {
 		t.Fatalf("the peer's session is not Up with a long detection time: %+v", s)
 	}
 	next = a.start()
-	b.await("back at its timers", addrA, func(s control.Session) bool { return s.Detection < time.Minute })
+	b.await("back at its timers", addrA, func(s control.Session) bool { return s.Detection < 2*time.Minute })
 	a.requireUndisturbed(b, before)
 
 	// The host shuts down.
