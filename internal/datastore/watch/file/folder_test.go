@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // clock drives a folder without files: each sight of a file is new.
@@ -340,7 +341,9 @@ func TestSteps(t *testing.T) {
 // all has settled, with a golden folder that sees the final files only, as far as those are
 // well-formed; and while it has not settled, checks that nothing vanished too early.
 func TestRandomWalk(t *testing.T) {
-	for seed := range uint64(20) {
+	first := sandbox.Seed()
+	t.Logf("seed %d", first)
+	for seed := first; seed < first+20; seed++ {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		c := newClock()
 		files := map[string]string{}

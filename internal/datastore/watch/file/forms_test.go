@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func encode16(s string, order binary.AppendByteOrder) []byte {
@@ -37,10 +38,10 @@ var encodings = []func(string) []byte{
 
 var lineEnds = []string{"\n", "\r\n", "\r"}
 
-// TestForms checks that the same objects are read regardless of how they are saved. It randomizes files, order,
+// TestRandomForms checks that the same objects are read regardless of how they are saved. It randomizes files, order,
 // encoding, line endings and format (YAML, JSON or a JSON stream).
-func TestForms(t *testing.T) {
-	seed := rand.Uint64()
+func TestRandomForms(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	docs, _ := split(everything)
@@ -197,36 +198,38 @@ func TestStoredPolicy(t *testing.T) {
 
 // TestNames checks that skipped files that look like manifests are reported with a remedy, and other files are not.
 func TestNames(t *testing.T) {
-	dir := t.TempDir()
-	pool := func(name, cidr string) string { return poolManifest(name, cidr) }
-	for name, text := range map[string]string{
-		"a.yaml": pool("a", "10.1.0.0/16"), "B.YAML": pool("b", "10.2.0.0/16"), "c.json": pool("c", "10.3.0.0/16"), "a.json": pool("a", "10.9.0.0/16"),
-		"d.yaml.txt": pool("d", "10.4.0.0/16"), "e.yaml.bak": pool("e", "10.5.0.0/16"), "README": "text", ".hidden": pool("h", "10.6.0.0/16"),
-		"more/f.yaml": pool("f", "10.7.0.0/16"), "empty/README": "text", "ipam/blocks/.keep": "",
-	} {
-		path := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T, r *running) {
+		dir := t.TempDir()
+		pool := func(name, cidr string) string { return poolManifest(name, cidr) }
+		for name, text := range map[string]string{
+			"a.yaml": pool("a", "10.1.0.0/16"), "B.YAML": pool("b", "10.2.0.0/16"), "c.json": pool("c", "10.3.0.0/16"), "a.json": pool("a", "10.9.0.0/16"),
+			"d.yaml.txt": pool("d", "10.4.0.0/16"), "e.yaml.bak": pool("e", "10.5.0.0/16"), "README": "text", ".hidden": pool("h", "10.6.0.0/16"),
+			"more/f.yaml": pool("f", "10.7.0.0/16"), "empty/README": "text", "ipam/blocks/.keep": "",
+		} {
+			path := filepath.Join(dir, name)
+			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
+		r.start(dir)
+		r.await("three pools", func(s *model.Snapshot) bool {
+			return len(s.Pools) == 3 && s.Pools[0].CIDR.String() == "10.1.0.0/16"
+		})
+		got := problems(r.snapshot())
+		for _, want := range []string{
+			"d.yaml.txt: is not read, because its name does not end in .yaml, .yml or .json; rename it",
+			"more: is not read: it is a subdirectory, with 1 manifests; move them to the parent directory",
+			"a.json document 1: IPPool a: is not applied, because it is defined in a.yaml document 1 too",
+		} {
+			if !strings.Contains(got, want) {
+				t.Errorf("problems are\n%s\nwant\n%s", got, want)
+			}
 		}
-	}
-	r := start(t, dir)
-	r.await("three pools", func(s *model.Snapshot) bool {
-		return len(s.Pools) == 3 && s.Pools[0].CIDR.String() == "10.1.0.0/16"
+		if len(r.snapshot().Problems) != 3 {
+			t.Errorf("problems are\n%s\nwant three", got)
+		}
 	})
-	got := problems(r.snapshot())
-	for _, want := range []string{
-		"d.yaml.txt: is not read, because its name does not end in .yaml, .yml or .json; rename it",
-		"more: is not read: it is a subdirectory, with 1 manifests; move them to the parent directory",
-		"a.json document 1: IPPool a: is not applied, because it is defined in a.yaml document 1 too",
-	} {
-		if !strings.Contains(got, want) {
-			t.Errorf("problems are\n%s\nwant\n%s", got, want)
-		}
-	}
-	if len(r.snapshot().Problems) != 3 {
-		t.Errorf("problems are\n%s\nwant three", got)
-	}
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
@@ -99,7 +98,7 @@ spec: {podSelector: {}}
 			defer mu.Unlock()
 			return ok()
 		}
-		if !(sandbox.Wait{Timeout: 10 * time.Second}).Reached(seen) {
+		if !(sandbox.Wait{}).Reached(seen) {
 			t.Fatalf("not seen: %s; program %+v, snapshot %+v, engine %v", what, program, snap, engine.Problems())
 		}
 	}

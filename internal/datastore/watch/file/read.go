@@ -78,10 +78,7 @@ func readFile(path string) (string, fingerprint, error) {
 	if !st.Mode().IsRegular() {
 		return "", fingerprint{}, errors.New("it is not a regular file")
 	}
-	// A file of /proc can be regular by its mode and still have its readers wait, as kmsg
-	// does. Those can be given a deadline, and others need none.
-	_ = f.SetReadDeadline(time.Now().Add(readTime))
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	data, err := readBounded(f)
 	if err != nil {
 		return "", fingerprint{}, err
 	}
@@ -94,6 +91,13 @@ func readFile(path string) (string, fingerprint, error) {
 	}
 	// The print from before the read: a write meanwhile shows as another one.
 	return s, printOf(st), nil
+}
+
+// readBounded reads at most maxFile+1 bytes. A file of /proc can be regular by its mode and still block its readers, as
+// kmsg does. Such a file supports a deadline, and other files need none.
+func readBounded(f *os.File) ([]byte, error) {
+	_ = f.SetReadDeadline(time.Now().Add(readTime))
+	return io.ReadAll(io.LimitReader(f, maxFile+1))
 }
 
 func identityOf(st fs.FileInfo) identity {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // checkText returns the result of Check for one file, and its problems as lines.
@@ -60,10 +62,10 @@ func TestStoredIPAMConfig(t *testing.T) {
 	}
 }
 
-// TestEveryDocumentIsAccountedFor joins documents with random separators. Each object is read, or
+// TestRandomSeparatorsLoseNoDocument joins documents with random separators. Each object is read, or
 // the file has an error. A file that the YAML parser reads completely has no error.
-func TestEveryDocumentIsAccountedFor(t *testing.T) {
-	seed := rand.Uint64()
+func TestRandomSeparatorsLoseNoDocument(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	pick := func(of ...string) string { return of[rnd.IntN(len(of))] }

@@ -182,14 +182,14 @@ func (s *Source) Run(ctx context.Context) error {
 		defer cancel()
 		running.Go(func() { s.policies.Run(ctx) })
 	}
-	s.started = time.Now()
-	s.scan()
-	s.publish()
 	return s.follow(ctx, events, failures)
 }
 
-// follow takes in what changes.
+// follow reads the directory, and then each change.
 func (s *Source) follow(ctx context.Context, events <-chan fsnotify.Event, failures <-chan error) error {
+	s.started = time.Now()
+	s.scan()
+	s.publish()
 	dirty := map[string]bool{} // true: replaced by a rename, and nothing else
 	var rescan bool
 	var due time.Time // when dirty is looked at; zero: nothing is dirty

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
@@ -70,48 +71,52 @@ func (s *starting) until(t *testing.T, done func() bool) {
 func TestStartWhileWritten(t *testing.T) {
 	for name, head := range map[string]string{"empty": "", "half written": poolManifest("a", "10.1.0.0/16") + "---\n"} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			write(t, dir, "policy.yaml", head)
-			path, old := filepath.Join(dir, "policy.yaml"), time.Now().Add(-time.Hour)
-			f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer f.Close()
-			if err := os.Chtimes(path, old, old); err != nil {
-				t.Fatal(err)
-			}
-			s := newStarting(t, dir, "")
-			if s.complete || s.snapshots > 0 {
-				t.Fatalf("complete %t, %d snapshots", s.complete, s.snapshots)
-			}
-			if head == "" { // after a minute routing starts, and policy still waits
-				s.started = old
-				if s.step(); s.complete || s.snapshots == 0 {
-					t.Fatalf("later: complete %t, %d snapshots", s.complete, s.snapshots)
+			synctest.Test(t, func(t *testing.T) {
+				dir := t.TempDir()
+				write(t, dir, "policy.yaml", head)
+				path, old := filepath.Join(dir, "policy.yaml"), time.Now().Add(-time.Hour)
+				f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+				if err != nil {
+					t.Fatal(err)
 				}
-			}
-			if _, err := f.WriteString(denyAll); err != nil {
-				t.Fatal(err)
-			}
-			f.Close()
-			if s.until(t, func() bool { return s.complete }); !s.denies() || s.snapshots == 0 {
-				t.Errorf("objects %v, %d snapshots", s.objects, s.snapshots)
-			}
+				defer f.Close()
+				if err := os.Chtimes(path, old, old); err != nil {
+					t.Fatal(err)
+				}
+				s := newStarting(t, dir, "")
+				if s.complete || s.snapshots > 0 {
+					t.Fatalf("complete %t, %d snapshots", s.complete, s.snapshots)
+				}
+				if head == "" { // after a minute routing starts, and policy still waits
+					s.started = old
+					if s.step(); s.complete || s.snapshots == 0 {
+						t.Fatalf("later: complete %t, %d snapshots", s.complete, s.snapshots)
+					}
+				}
+				if _, err := f.WriteString(denyAll); err != nil {
+					t.Fatal(err)
+				}
+				f.Close()
+				if s.until(t, func() bool { return s.complete }); !s.denies() || s.snapshots == 0 {
+					t.Errorf("objects %v, %d snapshots", s.objects, s.snapshots)
+				}
+			})
 		})
 	}
 }
 
 func TestStartWithEmptyDirectory(t *testing.T) {
-	dir := t.TempDir()
-	s := newStarting(t, dir, "")
-	if s.complete {
-		t.Fatal("an empty mount point opens all pods")
-	}
-	write(t, dir, "policy.yaml", denyAll)
-	if s.until(t, func() bool { return s.complete }); !s.denies() {
-		t.Errorf("objects %v", s.objects)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		s := newStarting(t, dir, "")
+		if s.complete {
+			t.Fatal("an empty mount point opens all pods")
+		}
+		write(t, dir, "policy.yaml", denyAll)
+		if s.until(t, func() bool { return s.complete }); !s.denies() {
+			t.Errorf("objects %v", s.objects)
+		}
+	})
 }
 
 func TestLastValidSurvivesRestart(t *testing.T) {
@@ -125,39 +130,43 @@ func TestLastValidSurvivesRestart(t *testing.T) {
 		"policy removed": {secret, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, lastValid := t.TempDir(), filepath.Join(t.TempDir(), "copies")
-			write(t, dir, "policy.yaml", secret+denyAll)
-			first := newStarting(t, dir, lastValid)
-			first.until(t, func() bool { return first.complete })
-			if saved, err := os.ReadFile(filepath.Join(lastValid, "policy.yaml")); err != nil || strings.Contains(string(saved), "hunter2") {
-				t.Fatalf("saved %q, %v", saved, err)
-			}
-			write(t, dir, "policy.yaml", c.text)
-			for range 2 {
-				s := newStarting(t, dir, lastValid)
-				if s.until(t, func() bool { return s.complete }); s.denies() != c.denies {
-					t.Errorf("objects %v", s.objects)
+			synctest.Test(t, func(t *testing.T) {
+				dir, lastValid := t.TempDir(), filepath.Join(t.TempDir(), "copies")
+				write(t, dir, "policy.yaml", secret+denyAll)
+				first := newStarting(t, dir, lastValid)
+				first.until(t, func() bool { return first.complete })
+				if saved, err := os.ReadFile(filepath.Join(lastValid, "policy.yaml")); err != nil || strings.Contains(string(saved), "hunter2") {
+					t.Fatalf("saved %q, %v", saved, err)
 				}
-			}
+				write(t, dir, "policy.yaml", c.text)
+				for range 2 {
+					s := newStarting(t, dir, lastValid)
+					if s.until(t, func() bool { return s.complete }); s.denies() != c.denies {
+						t.Errorf("objects %v", s.objects)
+					}
+				}
+			})
 		})
 	}
 }
 
 // TestFirstSnapshotHasLastDocument checks that startup also waits for a file's last document, which is applied late.
 func TestFirstSnapshotHasLastDocument(t *testing.T) {
-	dir := t.TempDir()
-	f, err := os.Create(filepath.Join(dir, "pools.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	s := newStarting(t, dir, "")
-	s.started = s.started.Add(-10 * settleTime)
-	if _, err := f.WriteString(poolManifest("a", "10.1.0.0/16") + "---\n" + poolManifest("b", "10.2.0.0/16")); err != nil {
-		t.Fatal(err)
-	}
-	f.Close()
-	if s.until(t, func() bool { return s.snapshots > 0 }); len(s.publisher.Last().Pools) != 2 {
-		t.Errorf("pools %v", s.publisher.Last().Pools)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f, err := os.Create(filepath.Join(dir, "pools.yaml"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		s := newStarting(t, dir, "")
+		s.started = s.started.Add(-10 * settleTime)
+		if _, err := f.WriteString(poolManifest("a", "10.1.0.0/16") + "---\n" + poolManifest("b", "10.2.0.0/16")); err != nil {
+			t.Fatal(err)
+		}
+		f.Close()
+		if s.until(t, func() bool { return s.snapshots > 0 }); len(s.publisher.Last().Pools) != 2 {
+			t.Errorf("pools %v", s.publisher.Last().Pools)
+		}
+	})
 }

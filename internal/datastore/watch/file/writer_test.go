@@ -14,24 +14,26 @@ import (
 
 // TestSlowWriter simulates `command > file` and checks that no object is removed before the file is closed.
 func TestSlowWriter(t *testing.T) {
-	dir := t.TempDir()
-	a, b := poolManifest("a", "10.1.0.0/16")+"---\n", poolManifest("b", "10.2.0.0/16")+"---\n"
-	write(t, dir, "pools.yaml", a+b)
-	r := start(t, dir)
-	both := func(s *model.Snapshot) bool { return len(s.Pools) == 2 }
-	r.await("both pools", both)
-	f, err := os.Create(filepath.Join(dir, "pools.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	r.holds("both pools while the file is empty", 3*settleTime, both)
-	if _, err := f.WriteString(a); err != nil {
-		t.Fatal(err)
-	}
-	r.holds("both pools while the file is open", 3*settleTime, both)
-	f.Close()
-	r.await("one pool", func(s *model.Snapshot) bool { return len(s.Pools) == 1 })
+	simulate(t, func(t *testing.T, r *running) {
+		dir := t.TempDir()
+		a, b := poolManifest("a", "10.1.0.0/16")+"---\n", poolManifest("b", "10.2.0.0/16")+"---\n"
+		write(t, dir, "pools.yaml", a+b)
+		r.start(dir)
+		both := func(s *model.Snapshot) bool { return len(s.Pools) == 2 }
+		r.await("both pools", both)
+		f, err := os.Create(filepath.Join(dir, "pools.yaml"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		r.holds("both pools while the file is empty", 3*settleTime, both)
+		if _, err := f.WriteString(a); err != nil {
+			t.Fatal(err)
+		}
+		r.holds("both pools while the file is open", 3*settleTime, both)
+		f.Close()
+		r.await("one pool", func(s *model.Snapshot) bool { return len(s.Pools) == 1 })
+	})
 }
 
 // TestReplacedFile checks that the last document is applied without delay only if a closed file is renamed over
