@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -17,7 +19,7 @@ func felixInput(t *testing.T, cluster, node string) Input {
 	}}
 }
 
-// TestDNSServers uses a directory datastore. test/cluster/watch has the cases with Services.
+// TestDNSServers uses a directory datastore. TestDNSServersOfServices has the cases with Services.
 func TestDNSServers(t *testing.T) {
 	type testCase struct{ cluster, node, want, problem string }
 	const one = "dnsTrustedServers: [192.0.2.53]"
@@ -66,6 +68,59 @@ func TestDNSFields(t *testing.T) {
 		}
 		if needed := DNSServicesNeeded(&in, policyOptions); (needed != nil) != tc.want.AllPods {
 			t.Errorf("%s: needs %v", spec, needed)
+		}
+	}
+}
+
+func dnsService(name, clusterIP string, port int32) *corev1.Service {
+	return &corev1.Service{ObjectMeta: meta(name), Spec: corev1.ServiceSpec{
+		ClusterIPs: []string{clusterIP}, Ports: []corev1.ServicePort{{Port: 9153}, {Port: port, Protocol: corev1.ProtocolUDP}},
+	}}
+}
+
+func TestIsClusterDNS(t *testing.T) {
+	labelled := dnsService("rke2-coredns", "10.96.0.10", 53)
+	labelled.Labels = map[string]string{"k8s-app": "kube-dns"}
+	for service, want := range map[*corev1.Service]bool{
+		dnsService("kube-dns", "10.96.0.10", 53):  true,
+		dnsService("coredns", "10.96.0.10", 53):   true,
+		dnsService("coredns", "10.96.0.10", 5353): false,
+		dnsService("other", "10.96.0.10", 53):     false,
+		labelled:                                  true,
+	} {
+		if got := IsClusterDNS(service); got != want {
+			t.Errorf("%s with the ports %v: got %t, want %t", service.Name, service.Spec.Ports, got, want)
+		}
+	}
+}
+
+func TestDNSServersOfServices(t *testing.T) {
+	found := func(clusterIP string) *DNSServices {
+		return &DNSServices{Items: []DNSService{NewDNSService(dnsService("dns", clusterIP, 5353))}}
+	}
+	for _, c := range []struct {
+		entry         string
+		services      *DNSServices // nil: not read yet
+		want, problem string
+	}{
+		{"k8s-service:ns/dns", nil, "{[] [] true}", ""},
+		{"k8s-service:ns/dns", found("10.96.0.10"), "{[10.96.0.10:5353] [] false}", ""},
+		{"k8s-service:ns/dns:54", found("10.96.0.10"), "{[10.96.0.10:54] [] false}", ""},
+		{"k8s-service:ns/dns", found("None"), "{[] [] false}", "has no cluster IP"},
+		{"k8s-service:ns/dns", &DNSServices{}, "{[] [] false}", "does not exist"},
+	} {
+		in := felixInput(t, fmt.Sprintf("dnsTrustedServers: [%q]", c.entry), "")
+		in.HasDomains = true
+		id := model.ServiceID{Namespace: "ns", Name: "dns"}
+		if needed := DNSServicesNeeded(&in, policyOptions); len(needed) != 1 || needed[0] != id {
+			t.Errorf("%s needs %v", c.entry, needed)
+		}
+		if c.services != nil {
+			in.DNSServices = map[model.ServiceID]DNSServices{id: *c.services}
+		}
+		s := Build(in, policyOptions)
+		if fmt.Sprint(s.DNSServers) != c.want || !strings.Contains(problems(s), c.problem) || c.problem == "" && len(s.Problems) > 0 {
+			t.Errorf("%s with %v: got %v, %s", c.entry, c.services, s.DNSServers, problems(s))
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/match/selector"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var opt = Options{Node: "n1"}
@@ -631,9 +632,11 @@ func TestBlocks(t *testing.T) {
 		`bad .metadata.name is "mine"; the name of the block 10.0.9.0/26 must be "10-0-9-0-26"`)
 }
 
-// TestOverlappingBlocks compares with the obvious way: by age, each that overlaps none.
-func TestOverlappingBlocks(t *testing.T) {
-	for seed := range uint64(200) {
+// TestRandomOverlappingBlocks compares with the obvious way: by age, each that overlaps none.
+func TestRandomOverlappingBlocks(t *testing.T) {
+	first := sandbox.Seed()
+	t.Logf("seed %d", first)
+	for seed := first; seed < first+200; seed++ {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var objects []metav1.Object
 		var order []*v3.IPAMBlock
@@ -673,9 +676,9 @@ func TestOverlappingBlocks(t *testing.T) {
 	}
 }
 
-// TestOrder holds that the order of the objects does not matter and that one bad object
+// TestRandomOrder holds that the order of the objects does not matter and that one bad object
 // disables itself only (I6).
-func TestOrder(t *testing.T) {
+func TestRandomOrder(t *testing.T) {
 	objects := []metav1.Object{
 		node("n2"), node("n1"), pool("b", "10.2.0.0/16"), pool("a", "10.1.0.0/16"), pool("bad", "x"), pool("late", "10.1.0.0/17"),
 		config("default", nil), config("node.n1", func(s *v3.BGPConfigurationSpec) { s.ListenPort = ptr(1790) }), config("x", nil),
@@ -689,8 +692,11 @@ func TestOrder(t *testing.T) {
 	if len(want.BGP.Elsewhere) != 2 || len(want.Nodes) != 2 || len(want.Pools) != 2 || len(want.Peers) != 1 || len(want.Blocks) != 1 || len(want.Problems) != 5 || want.Node("n2") == nil {
 		t.Fatalf("%+v\n%s", want, problems(want))
 	}
+	seed := sandbox.Seed()
+	t.Logf("seed %d", seed)
+	rng := rand.New(rand.NewPCG(seed, 0))
 	for range 20 {
-		rand.Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
+		rng.Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
 		if got := build(objects...); !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v\nwant\n%+v", got, want)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // cluster is a slow model of the documented semantics. It evaluates one packet at a time and keeps no results.
@@ -183,9 +184,9 @@ func (c *cluster) step(rnd *rand.Rand, n *node, now time.Time) {
 	}
 }
 
-// TestWalk compares the sum of the updates with the model, and with a resolver that starts from the same objects.
-func TestWalk(t *testing.T) {
-	seed := rand.Uint64()
+// TestRandomWalk compares the sum of the updates with the model, and with a resolver that starts from the same objects.
+func TestRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	c := &cluster{labels: map[string]map[string]string{}, selections: map[string]Selection{}, pods: map[podKey]*Pod{}}

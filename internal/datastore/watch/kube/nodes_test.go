@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // nodeRig plays the API server and the controller for one agent, in the fake time of synctest.
@@ -254,10 +255,10 @@ func TestNodeSourceTimeouts(t *testing.T) {
 	})
 }
 
-// TestNodeSourceWalk lets the controller lag, crash in a write and stop, and lets others delete shards and restore old
+// TestNodeSourceRandomWalk lets the controller lag, crash in a write and stop, and lets others delete shards and restore old
 // ones. The agent's nodes must always be a state that the Nodes had, and never an earlier one than before.
-func TestNodeSourceWalk(t *testing.T) {
-	seed := rand.Uint64()
+func TestNodeSourceRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	synctest.Test(t, func(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/match/selector"
@@ -53,45 +54,47 @@ func full(t *testing.T) *model.Snapshot {
 
 // TestRoundTrip shows that the next agent gets what this one had.
 func TestRoundTrip(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "snapshot.json")
-	if _, err := Load(path, "n1"); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatalf("without a file: %v", err)
-	}
-	k := NewKeeper(path, "n1", slog.New(slog.DiscardHandler), func(*model.Snapshot) {})
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- k.Run(ctx) }()
-	want := full(t)
-	k.Publish(want)
-	var got *model.Snapshot
-	sandbox.Wait{Timeout: 10 * time.Second}.Until(t, "the snapshot is written", func() bool {
-		got, _ = Load(path, "n1")
-		return got != nil
-	})
-	cancel()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
-	for _, pair := range [][2]model.Selector{{got.Pools[0].NodeSelector, want.Pools[0].NodeSelector}, {got.Peers[0].NodeSelector, want.Peers[0].NodeSelector}, {got.Peers[1].WorkloadSelector, want.Peers[1].WorkloadSelector}} {
-		if pair[0].String() != pair[1].String() {
-			t.Errorf("selector %q, want %q", pair[0], pair[1])
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "snapshot.json")
+		if _, err := Load(path, "n1"); !errors.Is(err, fs.ErrNotExist) {
+			t.Fatalf("without a file: %v", err)
 		}
-	}
-	if got.Pools[0].NamespaceSelector != nil || got.Peers[0].PeerSelector != nil {
-		t.Error("selectors that were not there are")
-	}
-	for _, s := range []*model.Snapshot{got, want} {
-		s.Pools[0].NodeSelector, s.Peers[0].NodeSelector = nil, nil
-	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("read\n%+v, written\n%+v", got, want)
-	}
-	if _, err := Load(path, "n2"); err == nil {
-		t.Error("another node's snapshot was taken")
-	}
-	if fi, err := os.Stat(path); err != nil || fi.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v: want mode 0600", fi.Mode(), err)
-	}
+		k := NewKeeper(path, "n1", slog.New(slog.DiscardHandler), func(*model.Snapshot) {})
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- k.Run(ctx) }()
+		want := full(t)
+		k.Publish(want)
+		var got *model.Snapshot
+		sandbox.Until(t, "the snapshot is written", func() bool {
+			got, _ = Load(path, "n1")
+			return got != nil
+		})
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+		for _, pair := range [][2]model.Selector{{got.Pools[0].NodeSelector, want.Pools[0].NodeSelector}, {got.Peers[0].NodeSelector, want.Peers[0].NodeSelector}, {got.Peers[1].WorkloadSelector, want.Peers[1].WorkloadSelector}} {
+			if pair[0].String() != pair[1].String() {
+				t.Errorf("selector %q, want %q", pair[0], pair[1])
+			}
+		}
+		if got.Pools[0].NamespaceSelector != nil || got.Peers[0].PeerSelector != nil {
+			t.Error("selectors that were not there are")
+		}
+		for _, s := range []*model.Snapshot{got, want} {
+			s.Pools[0].NodeSelector, s.Peers[0].NodeSelector = nil, nil
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("read\n%+v, written\n%+v", got, want)
+		}
+		if _, err := Load(path, "n2"); err == nil {
+			t.Error("another node's snapshot was taken")
+		}
+		if fi, err := os.Stat(path); err != nil || fi.Mode().Perm() != 0o600 {
+			t.Errorf("%v, %v: want mode 0600", fi.Mode(), err)
+		}
+	})
 }
 
 // TestRecall shows that what an earlier agent kept is published once, and only while the

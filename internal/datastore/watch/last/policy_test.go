@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	networkingv1 "k8s.io/api/networking/v1"
@@ -86,7 +87,7 @@ func (a *agent) see(what string, ok func() bool) {
 		defer a.mu.Unlock()
 		return ok()
 	}
-	if !(sandbox.Wait{Timeout: 10 * time.Second}).Reached(seen) {
+	if !(sandbox.Wait{}).Reached(seen) {
 		a.t.Fatalf("not seen: %s; %d updates, whole %v, program %+v", what, a.updates, a.whole, a.program)
 	}
 }
@@ -128,46 +129,48 @@ func (a *agent) applies(kind model.PolicyKind, namespace, name string) int {
 // TestPolicyKeeper: an agent that starts while the datastore is away enforces what the one
 // before knew, and what is new or gone when the datastore answers again.
 func TestPolicyKeeper(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "policy.json")
-	first := live(t, path)
-	first.tell()
-	first.policies.SetPending(nil)
-	first.see("the policies", func() bool {
-		return first.applies(model.PolicyKubernetes, "prod", "db") == 1 && first.applies(model.PolicyGlobal, "", "all") == 1 && first.program.Host.EndpointToHost == model.EndpointToHostDrop
-	})
-	sandbox.Wait{Timeout: 10 * time.Second}.Succeeds(t, func() error {
-		m, err := LoadPolicy(path, "n1")
-		if err == nil && m.Len() == 0 {
-			return errors.New("nothing was written")
-		}
-		return err
-	})
-	first.stop()
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "policy.json")
+		first := live(t, path)
+		first.tell()
+		first.policies.SetPending(nil)
+		first.see("the policies", func() bool {
+			return first.applies(model.PolicyKubernetes, "prod", "db") == 1 && first.applies(model.PolicyGlobal, "", "all") == 1 && first.program.Host.EndpointToHost == model.EndpointToHostDrop
+		})
+		sandbox.Wait{}.Succeeds(t, func() error {
+			m, err := LoadPolicy(path, "n1")
+			if err == nil && m.Len() == 0 {
+				return errors.New("nothing was written")
+			}
+			return err
+		})
+		first.stop()
 
-	second := live(t, path)
-	second.policies.SetPending([]string{"namespaces"})
-	second.see("what the first one knew", func() bool { return second.whole && second.recalled && second.updates >= 3 })
-	second.mu.Lock()
-	if !reflect.DeepEqual(second.program.Host, first.program.Host) || !reflect.DeepEqual(second.program.Sets, first.program.Sets) || !reflect.DeepEqual(second.program.Chains, first.program.Chains) {
-		t.Errorf("recalled\n%+v\nwant\n%+v", second.program, first.program)
-	}
-	if have, want := second.program.Endpoints["calidb"], first.program.Endpoints["calidb"]; !have.Equal(&want) {
-		t.Errorf("recalled %+v, want %+v", have, want)
-	}
-	second.mu.Unlock()
-	// The datastore begins to answer: until it has told everything nothing is taken away.
-	second.policies.SetNamespace(model.Namespace{Name: "other"})
-	second.see("a part", func() bool { return second.updates >= 4 })
-	second.see("the policies still", func() bool {
-		return second.applies(model.PolicyKubernetes, "prod", "db") == 1 && second.applies(model.PolicyGlobal, "", "all") == 1 && second.program.Host.EndpointToHost == model.EndpointToHostDrop
-	})
-	second.tell()
-	second.policies.Remove(model.Object{Kind: "GlobalNetworkPolicy", Name: "all"})
-	second.policies.Remove(model.Object{Kind: "FelixConfiguration", Name: "default"})
-	second.policies.SetPending(nil)
-	second.see("what the datastore told", func() bool {
-		return second.whole && !second.recalled && second.applies(model.PolicyKubernetes, "prod", "db") == 1 && second.applies(model.PolicyGlobal, "", "all") == 0 &&
-			second.program.Host.EndpointToHost == model.EndpointToHostAccept
+		second := live(t, path)
+		second.policies.SetPending([]string{"namespaces"})
+		second.see("what the first one knew", func() bool { return second.whole && second.recalled && second.updates >= 3 })
+		second.mu.Lock()
+		if !reflect.DeepEqual(second.program.Host, first.program.Host) || !reflect.DeepEqual(second.program.Sets, first.program.Sets) || !reflect.DeepEqual(second.program.Chains, first.program.Chains) {
+			t.Errorf("recalled\n%+v\nwant\n%+v", second.program, first.program)
+		}
+		if have, want := second.program.Endpoints["calidb"], first.program.Endpoints["calidb"]; !have.Equal(&want) {
+			t.Errorf("recalled %+v, want %+v", have, want)
+		}
+		second.mu.Unlock()
+		// The datastore begins to answer: until it has told everything nothing is taken away.
+		second.policies.SetNamespace(model.Namespace{Name: "other"})
+		second.see("a part", func() bool { return second.updates >= 4 })
+		second.see("the policies still", func() bool {
+			return second.applies(model.PolicyKubernetes, "prod", "db") == 1 && second.applies(model.PolicyGlobal, "", "all") == 1 && second.program.Host.EndpointToHost == model.EndpointToHostDrop
+		})
+		second.tell()
+		second.policies.Remove(model.Object{Kind: "GlobalNetworkPolicy", Name: "all"})
+		second.policies.Remove(model.Object{Kind: "FelixConfiguration", Name: "default"})
+		second.policies.SetPending(nil)
+		second.see("what the datastore told", func() bool {
+			return second.whole && !second.recalled && second.applies(model.PolicyKubernetes, "prod", "db") == 1 && second.applies(model.PolicyGlobal, "", "all") == 0 &&
+				second.program.Host.EndpointToHost == model.EndpointToHostAccept
+		})
 	})
 }
 
@@ -176,32 +179,34 @@ func TestPolicyKeeper(t *testing.T) {
 func TestPolicyKeeperOrder(t *testing.T) {
 	for _, earlier := range []bool{false, true} {
 		t.Run(fmt.Sprintf("earlier=%v", earlier), func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "policy.json")
-			if earlier {
-				if err := os.WriteFile(path, []byte("{\"Form\":1,\"Node\":\"n1\"}\n{\"namespace\":{\"Name\":\"old\"}}\n"), 0o600); err != nil {
-					t.Fatal(err)
+			synctest.Test(t, func(t *testing.T) {
+				path := filepath.Join(t.TempDir(), "policy.json")
+				if earlier {
+					if err := os.WriteFile(path, []byte("{\"Form\":1,\"Node\":\"n1\"}\n{\"namespace\":{\"Name\":\"old\"}}\n"), 0o600); err != nil {
+						t.Fatal(err)
+					}
 				}
-			}
-			a := live(t, path)
-			pod := func(name string) {
-				a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: name, UID: name, Labels: map[string]string{"app": "db"}, Addresses: address("10.0.0.1")})
-			}
-			a.policies.SetPending([]string{"networkpolicies"})
-			pod("db")
-			pod("gone")
-			a.see("what is told first", func() bool { return a.updates >= 1 && (!earlier || a.recalled) })
-			a.policies.RemovePod("prod", "gone")
-			a.mu.Lock()
-			before := a.updates
-			a.mu.Unlock()
-			a.policies.SetNamespace(model.Namespace{Name: "prod"})
-			a.see("a part", func() bool { return a.updates > before })
-			a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, db))
-			a.policies.SetPending(nil)
-			a.see("the policy", func() bool { return a.whole && !a.recalled && a.applies(model.PolicyKubernetes, "prod", "db") == 1 })
-			if len(a.open) > 0 {
-				t.Errorf("pods were published before their policy: %v", a.open)
-			}
+				a := live(t, path)
+				pod := func(name string) {
+					a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: name, UID: name, Labels: map[string]string{"app": "db"}, Addresses: address("10.0.0.1")})
+				}
+				a.policies.SetPending([]string{"networkpolicies"})
+				pod("db")
+				pod("gone")
+				a.see("what is told first", func() bool { return a.updates >= 1 && (!earlier || a.recalled) })
+				a.policies.RemovePod("prod", "gone")
+				a.mu.Lock()
+				before := a.updates
+				a.mu.Unlock()
+				a.policies.SetNamespace(model.Namespace{Name: "prod"})
+				a.see("a part", func() bool { return a.updates > before })
+				a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, db))
+				a.policies.SetPending(nil)
+				a.see("the policy", func() bool { return a.whole && !a.recalled && a.applies(model.PolicyKubernetes, "prod", "db") == 1 })
+				if len(a.open) > 0 {
+					t.Errorf("pods were published before their policy: %v", a.open)
+				}
+			})
 		})
 	}
 }
@@ -209,45 +214,49 @@ func TestPolicyKeeperOrder(t *testing.T) {
 // TestPolicyKeeperBehind: while watches were interrupted, the objects of a node's new pods wait for policies that may be new,
 // too; what was known of pods stays, and what is gone goes.
 func TestPolicyKeeperBehind(t *testing.T) {
-	a := live(t, filepath.Join(t.TempDir(), "policy.json"))
-	known := func(name string) func() bool {
-		return func() bool {
-			return slices.ContainsFunc(a.engine.Endpoints(), func(ep policy.Endpoint) bool { return ep.Interface == "cali"+name })
+	synctest.Test(t, func(t *testing.T) {
+		a := live(t, filepath.Join(t.TempDir(), "policy.json"))
+		known := func(name string) func() bool {
+			return func() bool {
+				return slices.ContainsFunc(a.engine.Endpoints(), func(ep policy.Endpoint) bool { return ep.Interface == "cali"+name })
+			}
 		}
-	}
-	pod := func(name string) {
-		a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: name, UID: name, Labels: map[string]string{"app": "db"}, Addresses: address("10.0.0.1")})
-	}
-	a.policies.SetNamespace(model.Namespace{Name: "prod"})
-	a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, strings.Replace(db, "name: db", "name: old", 1)))
-	a.policies.SetPending(nil)
-	a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: "before", UID: "u", Addresses: address("10.0.0.2")})
-	a.see("a pod", known("before"))
-	clear(a.open)
+		pod := func(name string) {
+			a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: name, UID: name, Labels: map[string]string{"app": "db"}, Addresses: address("10.0.0.1")})
+		}
+		a.policies.SetNamespace(model.Namespace{Name: "prod"})
+		a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, strings.Replace(db, "name: db", "name: old", 1)))
+		a.policies.SetPending(nil)
+		a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: "before", UID: "u", Addresses: address("10.0.0.2")})
+		a.see("a pod", known("before"))
+		clear(a.open)
 
-	a.policies.SetBehind(true)
-	pod("db")
-	a.policies.RemovePod("prod", "before")
-	a.see("that a pod is gone", func() bool { return !known("before")() })
-	a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, db))
-	a.policies.SetBehind(false)
-	a.see("the new pod", known("db"))
-	if len(a.open) > 0 {
-		t.Errorf("pods were published before their policy: %v", a.open)
-	}
+		a.policies.SetBehind(true)
+		pod("db")
+		a.policies.RemovePod("prod", "before")
+		a.see("that a pod is gone", func() bool { return !known("before")() })
+		a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, db))
+		a.policies.SetBehind(false)
+		a.see("the new pod", known("db"))
+		if len(a.open) > 0 {
+			t.Errorf("pods were published before their policy: %v", a.open)
+		}
+	})
 }
 
 // TestPolicyKeeperAnswered: a source that tells in time is not disturbed.
 func TestPolicyKeeperAnswered(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "policy.json")
-	if err := os.WriteFile(path, []byte("{\"Form\":1,\"Node\":\"n1\"}\n{\"namespace\":{\"Name\":\"old\"}}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	a := live(t, path)
-	a.tell()
-	a.policies.SetPending(nil)
-	a.see("an update", func() bool { return a.updates == 1 && a.whole && !a.recalled })
-	a.see("a write", func() bool { m, err := LoadPolicy(path, "n1"); return err == nil && m.Len() == 6 })
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "policy.json")
+		if err := os.WriteFile(path, []byte("{\"Form\":1,\"Node\":\"n1\"}\n{\"namespace\":{\"Name\":\"old\"}}\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		a := live(t, path)
+		a.tell()
+		a.policies.SetPending(nil)
+		a.see("an update", func() bool { return a.updates == 1 && a.whole && !a.recalled })
+		a.see("a write", func() bool { m, err := LoadPolicy(path, "n1"); return err == nil && m.Len() == 6 })
+	})
 }
 
 // TestPolicyOfRelease: what release 3af8cfb kept is read, and written again as it was. Its endpoints were those of attached

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	networkingv1 "k8s.io/api/networking/v1"
 
@@ -38,25 +39,27 @@ func TestPolicyKeeperStartsBehind(t *testing.T) {
 // TestPolicyKeeperRecalledBehind checks that cached policy is not replaced while the source is behind, because the
 // source's pods can be newer than its policies (I2).
 func TestPolicyKeeperRecalledBehind(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "policy.json")
-	if err := os.WriteFile(path, []byte("{\"Form\":1,\"Node\":\"n1\"}\n{\"namespace\":{\"Name\":\"old\"}}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	a := live(t, path)
-	a.policies.SetPending([]string{"pods"})
-	a.see("the cached policy", func() bool { return a.recalled })
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "policy.json")
+		if err := os.WriteFile(path, []byte("{\"Form\":1,\"Node\":\"n1\"}\n{\"namespace\":{\"Name\":\"old\"}}\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		a := live(t, path)
+		a.policies.SetPending([]string{"pods"})
+		a.see("the cached policy", func() bool { return a.recalled })
 
-	a.policies.SetBehind(true)
-	a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: "db", UID: "u", Labels: map[string]string{"app": "db"}, Addresses: address("10.0.0.1")})
-	a.policies.SetPending(nil)
-	a.policies.Set(object(t, &v3.GlobalNetworkPolicy{}, `{metadata: {name: hosts}, spec: {selector: has(host)}}`))
-	a.policies.Set(object(t, &v3.HostEndpoint{}, `{metadata: {name: h, labels: {host: ""}}, spec: {node: n1, interfaceName: eth0}}`))
-	a.see("the policy that was set after the pod", func() bool { return a.applies(model.PolicyGlobal, "", "hosts") == 1 })
+		a.policies.SetBehind(true)
+		a.policies.SetPod(&watch.Pod{Namespace: "prod", Name: "db", UID: "u", Labels: map[string]string{"app": "db"}, Addresses: address("10.0.0.1")})
+		a.policies.SetPending(nil)
+		a.policies.Set(object(t, &v3.GlobalNetworkPolicy{}, `{metadata: {name: hosts}, spec: {selector: has(host)}}`))
+		a.policies.Set(object(t, &v3.HostEndpoint{}, `{metadata: {name: h, labels: {host: ""}}, spec: {node: n1, interfaceName: eth0}}`))
+		a.see("the policy that was set after the pod", func() bool { return a.applies(model.PolicyGlobal, "", "hosts") == 1 })
 
-	a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, db))
-	a.policies.SetBehind(false)
-	a.see("the pod with its policy", func() bool { return !a.recalled && a.applies(model.PolicyKubernetes, "prod", "db") == 1 })
-	if len(a.open) > 0 {
-		t.Errorf("pods were published before their policy: %v", a.open)
-	}
+		a.policies.Set(object(t, &networkingv1.NetworkPolicy{}, db))
+		a.policies.SetBehind(false)
+		a.see("the pod with its policy", func() bool { return !a.recalled && a.applies(model.PolicyKubernetes, "prod", "db") == 1 })
+		if len(a.open) > 0 {
+			t.Errorf("pods were published before their policy: %v", a.open)
+		}
+	})
 }
