@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -159,17 +160,19 @@ func TestLostJournal(t *testing.T) {
 
 // TestRun: what Assign leaves for later is done, and the stash filled, without a call.
 func TestRun(t *testing.T) {
-	s := ipamtest.NewStore()
-	b := open(t, "n1", s, snapshot(pool(t, "a", "10.0.0.0/24", 26)), func(c *ipam.Config) { c.Batch = time.Millisecond })
-	run, cancel := context.WithCancel(ctx)
-	done := make(chan error)
-	go func() { done <- b.Run(run) }()
-	addr := b.add(req("c1"))
-	poll.Until(t, "the block is written", func() bool { return handle(t, s, addr[0]) == "net.c1" })
-	cancel()
-	if err := <-done; err != nil {
-		t.Errorf("Run: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := ipamtest.NewStore()
+		b := open(t, "n1", s, snapshot(pool(t, "a", "10.0.0.0/24", 26)), func(c *ipam.Config) { c.Batch = time.Millisecond })
+		run, cancel := context.WithCancel(ctx)
+		done := make(chan error)
+		go func() { done <- b.Run(run) }()
+		addr := b.add(req("c1"))
+		poll.Until(t, "the block is written", func() bool { return handle(t, s, addr[0]) == "net.c1" })
+		cancel()
+		if err := <-done; err != nil {
+			t.Errorf("Run: %v", err)
+		}
+	})
 }
 
 // TestWithoutIPAM: addresses that no pool holds are an endpoint's like any other, but no

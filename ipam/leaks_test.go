@@ -108,3 +108,34 @@ func TestLeakOfAnotherClient(t *testing.T) {
 		}
 	}
 }
+
+// TestLeakGraceStartsAgain checks that the grace period starts again if the pod is found between two checks.
+func TestLeakGraceStartsAgain(t *testing.T) {
+	s := ipamtest.NewStore()
+	snap := snapshot(pool(t, "a", "10.0.0.0/24", 26))
+	known := map[netip.Addr]bool{}
+	b := open(t, "n1", s, snap, func(c *ipam.Config) {
+		c.LeakGrace = func() time.Duration { return 10 * time.Minute }
+		c.Known = func(context.Context, []ipam.Stray) (map[netip.Addr]bool, error) { return known, nil }
+	})
+	addr := b.add(req("pod"))[0]
+	b.flush()
+	b.cfg.JournalDir = filepath.Join(t.TempDir(), "new")
+	b.reopen(snap)
+	for i, check := range []struct{ found, kept bool }{
+		{found: false, kept: true},
+		{found: false, kept: true},
+		{found: true, kept: true},
+		{found: false, kept: true},
+		{found: false, kept: true},
+		{found: false, kept: false},
+	} {
+		known[netip.MustParseAddr(addr)] = check.found
+		b.flush()
+		b.flush() // writes a release
+		if kept := handle(t, s, addr) == "net.pod"; kept != check.kept {
+			t.Fatalf("after %d minutes the address is allocated: %t, want %t", 5*i, kept, check.kept)
+		}
+		b.now.Add(5 * 60)
+	}
+}

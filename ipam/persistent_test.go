@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -244,21 +245,23 @@ func TestPersistentLateWrite(t *testing.T) {
 
 // TestPersistentHandOff shows that a DEL needs no Store, and that the next pod does not wait for Linger.
 func TestPersistentHandOff(t *testing.T) {
-	s, snap := ipamtest.NewStore(), snapshot(pool(t, "a", "10.0.0.0/24", 28))
-	slow := func(c *ipam.Config) { c.Linger, c.Patience = time.Hour, time.Minute }
-	n1, n2 := open(t, "n1", s, snap, slow), open(t, "n2", s, snap, slow)
-	addrs := n1.add(replica("a"))
-	n1.flush()
-	n1.client.Faults(0, 0, true)
-	_, err := n1.Release(ctx, "a", "")
-	n1.ok(err)
-	n1.client.Faults(0, 0, false)
-	done := make(chan error)
-	go func() { done <- n1.Run(t.Context()) }()
-	t.Cleanup(func() { <-done })
-	start := time.Now()
-	n2.gets(replica("b"), addrs)
-	t.Logf("the next pod waited %s", time.Since(start))
+	synctest.Test(t, func(t *testing.T) {
+		s, snap := ipamtest.NewStore(), snapshot(pool(t, "a", "10.0.0.0/24", 28))
+		slow := func(c *ipam.Config) { c.Linger, c.Patience = time.Hour, time.Minute }
+		n1, n2 := open(t, "n1", s, snap, slow), open(t, "n2", s, snap, slow)
+		addrs := n1.add(replica("a"))
+		n1.flush()
+		n1.client.Faults(0, 0, true)
+		_, err := n1.Release(ctx, "a", "")
+		n1.ok(err)
+		n1.client.Faults(0, 0, false)
+		done := make(chan error)
+		go func() { done <- n1.Run(t.Context()) }()
+		t.Cleanup(func() { <-done })
+		start := time.Now()
+		n2.gets(replica("b"), addrs)
+		t.Logf("the next pod waited %s", time.Since(start))
+	})
 }
 
 func TestPersistentFenced(t *testing.T) {
@@ -537,19 +540,21 @@ func TestPersistentRestoredLocalHolder(t *testing.T) {
 
 // TestPersistentWaitPollsBlock counts lists, because each of them reads all blocks during a takeover.
 func TestPersistentWaitPollsBlock(t *testing.T) {
-	a := pool(t, "a", "10.0.0.0/24", 28)
-	n1, n2 := pair(t, a)
-	addrs := n1.add(replica("a"))
-	n2.cfg.Patience = 10 * time.Second
-	n2.reopen(snapshot(a))
-	n2.flush()
-	h := n2.hook()
-	h.onGet = func() {
-		if h.gets == 3 {
-			n1.leave("a")
+	synctest.Test(t, func(t *testing.T) {
+		a := pool(t, "a", "10.0.0.0/24", 28)
+		n1, n2 := pair(t, a)
+		addrs := n1.add(replica("a"))
+		n2.cfg.Patience = 10 * time.Second
+		n2.reopen(snapshot(a))
+		n2.flush()
+		h := n2.hook()
+		h.onGet = func() {
+			if h.gets == 3 {
+				n1.leave("a")
+			}
 		}
-	}
-	if ep, err := n2.Assign(ctx, replica("b")); err != nil || !slices.Equal(strs(ep.Addresses), addrs) || len(h.lists) != 2 {
-		t.Errorf("got %v, %v after %d lists; want %v after 2", ep.Addresses, err, len(h.lists), addrs)
-	}
+		if ep, err := n2.Assign(ctx, replica("b")); err != nil || !slices.Equal(strs(ep.Addresses), addrs) || len(h.lists) != 2 {
+			t.Errorf("got %v, %v after %d lists; want %v after 2", ep.Addresses, err, len(h.lists), addrs)
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -20,52 +21,56 @@ import (
 
 // TestOneWriteForMany: N concurrent ADDs cost about one write, and one fsync.
 func TestOneWriteForMany(t *testing.T) {
-	s := ipamtest.NewStore()
-	var syncs atomic.Int64
-	b := open(t, "n1", s, snapshot(pool(t, "a", "10.0.0.0/16", 24)), func(c *ipam.Config) {
-		c.SyncFile = func(f *os.File) error { syncs.Add(1); time.Sleep(2 * time.Millisecond); return nil }
-	})
-	b.flush()
-	b.client.Faults(0, 20*time.Millisecond, false)
-	before := syncs.Load()
-	var wg sync.WaitGroup
-	for i := range 100 {
-		wg.Go(func() {
-			if _, err := b.Assign(ctx, req(fmt.Sprint(i))); err != nil {
-				t.Error(err)
-			}
+	synctest.Test(t, func(t *testing.T) {
+		s := ipamtest.NewStore()
+		var syncs atomic.Int64
+		b := open(t, "n1", s, snapshot(pool(t, "a", "10.0.0.0/16", 24)), func(c *ipam.Config) {
+			c.SyncFile = func(f *os.File) error { syncs.Add(1); time.Sleep(2 * time.Millisecond); return nil }
 		})
-	}
-	wg.Wait()
-	if n := s.Writes(); n > 10 {
-		t.Errorf("100 ADDs at once cost %d writes, want 10 at most", n)
-	}
-	if n := syncs.Load() - before; n > 50 {
-		t.Errorf("100 ADDs at once cost %d fsyncs, want 50 at most", n)
-	}
+		b.flush()
+		b.client.Faults(0, 20*time.Millisecond, false)
+		before := syncs.Load()
+		var wg sync.WaitGroup
+		for i := range 100 {
+			wg.Go(func() {
+				if _, err := b.Assign(ctx, req(fmt.Sprint(i))); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		if n := s.Writes(); n > 10 {
+			t.Errorf("100 ADDs at once cost %d writes, want 10 at most", n)
+		}
+		if n := syncs.Load() - before; n > 50 {
+			t.Errorf("100 ADDs at once cost %d fsyncs, want 50 at most", n)
+		}
+	})
 }
 
 // TestWritesLinger: what is not urgent waits for more, also where nobody speaks of tunnels.
 func TestWritesLinger(t *testing.T) {
-	s := ipamtest.NewStore()
-	snap := snapshot(pool(t, "a", "10.0.0.0/16", 24))
-	b := open(t, "n1", s, snap, func(c *ipam.Config) { c.Batch, c.Linger = time.Millisecond, time.Hour })
-	b.add(req("first"))
-	b.Set(snap)
-	b.flush()
-	before := s.Writes()
-	run, cancel := context.WithCancel(ctx)
-	done := make(chan error)
-	go func() { done <- b.Run(run) }()
-	b.add(req("second"))
-	<-time.After(100 * time.Millisecond) // a hundred times Batch
-	cancel()
-	if err := <-done; err != nil {
-		t.Errorf("Run: %v", err)
-	}
-	if n := s.Writes() - before; n > 0 {
-		t.Errorf("an address out of a full stash was written %d times before its time", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := ipamtest.NewStore()
+		snap := snapshot(pool(t, "a", "10.0.0.0/16", 24))
+		b := open(t, "n1", s, snap, func(c *ipam.Config) { c.Batch, c.Linger = time.Millisecond, time.Hour })
+		b.add(req("first"))
+		b.Set(snap)
+		b.flush()
+		before := s.Writes()
+		run, cancel := context.WithCancel(ctx)
+		done := make(chan error)
+		go func() { done <- b.Run(run) }()
+		b.add(req("second"))
+		time.Sleep(100 * time.Millisecond) // a hundred times Batch
+		cancel()
+		if err := <-done; err != nil {
+			t.Errorf("Run: %v", err)
+		}
+		if n := s.Writes() - before; n > 0 {
+			t.Errorf("an address out of a full stash was written %d times before its time", n)
+		}
+	})
 }
 
 // TestStoreAway: the stash serves ADDs, also across a restart, and DELs are kept (I4).

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -124,30 +125,32 @@ func TestTunnelInABlockOfAnotherSize(t *testing.T) {
 // TestTunnelSearchGivesWay: an ADD that needs the Store does not wait for the search for a
 // tunnel's address.
 func TestTunnelSearchGivesWay(t *testing.T) {
-	s := &slowList{Store: ipamtest.NewStore(), begun: make(chan struct{}, 1), ended: make(chan error, 1)}
-	snap := snapshot(pool(t, "a", "10.0.0.0/30", 30, vxlan(model.EncapAlways)), pool(t, "b", "10.1.0.0/24", 26, func(p *model.Pool) { p.Manual = true }))
-	n2 := open(t, "n2", s.Store, snap)
-	for i := range 4 {
-		n2.add(req(fmt.Sprint(i)))
-	}
-	n2.flush()
-	b := open(t, "n1", s, snap, func(c *ipam.Config) { c.Batch = time.Millisecond })
-	b.flush()
-	run, cancel := context.WithCancel(ctx)
-	done := make(chan error)
-	go func() { done <- b.Run(run) }()
-	b.SetTunnels(justVXLAN)
-	<-s.begun
-	r := req("c")
-	r.IPv4Pools = []string{"b"}
-	b.add(r)
-	if err := <-s.ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("the search ended with %v, want it to give way to the ADD", err)
-	}
-	cancel()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowList{Store: ipamtest.NewStore(), begun: make(chan struct{}, 1), ended: make(chan error, 1)}
+		snap := snapshot(pool(t, "a", "10.0.0.0/30", 30, vxlan(model.EncapAlways)), pool(t, "b", "10.1.0.0/24", 26, func(p *model.Pool) { p.Manual = true }))
+		n2 := open(t, "n2", s.Store, snap)
+		for i := range 4 {
+			n2.add(req(fmt.Sprint(i)))
+		}
+		n2.flush()
+		b := open(t, "n1", s, snap, func(c *ipam.Config) { c.Batch = time.Millisecond })
+		b.flush()
+		run, cancel := context.WithCancel(ctx)
+		done := make(chan error)
+		go func() { done <- b.Run(run) }()
+		b.SetTunnels(justVXLAN)
+		<-s.begun
+		r := req("c")
+		r.IPv4Pools = []string{"b"}
+		b.add(r)
+		if err := <-s.ended; !errors.Is(err, context.Canceled) {
+			t.Errorf("the search ended with %v, want it to give way to the ADD", err)
+		}
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // slowList is a Store whose list of all blocks never ends.

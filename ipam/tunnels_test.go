@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -197,31 +198,33 @@ func TestTunnelsAreCalicosAndStay(t *testing.T) {
 // TestTunnelBeforeTheWish: what the journal has is told at once, with the Store away, and
 // nothing is given back before anybody said what is wanted.
 func TestTunnelBeforeTheWish(t *testing.T) {
-	s := ipamtest.NewStore()
-	snap := snapshot(pool(t, "a", "10.0.0.0/24", 26, vxlan(model.EncapAlways)))
-	e := &ear{}
-	b := open(t, "n1", s, snap, e.listen, func(c *ipam.Config) { c.Batch = time.Millisecond })
-	b.SetTunnels(justVXLAN)
-	b.flush()
-	addr := e.last(t, model.TunnelVXLAN4)
-	b.reopen(nil)
-	b.client.Faults(0, 0, true)
-	told := e.times()
-	run, cancel := context.WithCancel(ctx)
-	done := make(chan error)
-	go func() { done <- b.Run(run) }()
-	poll.Until(t, "the address of the journal is told", func() bool { return e.times() > told })
-	cancel()
-	<-done
-	b.client.Faults(0, 0, false)
-	b.Set(snap)
-	b.flush()
-	if got := e.last(t, model.TunnelVXLAN4); got != addr || handle(t, s, addr) != "vxlan-tunnel-addr-n1" {
-		t.Errorf("told %q, and %s has the handle %q", got, addr, handle(t, s, addr))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := ipamtest.NewStore()
+		snap := snapshot(pool(t, "a", "10.0.0.0/24", 26, vxlan(model.EncapAlways)))
+		e := &ear{}
+		b := open(t, "n1", s, snap, e.listen, func(c *ipam.Config) { c.Batch = time.Millisecond })
+		b.SetTunnels(justVXLAN)
+		b.flush()
+		addr := e.last(t, model.TunnelVXLAN4)
+		b.reopen(nil)
+		b.client.Faults(0, 0, true)
+		told := e.times()
+		run, cancel := context.WithCancel(ctx)
+		done := make(chan error)
+		go func() { done <- b.Run(run) }()
+		poll.Until(t, "the address of the journal is told", func() bool { return e.times() > told })
+		cancel()
+		<-done
+		b.client.Faults(0, 0, false)
+		b.Set(snap)
+		b.flush()
+		if got := e.last(t, model.TunnelVXLAN4); got != addr || handle(t, s, addr) != "vxlan-tunnel-addr-n1" {
+			t.Errorf("told %q, and %s has the handle %q", got, addr, handle(t, s, addr))
+		}
+	})
 }
 
-var poll = sandbox.Wait{Timeout: 5 * time.Second}
+var poll = sandbox.Wait{}
 
 // TestTunnelOfALostJournal: the block tells whose the address is. It does not matter whether
 // the disk was lost or the machine is another one of the same name.

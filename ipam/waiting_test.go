@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -80,161 +81,171 @@ func TestSmallPoolServesAllNodes(t *testing.T) {
 		"an empty block, strictAffinity": {"10.0.0.0/29", 29, 1, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := ipamtest.NewStore()
-			snap := withNodes(snapshot(pool(t, "a", c.cidr, c.block)), "n3")
-			snap.IPAM.StrictAffinity = c.strict
-			for i := range c.owners {
-				b := open(t, fmt.Sprint("n", i+1), s, snap, waitForRelease)
-				b.add(req(fmt.Sprint("first", i)))
-				b.flush() // fills the stash
-				if c.strict {
-					if _, err := b.Release(ctx, fmt.Sprint("first", i), ""); err != nil {
-						t.Fatal(err)
+			synctest.Test(t, func(t *testing.T) {
+				s := ipamtest.NewStore()
+				snap := withNodes(snapshot(pool(t, "a", c.cidr, c.block)), "n3")
+				snap.IPAM.StrictAffinity = c.strict
+				for i := range c.owners {
+					b := open(t, fmt.Sprint("n", i+1), s, snap, waitForRelease)
+					b.add(req(fmt.Sprint("first", i)))
+					b.flush() // fills the stash
+					if c.strict {
+						if _, err := b.Release(ctx, fmt.Sprint("first", i), ""); err != nil {
+							t.Fatal(err)
+						}
+						b.flush()
 					}
-					b.flush()
+					run(t, s, snap, b)
 				}
-				run(t, s, snap, b)
-			}
-			late := open(t, "n3", s, snap, waitForRelease)
-			run(t, s, snap, late)
-			late.add(req("late"))
+				late := open(t, "n3", s, snap, waitForRelease)
+				run(t, s, snap, late)
+				late.add(req("late"))
+			})
 		})
 	}
 }
 
 // TestAddressInAnotherStash checks that a pod gets the address that it requests even if another node has stashed it.
 func TestAddressInAnotherStash(t *testing.T) {
-	s := ipamtest.NewStore()
-	snap := snapshot(pool(t, "a", "10.0.0.0/24", 26))
-	n1, n2 := open(t, "n1", s, snap, waitForRelease), open(t, "n2", s, snap, waitForRelease)
-	n1.add(req("first"))
-	n1.flush()
-	r := req("named")
-	for _, b := range blocks(t, s) {
-		for i, slot := range b.Slots {
-			if slot.Handle == ipam.StashPrefix+"n1" {
-				r.Addresses = []netip.Addr{b.Addr(i)}
+	synctest.Test(t, func(t *testing.T) {
+		s := ipamtest.NewStore()
+		snap := snapshot(pool(t, "a", "10.0.0.0/24", 26))
+		n1, n2 := open(t, "n1", s, snap, waitForRelease), open(t, "n2", s, snap, waitForRelease)
+		n1.add(req("first"))
+		n1.flush()
+		r := req("named")
+		for _, b := range blocks(t, s) {
+			for i, slot := range b.Slots {
+				if slot.Handle == ipam.StashPrefix+"n1" {
+					r.Addresses = []netip.Addr{b.Addr(i)}
+				}
 			}
 		}
-	}
-	run(t, s, snap, n1, n2)
-	if got := n2.add(r); got[0] != r.Addresses[0].String() {
-		t.Errorf("%v, want %v", got, r.Addresses)
-	}
+		run(t, s, snap, n1, n2)
+		if got := n2.add(r); got[0] != r.Addresses[0].String() {
+			t.Errorf("%v, want %v", got, r.Addresses)
+		}
+	})
 }
 
 // TestManyWait checks that many nodes waiting for the same full pool cause at most one write per block. The owners
 // never react to the mark, like agents of older releases.
 func TestManyWait(t *testing.T) {
-	s := ipamtest.NewStore()
-	var names []string
-	for i := range 30 {
-		names = append(names, fmt.Sprintf("w%02d", i))
-	}
-	snap := withNodes(snapshot(pool(t, "a", "10.0.0.0/27", 29)), names...)
-	for _, n := range []string{"n1", "n2"} {
-		b := open(t, n, s, snap)
-		b.add(req("of-" + n))
-		b.flush()
-	}
-	free := 0
-	for _, b := range blocks(t, s) {
-		free += b.Free()
-	}
-	if free > 0 {
-		t.Fatalf("%d addresses are free, so no node will wait", free)
-	}
-	others := *snap
-	others.IPAM.AutoAllocateBlocks = false // unclaimed blocks exist, but these nodes may not claim them
-	var waiting []*box
-	for _, n := range names {
-		waiting = append(waiting, open(t, n, s, &others))
-	}
-	before := s.Writes()
-	var wg sync.WaitGroup
-	for _, b := range waiting {
-		wg.Go(func() {
-			if _, err := b.Assign(ctx, req("x")); !errors.Is(err, ipam.ErrExhausted) || !strings.Contains(err.Error(), "pool a") {
-				t.Errorf("%s: %v", b.cfg.Node, err)
-			}
-		})
-	}
-	wg.Wait()
-	if n := s.Writes() - before; n > 2 {
-		t.Errorf("%d nodes that wait for two blocks cost %d writes, want 2 at most", len(waiting), n)
-	}
-	// The marks are removed when the waits expire.
-	for _, b := range waiting {
-		b.now.Add(600)
-		b.flush()
-	}
-	for cidr, b := range blocks(t, s) {
-		if len(b.Waiting) > 0 {
-			t.Errorf("block %s: marks %v are left", cidr, b.Waiting)
+	synctest.Test(t, func(t *testing.T) {
+		s := ipamtest.NewStore()
+		var names []string
+		for i := range 30 {
+			names = append(names, fmt.Sprintf("w%02d", i))
 		}
-	}
+		snap := withNodes(snapshot(pool(t, "a", "10.0.0.0/27", 29)), names...)
+		for _, n := range []string{"n1", "n2"} {
+			b := open(t, n, s, snap)
+			b.add(req("of-" + n))
+			b.flush()
+		}
+		free := 0
+		for _, b := range blocks(t, s) {
+			free += b.Free()
+		}
+		if free > 0 {
+			t.Fatalf("%d addresses are free, so no node will wait", free)
+		}
+		others := *snap
+		others.IPAM.AutoAllocateBlocks = false // unclaimed blocks exist, but these nodes may not claim them
+		var waiting []*box
+		for _, n := range names {
+			waiting = append(waiting, open(t, n, s, &others))
+		}
+		before := s.Writes()
+		var wg sync.WaitGroup
+		for _, b := range waiting {
+			wg.Go(func() {
+				if _, err := b.Assign(ctx, req("x")); !errors.Is(err, ipam.ErrExhausted) || !strings.Contains(err.Error(), "pool a") {
+					t.Errorf("%s: %v", b.cfg.Node, err)
+				}
+			})
+		}
+		wg.Wait()
+		if n := s.Writes() - before; n > 2 {
+			t.Errorf("%d nodes that wait for two blocks cost %d writes, want 2 at most", len(waiting), n)
+		}
+		// The marks are removed when the waits expire.
+		for _, b := range waiting {
+			b.now.Add(600)
+			b.flush()
+		}
+		for cidr, b := range blocks(t, s) {
+			if len(b.Waiting) > 0 {
+				t.Errorf("block %s: marks %v are left", cidr, b.Waiting)
+			}
+		}
+	})
 }
 
 // TestMarkOfDeletedNode checks that a deleted node's mark does not prevent another node from requesting addresses.
 func TestMarkOfDeletedNode(t *testing.T) {
-	s := ipamtest.NewStore()
-	snap := withNodes(snapshot(pool(t, "a", "10.0.0.0/28", 29)), "n3", "n4")
-	snap.IPAM.MaxBlocksPerHost = 1 // the pool never fills, so a stash is released only on request
-	n1 := open(t, "n1", s, snap, waitForRelease)
-	n1.add(req("first"))
-	n1.flush()
-	n3 := open(t, "n3", s, snap)
-	for i := range 8 {
-		n3.add(req(fmt.Sprint("fills", i)))
-	}
-	n3.flush()
-	if _, err := n3.Assign(ctx, req("waits")); !errors.Is(err, ipam.ErrExhausted) {
-		t.Fatal(err)
-	}
-	marked := 0
-	for _, b := range blocks(t, s) {
-		marked += len(b.Waiting)
-	}
-	if marked != 1 {
-		t.Fatalf("%d marks, want 1", marked)
-	}
-	// n3 is deleted and its mark remains. n4 must get its address from n1's stash.
-	without := *snap
-	without.Nodes = slices.DeleteFunc(slices.Clone(snap.Nodes), func(n model.Node) bool { return n.Name == "n3" })
-	run(t, s, &without, n1)
-	n4 := open(t, "n4", s, &without, waitForRelease)
-	run(t, s, &without, n4)
-	n4.add(req("late"))
+	synctest.Test(t, func(t *testing.T) {
+		s := ipamtest.NewStore()
+		snap := withNodes(snapshot(pool(t, "a", "10.0.0.0/28", 29)), "n3", "n4")
+		snap.IPAM.MaxBlocksPerHost = 1 // the pool never fills, so a stash is released only on request
+		n1 := open(t, "n1", s, snap, waitForRelease)
+		n1.add(req("first"))
+		n1.flush()
+		n3 := open(t, "n3", s, snap)
+		for i := range 8 {
+			n3.add(req(fmt.Sprint("fills", i)))
+		}
+		n3.flush()
+		if _, err := n3.Assign(ctx, req("waits")); !errors.Is(err, ipam.ErrExhausted) {
+			t.Fatal(err)
+		}
+		marked := 0
+		for _, b := range blocks(t, s) {
+			marked += len(b.Waiting)
+		}
+		if marked != 1 {
+			t.Fatalf("%d marks, want 1", marked)
+		}
+		// n3 is deleted and its mark remains. n4 must get its address from n1's stash.
+		without := *snap
+		without.Nodes = slices.DeleteFunc(slices.Clone(snap.Nodes), func(n model.Node) bool { return n.Name == "n3" })
+		run(t, s, &without, n1)
+		n4 := open(t, "n4", s, &without, waitForRelease)
+		run(t, s, &without, n4)
+		n4.add(req("late"))
+	})
 }
 
 // TestLendingIsSteady checks that a node does not refill its stash for a while after releasing it, so that the next
 // pods on other nodes need not wait again.
 func TestLendingIsSteady(t *testing.T) {
-	s := ipamtest.NewStore()
-	snap := withNodes(snapshot(pool(t, "a", "10.0.0.0/27", 29)), "n3")
-	snap.IPAM.MaxBlocksPerHost = 1
-	n1, n2 := open(t, "n1", s, snap, waitForRelease), open(t, "n2", s, snap, waitForRelease)
-	n1.add(req("first"))
-	n1.flush()
-	for i := range 8 {
-		n2.add(req(fmt.Sprint("fills", i)))
-	}
-	n2.flush()
-	run(t, s, snap, n1, n2)
-	n2.add(req("asks"))
-	n1.flush()
-	n2.flush()
-	if n := countStashed(t, s); n > 0 {
-		t.Errorf("%d addresses were stashed again", n)
-	}
-	// The stash is refilled later, once the watch shows no waiter.
-	sandbox.Until(t, "n1 refills its stash", func() bool {
-		if countStashed(t, s) > 0 {
-			return true
-		}
-		n1.now.Add(600)
+	synctest.Test(t, func(t *testing.T) {
+		s := ipamtest.NewStore()
+		snap := withNodes(snapshot(pool(t, "a", "10.0.0.0/27", 29)), "n3")
+		snap.IPAM.MaxBlocksPerHost = 1
+		n1, n2 := open(t, "n1", s, snap, waitForRelease), open(t, "n2", s, snap, waitForRelease)
+		n1.add(req("first"))
 		n1.flush()
-		return false
+		for i := range 8 {
+			n2.add(req(fmt.Sprint("fills", i)))
+		}
+		n2.flush()
+		run(t, s, snap, n1, n2)
+		n2.add(req("asks"))
+		n1.flush()
+		n2.flush()
+		if n := countStashed(t, s); n > 0 {
+			t.Errorf("%d addresses were stashed again", n)
+		}
+		// The stash is refilled later, once the watch shows no waiter.
+		sandbox.Until(t, "n1 refills its stash", func() bool {
+			if countStashed(t, s) > 0 {
+				return true
+			}
+			n1.now.Add(600)
+			n1.flush()
+			return false
+		})
 	})
 }
 

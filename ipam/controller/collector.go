@@ -48,6 +48,7 @@ type collector struct {
 	*controller.Worker
 	t       *term
 	limiter flowcontrol.RateLimiter
+	event   controller.EventFunc
 
 	mu sync.Mutex
 	// vacancies has the vacant addresses of the cached blocks. The state is empty until the first check.
@@ -55,7 +56,7 @@ type collector struct {
 }
 
 func newCollector(t *term) *collector {
-	c := &collector{t: t, limiter: flowcontrol.NewTokenBucketRateLimiter(checksPerSecond, checksPerSecond), vacancies: map[netip.Addr]vacancy{}}
+	c := &collector{t: t, event: t.Event, limiter: flowcontrol.NewTokenBucketRateLimiter(checksPerSecond, checksPerSecond), vacancies: map[netip.Addr]vacancy{}}
 	c.Worker = controller.NewWorker("persistent addresses", t.Log, c.reconcile)
 	return c
 }
@@ -111,7 +112,7 @@ func (c *collector) reconcile(ctx context.Context, handle string) (time.Duration
 		age, entered := c.observe(addr, state)
 		if state == vacantUnknown && entered {
 			c.t.Log.Warn("keeping a persistent address whose owner cannot be checked", "address", addr, "owner", workload.String(), "error", cause)
-			c.t.Event(blockReference(s.obj), corev1.EventTypeWarning, "AddressOwnerUnknown", "Keep", fmt.Sprintf("%s stays with %s: %v", addr, workload, cause))
+			c.event(blockReference(s.obj), corev1.EventTypeWarning, "AddressOwnerUnknown", "Keep", fmt.Sprintf("%s stays with %s: %v", addr, workload, cause))
 		}
 		if state == vacantExpiring && age >= grace {
 			if err := c.release(ctx, s, workload); err != nil {
@@ -180,7 +181,7 @@ func (c *collector) release(ctx context.Context, s vacantSlot, w ipam.Workload) 
 	addr := next.Addr(s.index)
 	c.t.counts.persistentFreed.Inc()
 	c.t.Log.Info("released a persistent address", "address", addr, "owner", w.String())
-	c.t.Event(blockReference(s.obj), corev1.EventTypeNormal, "AddressReleased", "Release", fmt.Sprintf("%s no longer belongs to %s", addr, w))
+	c.event(blockReference(s.obj), corev1.EventTypeNormal, "AddressReleased", "Release", fmt.Sprintf("%s no longer belongs to %s", addr, w))
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-net/causeway/ipam"
 	"github.com/causeway-net/causeway/ipam/kube"
 	"github.com/causeway-net/causeway/ipam/manifest"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var t0 = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
@@ -128,10 +129,10 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// TestSweepWalk sweeps random blocks. Addresses of other nodes and addresses in use must stay allocated. All other
+// TestSweepRandomBlocks sweeps random blocks. Addresses of other nodes and addresses in use must stay allocated. All other
 // addresses of the deleted node must be freed.
-func TestSweepWalk(t *testing.T) {
-	seed := rand.Uint64()
+func TestSweepRandomBlocks(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	pick := func(s ...string) string { return s[rng.IntN(len(s))] }

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-net/causeway/internal/serviceaddr"
 	"github.com/causeway-net/causeway/ipam"
 	"github.com/causeway-net/causeway/ipam/manifest"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func testService(families string, annotations ...string) *corev1.Service {
@@ -314,10 +315,10 @@ func TestWidenedPool(t *testing.T) {
 	}
 }
 
-// TestChooseWalk allocates and frees random addresses and compares choose with a simple model. Allocation must
+// TestChooseRandomWalk allocates and frees random addresses and compares choose with a simple model. Allocation must
 // succeed exactly when an address is free, and never return an allocated address.
-func TestChooseWalk(t *testing.T) {
-	seed := rand.Uint64()
+func TestChooseRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	v := newView([]*v3.IPPool{lbPool("p", "10.0.0.0/27", 29)}, nil,

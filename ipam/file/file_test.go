@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -232,14 +233,16 @@ func TestLeftoversAndBadFiles(t *testing.T) {
 }
 
 func TestLockTimesOut(t *testing.T) {
-	dir := t.TempDir()
-	s, other := open(t, dir), open(t, dir)
-	short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
-	defer cancel()
-	err := other.locked(ctx, func() error { return s.Create(short, block("10.0.0.0/26")) })
-	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("Create while another holds the lock: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		s, other := open(t, dir), open(t, dir)
+		short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
+		defer cancel()
+		err := other.locked(ctx, func() error { return s.Create(short, block("10.0.0.0/26")) })
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Create while another holds the lock: %v", err)
+		}
+	})
 }
 
 func BenchmarkEncode(b *testing.B) {
@@ -283,37 +286,39 @@ func BenchmarkUpdate(b *testing.B) {
 // TestFolderReplaced: a folder that is mounted over the one that was there has a lock of its
 // own, and that is the one that keeps others away.
 func TestFolderReplaced(t *testing.T) {
-	dir := t.TempDir()
-	early := open(t, dir)
-	if err := os.Rename(filepath.Join(dir, "ipam"), filepath.Join(dir, "under")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := ipam.Collect(early.List(ctx, ipam.Query{})); err == nil {
-		t.Error("a folder that is away was read")
-	}
-	other := open(t, dir)
-	if err := other.locked(ctx, func() error {
-		soon, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
-		defer cancel()
-		if err := early.Create(soon, block("10.0.0.0/26")); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("a change while another process holds the folder's lock: %v", err)
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		early := open(t, dir)
+		if err := os.Rename(filepath.Join(dir, "ipam"), filepath.Join(dir, "under")); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if err := early.Create(ctx, block("10.0.0.0/26")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := other.Get(ctx, netip.MustParsePrefix("10.0.0.0/26")); err != nil {
-		t.Errorf("the block did not come to the folder that is there now: %v", err)
-	}
-	if err := early.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := ipam.Collect(early.List(ctx, ipam.Query{})); !errors.Is(err, os.ErrClosed) {
-		t.Errorf("after Close: %v", err)
-	}
+		if _, err := ipam.Collect(early.List(ctx, ipam.Query{})); err == nil {
+			t.Error("a folder that is away was read")
+		}
+		other := open(t, dir)
+		if err := other.locked(ctx, func() error {
+			soon, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+			defer cancel()
+			if err := early.Create(soon, block("10.0.0.0/26")); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("a change while another process holds the folder's lock: %v", err)
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if err := early.Create(ctx, block("10.0.0.0/26")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := other.Get(ctx, netip.MustParsePrefix("10.0.0.0/26")); err != nil {
+			t.Errorf("the block did not come to the folder that is there now: %v", err)
+		}
+		if err := early.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := ipam.Collect(early.List(ctx, ipam.Query{})); !errors.Is(err, os.ErrClosed) {
+			t.Errorf("after Close: %v", err)
+		}
+	})
 }
 
 // TestNotMounted: several nodes that all see an empty mount point each have one of their own.

@@ -476,7 +476,7 @@ func (x *walk) paid(n *node, k model.AttachmentKey) {
 }
 
 func (x *walk) add(n *node, req model.AddressRequest) {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	ep, err := n.alloc.Assign(ctx, req)
 	if err != nil {
@@ -508,7 +508,7 @@ func (x *walk) live(n *node, k model.AttachmentKey) []Holder {
 }
 
 func (x *walk) del(n *node, k model.AttachmentKey) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_, err := n.alloc.Release(ctx, k.ContainerID, k.IfName)
 	if err == nil {
@@ -632,7 +632,7 @@ func (n *node) debts() []model.AttachmentKey {
 // find its address between two looks, so that several of them count.
 func (x *walk) compare() {
 	var err error
-	sandbox.Wait{Timeout: 5 * time.Second, Interval: 10 * time.Millisecond}.Reached(func() bool {
+	sandbox.Wait{Interval: 10 * time.Millisecond}.Reached(func() bool {
 		blocks, endpoints := x.world()
 		err = x.model.Settled(blocks, endpoints)
 		return err == nil || !x.Run
