@@ -66,10 +66,11 @@ type Conflist struct {
 	// BinDir is the runtime's plugin directory, which is only read: see Collapse. Optional; set it before Run.
 	BinDir string
 
-	dir     string
-	content []byte
-	ready   func() error
-	log     *slog.Logger
+	dir        string
+	content    []byte
+	ready      func() error
+	newWatcher func() (*fsnotify.Watcher, error)
+	log        *slog.Logger
 
 	last *conflist // the file as it was last seen intact; nil before that
 
@@ -82,7 +83,7 @@ type Conflist struct {
 // nil, and stays from then on: a runtime whose configuration goes away takes its node out
 // of service, and while the agent is away for an upgrade there is no need to.
 func NewConflist(dir, socket string, ready func() error, log *slog.Logger) *Conflist {
-	return &Conflist{dir: dir, content: Content(socket), ready: ready, log: log.With("task", "conflist")}
+	return &Conflist{dir: dir, content: Content(socket), ready: ready, newWatcher: fsnotify.NewWatcher, log: log.With("task", "conflist")}
 }
 
 func (c *Conflist) String() string { return "conflist" }
@@ -151,7 +152,7 @@ func (c *Conflist) keep(ctx context.Context, first bool) (time.Duration, error) 
 	}
 	var events <-chan fsnotify.Event
 	wait := lookBlind
-	if notify, err := fsnotify.NewWatcher(); err == nil {
+	if notify, err := c.newWatcher(); err == nil {
 		defer notify.Close()
 		if notify.Add(c.dir) == nil {
 			events, wait = notify.Events, look

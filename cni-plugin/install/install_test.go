@@ -9,10 +9,13 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/containernetworking/cni/libcni"
+	"github.com/fsnotify/fsnotify"
 
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -101,10 +104,7 @@ func TestPlace(t *testing.T) {
 		t.Error("others' programs were not kept")
 	}
 	// One of the same version and other bytes stays.
-	os.Remove(filepath.Join(bin, "portmap"))
-	if out, err := exec.Command("go", "build", "-o", bin+"/", "-ldflags=-s", "github.com/containernetworking/plugins/plugins/meta/portmap").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	put(t, bin, "portmap", get(t, source, "portmap")+"\n")
 	place("", "portmap: kept: version ")
 
 	done, err := Remove(source, bin)
@@ -165,7 +165,17 @@ func TestContent(t *testing.T) {
 	}
 }
 
+// withoutInotify makes a Conflist poll. In a synctest bubble, a watcher's read would keep the clock from advancing.
+func withoutInotify() (*fsnotify.Watcher, error) { return nil, syscall.EMFILE }
+
 func TestConflist(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { testConflist(t, withoutInotify) })
+}
+
+// TestConflist_Timing checks that inotify reports each change before the next periodic check.
+func TestConflist_Timing(t *testing.T) { testConflist(t, fsnotify.NewWatcher) }
+
+func testConflist(t *testing.T, newWatcher func() (*fsnotify.Watcher, error)) {
 	dir := filepath.Join(t.TempDir(), "net.d")
 	var ready atomic.Bool
 	asked := make(chan struct{}, 1000)
@@ -179,12 +189,13 @@ func TestConflist(t *testing.T) {
 		}
 		return os.ErrProcessDone
 	}, slog.New(slog.DiscardHandler))
+	c.newWatcher = newWatcher
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- c.Run(ctx) }()
 	eventually := func(what string, holds func() bool) {
 		t.Helper()
-		sandbox.Wait{Timeout: 10 * time.Second, Interval: 5 * time.Millisecond}.Until(t, what, holds)
+		sandbox.Wait{Timeout: look / 3, Interval: 5 * time.Millisecond}.Until(t, what, holds)
 	}
 	right := func() bool {
 		b, err := os.ReadFile(filepath.Join(dir, File))

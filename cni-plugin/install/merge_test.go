@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/containernetworking/cni/libcni"
@@ -110,32 +111,34 @@ func TestConcurrentEditIsNotLost(t *testing.T) {
 }
 
 func TestMeshInstaller(t *testing.T) {
-	dir := t.TempDir()
-	path := filepath.Join(dir, File)
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error)
-	go func() {
-		done <- NewConflist(dir, "", func() error { return nil }, slog.New(slog.DiscardHandler)).Run(ctx)
-	}()
-	defer func() { cancel(); must(t, <-done) }()
-	await := func(what, want string) {
-		t.Helper()
-		sandbox.Wait{Timeout: 10 * time.Second, Interval: 5 * time.Millisecond}.Until(t, what, func() bool { return chain(path) == want })
-	}
-	const alone, meshed = "1.1.0 causeway-cni portmap bandwidth", "1.0.0 causeway-cni portmap bandwidth linkerd-cni"
-	await("the file is written", alone)
-	edit(t, dir, File, "+linkerd-cni")
-	await("the entry stays", meshed)
-	must(t, os.Remove(path))
-	await("a removed file returns with the entry", meshed)
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		path := filepath.Join(dir, File)
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error)
+		c := NewConflist(dir, "", func() error { return nil }, slog.New(slog.DiscardHandler))
+		c.newWatcher = withoutInotify
+		go func() { done <- c.Run(ctx) }()
+		defer func() { cancel(); must(t, <-done) }()
+		await := func(what, want string) {
+			t.Helper()
+			sandbox.Wait{Interval: 5 * time.Millisecond}.Until(t, what, func() bool { return chain(path) == want })
+		}
+		const alone, meshed = "1.1.0 causeway-cni portmap bandwidth", "1.0.0 causeway-cni portmap bandwidth linkerd-cni"
+		await("the file is written", alone)
+		edit(t, dir, File, "+linkerd-cni")
+		await("the entry stays", meshed)
+		must(t, os.Remove(path))
+		await("a removed file returns with the entry", meshed)
 
-	// Linkerd's cleanup writes in place, so the file is empty for a moment.
-	cleaned := edited(t, get(t, dir, File), "-linkerd-cni")
-	f, err := os.Create(path)
-	must(t, err)
-	defer f.Close()
-	time.Sleep(rest + settleMissing) // the agent sees the empty file
-	_, err = f.WriteString(cleaned)
-	must(t, err)
-	await("the entry stays removed", alone)
+		// Linkerd's cleanup writes in place, so the file is empty for a moment.
+		cleaned := edited(t, get(t, dir, File), "-linkerd-cni")
+		f, err := os.Create(path)
+		must(t, err)
+		defer f.Close()
+		time.Sleep(rest + settleMissing) // the agent sees the empty file
+		_, err = f.WriteString(cleaned)
+		must(t, err)
+		await("the entry stays removed", alone)
+	})
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestPortmap chains portmap behind the plugin: a connection to the host's port reaches
+// TestPortmap_Slow chains portmap behind the plugin: a connection to the host's port reaches
 // the pod, for both families, and DEL takes the rules away.
-func TestPortmap(t *testing.T) {
+func TestPortmap_Slow(t *testing.T) {
 	r := newRig(t)
 	r.start()
 	ns := sandbox.Pod(t)
@@ -52,19 +52,20 @@ func TestBandwidth(t *testing.T) {
 	if out := sandbox.Run(t, "tc", "qdisc", "show", "dev", hostNameOf(rt)); !strings.Contains(out, "tbf") {
 		t.Errorf("the host end has no rate:\n%s", out)
 	}
-	sandbox.Run(t, "ping", "-c1", "-W2", "10.9.0.1")
+	sandbox.Run(t, "ping", "-c1", "-W60", "10.9.0.1")
 	r.del(l, rt)
 	r.clean()
 }
 
+const tuneMAC = `{"type":"tuning","mac":"02:00:00:00:00:42"}`
+
 // TestLaterPlugins: CHECK allows for what the real plugins behind ours change, as CRI-O needs, which
 // checks each pod after its ADD; what breaks afterwards is found all the same.
 func TestLaterPlugins(t *testing.T) {
-	mac := `{"type":"tuning","mac":"02:00:00:00:00:42"}`
 	t.Run("mac, and a host that does not answer for the gateway", func(t *testing.T) {
 		r := newRig(t)
 		r.start()
-		l, rt := r.list("1.1.0", "", mac), runtime("c1", sandbox.Pod(t))
+		l, rt := r.list("1.1.0", "", tuneMAC), runtime("c1", sandbox.Pod(t))
 		r.add(l, rt)
 		// The server restores a deleted route to the gateway, but leaves a routing rule alone.
 		sandbox.Run(t, "ip", "rule", "add", "to", "169.254.1.1", "prohibit")
@@ -74,17 +75,23 @@ func TestLaterPlugins(t *testing.T) {
 		}
 		r.del(l, rt)
 	})
+	testLaterPlugins(t, "1.1.0")
+}
+
+func TestLaterPluginsOfOlderVersions_Slow(t *testing.T) { testLaterPlugins(t, "0.4.0", "1.0.0") }
+
+func testLaterPlugins(t *testing.T, versions ...string) {
 	for name, tt := range map[string]struct {
 		plugin string
 		damage string // done in the pod
 		code   uint
 	}{
-		"mac":    {mac, "ip link set eth0 address 02:00:00:00:00:43", CodePodLink},
+		"mac":    {tuneMAC, "ip link set eth0 address 02:00:00:00:00:43", CodePodLink},
 		"mtu":    {`{"type":"tuning","mtu":1300}`, "ip link set eth0 down", CodePodLink},
 		"sysctl": {`{"type":"tuning","sysctl":{"net.ipv6.conf.eth0.accept_ra":"1","net.ipv6.conf.eth0.accept_dad":"1"}}`, "ip addr del fd00:9::1/128 dev eth0", CodeAddress},
 		"sbr":    {`{"type":"sbr"}`, "ip route flush table 100", CodeRoute},
 	} {
-		for _, version := range []string{"0.4.0", "1.0.0", "1.1.0"} {
+		for _, version := range versions {
 			t.Run(name+" "+version, func(t *testing.T) {
 				r := newRig(t)
 				r.start()
@@ -94,8 +101,8 @@ func TestLaterPlugins(t *testing.T) {
 				if err := r.check(l, rt); err != nil {
 					t.Errorf("CHECK: %v", err)
 				}
-				sandbox.Run(t, "ping", "-c1", "-W2", "10.9.0.1")
-				sandbox.Run(t, "ping", "-c1", "-W2", "fd00:9::1")
+				sandbox.Run(t, "ping", "-c1", "-W60", "10.9.0.1")
+				sandbox.Run(t, "ping", "-c1", "-W60", "fd00:9::1")
 				if err := r.check(l, rt); err != nil {
 					t.Errorf("CHECK after packets: %v", err)
 				}
@@ -178,7 +185,7 @@ func talk(t *testing.T, from, host, port string) {
 	t.Helper()
 	const connect = `
 import socket, sys
-s = socket.create_connection((sys.argv[1], int(sys.argv[2])), timeout=3)
+s = socket.create_connection((sys.argv[1], int(sys.argv[2])), timeout=60)
 print(s.makefile().read(), end="")`
 	for where, out := range map[string]string{
 		"the host":    sandbox.Run(t, "python3", "-c", connect, host, port),

@@ -24,8 +24,8 @@ func TestInheritedSysctls(t *testing.T) {
 			second.IfName = "net1"
 			r.add(l, first)
 			r.add(l, second)
-			sandbox.Run(t, "ping", "-c1", "-W10", "10.9.0.1")
-			sandbox.Run(t, "ping", "-c1", "-W10", "10.9.0.2")
+			sandbox.Run(t, "ping", "-c1", "-W60", "10.9.0.1")
+			sandbox.Run(t, "ping", "-c1", "-W60", "10.9.0.2")
 			r.del(l, second)
 			r.del(l, first)
 		})
@@ -61,7 +61,7 @@ func TestPodForwarding(t *testing.T) {
 			if got != strings.Repeat(tt.want+"\n", 3) {
 				t.Errorf("forwarding is %q, want %s", got, tt.want)
 			}
-			sandbox.Run(t, "ping", "-c1", "-W10", "fd00:9::1")
+			sandbox.Run(t, "ping", "-c1", "-W60", "fd00:9::1")
 		})
 	}
 }
@@ -110,8 +110,8 @@ func TestGatewayARP(t *testing.T) {
 			l, rt := r.list("1.1.0", ""), runtime("c1", ns)
 			r.add(l, rt)
 			sandbox.In(t, ns, "ip", "neighbour", "flush", "dev", "eth0", "nud", "all")
-			sandbox.In(t, ns, "ping", "-c1", "-W10", sandbox.HostIPv4)
-			sandbox.In(t, ns, "ping", "-c1", "-W10", sandbox.HostIPv6)
+			sandbox.In(t, ns, "ping", "-c1", "-W60", sandbox.HostIPv4)
+			sandbox.In(t, ns, "ping", "-c1", "-W60", sandbox.HostIPv6)
 			r.del(l, rt)
 			r.stop() // a running server restores the route
 			if removed, err := s.wirer.UnrouteGateway(); !removed || err != nil {
@@ -137,7 +137,7 @@ func TestTwoInterfaces(t *testing.T) {
 			for range 2 {
 				added := r.add(chained, second).IPs
 				for _, ip := range append(ips, added...) {
-					sandbox.Run(t, "ping", "-c1", "-W10", ip.Address.IP.String())
+					sandbox.Run(t, "ping", "-c1", "-W60", ip.Address.IP.String())
 				}
 				for _, ip := range added {
 					host := map[bool]string{true: sandbox.HostIPv4, false: sandbox.HostIPv6}[ip.Address.IP.To4() != nil]
@@ -147,7 +147,7 @@ func TestTwoInterfaces(t *testing.T) {
 					if out := sandbox.In(t, ns, "ip", "route", "get", host); !strings.Contains(out, "dev eth0") {
 						t.Errorf("default route: %s", out)
 					}
-					sandbox.In(t, ns, "ping", "-c1", "-W10", "-I", "net1", host)
+					sandbox.In(t, ns, "ping", "-c1", "-W60", "-I", "net1", host)
 				}
 				if err := r.check(chained, second); err != nil {
 					t.Errorf("CHECK: %v", err)

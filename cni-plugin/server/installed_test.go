@@ -94,36 +94,46 @@ func TestInstalledPlainPod(t *testing.T) {
 	}
 }
 
-// A pod may be attached with one form of the list, and checked and detached with the other.
 func TestInstalledPortsAndLimits(t *testing.T) {
-	for name, forms := range map[string][2]int{"collapsed": {0, 0}, "upgrade": {1, 0}, "rollback": {0, 1}} {
-		t.Run(name, func(t *testing.T) {
-			r, rt := newInstalledRig(t), limitedPod(t, 800_000)
-			lists := []*libcni.NetworkConfigList{r.collapsed, r.expanded}
-			before, after := lists[forms[0]], lists[forms[1]]
-			if result := r.add(before, rt); len(result.Interfaces) != 3 {
-				t.Errorf("want the veth pair and the ifb device in the result: %v", result)
-			}
-			if out := sandbox.Run(t, "tc", "qdisc"); strings.Count(out, "rate 8Mbit") != 2 {
-				t.Errorf("want a limit in each direction:\n%s", out)
-			}
-			serve(t, rt.NetNS, "80")
-			other := runtime("c2", sandbox.Pod(t))
-			r.add(r.collapsed, other)
-			talk(t, other.NetNS, sandbox.HostIPv6, "18080")
-			talk(t, rt.NetNS, sandbox.HostIPv4, "18080") // hairpin
-			r.must(r.check(after, rt))
-			sandbox.Run(t, "iptables", "-t", "nat", "-F", "CNI-HOSTPORT-DNAT")
-			if err := r.check(after, rt); err == nil || !strings.Contains(err.Error(), "dnat") {
-				t.Errorf("CHECK without the host port's rule: %v", err)
-			}
-			r.del(after, rt)
-			r.executed("ADD:portmap ADD:bandwidth CHECK:portmap CHECK:bandwidth CHECK:portmap DEL:bandwidth DEL:portmap")
-			r.del(after, rt)
-			r.del(after, other)
-			r.nothingLeft()
-		})
+	r := newInstalledRig(t)
+	testPortsAndLimits(t, r, r.collapsed, r.collapsed)
+}
+
+// A pod may be attached with one form of the list, and checked and detached with the other.
+func TestInstalledChangeOfForm_Slow(t *testing.T) {
+	t.Run("upgrade", func(t *testing.T) {
+		r := newInstalledRig(t)
+		testPortsAndLimits(t, r, r.expanded, r.collapsed)
+	})
+	t.Run("rollback", func(t *testing.T) {
+		r := newInstalledRig(t)
+		testPortsAndLimits(t, r, r.collapsed, r.expanded)
+	})
+}
+
+func testPortsAndLimits(t *testing.T, r *installedRig, before, after *libcni.NetworkConfigList) {
+	rt := limitedPod(t, 800_000)
+	if result := r.add(before, rt); len(result.Interfaces) != 3 {
+		t.Errorf("want the veth pair and the ifb device in the result: %v", result)
 	}
+	if out := sandbox.Run(t, "tc", "qdisc"); strings.Count(out, "rate 8Mbit") != 2 {
+		t.Errorf("want a limit in each direction:\n%s", out)
+	}
+	serve(t, rt.NetNS, "80")
+	other := runtime("c2", sandbox.Pod(t))
+	r.add(r.collapsed, other)
+	talk(t, other.NetNS, sandbox.HostIPv6, "18080")
+	talk(t, rt.NetNS, sandbox.HostIPv4, "18080") // hairpin
+	r.must(r.check(after, rt))
+	sandbox.Run(t, "iptables", "-t", "nat", "-F", "CNI-HOSTPORT-DNAT")
+	if err := r.check(after, rt); err == nil || !strings.Contains(err.Error(), "dnat") {
+		t.Errorf("CHECK without the host port's rule: %v", err)
+	}
+	r.del(after, rt)
+	r.executed("ADD:portmap ADD:bandwidth CHECK:portmap CHECK:bandwidth CHECK:portmap DEL:bandwidth DEL:portmap")
+	r.del(after, rt)
+	r.del(after, other)
+	r.nothingLeft()
 }
 
 func TestInstalledDELWithoutRuntimeConfig(t *testing.T) {

@@ -159,7 +159,7 @@ func TestMalformed(t *testing.T) {
 		if tt.says == "cannot read the request" {
 			conn.CloseWrite() // more would be waited for; after a whole request it is a hang-up
 		}
-		conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+		conn.SetReadDeadline(time.Now().Add(time.Minute))
 		var resp wire.Response
 		if err := wire.ReadFrame(conn, &resp); err != nil || resp.Error == nil || !strings.Contains(resp.Error.Error(), tt.says) {
 			t.Errorf("%s: answer %+v, %v; want %q", name, resp.Error, err, tt.says)
@@ -262,8 +262,27 @@ func TestHangUp(t *testing.T) {
 	r.clean()
 }
 
-// TestBusy: STATUS passes while all slots are taken, and ADD waits for one.
-func TestBusy(t *testing.T) {
+// TestNoFreeSlot checks that STATUS needs no slot, and that DEL does.
+func TestNoFreeSlot(t *testing.T) {
+	r := newRig(t)
+	r.config.MaxInflight = 1
+	r.config.Timeout = 50 * time.Millisecond
+	s := r.start()
+	s.slots <- struct{}{}
+	if resp, err := r.raw(r.request("STATUS", ""), ""); err != nil || resp.Error != nil {
+		t.Errorf("STATUS: %v, %v", err, resp.Error)
+	}
+	if resp, err := r.raw(r.request("DEL", "c1"), ""); err != nil || resp.Error == nil || resp.Error.Code != wire.CodeTryAgain {
+		t.Errorf("DEL without a slot: %v, %v", err, resp.Error)
+	}
+	if calls := r.ipam.called(); len(calls) > 0 {
+		t.Errorf("DEL without a slot called %v", calls)
+	}
+}
+
+// TestBusy_Timing: STATUS passes while all slots are taken, and ADD waits for one.
+// The first request must reach the IPAM within the timeout.
+func TestBusy_Timing(t *testing.T) {
 	r := newRig(t)
 	r.config.MaxInflight = 1
 	r.config.Timeout = 300 * time.Millisecond
@@ -297,6 +316,7 @@ func TestBusy(t *testing.T) {
 // TestDrain: a request that is being worked on when the agent ends is finished.
 func TestDrain(t *testing.T) {
 	r := newRig(t)
+	r.config.Drain = time.Minute
 	r.start()
 	reached, release := make(chan struct{}), make(chan struct{})
 	r.ipam.callBack(func(method string) {

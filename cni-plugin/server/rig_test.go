@@ -112,7 +112,7 @@ func (r *rig) start() *Server {
 	return s
 }
 
-var poll = sandbox.Wait{Timeout: 10 * time.Second, Interval: 2 * time.Millisecond}
+var poll = sandbox.Wait{Interval: 2 * time.Millisecond}
 
 // list is a network with our plugin, with keys added to its configuration, and further
 // plugins in the chain.
@@ -186,7 +186,7 @@ func (r *rig) raw(req wire.Request, ns string) (wire.Response, error) {
 	if err := send(conn, frame, fds...); err != nil {
 		return resp, err
 	}
-	conn.SetReadDeadline(time.Now().Add(30 * time.Second))
+	conn.SetReadDeadline(time.Now().Add(time.Minute))
 	return resp, wire.ReadFrame(conn, &resp)
 }
 

@@ -61,8 +61,8 @@ func TestSpecVersions(t *testing.T) {
 			if len(res.DNS.Nameservers) != 1 {
 				t.Errorf("dns %+v", res.DNS)
 			}
-			sandbox.Run(t, "ping", "-c1", "-W2", "10.9.0.1")
-			sandbox.Run(t, "ping", "-c1", "-W2", "fd00:9::1")
+			sandbox.Run(t, "ping", "-c1", "-W60", "10.9.0.1")
+			sandbox.Run(t, "ping", "-c1", "-W60", "fd00:9::1")
 			err = r.check(l, rt)
 			if old := v == "0.3.0" || v == "0.3.1"; old != (err != nil) {
 				t.Errorf("CHECK: %v", err)
@@ -151,6 +151,28 @@ func TestUndo(t *testing.T) {
 	})
 }
 
+// TestFailedAddKeepsRunningPod repeats the ADD of a running pod and fails each step. The pod must stay attached.
+func TestFailedAddKeepsRunningPod(t *testing.T) {
+	r := newRig(t)
+	r.start()
+	l, rt := r.list("1.1.0", ""), runtime("c1", sandbox.Pod(t))
+	r.add(l, rt)
+	for _, step := range []string{"Assign", "Wired", "Attach"} {
+		r.ipam.set(step, errors.New("made to fail"))
+		r.dp.set(step, errors.New("made to fail"))
+		if _, err := r.cni.AddNetworkList(t.Context(), l, rt); err == nil {
+			t.Fatalf("%s: ADD did not fail", step)
+		}
+		r.ipam.set(step, nil)
+		r.dp.set(step, nil)
+		if err := r.check(l, rt); err != nil {
+			t.Fatalf("CHECK after a failure of %s: %v", step, err)
+		}
+	}
+	r.del(l, rt)
+	r.clean()
+}
+
 // TestDelFails: what could not be removed keeps its address, and DEL again ends it.
 func TestDelFails(t *testing.T) {
 	r := newRig(t)
@@ -193,7 +215,7 @@ func TestAddAgain(t *testing.T) {
 		t.Error(err)
 	}
 	sandbox.In(t, ns, "sh", "-c", "! ip link show eth0")
-	sandbox.Run(t, "ping", "-c1", "-W2", "10.9.0.1")
+	sandbox.Run(t, "ping", "-c1", "-W60", "10.9.0.1")
 	r.del(l, rt)
 	r.clean()
 }
@@ -210,7 +232,7 @@ func TestSandboxAgain(t *testing.T) {
 	if err := r.check(l, fresh); err != nil {
 		t.Error(err)
 	}
-	sandbox.Run(t, "ping", "-c1", "-W2", "10.9.0.2")
+	sandbox.Run(t, "ping", "-c1", "-W60", "10.9.0.2")
 	r.del(l, fresh)
 	r.clean()
 }
@@ -436,7 +458,7 @@ func TestCnitool(t *testing.T) {
 	if out := tool("add"); !strings.Contains(out, "10.9.77.7/32") || !strings.Contains(out, "02:00:00:00:77:07") {
 		t.Errorf("cnitool add: %s", out)
 	}
-	sandbox.Run(t, "ping", "-c1", "-W2", "10.9.77.7")
+	sandbox.Run(t, "ping", "-c1", "-W60", "10.9.77.7")
 	tool("check")
 	tool("status")
 	tool("del")

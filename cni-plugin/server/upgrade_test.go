@@ -131,8 +131,8 @@ func TestEarlyAdd(t *testing.T) {
 	r.clean()
 }
 
-// TestReadiness: STATUS follows Ready; ADD does not once the agent has been ready.
-func TestReadiness(t *testing.T) {
+// TestReadiness_Slow: STATUS follows Ready; ADD does not once the agent has been ready.
+func TestReadiness_Slow(t *testing.T) {
 	r := newRig(t)
 	r.start()
 	l, rt := r.list("1.1.0", ""), runtime("c1", sandbox.Pod(t))

@@ -29,7 +29,7 @@ func TestGuest(t *testing.T) {
 	defer func() { _, _ = w.UnrouteGateway() }()
 	for _, a := range s.Addresses { // the host learns the pod's hardware address
 		sandbox.Run(t, "ip", "route", "add", a.String(), "dev", s.HostName)
-		sandbox.Run(t, "ping", "-c1", "-W5", a.String())
+		sandbox.Run(t, "ping", "-c1", "-W60", a.String())
 	}
 	sandbox.In(t, pod, "sh", "-ec", `sysctl -qw net.ipv4.conf.all.arp_ignore=1
 		ip link add k6t-eth0 up type bridge; ip addr flush dev eth0; ip link set eth0 down

@@ -23,14 +23,18 @@ func isRunning(t *testing.T, socket int, name string) bool {
 }
 
 // TestRunningAfterWire checks that the host's first packet to a new pod is not dropped.
-func TestRunningAfterWire(t *testing.T) {
+func TestRunningAfterWire(t *testing.T) { testRunningAfterWire(t, 20) }
+
+func TestRunningAfterManyWires_Slow(t *testing.T) { testRunningAfterWire(t, 200) }
+
+func testRunningAfterWire(t *testing.T, pods int) {
 	w := newWirer(t)
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Close(socket)
-	for i := range 200 {
+	for i := range pods {
 		s := spec(t, fmt.Sprint("running", i), sandbox.Pod(t))
 		remove(t, w, s)
 		wire(t, w, s)

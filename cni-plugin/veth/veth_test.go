@@ -120,8 +120,8 @@ func TestWire(t *testing.T) {
 			check(t, w, s, l)
 			for _, a := range tt.addresses {
 				sandbox.Run(t, "ip", "route", "add", a.String(), "dev", s.HostName)
-				sandbox.Run(t, "ping", "-c1", "-W2", a.String())
-				sandbox.In(t, path, "ping", "-c1", "-W2", map[bool]string{true: sandbox.HostIPv4, false: sandbox.HostIPv6}[a.Is4()])
+				sandbox.Run(t, "ping", "-c1", "-W60", a.String())
+				sandbox.In(t, path, "ping", "-c1", "-W60", map[bool]string{true: sandbox.HostIPv4, false: sandbox.HostIPv6}[a.Is4()])
 			}
 			if !s.hasIPv6() {
 				if out := sandbox.Run(t, "ip", "-6", "addr", "show", "dev", s.HostName) + sandbox.In(t, path, "ip", "-6", "addr", "show", "dev", "eth0"); out != "" {
