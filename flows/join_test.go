@@ -114,6 +114,22 @@ func TestJoinAndMerge(t *testing.T) {
 			n1.row(second, remote(b), 0, 110, 110, out)
 			n2.row(remote(a), n2.pod("db", b, 0, 900), 2, 10, 110, denyIn)
 		}},
+		{"an address moves between nodes", "first>db 1, second>db 2, third>db 4", func(n1, n2 *node) {
+			n1.pod("third", a, 400, 900)
+			n2.pod("second", a, 200, 390)
+			n1.pod("first", a, 0, 190)
+			db := n2.pod("db", b, 0, 900)
+			n2.row(remote(a), db, 1, 100, 100)
+			n2.row(remote(a), db, 2, 300, 300)
+			n2.row(remote(a), db, 4, 500, 500)
+		}},
+		{"a new lease ends an overlapping one", "first>db 1, second>db 2", func(n1, n2 *node) {
+			n1.pod("first", a, 0, 900)
+			n2.pod("second", a, 200, 900)
+			db := n2.pod("db", b, 0, 900)
+			n2.row(remote(a), db, 1, 100, 100)
+			n2.row(remote(a), db, 2, 300, 300)
+		}},
 		{"clocks differ", ">db 1, job>db 2", func(n1, n2 *node) {
 			n1.pod("job", a, 100, 101)
 			db := n2.pod("db", b, 0, 900)

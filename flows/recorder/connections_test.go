@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 const epoch flows.Millis = 1_790_000_000_000
@@ -50,9 +51,9 @@ func (c *counting) dumpAll(now flows.Millis, table ...conntrack.Usage) {
 	c.endDump(now, true)
 }
 
-// TestEachPacketCountsOnce interleaves events with dumps that list outdated and repeated entries, and skip some.
-func TestEachPacketCountsOnce(t *testing.T) {
-	seed := rand.Uint64()
+// TestRandomEventsCountEachPacketOnce interleaves events with dumps that list outdated and repeated entries, and skip some.
+func TestRandomEventsCountEachPacketOnce(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	random, c, now := rand.New(rand.NewPCG(seed, 0)), newCounting(), epoch
 	var want flows.Counters

@@ -95,28 +95,40 @@ func (r *rig) files() (names []string, bytes int64) {
 	return names, bytes
 }
 
-func TestWeek(t *testing.T) {
-	for name, c := range map[string]struct {
-		flood int
-		gaps  []flows.GapKind
-	}{"quiet": {}, "flood": {1000, []flows.GapKind{flows.Summarized}}} {
-		t.Run(name, func(t *testing.T) {
-			const maxBytes = 128 << 10
-			r := newRig(t, maxBytes)
-			for hour := range 12 * 24 {
-				r.pass(time.Hour, c.flood)
-				if r.save(); hour%17 == 0 {
-					r.reopen()
-				}
-				if names, bytes := r.files(); len(names) > 30 || bytes > maxBytes {
-					t.Fatalf("hour %d: %d files have %d bytes", hour, len(names), bytes)
-				}
-			}
-			r.expect(r.view(), r.now.Add(-flows.Retention), 7*24, 9*24, c.gaps...)
-			if from, _, _ := r.Usage(); from < flows.MillisOf(r.now.AddDate(0, 0, -9)) {
-				t.Errorf("records of %s remain at %s", from.Time(), r.now)
-			}
-		})
+func TestWeek(t *testing.T) { testWeek(t, 0) }
+
+func TestWeekOfFlood_Slow(t *testing.T) { testWeek(t, 1000, flows.Summarized) }
+
+// TestSizeLimit checks that a day of floods is summarized to fit into the limit.
+func TestSizeLimit(t *testing.T) {
+	const maxBytes = 128 << 10
+	r := newRig(t, maxBytes)
+	began := r.now
+	for hour := range 24 {
+		r.pass(time.Hour, 1000)
+		r.save()
+		if _, bytes := r.files(); bytes > maxBytes {
+			t.Fatalf("hour %d: the files have %d bytes", hour, bytes)
+		}
+	}
+	r.expect(r.view(), began, 24, 24, flows.Summarized)
+}
+
+func testWeek(t *testing.T, flood int, gaps ...flows.GapKind) {
+	const maxBytes = 128 << 10
+	r := newRig(t, maxBytes)
+	for hour := range 12 * 24 {
+		r.pass(time.Hour, flood)
+		if r.save(); hour%17 == 0 {
+			r.reopen()
+		}
+		if names, bytes := r.files(); len(names) > 30 || bytes > maxBytes {
+			t.Fatalf("hour %d: %d files have %d bytes", hour, len(names), bytes)
+		}
+	}
+	r.expect(r.view(), r.now.Add(-flows.Retention), 7*24, 9*24, gaps...)
+	if from, _, _ := r.Usage(); from < flows.MillisOf(r.now.AddDate(0, 0, -9)) {
+		t.Errorf("records of %s remain at %s", from.Time(), r.now)
 	}
 }
 

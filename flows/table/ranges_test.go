@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/flows"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestBusyPort checks that each client of a public port is in a row, also after the segments are merged.
-func TestBusyPort(t *testing.T) {
-	seed := rand.Uint64()
+// TestBusyPortWithRandomClients checks that each client of a public port is in a row, also after the segments are merged.
+func TestBusyPortWithRandomClients(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var clients []netip.Addr
