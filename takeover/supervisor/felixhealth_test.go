@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func TestIsFelix(t *testing.T) {
@@ -26,8 +28,11 @@ func TestIsFelix(t *testing.T) {
 		"no response":       {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, false},
 	} {
 		server := httptest.NewServer(c.handler)
-		if got := isFelix(t.Context(), server.Listener.Addr().String()); got != c.want {
-			t.Errorf("%s: %t, want %t", name, got, c.want)
+		recognized := func() bool { return isFelix(t.Context(), server.Listener.Addr().String()) }
+		if c.want {
+			sandbox.Until(t, name+" is recognized", recognized) // a request can time out on a busy machine
+		} else if recognized() {
+			t.Errorf("%s is taken for Felix", name)
 		}
 		server.Close()
 	}

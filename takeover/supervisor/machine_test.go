@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
@@ -87,6 +88,7 @@ func (w *world) start() {
 				w.t.Error(err)
 				return
 			}
+			time.Sleep(time.Millisecond) // lets the simulated clock advance in a crash loop
 		}
 	}()
 }
@@ -326,74 +328,84 @@ func TestCrashAfterEachStep(t *testing.T) {
 	for _, at := range []step{"none", "all", standby, divertCNI, waitForPlugins, adoptPods, adoptRoutes, startAgent, taken,
 		handBack, stopAgent, returnRoutes, restoreCNI, waitForFelix, removeRules, removeJournal, finish} {
 		t.Run(string(at), func(t *testing.T) {
-			w, crashed := newWorld(t), map[step]bool{}
-			w.crashAt = func(s step) bool {
-				first := (at == s || at == "all") && !crashed[s]
-				crashed[s] = crashed[s] || first
-				return first
-			}
-			w.start()
-			w.take()
-			w.revert()
-			w.take()
-			w.set(func() { w.stage = takeover.Finished })
-			w.until("finished", func() bool {
-				return w.reported.Step == "finished" && w.retired && w.lastAgent.State.Stage == takeover.Finished && w.agents == 1
-			})
-			w.set(func() {
-				if at != "none" && at != "all" && !crashed[at] {
-					t.Errorf("step %s never ran: %v", at, w.finished)
+			synctest.Test(t, func(t *testing.T) {
+				w, crashed := newWorld(t), map[step]bool{}
+				w.crashAt = func(s step) bool {
+					first := (at == s || at == "all") && !crashed[s]
+					crashed[s] = crashed[s] || first
+					return first
 				}
+				w.start()
+				w.take()
+				w.revert()
+				w.take()
+				w.set(func() { w.stage = takeover.Finished })
+				w.until("finished", func() bool {
+					return w.reported.Step == "finished" && w.retired && w.lastAgent.State.Stage == takeover.Finished && w.agents == 1
+				})
+				w.set(func() {
+					if at != "none" && at != "all" && !crashed[at] {
+						t.Errorf("step %s never ran: %v", at, w.finished)
+					}
+				})
 			})
 		})
 	}
 }
 
 func TestTakeWithoutAPIServer(t *testing.T) {
-	w := newWorld(t)
-	w.start()
-	w.await(takeover.Standby, true)
-	w.set(func() { w.label = takeover.Take })
-	w.await(takeover.Taking, false)
-	w.set(func() {
-		w.away, w.felix, w.bird = true, false, false // the pod's object stays
-		w.crash()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start()
+		w.await(takeover.Standby, true)
+		w.set(func() { w.label = takeover.Take })
+		w.await(takeover.Taking, false)
+		w.set(func() {
+			w.away, w.felix, w.bird = true, false, false // the pod's object stays
+			w.crash()
+		})
+		w.await(takeover.Taken, true)
 	})
-	w.await(takeover.Taken, true)
 }
 
 func TestTakeWithLaggingWatches(t *testing.T) {
-	w := newWorld(t)
-	w.start()
-	w.await(takeover.Standby, true)
-	w.set(func() {
-		w.lagging, w.label = true, takeover.Take
-		w.runCalico(false)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start()
+		w.await(takeover.Standby, true)
+		w.set(func() {
+			w.lagging, w.label = true, takeover.Take
+			w.runCalico(false)
+		})
+		w.await(takeover.Taken, true)
 	})
-	w.await(takeover.Taken, true)
 }
 
 func TestTakeWaitsForThePod(t *testing.T) {
-	w := newWorld(t)
-	w.label, w.felix, w.bird = takeover.Take, false, false // calico-node is restarting, and lacks the affinity
-	w.start()
-	w.awaitWait("node affinity")
-	w.set(func() { w.label = "" })
-	w.await(takeover.Standby, true)
-	w.set(func() { w.require(standby, len(w.finished) == 0, fmt.Sprint("the host was changed by ", w.finished)) })
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.label, w.felix, w.bird = takeover.Take, false, false // calico-node is restarting, and lacks the affinity
+		w.start()
+		w.awaitWait("node affinity")
+		w.set(func() { w.label = "" })
+		w.await(takeover.Standby, true)
+		w.set(func() { w.require(standby, len(w.finished) == 0, fmt.Sprint("the host was changed by ", w.finished)) })
+	})
 }
 
 func TestHealthNeedsCalicosSessions(t *testing.T) {
-	w := newWorld(t)
-	w.peerDown = true
-	w.start()
-	w.await(takeover.Standby, true)
-	w.set(func() { w.label = takeover.Take; w.runCalico(false) })
-	w.until("the missing session", func() bool {
-		return len(w.reported.Problems) == 1 && strings.Contains(w.reported.Problems[0], testPeer.String()) && !w.reported.Healthy
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.peerDown = true
+		w.start()
+		w.await(takeover.Standby, true)
+		w.set(func() { w.label = takeover.Take; w.runCalico(false) })
+		w.until("the missing session", func() bool {
+			return len(w.reported.Problems) == 1 && strings.Contains(w.reported.Problems[0], testPeer.String()) && !w.reported.Healthy
+		})
+		w.set(func() { w.peerDown = false })
+		w.await(takeover.Taken, true)
 	})
-	w.set(func() { w.peerDown = false })
-	w.await(takeover.Taken, true)
 }
 
 func TestCalicoReturns(t *testing.T) {
@@ -403,26 +415,30 @@ func TestCalicoReturns(t *testing.T) {
 		"label removed, watch failed": func(w *world) { w.label, w.away = "", true; w.runCalico(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.start()
-			w.take()
-			w.set(func() { change(w) })
-			w.until("the agent's end", func() bool { return w.agents == 0 && !w.routes && !w.diverted })
-			w.set(func() { w.away = false; w.runCalico(true) })
-			w.awaitReverted()
-			w.take()
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				w.start()
+				w.take()
+				w.set(func() { change(w) })
+				w.until("the agent's end", func() bool { return w.agents == 0 && !w.routes && !w.diverted })
+				w.set(func() { w.away = false; w.runCalico(true) })
+				w.awaitReverted()
+				w.take()
+			})
 		})
 	}
 }
 
 func TestAffinityRemoved(t *testing.T) {
-	w := newWorld(t)
-	w.start()
-	w.take()
-	w.set(func() { w.runCalico(true) })
-	w.until("a complete revert", func() bool { return !w.ourRules && !w.journal && w.reported.Phase == takeover.Taking })
-	w.set(func() { w.runCalico(false) })
-	w.await(takeover.Taken, true)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start()
+		w.take()
+		w.set(func() { w.runCalico(true) })
+		w.until("a complete revert", func() bool { return !w.ourRules && !w.journal && w.reported.Phase == takeover.Taking })
+		w.set(func() { w.runCalico(false) })
+		w.await(takeover.Taken, true)
+	})
 }
 
 // TestChangesThatAreIgnored changes something, and restarts the process twice to let it react.
@@ -434,64 +450,74 @@ func TestChangesThatAreIgnored(t *testing.T) {
 		"revert while finishing":          func(w *world) { w.stage, w.label = takeover.Finishing, takeover.Revert },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.start()
-			w.take()
-			crashes := 0
-			w.set(func() {
-				change(w)
-				w.crashAt = func(step) bool { crashes++; return crashes <= 2 }
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				w.start()
+				w.take()
+				crashes := 0
+				w.set(func() {
+					change(w)
+					w.crashAt = func(step) bool { crashes++; return crashes <= 2 }
+				})
+				w.until("two restarts", func() bool { return crashes > 2 || slices.Contains(w.finished, stopAgent) })
+				w.set(func() { w.require(taken, !slices.Contains(w.finished, stopAgent), "the node was reverted") })
 			})
-			w.until("two restarts", func() bool { return crashes > 2 || slices.Contains(w.finished, stopAgent) })
-			w.set(func() { w.require(taken, !slices.Contains(w.finished, stopAgent), "the node was reverted") })
 		})
 	}
 }
 
 func TestRevertIsAbandoned(t *testing.T) {
-	w := newWorld(t)
-	w.start()
-	w.take()
-	w.set(func() { w.label = takeover.Revert })
-	w.await(takeover.Released, false)
-	w.set(func() { w.release = time.Millisecond; w.crash() }) // the next machine has the short timeout
-	w.until("the node taken again", func() bool {
-		return w.reported.Phase == takeover.Taken && len(w.reported.Problems) == 1 && w.agents == 1 && slices.Contains(w.finished, restoreCNI)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start()
+		w.take()
+		w.set(func() { w.label = takeover.Revert })
+		w.await(takeover.Released, false)
+		w.set(func() { w.release = time.Millisecond; w.crash() }) // the next machine has the short timeout
+		w.until("the node taken again", func() bool {
+			return w.reported.Phase == takeover.Taken && len(w.reported.Problems) == 1 && w.agents == 1 && slices.Contains(w.finished, restoreCNI)
+		})
+		w.set(func() { w.label = takeover.Take })
+		w.await(takeover.Taken, true)
 	})
-	w.set(func() { w.label = takeover.Take })
-	w.await(takeover.Taken, true)
 }
 
 // Another program on Felix's port must not leave a node without both calico-node and the agent.
 func TestRetakeBesideOtherListener(t *testing.T) {
-	w := newWorld(t)
-	w.start()
-	w.take()
-	w.set(func() { w.label = takeover.Revert })
-	w.await(takeover.Released, false)
-	w.set(func() { w.label, w.otherListener = takeover.Take, true })
-	w.await(takeover.Taken, true)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start()
+		w.take()
+		w.set(func() { w.label = takeover.Revert })
+		w.await(takeover.Released, false)
+		w.set(func() { w.label, w.otherListener = takeover.Take, true })
+		w.await(takeover.Taken, true)
+	})
 }
 
 func TestRevertIsCancelled(t *testing.T) {
-	w := newWorld(t)
-	w.start()
-	w.take()
-	w.set(func() { w.label = takeover.Revert })
-	w.await(takeover.Released, false)
-	w.set(func() { w.label, w.calicoPod = "", true }) // its image is missing
-	w.awaitWait("no Felix")
-	w.set(func() { w.label, w.calicoPod = takeover.Take, false })
-	w.await(takeover.Taken, true)
-	w.revert()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start()
+		w.take()
+		w.set(func() { w.label = takeover.Revert })
+		w.await(takeover.Released, false)
+		w.set(func() { w.label, w.calicoPod = "", true }) // its image is missing
+		w.awaitWait("no Felix")
+		w.set(func() { w.label, w.calicoPod = takeover.Take, false })
+		w.await(takeover.Taken, true)
+		w.revert()
+	})
 }
 
 func TestRevertWithBrokenAgent(t *testing.T) {
-	w := newWorld(t)
-	w.start()
-	w.take()
-	w.set(func() { w.agentBroken, w.label = true, takeover.Revert; w.crash() })
-	w.until("Released", func() bool { return w.reported.Phase == takeover.Released && !w.debts })
-	w.set(func() { w.label = ""; w.runCalico(true) })
-	w.awaitReverted()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start()
+		w.take()
+		w.set(func() { w.agentBroken, w.label = true, takeover.Revert; w.crash() })
+		w.until("Released", func() bool { return w.reported.Phase == takeover.Released && !w.debts })
+		w.set(func() { w.label = ""; w.runCalico(true) })
+		w.awaitReverted()
+	})
 }
