@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// TestUnusedMethodsAreNotLinked guards the size of the binary, whose mapped pages are most of a node's memory at rest.
+// TestUnusedMethodsAreNotLinked_Slow guards the size of the binary, whose mapped pages are most of a node's memory at rest.
 // If any reachable function looks up a method by a variable name, the linker keeps all exported methods of all types:
 // 22 MB, mostly of the Kubernetes API. text/template does that, and gRPC's tracing pulls it in unless the build has the
 // tag grpcnotrace.
-func TestUnusedMethodsAreNotLinked(t *testing.T) {
+func TestUnusedMethodsAreNotLinked_Slow(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-tags", "grpcnotrace", "-ldflags", "-s -w -dumpdep", "-o", os.DevNull, ".").CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte(" -> main.main\n")) {
 		t.Fatalf("go build -ldflags -dumpdep: %v; its output ends with:\n%s", err, out[max(0, len(out)-2000):])

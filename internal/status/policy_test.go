@@ -10,7 +10,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
@@ -94,7 +93,7 @@ func TestAskOverTheSocket(t *testing.T) {
 		}
 	}()
 	var d PolicyDetail
-	sandbox.Wait{Timeout: 10 * time.Second}.Succeeds(t, func() (err error) {
+	sandbox.Wait{}.Succeeds(t, func() (err error) {
 		d, err = FetchPolicy(ctx, socket)
 		return err
 	})

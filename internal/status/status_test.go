@@ -12,7 +12,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -37,7 +36,7 @@ func TestServe(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- s.Run(ctx) }()
 	var got Status
-	sandbox.Wait{Timeout: 10 * time.Second}.Succeeds(t, func() (err error) {
+	sandbox.Wait{}.Succeeds(t, func() (err error) {
 		got, err = Fetch(ctx, socket)
 		return err
 	})
@@ -127,7 +126,7 @@ func TestAddresses(t *testing.T) {
 		cfg.Metrics + "/metrics": 200, cfg.Metrics + "/status": 404, cfg.Metrics + "/livez": 404,
 	} {
 		var res *http.Response
-		sandbox.Wait{Timeout: 10 * time.Second}.Succeeds(t, func() (err error) {
+		sandbox.Wait{}.Succeeds(t, func() (err error) {
 			res, err = http.Get("http://" + url)
 			return err
 		})

@@ -81,8 +81,8 @@ func checkAncestor(dir, hash string) error {
 	return nil
 }
 
-// TestCitedCommits checks that a reader can check out each commit that a Markdown file of the repository cites.
-func TestCitedCommits(t *testing.T) {
+// TestCitedCommits_Slow checks that a reader can check out each commit that a Markdown file of the repository cites.
+func TestCitedCommits_Slow(t *testing.T) {
 	if err := checkHistory("."); err != nil {
 		t.Fatal(err)
 	}

@@ -141,8 +141,8 @@ func promtool(t *testing.T, args ...string) {
 	}
 }
 
-// TestAlertsFire runs alerts_test.yaml with promtool, and checks that the file has a firing case for each alert.
-func TestAlertsFire(t *testing.T) {
+// TestAlertsFire_Slow runs alerts_test.yaml with promtool, and checks that the file has a firing case for each alert.
+func TestAlertsFire_Slow(t *testing.T) {
 	const dir = "../deploy/monitoring/"
 	promtool(t, "test", "rules", dir+"alerts_test.yaml")
 	rules, err := os.ReadFile(dir + "alerts.yaml")

@@ -54,10 +54,7 @@ var (
 // TestFlags compares each command's flags and defaults in reference/commands.md with its --help output. Each command
 // of causewayctl must also have a row in the page's overview.
 func TestFlags(t *testing.T) {
-	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", bin, "../cmd/causeway", "../cmd/causewayctl").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	const bin = "../bin"
 	text, err := os.ReadFile("reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +69,7 @@ func TestFlags(t *testing.T) {
 		name := strings.Join(command, " ")
 		out, err := exec.Command(filepath.Join(bin, command[0]), append(command[1:], "--help")...).Output()
 		if err != nil {
-			t.Fatalf("%s --help: %v", name, err)
+			t.Fatalf("%s --help: %v; `make build` builds the programs", name, err)
 		}
 		_, help, _ := strings.Cut(string(out), "\nUsage:\n")
 		_, commands, _ := strings.Cut(help, "\nAvailable Commands:\n")
@@ -194,7 +191,7 @@ func TestMetrics(t *testing.T) {
 }
 
 var (
-	citedTest = regexp.MustCompile("`([a-z0-9/-]+)\\.(Test[A-Za-z0-9]+)`")
+	citedTest = regexp.MustCompile("`([a-z0-9/-]+)\\.(Test[A-Za-z0-9_]+)`")
 	link      = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading   = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	noAnchor  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)

@@ -92,7 +92,16 @@ func TestRacks(t *testing.T) {
 }
 
 // TestFollowed checks that agents are streamed only while a client is connected, and that older agents are polled.
-func TestFollowed(t *testing.T) {
+func TestFollowed(t *testing.T) { followAll(t) }
+
+// TestStreamsAreClosed_Slow waits for the time that streams stay open after the last client.
+func TestStreamsAreClosed_Slow(t *testing.T) {
+	open := followAll(t)
+	poll.Until(t, "all streams are closed", func() bool { return open() == 0 })
+}
+
+// followAll subscribes until all nodes have reported. open returns the number of open streams.
+func followAll(t *testing.T) (open func() int) {
 	w := newWorld(1, 3)
 	follow := w.Follow
 	w.Follow = func(ctx context.Context, node string, send func(string)) error {
@@ -114,7 +123,7 @@ func TestFollowed(t *testing.T) {
 		nodes := state.snapshot().Nodes
 		return len(nodes) == 3 && !slices.ContainsFunc(nodes, func(n Node) bool { return n.Waiting || n.Silent != "" }) && nodes[1].Version == "old" && nodes[0].Pods > 0
 	})
-	open := func() int {
+	open = func() int {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return w.open
@@ -123,7 +132,7 @@ func TestFollowed(t *testing.T) {
 		t.Errorf("%d agents are followed, want 2", n)
 	}
 	s.unsubscribe(c)
-	poll.Until(t, "all streams are closed", func() bool { return open() == 0 })
+	return open
 }
 
 var poll = sandbox.Wait{Timeout: 5 * time.Minute, Interval: 10 * time.Millisecond}

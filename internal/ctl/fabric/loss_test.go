@@ -37,8 +37,8 @@ func routerID(session string) netip.Addr {
 	return netip.AddrFrom4(a)
 }
 
-// TestPacketLoss checks that the page marks the causes of a loss, and not the nodes that observe it.
-func TestPacketLoss(t *testing.T) {
+// TestPacketLoss_Slow checks that the page marks the causes of a loss, and not the nodes that observe it.
+func TestPacketLoss_Slow(t *testing.T) {
 	uplink := status.LinkCause{Kind: status.CauseUplink, Place: "n2/eth1", Direction: status.DirectionOut, Node: "n2", Interface: "eth1", Router: routerID("10.10.0.2")}
 	tor := status.LinkCause{Kind: status.CauseRouter, Place: "10.255.1.1", Direction: status.DirectionBoth, Router: routerID("10.10.1.1")}
 	node := status.LinkCause{Kind: status.CauseNode, Place: "n3", Direction: status.DirectionIn, Node: "n3"}

@@ -71,8 +71,8 @@ func (b *browser) wantBoxes(want ...string) {
 	}
 }
 
-// TestMap follows a denied edge from its namespace to its rule and to explain.
-func TestMap(t *testing.T) {
+// TestMap_Slow follows a denied edge from its namespace to its rule and to explain.
+func TestMap_Slow(t *testing.T) {
 	w := shop()
 	b := w.show(t, "")
 	wantQueries := func(want ...string) {
@@ -144,8 +144,8 @@ func TestMap(t *testing.T) {
 	b.await("document.querySelector('.wire.down')?.getBoundingClientRect().height > 20")
 }
 
-// TestMapStates checks empty and incomplete responses, and unusual flows.
-func TestMapStates(t *testing.T) {
+// TestMapStates_Slow checks empty and incomplete responses, and unusual flows.
+func TestMapStates_Slow(t *testing.T) {
 	w := shop()
 	rows := w.segment.Rows
 	w.disabled, w.segment.Rows = true, nil
@@ -203,8 +203,8 @@ func TestMapStates(t *testing.T) {
 	b.awaitText("#map-canvas", "This name has no flows")
 }
 
-// TestLargeMap checks that 500 workloads need few lines, and that all boxes and denied edges are shown.
-func TestLargeMap(t *testing.T) {
+// TestLargeMap_Slow checks that 500 workloads need few lines, and that all boxes and denied edges are shown.
+func TestLargeMap_Slow(t *testing.T) {
 	for _, x := range []struct {
 		namespaces, workloads int
 		api                   string
@@ -255,8 +255,8 @@ func TestLargeMap(t *testing.T) {
 	}
 }
 
-// TestMapOfManyDenials checks that a denied edge outside the graph is still marked at its boxes.
-func TestMapOfManyDenials(t *testing.T) {
+// TestMapOfManyDenials_Slow checks that a denied edge outside the graph is still marked at its boxes.
+func TestMapOfManyDenials_Slow(t *testing.T) {
 	w := newTraffic()
 	for i := range 60 {
 		w.add(fmt.Sprintf("shop/kube-prometheus-stack-kube-state-metrics-%d", i), "shop/db", 5432, 1, dbRule(1))

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestLiveMap zooms and pans. The position and the focus stay while a denial ends and a flow appears.
-func TestLiveMap(t *testing.T) {
+// TestLiveMap_Slow zooms and pans. The position and the focus stay while a denial ends and a flow appears.
+func TestLiveMap_Slow(t *testing.T) {
 	w := shop()
 	b := w.show(t, "#map/shop%2F")
 	b.await("document.querySelector('.box')")
@@ -47,7 +47,7 @@ func TestLiveMap(t *testing.T) {
 	b.checkMap("map-past")
 }
 
-func TestMapFoldsDNS(t *testing.T) {
+func TestMapFoldsDNS_Slow(t *testing.T) {
 	w := newTraffic()
 	w.add("shop/web", "shop/db", 5432, 1)
 	w.add("shop/web", "kube-system/coredns", 53, 1)

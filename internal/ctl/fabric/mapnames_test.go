@@ -6,7 +6,7 @@ import (
 	"github.com/causeway-net/causeway/flows"
 )
 
-func TestMapNames(t *testing.T) {
+func TestMapNames_Slow(t *testing.T) {
 	w := shop()
 	add := func(to, chains string, decisions ...flows.Decision) *flows.Row {
 		r, v := w.add("shop/web", to, 443, 5, decisions...), &flows.Verdict{Decisions: decisions, DNS: flows.DNS{Chains: chains, Read: true}}

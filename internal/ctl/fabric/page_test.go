@@ -41,8 +41,8 @@ func show(t *testing.T, w *world) *browser {
 	return b
 }
 
-// TestPage checks that cluster changes appear on the page, and that it is usable by keyboard.
-func TestPage(t *testing.T) {
+// TestPage_Slow checks that cluster changes appear on the page, and that it is usable by keyboard.
+func TestPage_Slow(t *testing.T) {
 	w := newWorld(2, 3)
 	b := show(t, w)
 	if text := eval[string](b, "document.querySelector('#troubles').innerText"); !strings.Contains(text, "No problems") {
@@ -107,8 +107,8 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestLargePage checks that 1,000 nodes are drawn, and that a change of one node redraws only its rack.
-func TestLargePage(t *testing.T) {
+// TestLargePage_Slow checks that 1,000 nodes are drawn, and that a change of one node redraws only its rack.
+func TestLargePage_Slow(t *testing.T) {
 	w := newWorld(40, 25)
 	state, url := serveState(t, w)
 	b := open(t)

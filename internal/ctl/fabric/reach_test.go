@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-net/causeway/internal/status"
 )
 
-// TestUnreachablePods checks that the page shows the finding for a node that has a block and no peer.
-func TestUnreachablePods(t *testing.T) {
+// TestUnreachablePods_Slow checks that the page shows the finding for a node that has a block and no peer.
+func TestUnreachablePods_Slow(t *testing.T) {
 	w := newWorld(1, 2)
 	w.Run = func(_ context.Context, node string, args []string) (string, error) {
 		st := status.Status{Node: node, Ready: true}

@@ -111,8 +111,8 @@ const wiresAttached = `(() => {
 	});
 })()`
 
-// TestTopologies checks each peering design, small and large, healthy and with one isolated node.
-func TestTopologies(t *testing.T) {
+// TestTopologies_Slow checks each peering design, small and large, healthy and with one isolated node.
+func TestTopologies_Slow(t *testing.T) {
 	const why = "hold timer expired <b>x</b>" // markup must stay text
 	b := open(t)
 	tor := func(*world) {}

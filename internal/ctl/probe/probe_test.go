@@ -42,6 +42,14 @@ func listen(t *testing.T, limit int) netip.AddrPort {
 }
 
 func TestSend(t *testing.T) {
+	got := Send(t.Context(), Request{Targets: []Target{{To: listen(t, maxPacket)}}, Settle: time.Minute})
+	if r := got[0]; !r.Passed() || r.MTU != 0 {
+		t.Errorf("small packets: %+v", r)
+	}
+}
+
+// TestSilentSizeLimit_Timing searches for the path MTU. A late reply counts as a packet that was too large.
+func TestSilentSizeLimit_Timing(t *testing.T) {
 	targets := []Target{{To: listen(t, maxPacket)}, {To: listen(t, 1023), FullSize: true}}
 	got := Send(t.Context(), Request{Targets: targets, Settle: time.Minute})
 	if r := got[0]; !r.Passed() || r.MTU != 0 {

@@ -23,7 +23,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // space is a network namespace and a netlink handle in it.
 type space struct {
@@ -308,9 +308,9 @@ func TestLoss(t *testing.T) {
 	}
 }
 
-// TestBurst: many pods that are attached at once on two nodes all arrive at a third, in far
+// TestBurst_Timing: many pods that are attached at once on two nodes all arrive at a third, in far
 // fewer datagrams.
-func TestBurst(t *testing.T) {
+func TestBurst_Timing(t *testing.T) {
 	const pods = 110
 	spaces := network(t, "192.0.2.1/24", "192.0.2.2/24", "192.0.2.3/24")
 	snap := cluster("192.0.2.1", "192.0.2.2", "192.0.2.3")

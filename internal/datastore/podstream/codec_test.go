@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/datastore/watch/egressresolver"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // replicaPod returns a pod of a Deployment, without an address.
@@ -87,9 +88,9 @@ func (r receiver) receive(t testing.TB, chunks ...[]byte) {
 	}
 }
 
-// TestWalk compares receivers that joined at any time with an agent that reads the Pod objects.
-func TestWalk(t *testing.T) {
-	seed := rand.Uint64()
+// TestRandomWalk compares receivers that joined at any time with an agent that reads the Pod objects.
+func TestRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	r, e := rand.New(rand.NewPCG(seed, 0)), newEncoder()
 	names := []string{"plain", "db-0", "db-1", "a.b-c-d", "web-5d4f8c7b9-x", "web-5d4f8c7b9-y", "web-5d4f8c7b9-z"}
@@ -136,8 +137,8 @@ func TestWalk(t *testing.T) {
 	}
 }
 
-// TestSize encodes a rollout in a cluster at the limits of Kubernetes.
-func TestSize(t *testing.T) {
+// TestSize_Slow encodes a rollout in a cluster at the limits of Kubernetes.
+func TestSize_Slow(t *testing.T) {
 	const pods = 150000
 	e := newEncoder()
 	for i := range pods {

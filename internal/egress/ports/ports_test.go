@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func TestParse(t *testing.T) {
@@ -19,10 +21,10 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestWalk lets nodes claim, grow and release ranges while each reads the datastore with its own delay. No two confirmed
+// TestRandomWalk lets nodes claim, grow and release ranges while each reads the datastore with its own delay. No two confirmed
 // ranges may ever overlap, and in the end each node has a range.
-func TestWalk(t *testing.T) {
-	seed := rand.Uint64()
+func TestRandomWalk(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for _, nodes := range []int{2, 5, 40, 200} {

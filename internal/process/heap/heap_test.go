@@ -67,7 +67,7 @@ func TestPace(t *testing.T) {
 	pace(500*time.Millisecond, PercentOfMuch)
 	table := make([]byte, 2*Much)
 	percent := func() uint64 { return metric("/gc/gogc:percent") }
-	wait := sandbox.Wait{Timeout: 20 * time.Second}
+	wait := sandbox.Wait{}
 	if !wait.Reached(func() bool {
 		garbage = make([]byte, 10*idleBytes)
 		runtime.GC()
@@ -100,7 +100,7 @@ func TestAfterEachCollection(t *testing.T) {
 
 // collectUntil runs the garbage collector until done returns true, and reports whether it did so in time.
 func collectUntil(done func() bool) bool {
-	return sandbox.Wait{Timeout: 20 * time.Second}.Reached(func() bool {
+	return sandbox.Wait{}.Reached(func() bool {
 		if done() {
 			return true
 		}

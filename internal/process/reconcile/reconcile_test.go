@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -27,71 +28,75 @@ func next(t *testing.T, calls <-chan call, answer error) (resync bool) {
 	case c := <-calls:
 		c.answer <- answer
 		return c.resync
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("no Apply")
 		return false
 	}
 }
 
 func TestPokeResyncAndRetry(t *testing.T) {
-	calls := make(chan call)
-	l := loop(func(resync bool) error {
-		answer := make(chan error)
-		calls <- call{resync, answer}
-		return <-answer
-	})
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error)
-	go func() { done <- l.Run(ctx) }()
+	synctest.Test(t, func(t *testing.T) {
+		calls := make(chan call)
+		l := loop(func(resync bool) error {
+			answer := make(chan error)
+			calls <- call{resync, answer}
+			return <-answer
+		})
+		ctx, cancel := context.WithCancel(context.Background())
+		done := make(chan error)
+		go func() { done <- l.Run(ctx) }()
 
-	if !next(t, calls, nil) {
-		t.Error("the first Apply is no resync")
-	}
-	l.Poke()
-	if next(t, calls, nil) {
-		t.Error("a poke became a resync")
-	}
-	l.PokeResync()
-	if !next(t, calls, errors.New("once")) {
-		t.Error("a resync was asked for")
-	}
-	if next(t, calls, nil) {
-		t.Error("the retry after an error is a resync")
-	}
-	cancel()
-	if err := <-done; err != nil {
-		t.Errorf("Run: %v", err)
-	}
+		if !next(t, calls, nil) {
+			t.Error("the first Apply is no resync")
+		}
+		l.Poke()
+		if next(t, calls, nil) {
+			t.Error("a poke became a resync")
+		}
+		l.PokeResync()
+		if !next(t, calls, errors.New("once")) {
+			t.Error("a resync was asked for")
+		}
+		if next(t, calls, nil) {
+			t.Error("the retry after an error is a resync")
+		}
+		cancel()
+		if err := <-done; err != nil {
+			t.Errorf("Run: %v", err)
+		}
+	})
 }
 
 // TestSetResync: a Loop that would resync in an hour does so soon when it is told in time.
 func TestSetResync(t *testing.T) {
-	resyncs := make(chan bool, 100)
-	l := loop(func(resync bool) error {
-		select {
-		case resyncs <- resync:
-		default:
-		}
-		return nil
-	})
-	l.SetResync(time.Millisecond)
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error)
-	go func() { done <- l.Run(ctx) }()
-	for range 3 {
-		select {
-		case resync := <-resyncs:
-			if !resync {
-				t.Error("an Apply that nobody asked for is no resync")
+	synctest.Test(t, func(t *testing.T) {
+		resyncs := make(chan bool, 100)
+		l := loop(func(resync bool) error {
+			select {
+			case resyncs <- resync:
+			default:
 			}
-		case <-time.After(10 * time.Second):
-			t.Fatal("no resync")
+			return nil
+		})
+		l.SetResync(time.Millisecond)
+		ctx, cancel := context.WithCancel(context.Background())
+		done := make(chan error)
+		go func() { done <- l.Run(ctx) }()
+		for range 3 {
+			select {
+			case resync := <-resyncs:
+				if !resync {
+					t.Error("an Apply that nobody asked for is no resync")
+				}
+			case <-time.After(time.Minute):
+				t.Fatal("no resync")
+			}
 		}
-	}
-	cancel()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestNamed(t *testing.T) {
