@@ -71,6 +71,7 @@ func Start(logs, name string, argv, env []string, cloneflags uintptr) (pid int, 
 		return 0, err
 	}
 	defer null.Close()
+	resetIgnoredSignals()
 	child, err := os.StartProcess(argv[0], argv, &os.ProcAttr{
 		Dir: "/", Env: env, Files: []*os.File{null, log, log}, Sys: &syscall.SysProcAttr{Setsid: true, Cloneflags: cloneflags},
 	})
@@ -79,6 +80,16 @@ func Start(logs, name string, argv, env []string, cloneflags uintptr) (pid int, 
 	}
 	defer child.Release()
 	return child.Pid, nil
+}
+
+// resetIgnoredSignals gives children the default action for SIGHUP and SIGINT, which nohup(1) and a shell's background
+// jobs ignore. execve(2) keeps an ignored signal ignored, but resets a handled one.
+func resetIgnoredSignals() {
+	for _, s := range []os.Signal{unix.SIGHUP, unix.SIGINT} {
+		if signal.Ignored(s) {
+			signal.Notify(make(chan os.Signal, 1), s)
+		}
+	}
 }
 
 // Reap reaps all children, including orphans, and never returns. It calls ended with mu held. A caller that holds mu
