@@ -149,11 +149,11 @@ func pingFrom(ctx context.Context, from Space, v6 bool, results []PingResult, cf
 	}
 	defer conn.Close()
 	id := uint16(rand.Uint32())
-	end := time.Now().Add(cfg.Timeout)
 	open := len(results)
 	sentAt := make([]time.Time, len(results))
 	buf := make([]byte, 2048)
-	for open > 0 && ctx.Err() == nil && time.Now().Before(end) {
+	// Each try counts as one interval, so that a stall of this process does not use up the timeout.
+	for left := cfg.Timeout; open > 0 && ctx.Err() == nil && left > 0; left -= cfg.Interval {
 		for i := range results {
 			r := &results[i]
 			if r.OK {
@@ -167,11 +167,7 @@ func pingFrom(ctx context.Context, from Space, v6 bool, results []PingResult, cf
 				r.Error = ""
 			}
 		}
-		next := time.Now().Add(cfg.Interval)
-		if next.After(end) {
-			next = end
-		}
-		conn.SetReadDeadline(next)
+		conn.SetReadDeadline(time.Now().Add(min(cfg.Interval, left)))
 		for open > 0 {
 			n, peer, err := conn.ReadFrom(buf)
 			if err != nil {
