@@ -139,7 +139,7 @@ test-upgrade: deps build kubernetes-api
 ## test-encryption: switch WireGuard on and off under traffic, and prove its required mode under faults
 test-encryption: deps build plugins
 	$(GO) test -count=1 -vet=off -timeout 15m -v ./test/topology/encryption -run '^TestLong' $(ARGS)
-	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/pools -run Walk -steps 100 -wireguard
+	$(GO) test -count=1 -vet=off -timeout 15m ./test/topology/pools -run '^TestLong'
 
 ## test-flows: compare flow records with a capture of 100,000 connections; floods and lost events
 test-flows: deps build plugins kubernetes-api
@@ -173,15 +173,15 @@ test-egress: deps build kubernetes-api
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/topology/egress -run '^TestLong' $(ARGS)
 
 ## test-balancer: prove balanced Services with 10,000 connections through 20 changes, beside host firewalls and an agent of 0.5.0;
-## needs the full git history; ARGS='-run /rehash' for a part
+## needs the full git history; ARGS='-run Long/rehash' for a part
 test-balancer: deps build kubernetes-api .cache/0.5.0/causeway
-	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/topology/balancer -full -old-agent $(CURDIR)/.cache/0.5.0/causeway $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/topology/balancer -run '^TestLong' -old-agent $(CURDIR)/.cache/0.5.0/causeway $(ARGS)
 
 ## test-machines: migrate virtual machines on eight fabrics, through faults, and with QEMU (test/topology/machines/README.md)
 test-machines: deps build kubernetes-api
 	@deploy/scripts/deps $(VM_PACKAGES) busybox-static
 	$(GO) run ./test/vm/cmd/vm -- true # downloads the kernel, because the test has no network
-	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/topology/machines -full $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/topology/machines -run '^TestLong' $(ARGS)
 
 ## test-links: prove link probes with 100 random lossy links and routers, with leaving, and in unusual surroundings;
 ## needs the full git history; ARGS='-run Random -faults 20 -seed 7' for a part
@@ -190,11 +190,11 @@ test-links: deps build plugins .cache/0.5.0/causeway
 
 ## test-leaving: leave a lossy uplink under traffic with NAT and tunnels, with FRR and BIRD
 test-leaving: deps build plugins
-	$(GO) test -count=1 -vet=off -timeout 20m -parallel 4 -v ./test/topology/leaving -run LossyUplink -uplinks $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 20m -parallel 4 -v ./test/topology/leaving -run '^TestLong' $(ARGS)
 
 ## test-steering: run all scenarios of weights, of selected nodes and of default gateways as peers
 test-steering: deps build plugins kubernetes-api
-	$(GO) test -count=1 -vet=off -timeout 20m ./test/topology/steering ./test/topology/gateways -long $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 20m ./test/topology/steering ./test/topology/gateways -run '^TestLong' $(ARGS)
 
 .cache/0.5.0/causeway:
 	set -eo pipefail; source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive 19303019 | tar -x -C "$$source"; \

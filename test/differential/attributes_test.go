@@ -35,9 +35,9 @@ var deviations = map[string]map[string]string{
 	},
 }
 
-// TestUnusualAttributes sends bgpwire.Samples to both nodes in place of peer 1. It compares their FIBs, and the routes that
+// TestUnusualAttributes_Slow sends bgpwire.Samples to both nodes in place of peer 1. It compares their FIBs, and the routes that
 // they advertise to peer 2.
-func TestUnusualAttributes(t *testing.T) {
+func TestUnusualAttributes_Slow(t *testing.T) {
 	t.Setenv(binVar, *binFlag)
 	var running sync.WaitGroup
 	for reference, skipped := range deviations {

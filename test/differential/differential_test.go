@@ -23,7 +23,7 @@ const (
 )
 
 var (
-	seedFlag   = flag.Uint64("seed", defaultSeed, "seed of the events; 0: a random one")
+	seedFlag   = flag.Uint64("seed", defaultSeed, "seed of the events; 0: that of CAUSEWAY_TEST_SEED")
 	eventsFlag = flag.Int("events", defaultEvents, "number of events, divided among the fabrics")
 	fabricFlag = flag.String("fabric", "", "names of the fabrics, separated by commas; default: all")
 	kindsFlag  = flag.String("kinds", "", "kinds of events besides replace, separated by commas; default: all")
@@ -57,7 +57,8 @@ func selected[T any](t *testing.T, list string, all []T, name func(T) string) []
 	return out
 }
 
-func TestDifferential(t *testing.T) {
+// TestDifferential_Slow gives all peers the long hold time, and omits the silence events.
+func TestDifferential_Slow(t *testing.T) {
 	t.Setenv(binVar, *binFlag)
 	seed := cmp.Or(*seedFlag, sandbox.Seed())
 	tops := selected(t, *fabricFlag, topologies, func(top topology) string { return top.Name })
@@ -67,25 +68,53 @@ func TestDifferential(t *testing.T) {
 	}
 	count := (*eventsFlag + len(tops) - 1) / len(tops)
 	t.Logf("seed %d, %d events for each of %d fabrics", seed, count, len(tops))
-	// The fabrics mostly wait. t.Parallel would run only one per CPU.
+	together(t, tops, func(t *testing.T, top topology) {
+		initial, events := generate(top, seed, count, kinds)
+		events = slices.DeleteFunc(events, func(e event) bool { return e.kind == silence })
+		top.Peers = slices.Clone(top.Peers)
+		for i := range top.Peers {
+			top.Peers[i].ShortHold = false
+		}
+		repeat := fmt.Sprintf("go test ./test/differential -run TestDifferential -seed %d -fabric %s -events %d -kinds '%s'", seed, top.Name, count, *kindsFlag)
+		run(t, top, initial, events, repeat)
+	})
+}
+
+// TestSilence_Timing lets the hold timer of a peer expire. Routes change before, during and after the silence.
+func TestSilence_Timing(t *testing.T) {
+	t.Setenv(binVar, *binFlag)
+	seed := sandbox.Seed()
+	t.Log("seed", seed)
+	together(t, topologies, func(t *testing.T, top topology) {
+		initial, events := generate(top, seed, 15, changes)
+		i := slices.IndexFunc(top.Peers, func(p peer) bool { return p.ShortHold })
+		silent := pathKey{peer: top.Peers[i].N}
+		events = slices.Insert(events, 10, event{kind: silence, pathKey: silent, ends: true})
+		events = slices.Insert(events, 5, event{kind: silence, pathKey: silent})
+		repeat := fmt.Sprintf("CAUSEWAY_TEST_SEED=%d go test ./test/differential -run %s", seed, t.Name())
+		run(t, top, initial, events, repeat)
+	})
+}
+
+// together runs a subtest for each fabric, all at once. They mostly wait, and t.Parallel would run only one per CPU.
+func together(t *testing.T, tops []topology, test func(*testing.T, topology)) {
 	var running sync.WaitGroup
 	for _, top := range tops {
 		running.Go(func() {
-			t.Run(top.Name, func(t *testing.T) { run(t, top, seed, count, kinds) })
+			t.Run(top.Name, func(t *testing.T) { test(t, top) })
 		})
 	}
 	running.Wait()
 }
 
-func run(t *testing.T, top topology, seed uint64, count int, kinds []kind) {
+// run compares the fabrics after each event. repeat is the command that a failure prints.
+func run(t *testing.T, top topology, initial state, events []event, repeat string) {
 	t.Helper()
-	initial, events := generate(top, seed, count, kinds)
 	p := newPair(t, top, initial)
 	for i := range len(events) + 1 { // the first comparison precedes all events
 		began := time.Now()
 		if err := step(t, p, events[:i]); err != nil {
-			t.Fatalf("seed %d, fabric %s, after event %d: %v\n%s\nto repeat: go test ./test/differential -seed %d -fabric %s -events %d -kinds '%s'",
-				seed, top.Name, i, err, history(p, events[:i]), seed, top.Name, max(i, 1), *kindsFlag)
+			t.Fatalf("after event %d: %v\n%s\nto repeat: %s", i, err, history(p, events[:i]), repeat)
 		}
 		if took := time.Since(began); took > time.Second && i > 0 {
 			t.Logf("event %d took %s: %s", i, took.Round(100*time.Millisecond), events[i-1])

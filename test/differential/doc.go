@@ -3,7 +3,7 @@
 // After each event the two nodes must have the same FIB, and their peers must hold the same routes.
 //
 //	make build
-//	go test ./test/differential                       # the short run; needs root
-//	go test ./test/differential -events 2000 -seed 0  # a long run with a new seed
-//	go test ./test/differential -fabric tor-pair -kinds service,advertise -bin /path/to/programs
+//	go test ./test/differential                                                   # the short runs; needs root
+//	go test ./test/differential -run TestDifferential -events 2000 -seed $RANDOM  # a long run with a new seed
+//	go test ./test/differential -run TestDifferential -fabric tor-pair -kinds service,advertise -bin /path/to/programs
 package differential

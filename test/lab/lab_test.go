@@ -145,7 +145,7 @@ func TestUpExecDown(t *testing.T) {
 	ctx := t.Context()
 	a, b := l.Node("a"), l.Node("b")
 	for _, to := range []string{"10.9.0.2", "fd09::2"} {
-		if _, err := a.Exec(ctx, "ping", "-c1", "-W2", to); err != nil {
+		if _, err := a.Exec(ctx, "ping", "-c1", "-W60", to); err != nil {
 			t.Error(err)
 		}
 	}
@@ -200,7 +200,7 @@ func TestLinkDownAndUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, to := range []string{"10.9.0.2", "fd09::2"} {
-		if _, err := l.Node("a").Exec(ctx, "ping", "-c1", "-W5", to); err != nil {
+		if _, err := l.Node("a").Exec(ctx, "ping", "-c1", "-W60", to); err != nil {
 			t.Error(err)
 		}
 	}
@@ -290,18 +290,19 @@ func TestCommandPassesSignalsAndDiesWithItsParent(t *testing.T) {
 		t.Errorf("after SIGINT: %q, %v", buf[:n], cmd.ProcessState)
 	}
 
-	cmd = l.Node("a").Command(t.Context(), "sleep", "4242")
+	seconds := fmt.Sprint("4242.", os.Getpid()) // unique among concurrent runs of this test
+	cmd = l.Node("a").Command(t.Context(), "sleep", seconds)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	running := func() bool { return exec.Command("pgrep", "-f", "^/usr/bin/sleep 4242").Run() == nil }
+	running := func() bool { return exec.Command("pgrep", "-f", "^/usr/bin/sleep "+seconds+"$").Run() == nil }
 	poll.Until(t, "the command runs", running)
 	cmd.Process.Kill()
 	cmd.Wait()
 	poll.Until(t, "the command ended with its parent", func() bool { return !running() })
 }
 
-var poll = sandbox.Wait{Timeout: 10 * time.Second, Interval: 5 * time.Millisecond}
+var poll = sandbox.Wait{Interval: 5 * time.Millisecond}
 
 func TestTwoLabsOfOneFile(t *testing.T) {
 	t.Parallel()
@@ -323,7 +324,7 @@ func TestTwoLabsOfOneFile(t *testing.T) {
 	if err := labs[0].Down(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := labs[1].Node("a").Exec(t.Context(), "ping", "-c1", "-W2", "10.9.0.2"); err != nil {
+	if _, err := labs[1].Node("a").Exec(t.Context(), "ping", "-c1", "-W60", "10.9.0.2"); err != nil {
 		t.Errorf("the other lab after one went down: %v", err)
 	}
 	if got := List(root); len(got) != 1 || got[0] != labs[1].Name {
@@ -383,9 +384,9 @@ func assertNothingLeft(t *testing.T, root, name string) {
 	}
 }
 
-// TestCrashOfUp kills Up at every one of its steps in turn, and after the last; `down` (or
+// TestCrashOfUp_Slow kills Up at every one of its steps in turn, and after the last; `down` (or
 // of an ephemeral lab the warden) must then leave nothing.
-func TestCrashOfUp(t *testing.T) {
+func TestCrashOfUp_Slow(t *testing.T) {
 	t.Parallel()
 	for _, ephemeral := range []bool{false, true} {
 		steps := crashAt(t, ephemeral, 0)

@@ -11,9 +11,9 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestShapes compares the Shape of each shipped topology with a golden file. test/containerlab compares containerlab's
+// TestShapes_Slow compares the Shape of each shipped topology with a golden file. test/containerlab compares containerlab's
 // deployments with the same files. UPDATE=1 rewrites them.
-func TestShapes(t *testing.T) {
+func TestShapes_Slow(t *testing.T) {
 	for name := range topologies(t) {
 		t.Run(name, func(t *testing.T) {
 			l, file := upShipped(t, name), filepath.Join("../containerlab/shapes", name+".txt")

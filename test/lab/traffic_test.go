@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-net/causeway/test/lab/traffic"
 )
 
-func TestStreamCountsWhatACutLinkLoses(t *testing.T) {
+func TestStreamCountsWhatACutLinkLoses_Timing(t *testing.T) {
 	t.Parallel()
 	l := up(t, small, Options{})
 	a, b := l.Node("a"), l.Node("b")
@@ -121,7 +121,7 @@ func TestPods(t *testing.T) {
 	if out, err := p.Exec(ctx, "ip", "-br", "addr", "show", "eth0"); err != nil || !strings.Contains(out, "10.77.0.2/24") {
 		t.Errorf("in the pod: %q %v", out, err)
 	}
-	if _, err := a.Exec(ctx, "ping", "-c1", "-W2", "10.77.0.2"); err != nil {
+	if _, err := a.Exec(ctx, "ping", "-c1", "-W60", "10.77.0.2"); err != nil {
 		t.Error(err)
 	}
 	if _, err := a.AddPod(ctx, "p1", PodOptions{Netconf: conf}); err == nil || !strings.Contains(err.Error(), "there already") {

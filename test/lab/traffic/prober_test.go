@@ -74,7 +74,7 @@ func (l *link) awaitSent(probes []*traffic.Probe, count int) time.Time {
 }
 
 // The rules match the packet's number, which is in bytes 8 to 11 of the UDP payload.
-func TestProberReportsEachLoss(t *testing.T) {
+func TestProberReportsEachLoss_Timing(t *testing.T) {
 	for hook, arrives := range map[string]bool{"input": false, "output": true} {
 		t.Run(hook, func(t *testing.T) {
 			l := newLink(t, nil)
@@ -127,7 +127,7 @@ func TestProberReportsABrokenConnection(t *testing.T) {
 }
 
 // The server stalls for more packets than a socket of the default size holds.
-func TestProberLosesNothingInAStall(t *testing.T) {
+func TestProberLosesNothingInAStall_Timing(t *testing.T) {
 	var stall sync.RWMutex
 	l := newLink(t, func(netip.Addr) { stall.RLock(); defer stall.RUnlock() })
 	stall.Lock()

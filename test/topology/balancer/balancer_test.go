@@ -9,10 +9,10 @@ import (
 
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/sandbox"
+	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
 var (
-	full     = flag.Bool("full", false, "run all scenarios at their full size")
 	oldAgent = flag.String("old-agent", "", "absolute path of the binary causeway of 0.5.0")
 	changes  = flag.String("changes", "scale-up,scale-down,rollout,unready,drain,uplink,cut-off,restart", "the kinds of random changes")
 )
@@ -26,15 +26,20 @@ func TestMain(m *testing.M) {
 	sandbox.Main(m, sandbox.Config{})
 }
 
+const topology = "testdata/balancer.clab.yml"
+
+// TestBalancer_API has an allowed and a denied client. Open connections continue through a scale-up and a drain.
+func TestBalancer_API(t *testing.T) {
+	b := up(t, scenario.LongHoldTime(t, topology))
+	t.Run("policy", b.networkPolicy)
+	t.Run("source-ranges", b.sourceRanges)
+}
+
 // TestLongBalancer runs its scenarios in one lab. Each begins without pods, and restores the settings that it changes.
 func TestLongBalancer(t *testing.T) {
 	seed := sandbox.Seed()
 	t.Logf("CAUSEWAY_TEST_SEED=%d", seed)
-	b := up(t)
-	if !*full {
-		t.Run("rehash", rehash{bed: b, seed: seed, balanced: true, connections: 1000, changes: 4}.run)
-		return
-	}
+	b := up(t, topology)
 	t.Run("rehash-off", rehash{bed: b, seed: seed, connections: 10_000, changes: 20}.run)
 	t.Run("switch-on", b.switchOn)
 	t.Run("rehash-on", rehash{bed: b, seed: seed, balanced: true, connections: 10_000, changes: 20}.run)

@@ -66,12 +66,12 @@ func number(n *lab.Node) string { return n.Name()[1:] }
 
 func loopbacks(n *lab.Node) pair { return pairOf("10.0.0.1"+number(n), "fd00::1"+number(n)) }
 
-func up(t *testing.T) *bed {
+func up(t *testing.T, path string) *bed {
 	server, err := apiserver.Start(t.TempDir())
 	must(t, err)
 	t.Cleanup(server.Stop)
 	b := &bed{labContext: t.Context}
-	b.Fabric = scenario.UpFile(t, "testdata/balancer.clab.yml", func(o *lab.Options) { o.NoAgents = true })
+	b.Fabric = scenario.UpFile(t, path, func(o *lab.Options) { o.NoAgents = true })
 	b.nodes = b.Agents()
 	b.client = client{in: b.Node("client")}
 	b.kube, err = kubelab.Install(b.labContext(), server, "../../../deploy")

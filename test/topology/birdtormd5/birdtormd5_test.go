@@ -32,31 +32,51 @@ const podsPerNode = 2
 const password = "a-lab-password"
 
 func TestBirdTorMD5(t *testing.T) {
-	f := scenario.Up(t, "bird-tor-md5")
-	f.WaitEstablished(t, 30*time.Second)
-	f.AddPods(t, podsPerNode)
-	for _, s := range []struct {
-		name string
-		run  func(*testing.T, *scenario.Fabric)
-	}{
-		{"01 sessions are signed", signed},
-		{"02 pods talk", podsTalk},
-		{"03 the ToR hears of blocks and nothing else", aggregates},
-		{"04 packets from farther away are dropped", ttlSecurity},
-		{"05 a wrong password ends one session", wrongPassword},
-		{"06 a Secret is gone and comes back", secretGone},
-		{"07 a peer several hops away, at a port of its own", farPeer},
-		{"08 the ToR's BIRD is killed", birdKilled},
-		{"09 the ToR's BIRD restarts gracefully", birdRestarted},
-		{"10 the password is shown nowhere", passwordHidden},
-		{"11 a Service is reached at the nodes that serve it", services},
-		{"12 a BGPFilter guards sessions", filters},
-		{"13 a mistake on the ToR is named by one command", mistakes},
-	} {
-		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
-			t.FailNow() // the fabric is not as the next scenario needs it
+	f := start(t, scenario.UpWithLongHoldTime(t, "bird-tor-md5", scenario.NoAgents))
+	scenario.Run(t, f, "02 pods talk", podsTalk)
+	scenario.Run(t, f, "03 the ToR hears of blocks and nothing else", aggregates)
+	scenario.Run(t, f, "10 the password is shown nowhere", passwordHidden)
+	scenario.Run(t, f, "11 a Service is reached at the nodes that serve it", services)
+	scenario.Run(t, f, "12 a BGPFilter guards sessions", filters)
+	scenario.Run(t, f, "14 both backends enforce policy", policies)
+}
+
+func TestBirdTorMD5_Slow(t *testing.T) {
+	f := start(t, scenario.UpWithLongHoldTime(t, "bird-tor-md5", scenario.NoAgents))
+	scenario.Run(t, f, "01 sessions are signed", signed)
+	scenario.Run(t, f, "04 packets from farther away are dropped", ttlSecurity)
+	scenario.Run(t, f, "05 a wrong password ends one session", wrongPassword)
+	scenario.Run(t, f, "06 a Secret is gone and comes back", secretGone)
+	scenario.Run(t, f, "10 the password is shown nowhere", passwordHidden)
+	scenario.Run(t, f, "13 a mistake on the ToR is named by one command", mistakes)
+}
+
+func TestBirdTorMD5_Timing(t *testing.T) {
+	f := start(t, scenario.Up(t, "bird-tor-md5", scenario.NoAgents))
+	scenario.Run(t, f, "07 a peer several hops away, at a port of its own", farPeer)
+	scenario.Run(t, f, "08 the ToR's BIRD is killed", birdKilled)
+	scenario.Run(t, f, "09 the ToR's BIRD restarts gracefully", birdRestarted)
+	scenario.Run(t, f, "10 the password is shown nowhere", passwordHidden)
+}
+
+// backends gives n1 iptables and n2 nftables.
+const backends = `{apiVersion: projectcalico.org/v3, kind: FelixConfiguration, metadata: {name: node.n1}, spec: {nftablesMode: Disabled}}
+---
+{apiVersion: projectcalico.org/v3, kind: FelixConfiguration, metadata: {name: node.n2}, spec: {nftablesMode: Enabled}}
+`
+
+// start starts the agents, and waits until their pods reach each other.
+func start(t *testing.T, f *scenario.Fabric) *scenario.Fabric {
+	operator.ManifestsOf(f).Write(t, "felix.yaml", backends)
+	for _, n := range f.Agents() {
+		if err := n.Start(t.Context()); err != nil {
+			t.Fatal(err)
 		}
 	}
+	f.WaitEstablished(t, 30*time.Second)
+	f.AddPods(t, podsPerNode)
+	f.PodsTalk(t, time.Minute)
+	return f
 }
 
 // side is one end of each link, IPv4 first.
@@ -206,7 +226,7 @@ func ttlSecurity(t *testing.T, f *scenario.Fabric) {
 		if _, err := tor.Exec(ctx, "nft", table); err != nil {
 			t.Fatal(err)
 		}
-		// A keepalive is due every 3 s; the hold time is 9 s.
+		// A keepalive is due every 3 s.
 		scenario.Eventually(t, 20*time.Second, "n1 drops what "+links["n1"].tor[i].String()+" sends", func() error {
 			now, err := operator.Counter(ctx, n1, counter)
 			if err == nil && now == dropped {

@@ -104,7 +104,7 @@ func services(t *testing.T, f *scenario.Fabric) {
 	m.Write(t, "service.yaml", service("Local", "n2"))
 	for i, p := range []string{"192.0.2.7/32", "2001:db8:7::7/128"} {
 		by("ready on n2", p, "n2")
-		if out, err := tor.Exec(ctx, "ping", "-c1", "-W5", addresses[i]); err != nil {
+		if out, err := tor.Exec(ctx, "ping", "-c1", "-W60", addresses[i]); err != nil {
 			t.Errorf("the ToR does not reach the Service: %v: %s", err, out)
 		}
 	}

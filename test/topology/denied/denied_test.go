@@ -28,9 +28,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestIPTables(t *testing.T) { run(t, "Disabled") }
-
-func TestNFTables(t *testing.T) { run(t, "Enabled") }
+func TestIPTables(t *testing.T)        { start(t, "Disabled").lists(t) }
+func TestNFTables(t *testing.T)        { start(t, "Enabled").lists(t) }
+func TestIPTables_Timing(t *testing.T) { start(t, "Disabled").flooded(t) }
+func TestNFTables_Timing(t *testing.T) { start(t, "Enabled").flooded(t) }
 
 const policies = `apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
@@ -48,8 +49,14 @@ spec:
   egress: [{action: Allow, protocol: UDP, destination: {ports: [7]}}]
 `
 
-func run(t *testing.T, nftablesMode string) {
-	f := scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents, o.Name = true, o.Name+"-"+strings.ToLower(nftablesMode) })
+// node is n1 with its pods.
+type node struct {
+	*lab.Node
+	web, client, rogue *lab.Pod
+}
+
+func start(t *testing.T, nftablesMode string) node {
+	f := scenario.Up(t, "one-subnet", scenario.NoAgents)
 	n := f.Node("n1")
 	m := operator.ManifestsOf(f)
 	m.Write(t, "felix.yaml", "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {nftablesMode: "+nftablesMode+"}\n")
@@ -65,39 +72,45 @@ func run(t *testing.T, nftablesMode string) {
 		}
 		return p
 	}
-	web, client, rogue := pod("shop", "web"), pod("good", "client"), pod("bad", "rogue")
-	hail := func(from *lab.Pod, port uint16) *probe.Hail {
-		h, err := probe.StartHail(from, 5, netip.AddrPortFrom(web.Address(false), port))
-		if err != nil {
-			t.Fatal(err)
+	return node{n, pod("shop", "web"), pod("good", "client"), pod("bad", "rogue")}
+}
+
+// hail sends five datagrams a second to the pod web.
+func (n node) hail(t *testing.T, from *lab.Pod, port uint16) *probe.Hail {
+	h, err := probe.StartHail(from, 5, netip.AddrPortFrom(n.web.Address(false), port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(h.Close)
+	return h
+}
+
+// known waits until the agent lists exactly the flows in want, and returns its list.
+func (n node) known(t *testing.T, want ...string) (d status.Denied) {
+	t.Helper()
+	scenario.Eventually(t, time.Minute, "the denied flows are listed", func() (err error) {
+		if d, err = status.FetchDenied(t.Context(), n.Path("/run/causeway/agent.sock")); err != nil || d.Error != "" {
+			return fmt.Errorf("%w %s", err, d.Error)
 		}
-		t.Cleanup(h.Close)
-		return h
-	}
-	// known waits until the agent lists exactly the flows in want, and returns its list.
-	known := func(want ...string) (d status.Denied) {
-		t.Helper()
-		scenario.Eventually(t, time.Minute, "the denied flows are listed", func() (err error) {
-			if d, err = status.FetchDenied(ctx, n.Path("/run/causeway/agent.sock")); err != nil || d.Error != "" {
-				return fmt.Errorf("%w %s", err, d.Error)
+		var got []string
+		for _, f := range d.Flows {
+			got = append(got, fmt.Sprintf("%s > %s %s %d staged=%v: %s", f.From, f.To, f.Protocol, f.Port, f.Staged, f.Why))
+		}
+		for _, w := range want {
+			if !slices.Contains(got, w) {
+				return fmt.Errorf("%q is not among\n%s", w, strings.Join(got, "\n"))
 			}
-			var got []string
-			for _, f := range d.Flows {
-				got = append(got, fmt.Sprintf("%s > %s %s %d staged=%v: %s", f.From, f.To, f.Protocol, f.Port, f.Staged, f.Why))
-			}
-			for _, w := range want {
-				if !slices.Contains(got, w) {
-					return fmt.Errorf("%q is not among\n%s", w, strings.Join(got, "\n"))
-				}
-			}
-			if len(got) != len(want) {
-				return fmt.Errorf("unexpected flows in\n%s", strings.Join(got, "\n"))
-			}
-			return nil
-		})
-		return d
-	}
-	for _, h := range []*probe.Hail{hail(rogue, 80), hail(rogue, 53), hail(client, 80), hail(client, 7)} {
+		}
+		if len(got) != len(want) {
+			return fmt.Errorf("unexpected flows in\n%s", strings.Join(got, "\n"))
+		}
+		return nil
+	})
+	return d
+}
+
+func (n node) lists(t *testing.T) {
+	for _, h := range []*probe.Hail{n.hail(t, n.rogue, 80), n.hail(t, n.rogue, 53), n.hail(t, n.client, 80), n.hail(t, n.client, 7)} {
 		scenario.Eventually(t, time.Minute, "packets are sent", func() error {
 			if h.Sent() < 2 {
 				return errors.New("not yet")
@@ -106,20 +119,21 @@ func run(t *testing.T, nftablesMode string) {
 		})
 		h.Close()
 	}
-	want := []string{
+	n.known(t,
 		"bad/rogue > shop/web udp 80 staged=false: workload ingress: no rule of tier default matched, for Pod shop/web",
 		"bad/rogue > shop/web udp 53 staged=false: NetworkPolicy shop/web ingress rule 0, for Pod shop/web",
 		"good/client > shop/web udp 80 staged=true: workload egress: no rule of tier default matched, with StagedNetworkPolicy good/trial, for Pod good/client",
-	}
-	known(want...)
-	out, err := n.Exec(ctx, "causewayctl", "denied", "rogue")
+	)
+	out, err := n.Exec(t.Context(), "causewayctl", "denied", "rogue")
 	if err != nil || strings.Count(out, "bad/rogue (") != 2 || strings.Contains(out, "good/client") {
 		t.Errorf("causewayctl denied rogue: %v\n%s", err, out)
 	}
 	t.Log("\n" + out)
+}
 
-	before := usage(t, n)
-	sent, stop := flood(t, rogue, netip.AddrPortFrom(web.Address(false), 9))
+func (n node) flooded(t *testing.T) {
+	before := usage(t, n.Node)
+	sent, stop := flood(t, n.rogue, netip.AddrPortFrom(n.web.Address(false), 9))
 	scenario.Eventually(t, 3*time.Minute, "the flood", func() error {
 		if n := sent.Load(); n < int64(lab.SlowRate(50_000)) {
 			return fmt.Errorf("%d packets", n)
@@ -127,12 +141,12 @@ func run(t *testing.T, nftablesMode string) {
 		return nil
 	})
 	// A denied packet from another source must still be reported during the flood.
-	quiet := hail(client, 53)
-	d := known(append(want,
+	quiet := n.hail(t, n.client, 53)
+	d := n.known(t,
 		"bad/rogue > shop/web udp 9 staged=false: workload ingress: no rule of tier default matched, for Pod shop/web",
-		"good/client > shop/web udp 53 staged=false: NetworkPolicy shop/web ingress rule 0, for Pod shop/web")...)
+		"good/client > shop/web udp 53 staged=false: NetworkPolicy shop/web ingress rule 0, for Pod shop/web")
 	quiet.Close()
-	after := usage(t, n)
+	after := usage(t, n.Node)
 	stop()
 	took := after.at.Sub(before.at)
 	t.Logf("%d packets in %v: CPU time %v, %.1f %% of it; memory %+d KiB", sent.Load(), took, after.cpu-before.cpu, 100*float64(after.cpu-before.cpu)/float64(took), after.rss-before.rss)

@@ -47,8 +47,8 @@ func (b *bed) shop(t *testing.T, ttl uint32) (client, pair) {
 
 const apiChain = `api.example.org \(CNAME edge.cdn.test\)`
 
-// TestDiagnostics compares the outputs of causewayctl with the fate of real packets.
-func TestDiagnostics(t *testing.T) {
+// TestLongCommands compares the outputs of causewayctl with the fate of real packets.
+func TestLongCommands(t *testing.T) {
 	t.Parallel()
 	b := oneSubnet(t, nftables)
 	c, api := b.shop(t, 3600)

@@ -98,13 +98,9 @@ func eachBackend(t *testing.T, backends []backend, run func(*testing.T, *bed)) {
 	}
 }
 
-var labs atomic.Int32
-
 // newBed builds a topology and starts the servers of its outside host.
 func newBed(t *testing.T, topology, node, outside string) *bed {
-	f := scenario.Up(t, topology, func(o *lab.Options) {
-		o.NoAgents, o.Name = true, strings.Replace(o.Name, topology, fmt.Sprint("dns", labs.Add(1)), 1)
-	})
+	f := scenario.Up(t, topology, scenario.NoAgents)
 	b := &bed{
 		Fabric: f, manifests: operator.ManifestsOf(f), node: f.Node(node), outside: f.Node(outside), agent: f.Node(node).Daemon("agent"),
 		trusted: []pair{mockIP, dnsmasqIP, clusterIP, nodeLocalIP, loopbackIP}, policies: map[string]string{},
@@ -132,6 +128,12 @@ func oneSubnet(t *testing.T, backend backend) *bed {
 // start makes a cluster of the first nodes of the topology.
 func (b *bed) start(t *testing.T, nodes int) {
 	b.put(t, "plain", egressPolicy("plain", ""))
+	b.startAgents(t, nodes)
+	b.plain = addPod(t, b.node, "plain", "plain")
+	b.awaitBackend(t)
+}
+
+func (b *bed) startAgents(t *testing.T, nodes int) {
 	b.write(t, "nodes", strings.Join(strings.Split(b.manifests.Read(t, "nodes.yaml"), "---\n")[:nodes], "---\n"))
 	for _, n := range b.Agents()[:nodes] {
 		must(t, n.Start(t.Context()))
@@ -139,8 +141,6 @@ func (b *bed) start(t *testing.T, nodes int) {
 	for _, n := range b.Agents()[:nodes] {
 		must(t, n.AwaitCNI(scenario.Context(t, time.Minute)))
 	}
-	b.plain = addPod(t, b.node, "plain", "plain")
-	b.awaitBackend(t)
 }
 
 func object(kind, metadata, spec string) string {

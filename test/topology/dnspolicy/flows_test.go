@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-net/causeway/test/lab/dnstest"
 )
 
-var flowExport = flag.String("flow-export", "", "file for the records of TestSuggest, as a fixture of flows/policycmd")
+var flowExport = flag.String("flow-export", "", "file for the records of TestLongSuggest, as a fixture of flows/policycmd")
 
 const (
 	recordFlows = "flowLogsLocalReporter: Enabled, flowLogsFileEnabled: true, flowLogsFlushInterval: 1s"
@@ -68,8 +68,8 @@ func defaultDeny(namespace string) string {
 	return object("NetworkPolicy", "deny, namespace: "+namespace, "types: [Ingress, Egress]")
 }
 
-// TestSuggest records a pod without policies, applies the suggested ones, and compares previews with real connections.
-func TestSuggest(t *testing.T) {
+// TestLongSuggest records a pod without policies, applies the suggested ones, and compares previews with real connections.
+func TestLongSuggest(t *testing.T) {
 	eachBackend(t, []backend{nftables}, func(t *testing.T, b *bed) {
 		const api, auto, other = "api.example.org", "auto.example.org.shop.svc.cluster.local", "other.example.com"
 		b.mock.Alias(api, 3600, "edge.cdn.test")

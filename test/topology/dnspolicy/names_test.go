@@ -11,12 +11,36 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/dnstest"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestNames checks which names and answers open an address, and for which pod.
-func TestNames(t *testing.T) {
+// TestAllowedName checks that an answer opens an address only for an allowed name, and only for the pod that resolved it.
+// It repeats the allowed visits, because an agent without CPU time lets an answer pass unread.
+func TestAllowedName(t *testing.T) {
+	eachBackend(t, twoBackends, func(t *testing.T, b *bed) {
+		b.put(t, "shop", egressPolicy("shop", allow("*.example.org")))
+		b.startAgents(t, 1)
+		c := b.clientIn(addPod(t, b.node, "shop", "web"))
+		c.Timeout = lab.Slow(time.Minute)
+		allowed := b.publish("api.example.org", 3600)
+		b.publish("api.example.com", 3600)
+		c.denied(t, allowed[:]...)
+		for _, v6 := range families {
+			impatient := c
+			impatient.Timeout = time.Second
+			sandbox.Wait{}.Succeeds(t, func() error { return impatient.visit("api.example.org", v6) })
+		}
+		c.denied(t, c.resolve(t, "api.example.com")...)
+		c.sibling(t).denied(t, allowed[:]...)
+	})
+}
+
+// TestLongNames checks which names and answers open an address, and for which pod.
+func TestLongNames(t *testing.T) {
 	eachBackend(t, allBackends, func(t *testing.T, b *bed) {
 		b.start(t, 1)
 		t.Run("first pod", func(t *testing.T) { b.newClient(t, allow(anyHost)).using(dnsmasqIP).learns(t) })

@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestUnused checks that nodes and pods without names pay nothing.
-func TestUnused(t *testing.T) {
+// TestLongUnused checks that nodes and pods without names pay nothing.
+func TestLongUnused(t *testing.T) {
 	eachBackend(t, twoBackends, func(t *testing.T, b *bed) {
 		b.put(t, "elsewhere", egressPolicy("elsewhere", allow(anyHost))) // selects no pod
 		b.start(t, 1)

@@ -31,8 +31,8 @@ func TestMain(m *testing.M) {
 
 const podsPerNode = 2
 
-func TestDualStack(t *testing.T) {
-	f := scenario.Up(t, "dual-stack")
+func TestDualStack_Slow(t *testing.T) {
+	f := scenario.UpWithLongHoldTime(t, "dual-stack")
 	f.WaitEstablished(t, 30*time.Second)
 	f.AddPods(t, podsPerNode)
 	for _, s := range []struct {
@@ -198,7 +198,7 @@ func pinged(ctx context.Context, from *lab.Pod, to netip.Addr, size int) error {
 	if to.Is6() {
 		header = 40 + 8
 	}
-	wait := "5"
+	wait := "60"
 	if size > 1500 {
 		wait = "1" // the answer is an error of the kernel, which ping does not end with
 	}

@@ -1,5 +1,4 @@
 // Package egress tests egress addresses with real routers and packets. The scenarios of each test run in order.
-// `make test` skips the tests whose names begin with TestLong, and `make test-egress` runs them.
 package egress
 
 import (
@@ -54,6 +53,7 @@ type fabric struct {
 	clients   map[string]*lab.Pod // by node
 	moved     result              // the connections of all failures in which the active holder changed
 	steps     int                 // run so far
+	noBFD     bool
 }
 
 type step struct {
@@ -61,9 +61,11 @@ type step struct {
 	run  func(*testing.T, *fabric)
 }
 
-// TestSources is the part that `make test` runs.
-func TestSources(t *testing.T) {
+// TestSources_Slow runs without BFD.
+func TestSources_Slow(t *testing.T) {
 	f := up(t, shipped+"/egress.clab.yml")
+	f.noBFD = true
+	f.manifests.Write(t, "peers.yaml", strings.ReplaceAll(f.manifests.Read(t, "peers.yaml"), ", failureDetectionMode: BFDIfDirectlyConnected", ""))
 	f.start(t)
 	f.run(t,
 		step{"clients have the egress address, and other pods their node's", sources},
@@ -72,8 +74,13 @@ func TestSources(t *testing.T) {
 		step{"the tools show the holders", tools},
 		step{"explain follows a connection through the holder and back", explained},
 		step{"no pod gets an address of the egress pool", closedPool},
-		drain.under(2),
 	)
+}
+
+func TestDrain_Timing(t *testing.T) {
+	f := up(t, shipped+"/egress.clab.yml")
+	f.start(t)
+	f.run(t, drain.under(2))
 }
 
 // TestLongDirectory has the remaining scenarios of the shipped topology.
@@ -157,7 +164,9 @@ func bfd(n *lab.Node) *lab.Daemon { return n.NewDaemon("bfd", "causeway", "bfd")
 
 func (f *fabric) boot(t *testing.T, n *lab.Node) {
 	t.Helper()
-	must(t, bfd(n).Start(t.Context()))
+	if !f.noBFD {
+		must(t, bfd(n).Start(t.Context()))
+	}
 	must(t, n.Daemon("agent").Start(t.Context()))
 }
 
@@ -207,7 +216,7 @@ func (f *fabric) awaitHealthy(t *testing.T) {
 	for _, n := range f.Agents() {
 		operator.Await(t, time.Minute, n, "BFD and the holds", func(st status.Status) error {
 			for _, p := range st.Peers {
-				if p.BFD == nil || p.BFD.State != "Up" {
+				if !f.noBFD && (p.BFD == nil || p.BFD.State != "Up") {
 					return fmt.Errorf("BFD with %s: %v", p.Address, p.BFD)
 				}
 			}

@@ -58,9 +58,8 @@ func TestLongRequired(t *testing.T) {
 	f.run(t, step{"switching off loses nothing", leave}, step{"cleanup removes everything", cleanup})
 }
 
-// TestRequiredServices shows that required mode breaks no path of hosts and Services. It runs before the parallel tests,
-// because its lab has the same name as that of TestLongSwitching.
-func TestRequiredServices(t *testing.T) {
+// TestRequiredServices_Slow shows that required mode breaks no path of hosts and Services.
+func TestRequiredServices_Slow(t *testing.T) {
 	f := up(t, "one-subnet", true, "sw")
 	f.manifests.Write(t, "felix.yaml", required)
 	stop := f.capture(t)

@@ -48,7 +48,7 @@ func serve(t *testing.T, at traffic.Space, port uint16) {
 
 // exchange returns the client's address as the server saw it. bind is optional.
 func exchange(from traffic.Space, bind netip.Addr, to netip.AddrPort) (netip.Addr, error) {
-	d := net.Dialer{Timeout: lab.Slow(10 * time.Second)}
+	d := net.Dialer{Timeout: lab.Slow(time.Minute)}
 	if bind.IsValid() {
 		d.LocalAddr = &net.TCPAddr{IP: bind.AsSlice()}
 	}
@@ -57,7 +57,7 @@ func exchange(from traffic.Space, bind netip.Addr, to netip.AddrPort) (netip.Add
 		return netip.Addr{}, err
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(lab.Slow(20 * time.Second))); err != nil {
+	if err := c.SetDeadline(time.Now().Add(lab.Slow(time.Minute))); err != nil {
 		return netip.Addr{}, err
 	}
 	data := bytes.Repeat([]byte("x"), echoSize)

@@ -64,7 +64,7 @@ type node struct {
 
 func run(t *testing.T, nftablesMode, backend string) {
 	t.Parallel()
-	f := scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents, o.Name = true, o.Name+"-"+strings.ToLower(nftablesMode) })
+	f := scenario.Up(t, "one-subnet", scenario.NoAgents)
 	n := node{f.Node("n1"), t}
 	m := operator.ManifestsOf(f)
 	m.Write(t, "felix.yaml", "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {nftablesMode: "+nftablesMode+"}\n")
@@ -84,14 +84,14 @@ func run(t *testing.T, nftablesMode, backend string) {
 		return p
 	}
 	web, client, rogue := pod("shop", "web"), pod("good", "client"), pod("bad", "rogue")
-	pings := func(from *lab.Pod) error {
-		_, err := from.Exec(ctx, "ping", "-c1", "-W1", web.Address(false).String())
+	pings := func(from *lab.Pod, wait time.Duration) error {
+		_, err := from.Exec(ctx, "ping", "-c1", "-W", fmt.Sprint(wait.Seconds()), web.Address(false).String())
 		return err
 	}
-	if err := pings(client); err != nil {
+	if err := pings(client, time.Minute); err != nil {
 		t.Errorf("who is allowed does not reach the pod: %v", err)
 	}
-	if pings(rogue) == nil {
+	if pings(rogue, time.Second) == nil {
 		t.Error("who is forbidden reaches the pod")
 	}
 
@@ -137,7 +137,7 @@ func run(t *testing.T, nftablesMode, backend string) {
 		}
 	}
 	n.exception(m, rogue.Address(false))
-	n.barred(ctx, trace("good/client", "shop/web", "--protocol", "icmp"), func() error { return pings(client) })
+	n.barred(ctx, trace("good/client", "shop/web", "--protocol", "icmp"), func(wait time.Duration) error { return pings(client, wait) })
 	if testing.Verbose() {
 		for _, args := range [][]string{{"status"}, {"policy"}, {"policy", "trial"}, {"endpoint"}, {"endpoint", "shop/web"}, trace("good/client", "shop/web", "--protocol", "icmp"), trace("bad/rogue", "shop/web", "--port", "80")} {
 			out, _ := n.Exec(ctx, append([]string{"causewayctl"}, args...)...)
@@ -166,19 +166,19 @@ spec: {podSelector: {}, ingress: [{ports: [{port: 80}], from: [{ipBlock: {cidr: 
 }
 
 // barred has a firewall of the host drop what policy allows: a trace says so, and whose rule it is.
-func (n node) barred(ctx context.Context, traced []string, reaches func() error) {
+func (n node) barred(ctx context.Context, traced []string, reaches func(wait time.Duration) error) {
 	n.t.Helper()
 	if _, err := n.Exec(ctx, "nft", "add table inet fw; add chain inet fw through { type filter hook forward priority 10; policy drop; }"); err != nil {
 		n.t.Fatal(err)
 	}
-	if reaches() == nil {
+	if reaches(time.Second) == nil {
 		n.t.Error("the firewall drops nothing")
 	}
 	n.says(traced, ": denied\n", "host's firewall", "table inet fw, chain through")
 	if _, err := n.Exec(ctx, "nft", "delete table inet fw"); err != nil {
 		n.t.Fatal(err)
 	}
-	if err := reaches(); err != nil {
+	if err := reaches(time.Minute); err != nil {
 		n.t.Errorf("without the firewall: %v", err)
 	}
 	n.says(traced, ": allowed\n")

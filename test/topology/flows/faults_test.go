@@ -18,8 +18,8 @@ import (
 
 const flushEverySecond = "flowLogsFlushInterval: 1s, "
 
-// TestRestarts checks that the history survives, and that each answer states the missing periods.
-func TestRestarts(t *testing.T) {
+// TestLongRestarts checks that the history survives, and that each answer states the missing periods.
+func TestLongRestarts(t *testing.T) {
 	c := up(t)
 	c.configure(t, recording+flushEverySecond)
 	c.start(t)
@@ -202,8 +202,8 @@ func (c *cluster) damagedFiles(t *testing.T) {
 	c.n1.awaitSaved(t)
 }
 
-// TestHost checks the recorder beside other programs of the host, and that it leaves nothing while it is off.
-func TestHost(t *testing.T) {
+// TestLongHost checks the recorder beside other programs of the host, and that it leaves nothing while it is off.
+func TestLongHost(t *testing.T) {
 	c := up(t)
 	c.configure(t, "")
 	sh(t, c.n2, "mount -t tmpfs -o size=1m,mode=700 state %s", stateDir)

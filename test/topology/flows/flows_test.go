@@ -70,9 +70,7 @@ type cluster struct {
 // newCluster builds a topology for a parallel test. The agents do not run yet.
 func newCluster(t *testing.T, topology, outside string, nodes ...string) *cluster {
 	t.Parallel()
-	f := scenario.Up(t, topology, func(o *lab.Options) {
-		o.NoAgents, o.Name = true, strings.Replace(o.Name, topology, strings.ToLower(t.Name()), 1)
-	})
+	f := scenario.Up(t, topology, scenario.NoAgents)
 	c := &cluster{Fabric: f, manifests: operator.ManifestsOf(f), outside: f.Node(outside), lastPort: 2000, began: time.Now().Truncate(time.Second)}
 	for _, name := range nodes {
 		c.nodes = append(c.nodes, &node{Node: f.Node(name)})

@@ -54,9 +54,9 @@ func (f follower) unread(t *testing.T) (bytes int) {
 	return bytes
 }
 
-// TestFollowers fills the socket of a follower that does not read. The agent must abort that stream instead of queueing
+// TestLongFollowers fills the socket of a follower that does not read. The agent must abort that stream instead of queueing
 // without a limit, and another follower must get each connection once (antrea#2516).
-func TestFollowers(t *testing.T) {
+func TestLongFollowers(t *testing.T) {
 	c := up(t)
 	c.start(t)
 	sh(t, c.outside, "sysctl -w net.ipv6.ip_nonlocal_bind=1; ip route add local 2001:db8::/32 dev lo")

@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-net/causeway/flows"
 )
 
-// TestOlderConnections has idle connections from before the recording. They have no counters and no timestamps.
-func TestOlderConnections(t *testing.T) {
+// TestLongOlderConnections has idle connections from before the recording. They have no counters and no timestamps.
+func TestLongOlderConnections(t *testing.T) {
 	c := up(t)
 	c.configure(t, "")
 	c.start(t)

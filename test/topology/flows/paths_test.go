@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-// TestPaths checks the ends and the counters of allowed connections.
-func TestPaths(t *testing.T) {
+// TestPaths_Slow checks the ends and the counters of allowed connections.
+func TestPaths_Slow(t *testing.T) {
 	c := up(t)
 	c.start(t)
 	c.eachWay(t, "two nodes", c.betweenPods)
@@ -190,9 +190,9 @@ func (c *cluster) wireGuard(t *testing.T) {
 	c.eachWay(t, "tunnel", c.throughTunnel)
 }
 
-// TestEgress checks that only the client's node counts a connection from an egress address. n1 is the active holder,
+// TestLongEgress checks that only the client's node counts a connection from an egress address. n1 is the active holder,
 // and n2 the standby.
-func TestEgress(t *testing.T) {
+func TestLongEgress(t *testing.T) {
 	c := newCluster(t, "egress", "server", "n1", "n2", "n3")
 	c.configure(t, recording+"egressIPSupport: EnabledPerNamespaceOrPerPod")
 	c.manifests.Write(t, "peers.yaml", strings.ReplaceAll(c.manifests.Read(t, "peers.yaml"), ", failureDetectionMode: BFDIfDirectlyConnected", ""))

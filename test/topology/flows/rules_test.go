@@ -45,8 +45,8 @@ const (
 	deniedIn   = " DENIED, NetworkPolicy back/in ingress rule 0"
 )
 
-// TestRules checks the verdicts and the deciding rules.
-func TestRules(t *testing.T) {
+// TestRules_Slow checks the verdicts and the deciding rules.
+func TestRules_Slow(t *testing.T) {
 	c := up(t)
 	c.start(t)
 	c.applyPolicies(t)

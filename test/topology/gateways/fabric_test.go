@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
 // topology has one node in each rack. n1 has static default routes, and one with a lower metric on a second link. n2
@@ -141,8 +139,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// build writes the topology's files and starts the lab.
-func build(t *testing.T) *scenario.Fabric {
+// write writes the topology's files, and returns the path of the topology file.
+func write(t *testing.T) string {
 	files := map[string]string{"gateways.clab.yml": topology, "manifests/bgp.yaml": manifests}
 	for rack, other := range map[string]string{"1": "2", "2": "1"} {
 		files["tor"+rack+".conf"] = strings.NewReplacer("@", rack, "#", other).Replace(tor)
@@ -158,5 +156,5 @@ func build(t *testing.T) *scenario.Fabric {
 	for name, text := range files {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
-	return scenario.UpFile(t, filepath.Join(dir, "gateways.clab.yml"))
+	return filepath.Join(dir, "gateways.clab.yml")
 }

@@ -3,7 +3,6 @@ package gateways
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"net/netip"
 	"os"
@@ -20,8 +19,6 @@ import (
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
-
-var long = flag.Bool("long", false, "also run the slow scenarios")
 
 func TestMain(m *testing.M) {
 	lab.Reexec()
@@ -68,10 +65,12 @@ func watchRoutes(t *testing.T, n *lab.Node) (check func()) {
 	}
 }
 
-func TestGateways(t *testing.T) {
-	const v4, v6 = "10.50.1.1", "fd00:50:1::1"
-	f := build(t)
-	n1, n2 := f.Node("n1"), f.Node("n2")
+// The gateways of n1.
+const v4, v6 = "10.50.1.1", "fd00:50:1::1"
+
+// learnGateway returns the gateway that n2 has from router advertisements, and adds n2 to that router's peers.
+func learnGateway(t *testing.T, f *scenario.Fabric) string {
+	n2 := f.Node("n2")
 	scenario.Eventually(t, time.Minute, "a router advertisement", func() error {
 		if sh(t, n2, "ip -6 route show default") == "" {
 			return errors.New("no default route")
@@ -82,6 +81,37 @@ func TestGateways(t *testing.T) {
 	// FRR has no listen ranges for link-local addresses.
 	own := netip.MustParsePrefix(strings.Fields(sh(t, n2, "ip -6 -brief address show eth1 scope link"))[2]).Addr()
 	sh(t, f.Node("tor2"), fmt.Sprintf("vtysh -c configure -c 'router bgp' -c 'neighbor %s peer-group NODES' -c 'neighbor %[1]s interface eth2'", own))
+	return advertised
+}
+
+// peerWithToRs checks the sessions and the routes after the start.
+func peerWithToRs(t *testing.T, f *scenario.Fabric, advertised string) {
+	n1, n2 := f.Node("n1"), f.Node("n2")
+	peersAre(t, n1, v4, v6)
+	peersAre(t, n2, "10.50.2.1", advertised+"%eth1")
+	for n, asn := range map[*lab.Node]uint32{n1: 65001, n2: 65002} {
+		if got := operator.Status(t, n).Peers[0].ASN; got != asn {
+			t.Errorf("%s shows AS %d, want %d", n, got, asn)
+		}
+	}
+	f.PodsTalk(t, time.Minute)
+	if routes := sh(t, n1, "ip route"); strings.Contains(routes, "10.50.1.0/30") || !strings.Contains(routes, "10.50.2.0/30") {
+		t.Errorf("only the learned route that covers the node's own gateway must be omitted:\n%s", routes)
+	}
+}
+
+// TestGateways_Slow is the first scenario of TestLongGateways, without BFD.
+func TestGateways_Slow(t *testing.T) {
+	f := scenario.UpFile(t, scenario.LongHoldTime(t, write(t)))
+	advertised := learnGateway(t, f)
+	f.AddPods(t, 1)
+	peerWithToRs(t, f, advertised)
+}
+
+func TestLongGateways(t *testing.T) {
+	f := scenario.UpFile(t, write(t))
+	n1, n2 := f.Node("n1"), f.Node("n2")
+	advertised := learnGateway(t, f)
 	operator.StartBFD(t, n1)
 	operator.StartBFD(t, n2)
 	f.AddPods(t, 1)
@@ -92,19 +122,11 @@ func TestGateways(t *testing.T) {
 	}
 
 	step("01 each node peers with its ToR", func(t *testing.T) {
-		peersAre(t, n1, v4, v6)
-		peersAre(t, n2, "10.50.2.1", advertised+"%eth1")
-		for n, asn := range map[*lab.Node]uint32{n1: 65001, n2: 65002} {
-			st := operator.Await(t, time.Minute, n, "BFD", func(st status.Status) error {
+		peerWithToRs(t, f, advertised)
+		for _, n := range f.Agents() {
+			operator.Await(t, time.Minute, n, "BFD", func(st status.Status) error {
 				return operator.BFDUp(st, st.Peers[0].Address, st.Peers[1].Address)
 			})
-			if st.Peers[0].ASN != asn {
-				t.Errorf("%s shows AS %d, want %d", n, st.Peers[0].ASN, asn)
-			}
-		}
-		f.PodsTalk(t, time.Minute)
-		if routes := sh(t, n1, "ip route"); strings.Contains(routes, "10.50.1.0/30") || !strings.Contains(routes, "10.50.2.0/30") {
-			t.Errorf("only the learned route that covers the node's own gateway must be omitted:\n%s", routes)
 		}
 	})
 	step("02 the route vanishes and the agent restarts", func(t *testing.T) {
@@ -126,10 +148,6 @@ func TestGateways(t *testing.T) {
 		streams.Afterwards(t, time.Second)
 		streams.LostNothing(t)
 	})
-	if !*long {
-		t.Log("the other scenarios need -long")
-		return
-	}
 	step("03 the gateway changes", func(t *testing.T) {
 		for _, gateway := range []string{"10.50.1.2", v4} {
 			sh(t, n1, "ip route replace default metric 100 via "+gateway)

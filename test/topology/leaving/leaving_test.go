@@ -136,7 +136,7 @@ func up(t *testing.T) *lab.Lab {
 	}
 	spec, err := lab.Load(filepath.Join(dir, "leaving.clab.yml"))
 	must(t, err)
-	l, err := lab.Up(t.Context(), spec, lab.Options{Name: fmt.Sprintf("t%d-leaving", os.Getpid()%10000), Ephemeral: true, BinDir: filepath.Join(checkout, "bin")})
+	l, err := lab.Up(t.Context(), spec, lab.Options{Name: scenario.LabName("leaving"), Ephemeral: true, BinDir: filepath.Join(checkout, "bin")})
 	must(t, err)
 	t.Cleanup(func() {
 		for _, n := range l.Nodes() {
@@ -280,9 +280,9 @@ func (f *fixture) gone(node string) {
 
 var other = map[string]string{"n1": "n2", "n2": "n1"}
 
-// TestLeaving checks that an upgrade, a drain or a reboot of one node loses no packet to the anycast address. It also
+// TestLeaving_Timing checks that an upgrade, a drain or a reboot of one node loses no packet to the anycast address. It also
 // checks that BFD detects a dead host.
-func TestLeaving(t *testing.T) {
+func TestLeaving_Timing(t *testing.T) {
 	f := &fixture{t: t, lab: up(t), own: map[string]netip.Addr{}}
 	for name := range other {
 		n := f.lab.Node(name)

@@ -5,10 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
-	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
@@ -158,8 +156,6 @@ kind: BGPPeer
 metadata: {name: n#-tor2-ipv6}
 spec: {node: n#, peerIP: "fd00:2:#::2", asNumber: 65002, sourceAddress: None}`)
 
-var racks atomic.Int32
-
 func upRack(t *testing.T, vxlanMode string) *scenario.Fabric {
 	t.Helper()
 	files := map[string]string{
@@ -179,5 +175,5 @@ func upRack(t *testing.T, vxlanMode string) *scenario.Fabric {
 	for name, text := range files {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
-	return scenario.UpFile(t, filepath.Join(dir, "rack.clab.yml"), func(o *lab.Options) { o.Name += fmt.Sprint(racks.Add(1)) })
+	return scenario.UpFile(t, filepath.Join(dir, "rack.clab.yml"))
 }

@@ -2,7 +2,6 @@ package leaving
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,8 +13,6 @@ import (
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
-
-var uplinks = flag.Bool("uplinks", false, "run the tests of lossy uplinks, which take 5 minutes")
 
 const loss = "table netdev loss { chain loss { type filter hook ingress device %s priority 0; numgen random mod 100 < 5 drop; }; }"
 
@@ -35,11 +32,8 @@ type lossyCase struct {
 	strictRPFilter bool // at first
 }
 
-// TestLossyUplink leaves an uplink and returns to it, under connections that must all survive.
-func TestLossyUplink(t *testing.T) {
-	if !*uplinks {
-		t.Skip("needs -uplinks")
-	}
+// TestLongLossyUplink leaves an uplink and returns to it, under connections that must all survive.
+func TestLongLossyUplink(t *testing.T) {
 	t.Parallel()
 	for _, c := range []lossyCase{
 		{name: "unnumbered from FRR", uplink: "eth1", other: "eth2", device: "n1", port: "eth1", vxlanMode: "Never", strictRPFilter: true},
@@ -134,11 +128,8 @@ func (c lossyCase) run(t *testing.T) {
 	must(t, flows.losses(t))
 }
 
-// TestLossyUplinkInVain leaves an uplink that static routes still use. Then the other uplink drops all packets.
-func TestLossyUplinkInVain(t *testing.T) {
-	if !*uplinks {
-		t.Skip("needs -uplinks")
-	}
+// TestLongLossyUplinkInVain leaves an uplink that static routes still use. Then the other uplink drops all packets.
+func TestLongLossyUplinkInVain(t *testing.T) {
 	t.Parallel()
 	c := lossyCase{uplink: "eth2", vxlanMode: "Never"}
 	f := c.up(t)

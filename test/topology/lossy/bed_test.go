@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -26,14 +25,11 @@ import (
 
 const in, out, both = status.DirectionIn, status.DirectionOut, status.DirectionBoth
 
-var seed = flag.Uint64("seed", 0, "seed of the faults and of the routers' hashes; 0: a random one")
+var seed = flag.Uint64("seed", sandbox.Seed(), "seed of the faults and of the routers' hashes")
 
 func TestMain(m *testing.M) {
 	lab.Reexec()
 	flag.Parse()
-	if *seed == 0 {
-		*seed = sandbox.Seed()
-	}
 	fmt.Println("seed", *seed)
 	os.Exit(m.Run())
 }
@@ -48,12 +44,7 @@ type bed struct {
 	absent    string // a node that is not expected to probe
 }
 
-var (
-	labNumber atomic.Int32
-	starting  sync.Mutex // labs that start together overload a small machine
-)
-
-func uniqueName(o *lab.Options) { o.Name += fmt.Sprint(labNumber.Add(1)) }
+var starting sync.Mutex // labs that start together overload a small machine
 
 // up starts the fabric, and waits for its sessions.
 func up(t *testing.T, o Options) *bed {
@@ -62,7 +53,7 @@ func up(t *testing.T, o Options) *bed {
 	o.HashSeed += uint16(*seed)
 	path, err := Write(t.TempDir(), o)
 	kerneltest.Must(t, err)
-	return newBed(t, scenario.UpFile(t, path, uniqueName))
+	return newBed(t, scenario.UpFile(t, path))
 }
 
 func newBed(t *testing.T, f *scenario.Fabric) *bed {

@@ -25,7 +25,7 @@ var (
 // goal is the time within which 95 % of the faults must be named.
 const goal = 30 * time.Second
 
-func TestUplink(t *testing.T) {
+func TestUplink_Timing(t *testing.T) {
 	b := up(t, Options{Mode: "report"})
 	b.awaitIdle()
 	b.awaitNamed(b.begin(Fault{Kind: Uplink, Device: Nodes[2], Port: 1, Direction: in, Percent: 10}))

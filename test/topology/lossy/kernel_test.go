@@ -15,7 +15,7 @@ import (
 // TestLongKernel needs bonding and fq_codel, which `make test-vm` has. n1 has a bond of two links to the switch.
 func TestLongKernel(t *testing.T) {
 	t.Parallel()
-	f := scenario.Up(t, "one-subnet", uniqueName, func(o *lab.Options) { o.NoAgents = true })
+	f := scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents = true })
 	const addBond = "ip link add bond0 type bond mode balance-xor xmit_hash_policy layer3+4"
 	if _, err := f.Node("n1").Exec(t.Context(), "sh", "-c", addBond); err != nil {
 		t.Skipf("this kernel has no bonding: %v", err)

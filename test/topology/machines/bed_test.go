@@ -62,6 +62,8 @@ type bed struct {
 
 	sockets  map[string]string // of each node, before the first machine
 	machines int
+
+	allowLoss bool // disables noLoss
 }
 
 func must(t *testing.T, err error) {

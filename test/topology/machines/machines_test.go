@@ -13,8 +13,7 @@ import (
 )
 
 var (
-	full       = flag.Bool("full", false, "run all fabrics, and QEMU")
-	everyCase  = flag.Bool("every-case", false, "with -full: run every case on every fabric")
+	everyCase  = flag.Bool("every-case", false, "run every case on every fabric")
 	qemuFabric = flag.String("fabric", "ebgp", "the fabric of QEMU's migrations")
 	migrations = flag.Int("migrations", 20, "the number of QEMU's migrations")
 	interval   = flag.Duration("interval", 20*time.Millisecond, "the time between the messages of a measured flow; other flows and probes take five times that")
@@ -62,11 +61,14 @@ func withMachine(run func(*testing.T, *machine)) func(*testing.T, *bed) {
 	return func(t *testing.T, b *bed) { run(t, b.start(t, &played{}, nil)) }
 }
 
+// TestTour_API checks all of the case "tour" except for lost packets.
+func TestTour_API(t *testing.T) {
+	b := up(t, variants[0])
+	b.allowLoss = true
+	withMachine(tour)(t, b)
+}
+
 func TestLongMachines(t *testing.T) {
-	if !*full {
-		withMachine(tour)(t, up(t, variants[0]))
-		return
-	}
 	for _, v := range variants {
 		t.Run(v.name, func(t *testing.T) {
 			b := up(t, v)

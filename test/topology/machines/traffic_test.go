@@ -234,6 +234,9 @@ func (m *machine) silent(t *testing.T, when string, alive func(*flow) bool) erro
 func (m *machine) noLoss(t *testing.T, start time.Time) {
 	t.Helper()
 	m.awaitBusy(t, "at the end")
+	if m.allowLoss {
+		return
+	}
 	for _, f := range m.flows {
 		if _, loss := f.interruption(start); loss > 0 && f.interval > 0 {
 			t.Errorf("%s lost its packets for %s", f, loss)

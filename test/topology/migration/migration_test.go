@@ -65,8 +65,8 @@ func documented(t *testing.T, prefixes ...string) (out string) {
 	return out
 }
 
-// TestFlannel keeps a pod of the old network on n1, and moves n2 to Causeway.
-func TestFlannel(t *testing.T) {
+// TestFlannel_Slow keeps a pod of the old network on n1, and moves n2 to Causeway.
+func TestFlannel_Slow(t *testing.T) {
 	f := scenario.Up(t, "one-subnet")
 	ctx := scenario.Context(t, time.Minute)
 	n1, n2, sw := f.Node("n1"), f.Node("n2"), f.Node("sw")

@@ -287,7 +287,7 @@ func dial(t *testing.T, p *lab.Pod, to netip.AddrPort) *call {
 	t.Helper()
 	c := &call{}
 	err := p.Do(func() (err error) {
-		c.conn, err = net.DialTimeout("tcp", to.String(), 10*time.Second)
+		c.conn, err = net.DialTimeout("tcp", to.String(), time.Minute)
 		return err
 	})
 	if err != nil {
@@ -300,7 +300,7 @@ func dial(t *testing.T, p *lab.Pod, to netip.AddrPort) *call {
 
 func (c *call) ask(t *testing.T) {
 	t.Helper()
-	err := c.conn.SetDeadline(time.Now().Add(10 * time.Second))
+	err := c.conn.SetDeadline(time.Now().Add(time.Minute))
 	if err == nil {
 		_, err = fmt.Fprintln(c.conn, "who am I")
 	}

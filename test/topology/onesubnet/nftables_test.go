@@ -7,16 +7,15 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/status"
-	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-// TestNFTablesAlone runs nodes without iptables binaries. nftablesMode Auto must choose nftables. Policy, tunnels and
+// TestNFTablesAlone_Slow runs nodes without iptables binaries. nftablesMode Auto must choose nftables. Policy, tunnels and
 // natOutgoing must work without warnings, also after an agent restart.
-func TestNFTablesAlone(t *testing.T) {
+func TestNFTablesAlone_Slow(t *testing.T) {
 	t.Parallel()
-	f := scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents, o.Name = true, o.Name+"-nft" })
+	f := scenario.Up(t, "one-subnet", scenario.NoAgents)
 	ctx := scenario.Context(t, 3*time.Minute)
 	m := operator.ManifestsOf(f)
 	pools := m.Read(t, "pools.yaml")

@@ -27,39 +27,45 @@ func TestMain(m *testing.M) {
 const podsPerNode = 2
 
 func TestOneSubnet(t *testing.T) {
+	f := start(t)
+	scenario.Run(t, f, "01 a full mesh of sessions in both families", fullMesh)
+	scenario.Run(t, f, "02 pods talk", podsTalk)
+	scenario.Run(t, f, "03 routes go directly to the owner", directRoutes)
+	scenario.Run(t, f, "04 a deleted route comes back at once", deletedRoute)
+	scenario.Run(t, f, "05 a foreign route is a conflict and stays", foreignRoute)
+	scenario.Run(t, f, "07 a pod cannot send from another's address", spoofing)
+	scenario.Run(t, f, "08 CHECK and GC see what is so", checkAndGC)
+	scenario.Run(t, f, "09 a pool comes and goes", livePool)
+	scenario.Run(t, f, "10 an address on request, borrowed from another node", borrowed)
+	scenario.Run(t, f, "11 only who names a reserved address gets it", reserved)
+	scenario.Run(t, f, "13 bad manifests disturb nothing", badManifests)
+	scenario.Run(t, f, "14 a node is deleted and comes back", nodeDeleted)
+	scenario.Run(t, f, "21 DEL leaves nothing", delAll)
+}
+
+func TestOneSubnet_Slow(t *testing.T) {
+	f := start(t)
+	scenario.Run(t, f, "06 rules that were flushed come back", flushedRules)
+	scenario.Run(t, f, "12 nodes race for addresses", race)
+	scenario.Run(t, f, "15 the mesh gets a password", meshPassword)
+	scenario.Run(t, f, "16 an agent is gone for good", agentGone)
+	scenario.Run(t, f, "18 pools translate what leaves them", natOutgoing)
+	scenario.Run(t, f, "21 DEL leaves nothing", delAll)
+}
+
+func TestOneSubnet_Timing(t *testing.T) {
+	f := start(t)
+	scenario.Run(t, f, "17 a peer leads nodes' addresses astray", ledAstray)
+	scenario.Run(t, f, "19 all speakers end at once, and all agents", allEnd)
+	scenario.Run(t, f, "20 two agents restart, and one is late", oneIsLate)
+}
+
+func start(t *testing.T) *scenario.Fabric {
 	f := scenario.Up(t, "one-subnet")
 	f.WaitEstablished(t, 30*time.Second)
 	f.AddPods(t, podsPerNode)
-	for _, s := range []struct {
-		name string
-		run  func(*testing.T, *scenario.Fabric)
-	}{
-		{"01 a full mesh of sessions in both families", fullMesh},
-		{"02 pods talk", podsTalk},
-		{"03 routes go directly to the owner", directRoutes},
-		{"04 a deleted route comes back at once", deletedRoute},
-		{"05 a foreign route is a conflict and stays", foreignRoute},
-		{"06 rules that were flushed come back", flushedRules},
-		{"07 a pod cannot send from another's address", spoofing},
-		{"08 CHECK and GC see what is so", checkAndGC},
-		{"09 a pool comes and goes", livePool},
-		{"10 an address on request, borrowed from another node", borrowed},
-		{"11 only who names a reserved address gets it", reserved},
-		{"12 nodes race for addresses", race},
-		{"13 bad manifests disturb nothing", badManifests},
-		{"14 a node is deleted and comes back", nodeDeleted},
-		{"15 the mesh gets a password", meshPassword},
-		{"16 an agent is gone for good", agentGone},
-		{"17 a peer leads nodes' addresses astray", ledAstray},
-		{"18 pools translate what leaves them", natOutgoing},
-		{"19 all speakers end at once, and all agents", allEnd},
-		{"20 two agents restart, and one is late", oneIsLate},
-		{"21 DEL leaves nothing", delAll},
-	} {
-		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
-			t.FailNow() // the fabric is not as the next scenario needs it
-		}
-	}
+	f.PodsTalk(t, time.Minute)
+	return f
 }
 
 // addresses are the topology's.
@@ -344,7 +350,7 @@ func meshPassword(t *testing.T, f *scenario.Fabric) {
 	meshed(t, f, "n1", "n2", "n3")
 	// Nothing of the password is left at the listener: everybody gets through again.
 	for _, v6 := range families {
-		if err := operator.Dial(ctx, n1, addressOf("n2", v6), 5*time.Second, 0); err != nil {
+		if err := operator.Dial(ctx, n1, addressOf("n2", v6), time.Minute, 0); err != nil {
 			t.Errorf("n1 without a password: %v", err)
 		}
 	}

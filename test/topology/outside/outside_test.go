@@ -4,7 +4,6 @@ package outside_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -104,7 +103,7 @@ func newHost(t *testing.T) host1 {
 	must(t, os.WriteFile(file, []byte(topology), 0o644))
 	spec, err := lab.Load(file)
 	must(t, err)
-	l, err := lab.Up(t.Context(), spec, lab.Options{Name: fmt.Sprintf("t%d-outside", os.Getpid()%10000), Ephemeral: true, BinDir: filepath.Join(checkout, "bin")})
+	l, err := lab.Up(t.Context(), spec, lab.Options{Name: scenario.LabName("outside"), Ephemeral: true, BinDir: filepath.Join(checkout, "bin")})
 	must(t, err)
 	t.Cleanup(func() { must(t, l.Down(context.Background())) })
 	h := host1{l.Node("host1"), t, checkout}
@@ -203,9 +202,9 @@ const byHand = `{
 }
 `
 
-// TestDebianPackage installs the package and applies the example of docs/guides/standalone.md. A container must then reach the
+// TestDebianPackage_Slow installs the package and applies the example of docs/guides/standalone.md. A container must then reach the
 // ToR. Existing configuration files must be kept, and a reinstallation after a purge must work.
-func TestDebianPackage(t *testing.T) {
+func TestDebianPackage_Slow(t *testing.T) {
 	h := newHost(t)
 	const conflist, env = "/etc/cni/net.d/10-causeway.conflist", "/etc/causeway/agent.env"
 	h.write(conflist, byHand)
@@ -230,8 +229,8 @@ func TestDebianPackage(t *testing.T) {
 	h.attaches()
 }
 
-// TestGoInstall checks that a causeway-lab from `go install` reports its version and contains the topologies.
-func TestGoInstall(t *testing.T) {
+// TestGoInstall_Slow checks that a causeway-lab from `go install` reports its version and contains the topologies.
+func TestGoInstall_Slow(t *testing.T) {
 	checkout, dir := root(t), t.TempDir()
 	repository, bin := filepath.Join(dir, "repository"), filepath.Join(dir, "bin")
 	must(t, os.Mkdir(repository, 0o755))

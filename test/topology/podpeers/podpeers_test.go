@@ -69,17 +69,32 @@ var inside = []netip.Addr{netip.MustParseAddr("10.123.0.1"), netip.MustParseAddr
 
 var announced = []netip.Prefix{netip.MustParsePrefix("10.123.0.0/26"), netip.MustParsePrefix("fd00:123::/64")}
 
-func TestIPTables(t *testing.T) { run(t, "Disabled") }
+func TestIPTables_Slow(t *testing.T)   { filters(t, "Disabled") }
+func TestNFTables_Slow(t *testing.T)   { filters(t, "Enabled") }
+func TestIPTables_Timing(t *testing.T) { restart(t, "Disabled") }
+func TestNFTables_Timing(t *testing.T) { restart(t, "Enabled") }
 
-func TestNFTables(t *testing.T) { run(t, "Enabled") }
+func filters(t *testing.T, nftablesMode string) {
+	f := start(t, nftablesMode)
+	scenario.Run(t, f, "01 only prefixes that the filter accepts are routed", reached)
+	scenario.Run(t, f, "03 the filter allows less", narrowed)
+	scenario.Run(t, f, "04 the pod is deleted", deleted)
+}
+
+func restart(t *testing.T, nftablesMode string) {
+	f := start(t, nftablesMode)
+	scenario.Run(t, f, "01 only prefixes that the filter accepts are routed", reached)
+	scenario.Run(t, f, "02 the agent is killed", killed)
+}
 
 type fabric struct {
 	*scenario.Fabric
 	router, other *lab.Pod
+	bird          *exec.Cmd // in router
 }
 
-func run(t *testing.T, nftablesMode string) {
-	f := &fabric{Fabric: scenario.Up(t, "two-tors", func(o *lab.Options) { o.NoAgents = true })}
+func start(t *testing.T, nftablesMode string) *fabric {
+	f := &fabric{Fabric: scenario.UpWithLongHoldTime(t, "two-tors", scenario.NoAgents)}
 	m := operator.ManifestsOf(f.Fabric)
 	m.Write(t, "felix.yaml", "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {nftablesMode: "+nftablesMode+"}\n")
 	m.Edit(t, "bgp.yaml", "spec:\n", "spec:\n  localWorkloadPeeringIPV4: 169.254.0.179\n  localWorkloadPeeringIPV6: \"fd00:179::1\"\n")
@@ -103,20 +118,13 @@ func run(t *testing.T, nftablesMode string) {
 			t.Fatal(err, out)
 		}
 	}
-	daemon := f.startRouter(t)
-	for _, s := range []struct {
-		name string
-		run  func(*testing.T, *fabric)
-	}{
-		{"01 only prefixes that the filter accepts are routed", reached},
-		{"02 the agent is killed", killed},
-		{"03 the filter allows less", narrowed},
-	} {
-		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
-			t.FailNow() // later scenarios depend on this one
-		}
-	}
-	if err := daemon.Process.Kill(); err != nil {
+	f.bird = f.startRouter(t)
+	return f
+}
+
+func deleted(t *testing.T, f *fabric) {
+	ctx := scenario.Context(t, time.Minute)
+	if err := f.bird.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Node("n1").DeletePod(ctx, "router"); err != nil {

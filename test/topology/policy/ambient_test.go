@@ -44,7 +44,7 @@ func sourceSeen(from *lab.Node, to *lab.Pod, address netip.Addr) (string, error)
 		return "", err
 	}
 	defer listener.Close()
-	timeout := lab.Slow(5 * time.Second)
+	timeout := lab.Slow(time.Minute)
 	var client net.Conn
 	err = from.Do(func() (err error) {
 		client, err = net.DialTimeout("tcp", listener.Addr().String(), timeout)

@@ -37,9 +37,37 @@ type backend struct {
 	felix string // the FelixConfiguration's spec, one line
 }
 
-func TestIPTables(t *testing.T) { run(t, backend{"iptables", "nftablesMode: Disabled"}) }
+var (
+	iptables = backend{"iptables", "nftablesMode: Disabled"}
+	nftables = backend{"nftables", "nftablesMode: Enabled"}
+)
 
-func TestNFTables(t *testing.T) { run(t, backend{"nftables", "nftablesMode: Enabled"}) }
+func TestIPTables_Slow(t *testing.T)   { verdicts(t, iptables) }
+func TestNFTables_Slow(t *testing.T)   { verdicts(t, nftables) }
+func TestIPTables_Timing(t *testing.T) { losses(t, iptables) }
+func TestNFTables_Timing(t *testing.T) { losses(t, nftables) }
+
+// verdicts runs the scenarios that do not count lost packets.
+func verdicts(t *testing.T, b backend) {
+	f := start(t, b)
+	scenario.Run(t, f, "01 a pod is started under fire", startedUnderFire)
+	scenario.Run(t, f, "06 what somebody flushed comes back", flushed)
+	scenario.Run(t, f, "07 nobody speaks for another", spoofed)
+	scenario.Run(t, f, "08 pods and their host", podsAndHost)
+	scenario.Run(t, f, "10 probes of an ambient mesh pass", ambientProbes)
+	scenario.Run(t, f, "12 metrics and the log level follow the FelixConfiguration", metricsAndLog)
+}
+
+// losses runs the scenarios in which no allowed packet may be lost.
+func losses(t *testing.T, b backend) {
+	f := start(t, b)
+	scenario.Run(t, f, "02 policies change under traffic", changedUnderTraffic)
+	scenario.Run(t, f, "03 a new deny cuts flows", flowsCut)
+	scenario.Run(t, f, "04 the agent is killed under traffic", killed)
+	scenario.Run(t, f, "05 the agent is killed in the middle of a change", killedInChange)
+	scenario.Run(t, f, "09 bad policies disturb nothing", badPolicies)
+	scenario.Run(t, f, "11 chainInsertMode changes under traffic", insertMode)
+}
 
 // inKernel returns nil when this backend's rules are there, and the other's are not.
 func (b backend) inKernel(ctx context.Context, n *lab.Node) error {
@@ -72,10 +100,10 @@ type fabric struct {
 	version   version
 }
 
-// run has both backends run beside each other: most of the time they wait.
-func run(t *testing.T, b backend) {
+// start has both backends run beside each other: most of the time they wait.
+func start(t *testing.T, b backend) *fabric {
 	t.Parallel()
-	f := &fabric{Fabric: scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents, o.Name = true, o.Name+"-"+b.name }), backend: b}
+	f := &fabric{Fabric: scenario.Up(t, "one-subnet", scenario.NoAgents), backend: b}
 	f.n1, f.n2 = f.Node("n1"), f.Node("n2")
 	nodes := f.manifests().Read(t, "nodes.yaml")
 	f.manifests().Write(t, "nodes.yaml", nodes[:strings.LastIndex(nodes, "---")]) // without n3, which has no part in it
@@ -106,27 +134,7 @@ func run(t *testing.T, b backend) {
 	f.markerTap = openTap(t, f.marker)
 	f.write(t)
 	f.closes(t, 10*time.Second, writtenPort) // no version opens it: from now on the marker marks
-	for _, s := range []struct {
-		name string
-		run  func(*testing.T, *fabric)
-	}{
-		{"01 a pod is started under fire", startedUnderFire},
-		{"02 policies change under traffic", changedUnderTraffic},
-		{"03 a new deny cuts flows", flowsCut},
-		{"04 the agent is killed under traffic", killed},
-		{"05 the agent is killed in the middle of a change", killedInChange},
-		{"06 what somebody flushed comes back", flushed},
-		{"07 nobody speaks for another", spoofed},
-		{"08 pods and their host", podsAndHost},
-		{"09 bad policies disturb nothing", badPolicies},
-		{"10 probes of an ambient mesh pass", ambientProbes},
-		{"11 chainInsertMode changes under traffic", insertMode},
-		{"12 metrics and the log level follow the FelixConfiguration", metricsAndLog},
-	} {
-		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
-			t.FailNow() // the fabric is not as the next scenario needs it
-		}
-	}
+	return f
 }
 
 var families = []bool{false, true} // v6

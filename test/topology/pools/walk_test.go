@@ -19,10 +19,7 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-var (
-	steps     = flag.Int("steps", 5, "steps of TestWalk")
-	wireGuard = flag.Bool("wireguard", false, "TestWalk also switches WireGuard on and off")
-)
+var steps = flag.Int("steps", 100, "steps of TestLongWalk")
 
 func TestMain(m *testing.M) {
 	lab.Reexec()
@@ -57,7 +54,8 @@ func (p *pool) String() string {
 type walk struct {
 	*scenario.Fabric
 	rng       *rand.Rand
-	hasIPIP   bool
+	hasIPIP   bool // the walk may select IPIP
+	wireGuard bool // the walk switches WireGuard on and off
 	pools     []*pool
 	reserved  netip.Prefix
 	labelled  map[string]bool // by node
@@ -66,7 +64,10 @@ type walk struct {
 	added     int
 }
 
-func start(t *testing.T, seed uint64) *walk {
+// newWalk builds the lab. The agents do not run yet.
+func newWalk(t *testing.T) *walk {
+	seed := sandbox.Seed()
+	t.Log("seed", seed)
 	w := &walk{
 		Fabric:   scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents = true }),
 		rng:      rand.New(rand.NewPCG(seed, 0)),
@@ -78,20 +79,6 @@ func start(t *testing.T, seed uint64) *walk {
 	slices.SortFunc(w.pools, func(a, b *pool) int { return strings.Compare(a.name, b.name) })
 	w.nodes = operator.ManifestsOf(w.Fabric).Read(t, "nodes.yaml")
 	w.write(t)
-	ctx := scenario.Context(t, time.Minute)
-	_, err := w.Node("sw").Exec(ctx, "ip", "link", "add", "probe", "type", "ipip", "remote", "192.0.2.1")
-	w.hasIPIP = err == nil
-	for _, n := range w.Agents() {
-		if *wireGuard {
-			if err := n.ProvideWireGuard(ctx, "wireguard.cali", "wg-v6.cali"); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := n.Start(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
-	w.AddPods(t, 1)
 	return w
 }
 
@@ -196,7 +183,7 @@ func (w *walk) step(t *testing.T) {
 	for range 1 + w.rng.IntN(4) {
 		t.Log(w.edit())
 	}
-	if *wireGuard && w.rng.IntN(8) == 0 {
+	if w.wireGuard && w.rng.IntN(8) == 0 {
 		w.encrypted = !w.encrypted
 		t.Log("WireGuard:", w.encrypted)
 	}
@@ -218,14 +205,34 @@ func (w *walk) step(t *testing.T) {
 	w.addPod(t, n)
 }
 
-// TestWalk makes random edits while pods come and go and agents crash.
-func TestWalk(t *testing.T) {
-	seed := sandbox.Seed()
-	t.Log("seed", seed)
-	w := start(t, seed)
+func TestRandomWalk_Slow(t *testing.T) { newWalk(t).run(t, 5) }
+
+// TestLongWalk adds WireGuard and IPIP.
+func TestLongWalk(t *testing.T) {
+	w := newWalk(t)
+	ctx := scenario.Context(t, time.Minute)
+	_, err := w.Node("sw").Exec(ctx, "ip", "link", "add", "probe", "type", "ipip", "remote", "192.0.2.1")
+	w.hasIPIP = err == nil
 	if !w.hasIPIP {
 		sandbox.SkipFeature(t, "IPIP")
 	}
+	w.wireGuard = true
+	for _, n := range w.Agents() {
+		if err := n.ProvideWireGuard(ctx, "wireguard.cali", "wg-v6.cali"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.run(t, *steps)
+}
+
+// run makes random edits while pods come and go and agents crash.
+func (w *walk) run(t *testing.T, steps int) {
+	for _, n := range w.Agents() {
+		if err := n.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.AddPods(t, 1)
 	compare := func() error { return w.compare(t.Context()) }
 	scenario.Eventually(t, time.Minute, "the start", compare)
 
@@ -243,7 +250,7 @@ func TestWalk(t *testing.T) {
 	}
 	w.write(t)
 
-	for i := range *steps {
+	for i := range steps {
 		w.step(t)
 		scenario.Eventually(t, time.Minute, fmt.Sprint("step ", i), compare)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-// TestWarnings makes three mistakes in a running fabric, and applies the warnings' remedies on one node.
-func TestWarnings(t *testing.T) {
+// TestWarnings_Slow makes three mistakes in a running fabric, and applies the warnings' remedies on one node.
+func TestWarnings_Slow(t *testing.T) {
 	f := scenario.Up(t, "one-subnet")
 	f.AddPods(t, 1)
 	n1 := f.Node("n1")

@@ -97,7 +97,7 @@ func up(t *testing.T, kubernetes bool) *bed {
 		b.add(t, &place{name: n.Name(), node: n.Name(), addrs: pair(fmt.Sprint("10.10.0.1", i+1), fmt.Sprint("fd00:10:10::1", i+1)), do: n.Do})
 		b.addPod(t, n, "marker", "marker-"+n.Name(), 0)
 	}
-	shell(t, b.Node("n3"), "ip address add 10.10.0.200/24 dev eth1; ip address add fd00:10:10::200/64 dev eth1")
+	shell(t, b.Node("n3"), "ip address add 10.10.0.200/24 dev eth1; ip address add fd00:10:10::200/64 dev eth1 nodad")
 	b.add(t, &place{name: "client", addrs: pair("10.10.0.13", "fd00:10:10::13"), do: b.Node("n3").Do})
 	b.add(t, &place{name: "partner", addrs: pair("10.10.0.200", "fd00:10:10::200"), do: b.Node("n3").Do})
 	for i, pod := range []string{"shop/web", "shop/api", "shop/db", "shop/cache", "ops/metrics", "ops/backup", "dev/tool", "dev/test"} {

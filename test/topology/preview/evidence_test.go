@@ -19,8 +19,8 @@ const allowList = `---
 {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: web, namespace: shop},
  spec: {podSelector: {matchLabels: {app: web}}, ingress: [{from: [{ipBlock: {%s}}], ports: [{port: 443}]}]}}`
 
-// TestLongEvidence checks the exit codes for a port with more clients than a node records, and for a stopped agent.
-func TestLongEvidence(t *testing.T) {
+// TestEvidence_API checks the exit codes for a port with more clients than a node records, and for a stopped agent.
+func TestEvidence_API(t *testing.T) {
 	b := up(t, true)
 	c := b.commands(t)
 	preview := func(block string, want int, text string) error {
@@ -78,7 +78,7 @@ func (b *bed) burst(t *testing.T, clients int) netip.Addr {
 	source := netip.MustParseAddr("198.18.0.0")
 	for range clients {
 		source = source.Next()
-		dialer := net.Dialer{Timeout: 10 * time.Second, LocalAddr: &net.TCPAddr{IP: source.AsSlice()}}
+		dialer := net.Dialer{Timeout: time.Minute, LocalAddr: &net.TCPAddr{IP: source.AsSlice()}}
 		must(t, outside.do(func() error {
 			conn, err := dialer.Dial("tcp", target)
 			if err != nil {

@@ -48,8 +48,8 @@ func mergeTemplates(namespace string, second bool) map[string]string {
 	return out
 }
 
-// TestLongMerges compares the preview's dry runs with the objects that each tool stores.
-func TestLongMerges(t *testing.T) {
+// TestMerges_API compares the preview's dry runs with the objects that each tool stores.
+func TestMerges_API(t *testing.T) {
 	b := up(t, true)
 	b.eachTool(t, func(t *testing.T, i *installer, _ int) {
 		b.apply(t, "{apiVersion: v1, kind: Namespace, metadata: {name: %s}}", i.namespace)

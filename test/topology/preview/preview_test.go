@@ -1,5 +1,5 @@
 // Package preview compares `policy preview` and `policy suggest` with real packets, on flows that real agents recorded.
-// Every change meets both backends and both families. `make test-api` runs TestLongKubernetes.
+// Every change meets both backends and both families.
 package preview
 
 import (
@@ -24,7 +24,7 @@ import (
 
 var (
 	changes = flag.Int("changes", 20, "number of random policy changes")
-	seed    = flag.Uint64("seed", 0, "seed of the changes; 0 chooses one")
+	seed    = flag.Uint64("seed", sandbox.Seed(), "seed of the changes")
 )
 
 func TestMain(m *testing.M) {
@@ -32,14 +32,14 @@ func TestMain(m *testing.M) {
 	sandbox.Main(m, sandbox.Config{})
 }
 
-func TestStandalone(t *testing.T) {
+func TestRandomChanges_Slow(t *testing.T) {
 	b := up(t, false)
 	report, passing := b.record(t)
 	b.commandsOnTheNode(t)
 	b.randomChanges(t, report, passing)
 }
 
-func TestLongKubernetes(t *testing.T) {
+func TestRandomChangesInKubernetes_API(t *testing.T) {
 	b := up(t, true)
 	b.suggestion(t)
 	report, passing := b.record(t)
@@ -110,9 +110,6 @@ func stage(m file.Manifest, remove bool) (file.Manifest, bool) {
 }
 
 func (b *bed) randomChanges(t *testing.T, report *flows.Report, passing []bool) {
-	if *seed == 0 {
-		*seed = sandbox.Seed()
-	}
 	t.Logf("-seed %d; %d probes, %d records", *seed, len(b.probes), len(report.Records))
 	g, counts := generator{rand.New(rand.NewPCG(*seed, 0)), b}, map[string]int{}
 	for _, n := range b.nodes { // each change makes the agent read all entries of the earlier probes

@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/causeway-net/causeway/flows/policycmd"
-	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
@@ -22,13 +21,10 @@ var edits = flag.Int("edits", 5, "number of random edits of the chart, for all t
 // maxDialTime ends before the second SYN. If a node denies the first one itself, the second gets another backend and hides the denial.
 const maxDialTime = 900 * time.Millisecond
 
-// TestLongReleases previews random edits of a chart, applies them with Helm and kubectl, and connects. Each edit is
+// TestRandomReleases_API previews random edits of a chart, applies them with Helm and kubectl, and connects. Each edit is
 // previewed against the cluster and against an export. A harmless edit stays, so the records have a history of releases.
-func TestLongReleases(t *testing.T) {
+func TestRandomReleases_API(t *testing.T) {
 	b := up(t, true)
-	if *seed == 0 {
-		*seed = sandbox.Seed()
-	}
 	t.Logf("-seed %d", *seed)
 	counts := map[string]int{}
 	b.eachTool(t, func(t *testing.T, i *installer, n int) {

@@ -65,11 +65,11 @@ func (s *service) objects() (svc, slice object) {
 	return svc, slice
 }
 
-// kubeProxyPath returns the kube-proxy that `make kubernetes` builds. It skips the test if there is none.
+// kubeProxyPath returns the kube-proxy that `make kubernetes` builds.
 func kubeProxyPath(t *testing.T) string {
 	path := apiserver.Program("kube-proxy")
 	if _, err := os.Stat(path); err != nil {
-		t.Skipf("%v: make test-api provides kube-proxy and runs this test", err)
+		t.Fatalf("%v: make kubernetes-api provides kube-proxy", err)
 	}
 	return path
 }
@@ -123,7 +123,7 @@ func (f *fabric) runKubeProxy(t *testing.T, mode string, services []*service) {
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
 	for _, n := range f.places[f.pods:] {
-		mustRun(t, n.node, "iptables -t nat -F KUBE-SERVICES; iptables -t nat -F KUBE-POSTROUTING; ip route del 10.96.0.0/16; ip route add default via 10.10.0.1")
+		mustRun(t, n.node, "ip route add default via 10.10.0.1")
 		url := serveAPI(t, n, services)
 		wg.Go(func() {
 			// The zeros keep kube-proxy from changing settings of the whole machine.

@@ -24,23 +24,30 @@ import (
 
 var (
 	rounds = flag.Int("rounds", 4, "rounds of random misconfiguration per backend; each round checks four connections")
-	seed   = flag.Uint64("seed", 0, "seed of the misconfigurations; 0: random")
+	seed   = flag.Uint64("seed", sandbox.Seed(), "seed of the misconfigurations")
 )
 
 func TestMain(m *testing.M) {
 	lab.Reexec()
-	flag.Parse()
-	if *seed == 0 {
-		*seed = sandbox.Seed()
-	}
 	os.Exit(m.Run())
 }
 
-func TestIPTables(t *testing.T) { run(t, 1, "Disabled", "vxlanMode: Never", "natOutgoing: false") }
-
-func TestNFTablesAndVXLAN(t *testing.T) {
-	run(t, 2, "Enabled", "vxlanMode: Always", "natOutgoing: true")
+// setup is the configuration of a lab.
+type setup struct {
+	stream               uint64 // of the random numbers
+	nftables, vxlan, nat string
 }
+
+var (
+	routed   = setup{1, "Disabled", "vxlanMode: Never", "natOutgoing: false"}
+	tunneled = setup{2, "Enabled", "vxlanMode: Always", "natOutgoing: true"}
+)
+
+func TestRandomIPTables_Slow(t *testing.T)         { start(t, routed).faults(t) }
+func TestRandomNFTablesAndVXLAN_Slow(t *testing.T) { start(t, tunneled).faults(t) }
+func TestRandomIPTables_API(t *testing.T)          { start(t, routed).kubeProxy(t, "iptables") }
+
+func TestRandomNFTablesAndVXLAN_API(t *testing.T) { start(t, tunneled).kubeProxy(t, "nftables") }
 
 // place is a pod, node or Service at one end of a connection.
 type place struct {
@@ -78,13 +85,14 @@ func (f *fabric) Hop(ctx context.Context, node string, q explain.HopRequest) (*e
 	return status.FetchHop(ctx, socket(f.Node(node)), q.Values())
 }
 
-func run(t *testing.T, stream uint64, nftables, vxlan, nat string) {
+func start(t *testing.T, s setup) *fabric {
 	t.Parallel()
-	f := &fabric{rng: rand.New(rand.NewPCG(*seed, stream))}
-	f.Fabric = scenario.Up(t, "one-subnet", func(o *lab.Options) { o.NoAgents, o.Name = true, o.Name+"-"+strings.ToLower(nftables) })
+	t.Log("seed", *seed)
+	f := &fabric{rng: rand.New(rand.NewPCG(*seed, s.stream))}
+	f.Fabric = scenario.Up(t, "one-subnet", scenario.NoAgents)
 	f.manifests = operator.ManifestsOf(f.Fabric)
-	f.manifests.Write(t, "felix.yaml", "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {nftablesMode: "+nftables+"}\n")
-	pools := strings.NewReplacer("vxlanMode: Never", vxlan, "natOutgoing: false", nat)
+	f.manifests.Write(t, "felix.yaml", "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {nftablesMode: "+s.nftables+"}\n")
+	pools := strings.NewReplacer("vxlanMode: Never", s.vxlan, "natOutgoing: false", s.nat)
 	f.manifests.Write(t, "pools.yaml", pools.Replace(f.manifests.Read(t, "pools.yaml")))
 	ctx := scenario.Context(t, time.Minute)
 	for _, n := range f.Agents() {
@@ -95,6 +103,11 @@ func run(t *testing.T, stream uint64, nftables, vxlan, nat string) {
 	}
 	f.WaitEstablished(t, time.Minute)
 	f.addPlaces(t)
+	return f
+}
+
+// faults runs the comparisons that need no kube-proxy.
+func (f *fabric) faults(t *testing.T) {
 	t.Run("one node prints", f.prints)
 	f.oneEach(t)
 	for i := range *rounds {
@@ -106,9 +119,6 @@ func run(t *testing.T, stream uint64, nftables, vxlan, nat string) {
 	t.Run("neighbours", f.neighbours)
 	t.Run("services", f.services)
 	t.Run("sockets", f.sockets)
-	t.Run("kube-proxy", func(t *testing.T) {
-		f.kubeProxy(t, map[string]string{"Disabled": "iptables", "Enabled": "nftables"}[nftables])
-	})
 	t.Run("sizes", f.sizes)
 }
 

@@ -28,25 +28,26 @@ func TestMain(m *testing.M) {
 const podsPerNode = 2
 
 func TestRouteReflectors(t *testing.T) {
+	f := start(t)
+	scenario.Run(t, f, "01 sessions with reflectors only", sessions)
+	scenario.Run(t, f, "02 pods talk", podsTalk)
+	scenario.Run(t, f, "03 reflected routes lead to their owner", reflected)
+	scenario.Run(t, f, "04 what is withdrawn goes everywhere", withdrawn)
+}
+
+func TestRouteReflectors_Timing(t *testing.T) {
+	f := start(t)
+	scenario.Run(t, f, "05 a reflector is gone for good", reflectorGone)
+	scenario.Run(t, f, "06 both reflectors are killed and come back", bothKilled)
+	scenario.Run(t, f, "07 a reflector becomes an ordinary client", relabelled)
+}
+
+func start(t *testing.T) *scenario.Fabric {
 	f := scenario.Up(t, "route-reflectors")
 	f.WaitEstablished(t, 30*time.Second)
 	f.AddPods(t, podsPerNode)
-	for _, s := range []struct {
-		name string
-		run  func(*testing.T, *scenario.Fabric)
-	}{
-		{"01 sessions with reflectors only", sessions},
-		{"02 pods talk", podsTalk},
-		{"03 reflected routes lead to their owner", reflected},
-		{"04 what is withdrawn goes everywhere", withdrawn},
-		{"05 a reflector is gone for good", reflectorGone},
-		{"06 both reflectors are killed and come back", bothKilled},
-		{"07 a reflector becomes an ordinary client", relabelled},
-	} {
-		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
-			t.FailNow() // the fabric is not as the next scenario needs it
-		}
-	}
+	f.PodsTalk(t, time.Minute)
+	return f
 }
 
 // addresses are the topology's, IPv4 first.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,8 +32,32 @@ const binVar = "CAUSEWAY_TEST_BIN"
 // Up is UpFile with deploy/containerlab/<name>/<name>.clab.yml.
 func Up(t *testing.T, name string, change ...func(*lab.Options)) *Fabric {
 	t.Helper()
-	return UpFile(t, filepath.Join(root, "deploy/containerlab", name, name+".clab.yml"), change...)
+	return UpFile(t, shipped(name), change...)
 }
+
+func shipped(name string) string {
+	return filepath.Join(root, "deploy/containerlab", name, name+".clab.yml")
+}
+
+var labCount atomic.Int32
+
+// LabName returns a name that no other lab on this machine has. It ends with as much of topology as fits.
+func LabName(topology string) string {
+	const maxLength = 30
+	name := fmt.Sprintf("t%d-%d-%s", os.Getpid(), labCount.Add(1), topology)
+	return strings.TrimRight(name[:min(len(name), maxLength)], "-")
+}
+
+// Run runs a scenario as a subtest. A failure ends the test, because the next scenario needs an intact fabric.
+func Run[F any](t *testing.T, f F, name string, run func(*testing.T, F)) {
+	t.Helper()
+	if !t.Run(name, func(t *testing.T) { run(t, f) }) {
+		t.FailNow()
+	}
+}
+
+// NoAgents is an option for a lab whose agents the test starts itself.
+func NoAgents(o *lab.Options) { o.NoAgents = true }
 
 // UpFile builds a topology with the programs of bin/, and takes it down when the test ends.
 // When the test failed it first says what the nodes have to say. change may alter the lab's
@@ -53,7 +78,7 @@ func UpFile(t *testing.T, path string, change ...func(*lab.Options)) *Fabric {
 		t.Fatal(err)
 	}
 	o := lab.Options{
-		Name: fmt.Sprintf("t%d-%s", os.Getpid()%10000, strings.TrimSuffix(filepath.Base(path), ".clab.yml")), BinDir: bin, Ephemeral: true,
+		Name: LabName(strings.TrimSuffix(filepath.Base(path), ".clab.yml")), BinDir: bin, Ephemeral: true,
 		Log: slog.New(slog.NewTextHandler(testWriter{t}, nil)),
 	}
 	for _, f := range change {

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestSilent(t *testing.T) {
+func TestSilent_Timing(t *testing.T) {
 	f := &fabric{Fabric: build(t), bfd: map[string]*exec.Cmd{}}
 	for _, n := range f.Agents() {
 		f.bfd[n.Name()] = operator.StartBFD(t, n)

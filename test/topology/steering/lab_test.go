@@ -33,12 +33,12 @@ type bed struct {
 	operator.Manifests
 }
 
-func up(t *testing.T) *bed {
+func up(t *testing.T, path string) *bed {
 	kubeProxy := apiserver.Program("kube-proxy")
 	if _, err := os.Stat(kubeProxy); err != nil {
-		t.Skipf("%v: make test-api provides kube-proxy and runs this test", err)
+		t.Fatalf("%v: make kubernetes-api provides kube-proxy", err)
 	}
-	f := scenario.UpFile(t, "testdata/steering.clab.yml")
+	f := scenario.UpFile(t, path)
 	b := &bed{f, operator.ManifestsOf(f)}
 	b.WaitEstablished(t, time.Minute)
 	for i, n := range b.Agents() {

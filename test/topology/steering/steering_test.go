@@ -2,7 +2,6 @@
 package steering
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -12,9 +11,8 @@ import (
 
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/topology/operator"
+	"github.com/causeway-net/causeway/test/topology/scenario"
 )
-
-var long = flag.Bool("long", false, "also measure without weights, and run the scenarios that restart sessions")
 
 func TestMain(m *testing.M) {
 	lab.Reexec()
@@ -27,32 +25,34 @@ const (
 	showBGP   = "vtysh -c 'show bgp ipv4 198.51.100.7/32'"
 )
 
-func TestSteering(t *testing.T) {
-	b := up(t)
-	for _, s := range []struct {
-		name string
-		run  func(*testing.T)
-		long bool
-	}{
-		{"01 without weights", b.unweighted, true},
-		{"02 pods get equal shares", b.equalShares, false},
-		{"03 weights follow endpoints", b.scale, false},
-		{"04 a Service selects nodes", b.serviceSelects, false},
-		{"05 a pool selects nodes", b.poolSelects, false},
-		{"06 an agent restarts", b.restart, true},
-		{"07 a path has no weight", b.missingWeight, true},
-		{"08 a node re-advertises", b.readvertised, true},
-		{"09 iBGP", b.internal, true},
-	} {
-		passed := t.Run(s.name, func(t *testing.T) {
-			if s.long && !*long {
-				t.Skip("needs -long")
-			}
-			s.run(t)
-		})
-		if !passed {
-			return
-		}
+const topology = "testdata/steering.clab.yml"
+
+// TestSteering_API needs kube-proxy.
+func TestSteering_API(t *testing.T) {
+	b := up(t, scenario.LongHoldTime(t, topology))
+	run(t, "02 pods get equal shares", b.equalShares)
+	run(t, "03 weights follow endpoints", b.scale)
+	run(t, "04 a Service selects nodes", b.serviceSelects)
+	run(t, "05 a pool selects nodes", b.poolSelects)
+}
+
+func TestLongSteering(t *testing.T) {
+	b := up(t, topology)
+	run(t, "01 without weights", b.unweighted)
+	run(t, "02 pods get equal shares", b.equalShares)
+	run(t, "03 weights follow endpoints", b.scale)
+	run(t, "04 a Service selects nodes", b.serviceSelects)
+	run(t, "05 a pool selects nodes", b.poolSelects)
+	run(t, "06 an agent restarts", b.restart)
+	run(t, "07 a path has no weight", b.missingWeight)
+	run(t, "08 a node re-advertises", b.readvertised)
+	run(t, "09 iBGP", b.internal)
+}
+
+// run runs a scenario. A failure ends the test.
+func run(t *testing.T, name string, f func(*testing.T)) {
+	if !t.Run(name, f) {
+		t.FailNow()
 	}
 }
 

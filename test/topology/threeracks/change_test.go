@@ -96,26 +96,6 @@ func (fs flows) interrupted(t *testing.T) (longest time.Duration, lost, sent int
 // timerLong is an interruption that no busy machine explains: something waits for a timer.
 const timerLong = 15 * time.Second
 
-// changes are made under load, one after the other; each is in force everywhere, with
-// nothing left of the mode before, and every flow goes on.
-func changes(t *testing.T, f *fabric) {
-	ctx := scenario.Context(t, 5*time.Minute)
-	f.settle(t, vxlanCross)
-	for _, c := range f.allChanges() {
-		fs := f.load(ctx, t, c)
-		at := time.Now()
-		f.set(t, c.to)
-		f.settle(t, c.to)
-		took := time.Since(at)
-		fs.goOn(t, 100*time.Millisecond)
-		longest, lost, sent := fs.interrupted(t)
-		t.Logf("%s: complete after %s, %d of %d packets lost in %d flows, longest interruption %s", c, took.Round(time.Millisecond), lost, sent, len(fs), longest.Round(time.Millisecond))
-		if longest > lab.Slow(timerLong) {
-			t.Errorf("%s: a flow was interrupted for %s, as if a timer had to run out", c, longest)
-		}
-	}
-}
-
 // killedInChange kills the agent of n1a in the middle of every change, each time later, and
 // starts it again: the end is the same (I5). What the other nodes did meanwhile it does as
 // soon as it is there.

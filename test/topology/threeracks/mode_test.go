@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/lab"
-	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -368,10 +367,6 @@ func rightRules(ctx context.Context, n *lab.Node, m mode) error {
 
 // inMode changes to the mode and looks at its packets; then the topology's mode is back.
 func (f *fabric) inMode(t *testing.T, m mode) {
-	if m.needsIPIP() && !f.ipip {
-		sandbox.SkipFeature(t, "IPIP")
-		return
-	}
 	f.switchTo(t, m)
 	f.talk(t, m, f.Pods...)
 	pods := f.addPods(t, "new", lab.PodOptions{}, "n1a", "n1b", "n2a")

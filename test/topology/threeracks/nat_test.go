@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -26,7 +25,6 @@ func natOutgoing(t *testing.T, f *fabric) {
 	a, far := f.pod("n1a"), f.pod("n2a")
 	for _, m := range []mode{vxlanCross, ipipCross} {
 		if m.needsIPIP() && !f.ipip {
-			sandbox.SkipFeature(t, "IPIP")
 			continue
 		}
 		for _, nat := range []bool{false, true, false} {

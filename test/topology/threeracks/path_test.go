@@ -150,7 +150,7 @@ func stream(t *testing.T, from, to *lab.Pod, v6 bool, size int64) {
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	var conn net.Conn
 	err = from.Do(func() (err error) {
-		conn, err = net.DialTimeout("tcp", l.Addr().String(), lab.Slow(10*time.Second))
+		conn, err = net.DialTimeout("tcp", l.Addr().String(), lab.Slow(time.Minute))
 		return err
 	})
 	if err != nil {

@@ -14,19 +14,28 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-// withoutBGP switches the mesh off: routes come from the blocks alone, also that of an
-// address lent to another node, and none is lost when an agent is killed.
-func withoutBGP(t *testing.T, f *fabric) {
-	ctx := scenario.Context(t, 2*time.Minute)
-	manifests := f.manifests()
+// switchMeshOff leaves the nodes in VXLAN CrossSubnet without a session.
+func (f *fabric) switchMeshOff(t *testing.T) {
+	t.Helper()
 	f.switchTo(t, vxlanCross)
-	manifests.Restore(t, "bgp.yaml")
-	manifests.Edit(t, "bgp.yaml", "nodeToNodeMeshEnabled: true", "nodeToNodeMeshEnabled: false")
+	f.manifests().Edit(t, "bgp.yaml", "nodeToNodeMeshEnabled: true", "nodeToNodeMeshEnabled: false")
 	for _, n := range f.Agents() {
 		operator.Await(t, 20*time.Second, n, "no sessions", noPeers)
 	}
 	f.settle(t, vxlanCross)
 	f.talk(t, vxlanCross, f.Pods...)
+}
+
+func (f *fabric) switchMeshOn(t *testing.T) {
+	t.Helper()
+	f.manifests().Edit(t, "bgp.yaml", "nodeToNodeMeshEnabled: false", "nodeToNodeMeshEnabled: true")
+	f.WaitEstablished(t, 30*time.Second)
+}
+
+// withoutBGP switches the mesh off: routes come from the blocks alone, also that of an
+// address lent to another node.
+func withoutBGP(t *testing.T, f *fabric) {
+	f.switchMeshOff(t)
 	f.inMode(t, vxlanAlways)
 	f.switchTo(t, vxlanCross)
 
@@ -48,7 +57,13 @@ func withoutBGP(t *testing.T, f *fabric) {
 	f.seenOnTheWire(t, vxlanCross, f.pod("n1a"), f.pod("n1b"), lent[0])
 	deletePods(t, lent)
 	f.settle(t, vxlanCross)
+	f.switchMeshOn(t)
+}
 
+// killedWithoutBGP kills an agent whose routes come from the blocks. No packet may be lost.
+func killedWithoutBGP(t *testing.T, f *fabric) {
+	ctx := scenario.Context(t, 2*time.Minute)
+	f.switchMeshOff(t)
 	streams := operator.StartStreams(ctx, t, f.pod("n1a"), f.pod("n2a"))
 	agent := f.Node("n1a").Daemon("agent")
 	if err := agent.Kill(ctx); err != nil {
@@ -60,9 +75,7 @@ func withoutBGP(t *testing.T, f *fabric) {
 	operator.Await(t, 30*time.Second, f.Node("n1a"), "ready", ready)
 	f.settle(t, vxlanCross)
 	streams.LostNothing(t)
-
-	manifests.Edit(t, "bgp.yaml", "nodeToNodeMeshEnabled: false", "nodeToNodeMeshEnabled: true")
-	f.WaitEstablished(t, 30*time.Second)
+	f.switchMeshOn(t)
 }
 
 // mixed adds a pool that is not encapsulated: its pods are reached directly within their

@@ -18,7 +18,6 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
-	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -92,7 +91,6 @@ func sendEncapsulated(s traffic.Space, tun model.Tunnel, mac net.HardwareAddr, n
 func spoofed(t *testing.T, f *fabric) {
 	for _, m := range []mode{vxlanAlways, ipipAlways} {
 		if m.needsIPIP() && !f.ipip {
-			sandbox.SkipFeature(t, "IPIP")
 			continue
 		}
 		f.manifests().Write(t, "pools.yaml", m.pools(true))

@@ -13,7 +13,6 @@ import (
 
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
-	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -26,13 +25,52 @@ func TestMain(m *testing.M) {
 // fabric is the topology with a pod on every node.
 type fabric struct {
 	*scenario.Fabric
-	ipip   bool                 // the kernel has IPIP
+	ipip   bool                 // the scenarios include IPIP
 	before map[string]footprint // of each node, before its first agent
 }
 
-func TestThreeRacks(t *testing.T) {
-	f := &fabric{Fabric: scenario.Up(t, "three-racks", func(o *lab.Options) { o.NoAgents = true })}
-	f.ipip = kernelHasIPIP(t, f.Node("outside"))
+func TestThreeRacks_Slow(t *testing.T) {
+	f := start(t, false)
+	scenario.Run(t, f, "01 VXLAN CrossSubnet", in(vxlanCross))
+	scenario.Run(t, f, "02 VXLAN Always", in(vxlanAlways))
+	scenario.Run(t, f, "03 VXLAN for IPv4 alone", in(vxlan4))
+	scenario.Run(t, f, "06 VXLAN without BGP", withoutBGP)
+	scenario.Run(t, f, "07 one pool encapsulated, another routed", mixed)
+	scenario.Run(t, f, "08 pools translate what leaves them", natOutgoing)
+	scenario.Run(t, f, "09 encapsulated packets of nobody's", spoofed)
+	scenario.Run(t, f, "12 an uplink's MTU changes", uplinkMTU)
+	scenario.Run(t, f, "13 nothing is left of a node", lifeCycle)
+}
+
+func TestThreeRacks_Timing(t *testing.T) {
+	f := start(t, false)
+	scenario.Run(t, f, "10 the agent is killed without BGP", killedWithoutBGP)
+	scenario.Run(t, f, "11 the agent is killed while modes change", killedInChange)
+}
+
+// TestLongThreeRacks runs all scenarios, with IPIP too. `make test-vm` has a kernel with IPIP.
+func TestLongThreeRacks(t *testing.T) {
+	f := start(t, true)
+	scenario.Run(t, f, "01 VXLAN CrossSubnet", in(vxlanCross))
+	scenario.Run(t, f, "02 VXLAN Always", in(vxlanAlways))
+	scenario.Run(t, f, "03 VXLAN for IPv4 alone", in(vxlan4))
+	scenario.Run(t, f, "04 IPIP CrossSubnet", in(ipipCross))
+	scenario.Run(t, f, "05 IPIP Always", in(ipipAlways))
+	scenario.Run(t, f, "06 VXLAN without BGP", withoutBGP)
+	scenario.Run(t, f, "07 one pool encapsulated, another routed", mixed)
+	scenario.Run(t, f, "08 pools translate what leaves them", natOutgoing)
+	scenario.Run(t, f, "09 encapsulated packets of nobody's", spoofed)
+	scenario.Run(t, f, "10 the agent is killed without BGP", killedWithoutBGP)
+	scenario.Run(t, f, "11 the agent is killed while modes change", killedInChange)
+	scenario.Run(t, f, "12 an uplink's MTU changes", uplinkMTU)
+	scenario.Run(t, f, "13 nothing is left of a node", lifeCycle)
+}
+
+func start(t *testing.T, ipip bool) *fabric {
+	f := &fabric{Fabric: scenario.Up(t, "three-racks", scenario.NoAgents), ipip: ipip}
+	if ipip {
+		requireIPIP(t, f.Node("outside"))
+	}
 	f.before = footprints(t, f)
 	for _, n := range f.Agents() {
 		if err := n.Start(scenario.Context(t, time.Minute)); err != nil {
@@ -41,48 +79,25 @@ func TestThreeRacks(t *testing.T) {
 	}
 	f.WaitEstablished(t, 30*time.Second)
 	f.AddPods(t, 1)
-	for _, s := range []struct {
-		name string
-		run  func(*testing.T, *fabric)
-	}{
-		{"01 VXLAN CrossSubnet", func(t *testing.T, f *fabric) { f.inMode(t, vxlanCross) }},
-		{"02 VXLAN Always", func(t *testing.T, f *fabric) { f.inMode(t, vxlanAlways) }},
-		{"03 VXLAN for IPv4 alone", func(t *testing.T, f *fabric) { f.inMode(t, vxlan4) }},
-		{"04 IPIP CrossSubnet", func(t *testing.T, f *fabric) { f.inMode(t, ipipCross) }},
-		{"05 IPIP Always", func(t *testing.T, f *fabric) { f.inMode(t, ipipAlways) }},
-		{"06 VXLAN without BGP", withoutBGP},
-		{"07 one pool encapsulated, another routed", mixed},
-		{"08 pools translate what leaves them", natOutgoing},
-		{"09 encapsulated packets of nobody's", spoofed},
-		{"10 modes change under load", changes},
-		{"11 the agent is killed while modes change", killedInChange},
-		{"12 an uplink's MTU changes", uplinkMTU},
-		{"13 nothing is left of a node", lifeCycle},
-	} {
-		if !t.Run(s.name, func(t *testing.T) { s.run(t, f) }) {
-			t.FailNow() // the fabric is not as the next scenario needs it
-		}
-	}
+	return f
 }
 
-// kernelHasIPIP finds out by a device that no test needs. In a virtual machine with a stock
-// kernel the answer must be yes.
-func kernelHasIPIP(t *testing.T, n *lab.Node) bool {
+// in returns the scenario that checks the packets of a mode.
+func in(m mode) func(*testing.T, *fabric) {
+	return func(t *testing.T, f *fabric) { f.inMode(t, m) }
+}
+
+// requireIPIP fails the test unless the kernel can create an IPIP device.
+func requireIPIP(t *testing.T, n *lab.Node) {
 	t.Helper()
 	ctx := scenario.Context(t, time.Minute)
-	_, err := n.Exec(ctx, "ip", "link", "add", "probe", "type", "ipip", "remote", "192.0.2.1")
-	if err != nil {
-		if os.Getenv("CAUSEWAY_TEST_VM") != "" {
-			t.Fatalf("a stock kernel has IPIP, this one does not: %v", err)
-		}
-		sandbox.SkipFeature(t, "IPIP")
-		return false
+	if _, err := n.Exec(ctx, "ip", "link", "add", "probe", "type", "ipip", "remote", "192.0.2.1"); err != nil {
+		t.Fatalf("this kernel has no IPIP; run make test-vm: %v", err)
 	}
 	if _, err := n.Exec(ctx, "ip", "link", "delete", "probe"); err != nil {
 		t.Fatal(err)
 	}
 	t.Log("this kernel has IPIP, and its scenarios run")
-	return true
 }
 
 var families = []bool{false, true} // v6

@@ -20,8 +20,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestTwoClusters(t *testing.T) {
-	f := &fabric{scenario.Up(t, "two-clusters")}
+func TestTwoClusters_Slow(t *testing.T) {
+	f := &fabric{scenario.UpWithLongHoldTime(t, "two-clusters")}
 	f.AddPods(t, 1)
 	f.WaitEstablished(t, time.Minute)
 	for _, s := range []struct {

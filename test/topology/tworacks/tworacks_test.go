@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,9 +24,31 @@ func TestMain(m *testing.M) {
 
 const podsPerNode = 3
 
-func TestTwoRacks(t *testing.T) {
+func TestTwoRacks_Slow(t *testing.T) {
+	f := start(t, scenario.UpWithLongHoldTime(t, "two-racks"))
+	scenario.Run(t, f, "01 pods talk across racks", podsTalk)
+	scenario.Run(t, f, "02 the spine reaches pods", spineReachesPods)
+	scenario.Run(t, f, "03 learned routes use both uplinks", healthy)
+	scenario.Run(t, f, "04 the stock gobgp CLI", uplinks.GoBGPCLI)
+	scenario.Run(t, f, "05 the speaker is unprivileged", uplinks.SpeakerRights)
+	scenario.Run(t, f, "06 an edit bounces only the session it must", uplinks.EditPeer)
+	scenario.Run(t, f, "11 the agent is killed at every step of ADD", uplinks.KilledInADD)
+}
+
+func TestTwoRacks_Timing(t *testing.T) {
+	f := start(t, scenario.Up(t, "two-racks"))
+	scenario.Run(t, f, "07 an uplink is cut", uplinks.UplinkCut)
+	scenario.Run(t, f, "08 a ToR restarts gracefully", uplinks.ToRRestart)
+	scenario.Run(t, f, "09 the agent is killed", uplinks.AgentKilled)
+	scenario.Run(t, f, "10 the speaker is killed", uplinks.SpeakerKilled)
+	scenario.Run(t, f, "12 a peer sends malformed messages", uplinks.HostilePeer)
+	scenario.Run(t, f, "13 a restarted ToR waits for a late node", lateNode)
+}
+
+// start waits for the sessions and adds the pods.
+func start(t *testing.T, up *scenario.Fabric) *uplinks.Fabric {
 	f := &uplinks.Fabric{
-		Fabric: scenario.Up(t, "two-racks"), ToR: "tor1a", Port: "eth2", Far: "n3", ASN: "65111", FarASN: "65211",
+		Fabric: up, ToR: "tor1a", Port: "eth2", Far: "n3", ASN: "65111", FarASN: "65211",
 		PeerLine: "  peerIP: 10.1.11.0\n", Peers: peers,
 		Rogue: uplinks.Rogue{Host: "spine", Target: netip.MustParseAddr("10.1.11.1"), RouteCommands: func() ([][]string, error) {
 			return [][]string{
@@ -42,14 +63,10 @@ func TestTwoRacks(t *testing.T) {
 	}
 	f.WaitEstablished(t, 30*time.Second)
 	f.AddPods(t, podsPerNode)
-	f.Run(t, slices.Concat([]uplinks.Scenario{
-		{Name: "pods talk across racks", Run: podsTalk},
-		{Name: "the spine reaches pods", Run: spineReachesPods},
-		{Name: "learned routes use both uplinks", Run: func(t *testing.T, f *uplinks.Fabric) { f.AwaitHealthy(t) }},
-	}, uplinks.Scenarios, []uplinks.Scenario{
-		{Name: "a restarted ToR waits for a late node", Run: lateNode},
-	})...)
+	return f
 }
+
+func healthy(t *testing.T, f *uplinks.Fabric) { f.AwaitHealthy(t) }
 
 // peers are the ToRs' addresses on their links to a node.
 func peers(n *lab.Node, v6 bool) ([]netip.Addr, error) {

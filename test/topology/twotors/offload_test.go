@@ -38,8 +38,8 @@ spec:
 const countForwarded = `table inet watch { counter forwarded {}; chain forward { type filter hook forward priority -10; ` +
 	`meta l4proto { tcp, udp } counter name forwarded; }; }`
 
-// TestOffload checks that connections in the flowtable follow drains and a BFD failover.
-func TestOffload(t *testing.T) {
+// TestLongOffload checks that connections in the flowtable follow drains and a BFD failover.
+func TestLongOffload(t *testing.T) {
 	if !kerneltest.HasFlowtable() {
 		t.Skip("this kernel has no flowtable; run make test-vm")
 	}

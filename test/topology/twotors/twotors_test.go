@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestTwoToRs(t *testing.T) {
+func TestTwoToRs_Timing(t *testing.T) {
 	f := &fabric{Fabric: &uplinks.Fabric{Fabric: scenario.Up(t, "two-tors"), Far: "n2", Peers: peers, BFD: true}, bfd: map[string]*exec.Cmd{}}
 	for _, n := range f.Agents() {
 		f.bfd[n.Name()] = operator.StartBFD(t, n)

@@ -23,8 +23,8 @@ import (
 
 var hostAddresses = []string{"192.0.2.10", "2001:db8::10"}
 
-// TestHostAddress follows a host address from a node without an agent to a failover. The nodes have no default route.
-func TestHostAddress(t *testing.T) {
+// TestHostAddress_Timing follows a host address from a node without an agent to a failover. The nodes have no default route.
+func TestHostAddress_Timing(t *testing.T) {
 	f := &uplinks.Fabric{Fabric: scenario.Up(t, "unnumbered", func(o *lab.Options) { o.NoAgents = true })}
 	ctx := scenario.Context(t, 5*time.Minute)
 	n1, n3 := f.Node("n1"), f.Node("n3")

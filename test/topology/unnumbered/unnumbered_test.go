@@ -23,31 +23,42 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestUnnumbered(t *testing.T) {
-	f := &uplinks.Fabric{
-		Fabric: scenario.Up(t, "unnumbered"), ToR: "tor1", Port: "eth1", Far: "n3", ASN: "65011", FarASN: "65013", BFD: true,
-		PeerLine: "  peerInterface: eth1\n",
-		Learned:  func(n *lab.Node, v6 bool) []netip.Prefix { return []netip.Prefix{loopback(n, v6)} },
-	}
-	f.Peers = func(n *lab.Node, _ bool) ([]netip.Addr, error) { return routers(f, n) }
-	f.Rogue = uplinks.Rogue{Host: "tor2", Target: loopback(f.Node("n1"), false).Addr(), RouteCommands: func() ([][]string, error) {
-		tors, err := routers(f, f.Node("n1"))
-		if err != nil {
-			return nil, err
-		}
-		return [][]string{{"n1", "ip", "route", "replace", uplinks.RogueAddr.String(), "via", "inet6", tors[1].WithZone("").String(), "dev", "eth2"}}, nil
-	}}
+// TestUnnumbered_Slow starts no BFD process.
+func TestUnnumbered_Slow(t *testing.T) {
+	f := newFabric(scenario.UpWithLongHoldTime(t, "unnumbered"))
+	f.AddPods(t, 1)
+	scenario.Run(t, f, "01 nodes and ToRs find each other", found)
+	scenario.Run(t, f, "02 pods and loopbacks are reachable", talk)
+	scenario.Run(t, f, "03 the stock gobgp CLI", uplinks.GoBGPCLI)
+	scenario.Run(t, f, "04 an edit bounces only the session it must", uplinks.EditPeer)
+	scenario.Run(t, f, "09 a ToR is replaced", torReplaced)
+	scenario.Run(t, f, "10 VXLAN over ToRs without pod routes", tunnels)
+	scenario.Run(t, f, "11 the host's packets start from its loopback", source)
+}
+
+func TestUnnumbered_Timing(t *testing.T) {
+	f := newFabric(scenario.Up(t, "unnumbered"))
+	f.BFD = true
 	for _, n := range f.Agents() {
 		operator.StartBFD(t, n)
 	}
 	f.AddPods(t, 1)
-	own := []uplinks.Scenario{{Name: "nodes and ToRs find each other", Run: found}, {Name: "pods and loopbacks are reachable", Run: talk}}
-	f.Run(t, append(append(own, uplinks.Scenarios...), []uplinks.Scenario{
-		{Name: "a ToR is dead, its links are not", Run: func(t *testing.T, f *uplinks.Fabric) { f.Silent(t, "tor2", 1, "prerouting") }},
-		{Name: "a ToR is replaced", Run: torReplaced},
-		{Name: "VXLAN over ToRs without pod routes", Run: tunnels},
-		{Name: "the host's packets start from its loopback", Run: source},
-	}...)...)
+	scenario.Run(t, f, "01 nodes and ToRs find each other", found)
+	scenario.Run(t, f, "05 an uplink is cut", uplinks.UplinkCut)
+	scenario.Run(t, f, "06 a ToR restarts gracefully", uplinks.ToRRestart)
+	scenario.Run(t, f, "07 the agent is killed", uplinks.AgentKilled)
+	scenario.Run(t, f, "08 a ToR is dead, its links are not", func(t *testing.T, f *uplinks.Fabric) { f.Silent(t, "tor2", 1, "prerouting") })
+	scenario.Run(t, f, "09 a ToR is replaced", torReplaced)
+}
+
+func newFabric(up *scenario.Fabric) *uplinks.Fabric {
+	f := &uplinks.Fabric{
+		Fabric: up, ToR: "tor1", Port: "eth1", Far: "n3", ASN: "65011", FarASN: "65013",
+		PeerLine: "  peerInterface: eth1\n",
+		Learned:  func(n *lab.Node, v6 bool) []netip.Prefix { return []netip.Prefix{loopback(n, v6)} },
+	}
+	f.Peers = func(n *lab.Node, _ bool) ([]netip.Addr, error) { return routers(f, n) }
+	return f
 }
 
 // routers returns the link-local addresses of both ToRs on their links to a node, with the node's interfaces as zones.

@@ -17,9 +17,9 @@ import (
 	"github.com/causeway-net/causeway/test/topology/uplinks"
 )
 
-// TestYield starts an early agent (--yield) that advertises the host after boot, and then the cluster's agent. The host
+// TestYield_Timing starts an early agent (--yield) that advertises the host after boot, and then the cluster's agent. The host
 // must stay reachable during the takeover.
-func TestYield(t *testing.T) {
+func TestYield_Timing(t *testing.T) {
 	f := &uplinks.Fabric{Fabric: scenario.Up(t, "unnumbered", func(o *lab.Options) { o.NoAgents = true })}
 	ctx := scenario.Context(t, 5*time.Minute)
 	n1, n3 := f.Node("n1"), f.Node("n3")

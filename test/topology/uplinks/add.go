@@ -19,8 +19,8 @@ import (
 // stages are the points of a CNI ADD at which the agent is killed. "promised" means that the journal has the address.
 var stages = []string{"nothing", "promised", "linked", "routed", "answered"}
 
-// killedInADD kills the agent twice at every stage of an ADD, and checks for leaks after each DEL.
-func killedInADD(t *testing.T, f *Fabric) {
+// KilledInADD kills the agent twice at every stage of an ADD, and checks for leaks after each DEL.
+func KilledInADD(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, 5*time.Minute)
 	n := f.Node("n2")
 	before, links := addresses(t, n), podLinks(ctx, t, n)

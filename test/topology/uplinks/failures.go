@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-// uplinkCut takes one uplink of n1 down, at either end.
-func uplinkCut(t *testing.T, f *Fabric) {
+// UplinkCut takes one uplink of n1 down, at either end.
+func UplinkCut(t *testing.T, f *Fabric) {
 	f.AwaitHealthy(t)
 	for _, end := range []struct{ node, link string }{{"n1", "eth1"}, {f.ToR, f.Port}} {
 		t.Run("at "+end.node, func(t *testing.T) {
@@ -93,8 +93,8 @@ func (f *Fabric) noticed(ctx context.Context, t *testing.T, cut operator.Since) 
 	})
 }
 
-// torRestart kills all daemons of a ToR and starts them again, as an upgrade of its routing suite does.
-func torRestart(t *testing.T, f *Fabric) {
+// ToRRestart kills all daemons of a ToR and starts them again, as an upgrade of its routing suite does.
+func ToRRestart(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, 2*time.Minute)
 	streams := f.Streams(ctx, t)
 	tor, since := f.Node(f.ToR), f.sinceToR(t)
@@ -121,8 +121,8 @@ func (f *Fabric) sinceToR(t *testing.T) operator.Since {
 	return operator.Since{peers[0]: operator.SinceOf(operator.Status(t, n1))[peers[0]]}
 }
 
-// agentKilled kills the agent and its speaker, and starts the agent again.
-func agentKilled(t *testing.T, f *Fabric) {
+// AgentKilled kills the agent and its speaker, and starts the agent again.
+func AgentKilled(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, 2*time.Minute)
 	streams, n1 := f.Streams(ctx, t), f.Node("n1")
 	before, agent := addresses(t, n1), n1.Daemon("agent")
@@ -142,9 +142,9 @@ func agentKilled(t *testing.T, f *Fabric) {
 	f.PodsTalk(t, 10*time.Second)
 }
 
-// speakerKilled kills only the speaker, twice. The second kill follows the first recovery, when the peers no longer
+// SpeakerKilled kills only the speaker, twice. The second kill follows the first recovery, when the peers no longer
 // have stale routes.
-func speakerKilled(t *testing.T, f *Fabric) {
+func SpeakerKilled(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, 2*time.Minute)
 	streams, n1 := f.Streams(ctx, t), f.Node("n1")
 	for range 2 {

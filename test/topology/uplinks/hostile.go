@@ -30,8 +30,8 @@ type Rogue struct {
 	RouteCommands func() ([][]string, error)
 }
 
-// hostilePeer sends n1 messages that crash plain GoBGP v3. Only the last one ends the peer's session.
-func hostilePeer(t *testing.T, f *Fabric) {
+// HostilePeer sends n1 messages that crash plain GoBGP v3. Only the last one ends the peer's session.
+func HostilePeer(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, 3*time.Minute)
 	routes, err := f.RouteCommands()
 	if err != nil {

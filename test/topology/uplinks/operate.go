@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-// gobgpCLI runs Debian's gobgp as an operator would.
-func gobgpCLI(t *testing.T, f *Fabric) {
+// GoBGPCLI runs Debian's gobgp as an operator would.
+func GoBGPCLI(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, time.Minute)
 	n := f.Node("n1")
 	v4, err := f.Peers(n, false)
@@ -82,9 +82,9 @@ func monitored(ctx context.Context, t *testing.T, n *lab.Node) {
 	}
 }
 
-// speakerRights checks in /proc that the speaker, which parses untrusted input, runs as a non-root user with only
+// SpeakerRights checks in /proc that the speaker, which parses untrusted input, runs as a non-root user with only
 // CAP_NET_BIND_SERVICE.
-func speakerRights(t *testing.T, f *Fabric) {
+func SpeakerRights(t *testing.T, f *Fabric) {
 	ctx := scenario.Context(t, time.Minute)
 	n := f.Node("n1")
 	out, err := n.Exec(ctx, "cat", fmt.Sprintf("/proc/%d/status", operator.Status(t, n).Speaker.PID))
@@ -107,8 +107,8 @@ func speakerRights(t *testing.T, f *Fabric) {
 	}
 }
 
-// editPeer edits the manifests and checks which of n1's sessions are reset.
-func editPeer(t *testing.T, f *Fabric) {
+// EditPeer edits the manifests and checks which of n1's sessions are reset.
+func EditPeer(t *testing.T, f *Fabric) {
 	n, m := f.Node("n1"), operator.ManifestsOf(f.Fabric)
 	peers, err := f.Peers(n, false)
 	if err != nil {

@@ -40,34 +40,6 @@ type Fabric struct {
 	Rogue
 }
 
-// Scenario is a named subtest on a running topology.
-type Scenario struct {
-	Name string
-	Run  func(*testing.T, *Fabric)
-}
-
-// Scenarios are shared by all topologies with two uplinks.
-var Scenarios = []Scenario{
-	{"the stock gobgp CLI", gobgpCLI},
-	{"the speaker is unprivileged", speakerRights},
-	{"an edit bounces only the session it must", editPeer},
-	{"an uplink is cut", uplinkCut},
-	{"a ToR restarts gracefully", torRestart},
-	{"the agent is killed", agentKilled},
-	{"the speaker is killed", speakerKilled},
-	{"the agent is killed at every step of ADD", killedInADD},
-	{"a peer sends malformed messages", hostilePeer},
-}
-
-// Run runs scenarios, numbered in their order.
-func (f *Fabric) Run(t *testing.T, all ...Scenario) {
-	for i, s := range all {
-		if !t.Run(fmt.Sprintf("%02d %s", i+1, s.Name), func(t *testing.T) { s.Run(t, f) }) {
-			t.FailNow() // later scenarios depend on this one
-		}
-	}
-}
-
 // sessions returns the addresses of all peers of a node.
 func (f *Fabric) sessions(n *lab.Node) ([]netip.Addr, error) {
 	v4, err := f.Peers(n, false)

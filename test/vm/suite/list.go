@@ -28,7 +28,7 @@ var List = []Entry{
 	{Package: "felix/handover", Run: "TestCalico328", Slow: 10, Timeout: 15 * time.Minute, Modules: []string{"ipip", "vxlan", "iptable_raw"}, Shows: []string{"this kernel has ipip, and tunl0 was taken and returned"}},
 	{Package: "cni-plugin/veth", Modules: []string{"veth"}},
 	{Package: "test/topology/tworacks", Slow: 10, Memory: 4096, Timeout: 40 * time.Minute},
-	{Package: "test/topology/twotors", Run: "TestOffload", Slow: 5, Memory: 4096, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload"}},
+	{Package: "test/topology/twotors", Run: "TestLongOffload", Slow: 5, Memory: 4096, Timeout: 10 * time.Minute, Modules: []string{"nft_flow_offload"}},
 	{Package: "felix/egress", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"vxlan", "veth", "nft_dup_ipv4", "nft_dup_ipv6", "sch_fq"}},
 	{Package: "felix/balancer", Slow: 5, Timeout: 20 * time.Minute, Modules: []string{"vxlan", "nft_dup_ipv4", "nft_dup_ipv6", "nft_hash", "sch_fq", "wireguard", "nft_flow_offload"}},
 	{Package: "felix/linkprobe", Slow: 5, Timeout: 10 * time.Minute, Modules: []string{"nfnetlink_log", "nft_fib_inet", "sch_netem"}},
@@ -44,11 +44,11 @@ var List = []Entry{
 		Modules: []string{"wireguard", "nft_flow_offload", "vxlan"}, Shows: []string{"this kernel has WireGuard", "the connections are offloaded"}},
 	{Package: "test/topology/flows", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 20 * time.Minute,
 		Modules: []string{"nft_flow_offload", "ip_vs", "ipip", "wireguard"}},
-	{Package: "test/topology/dnspolicy", Run: "TestLongKernel|TestDiagnostics", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute,
+	{Package: "test/topology/dnspolicy", Run: "TestLongKernel|TestLongCommands", Slow: 5, Memory: 4096, Timeout: 25 * time.Minute,
 		Modules: []string{"nft_queue", "nft_flow_offload", "ip_vs", "wireguard"}},
 	{Package: "test/topology/lossy", Run: "TestLongKernel", Slow: 5, Memory: 4096, Timeout: 15 * time.Minute, Modules: []string{"bonding", "nfnetlink_log"}},
 	// With IPIP there are three times as many changes of modes; all run here.
-	{Package: "test/topology/threeracks", Slow: 5, LightTraffic: true, Memory: 4096, Timeout: 60 * time.Minute, Modules: []string{"ipip", "vxlan"},
+	{Package: "test/topology/threeracks", Run: "TestLongThreeRacks", Slow: 5, LightTraffic: true, Memory: 4096, Timeout: 60 * time.Minute, Modules: []string{"ipip", "vxlan"},
 		Shows: []string{"this kernel has IPIP, and its scenarios run"}},
 	// The test cluster on cgroup v2. The second entry needs `make kubernetes`.
 	{Package: "test/cluster/internal/machine", Slow: 5, LoginSession: true, Shows: []string{"cgroup v2, called from 0::" + vm.SessionCgroup}},
