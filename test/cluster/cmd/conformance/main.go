@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	cluster "github.com/causeway-net/causeway/test/cluster"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 type options struct {
@@ -61,7 +62,7 @@ func parse(args []string) (options, error) {
 	proxies := f.String("proxy-mode", "nftables,iptables", "`modes` of kube-proxy")
 	wireGuard := f.Bool("wireguard", false, "require WireGuard; needs the kernel's module or wireguard-go")
 	f.StringVar(&o.focus, "focus", "", "`regexp` of the specs to run instead of all of one suite's; nothing is recorded")
-	f.BoolVar(&o.short, "short", false, "run only a few representative specs of each suite; nothing is recorded")
+	f.BoolVar(&o.short, "short", false, "run about 25 representative specs; nothing is recorded")
 	f.IntVar(&o.atOnce, "at-once", 0, "`number` of specs that run at a time; default what suits the suite")
 	f.StringVar(&o.record, "record", "docs/reference/conformance.md", "`file` for the results; results of other suites and combinations are kept")
 	f.StringVar(&o.name, "cluster", cmp.Or(os.Getenv("CAUSEWAY_CLUSTER"), "conformance"), "`name` of the cluster to bring up")
@@ -134,10 +135,13 @@ func runCombination(ctx context.Context, o options, on combination) (err error) 
 			return err
 		}
 	}
+	if err := setPolicyBackend(ctx, c, on.policy); err != nil {
+		return err
+	}
 	if err := c.InstallManifest(ctx); err != nil {
 		return err
 	}
-	if err := setPolicyBackend(ctx, c, on.policy); err != nil {
+	if err := awaitPolicyBackend(ctx, c, on.policy); err != nil {
 		return err
 	}
 	if on.wireGuard {
@@ -197,20 +201,24 @@ func (o options) keep(s *suite, on combination, r *outcome, facts map[string]str
 	return record(o.record, s, on, summarize(r, facts))
 }
 
-// setPolicyBackend tells the agents which packet filter policy is written to, and waits
-// until every node has one of ours.
+// setPolicyBackend selects the packet filter for policy. It precedes the installation, so no agent uses the other one.
 func setPolicyBackend(ctx context.Context, c *cluster.Cluster, policy string) error {
+	root, err := cluster.Repository()
+	if err != nil {
+		return err
+	}
+	crd := filepath.Join(root, "deploy", "crds", "projectcalico.org_felixconfigurations.yaml")
+	if _, err := c.Kubectl(ctx, "apply", "-f", crd); err != nil {
+		return err
+	}
 	mode := map[string]string{"iptables": "Disabled", "nftables": "Enabled"}[policy]
-	if err := c.Apply(ctx, "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {nftablesMode: "+mode+"}\n"); err != nil {
-		return err
-	}
-	// Agents act on the change at once; started anew they have nothing of before it.
-	if _, err := c.Kubectl(ctx, "-n", "kube-system", "rollout", "restart", "daemonset/causeway-agent"); err != nil {
-		return err
-	}
-	if err := c.AwaitReady(ctx); err != nil {
-		return err
-	}
+	config := "apiVersion: projectcalico.org/v3\nkind: FelixConfiguration\nmetadata: {name: default}\nspec: {nftablesMode: " + mode + "}\n"
+	// The API server serves a new CRD after a moment.
+	return sandbox.Wait{Interval: 200 * time.Millisecond}.Poll(ctx, func() error { return c.Apply(ctx, config) })
+}
+
+// awaitPolicyBackend waits until each node has its policy in that packet filter.
+func awaitPolicyBackend(ctx context.Context, c *cluster.Cluster, policy string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for _, n := range c.Nodes() {

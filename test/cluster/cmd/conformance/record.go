@@ -31,6 +31,7 @@ const preface = `# Conformance
 
 ` + "`" + `make conformance` + "`" + ` runs the upstream suites on the test cluster and writes this page. It takes 75 minutes.
 ` + "`" + `ARGS='-suites netpol -policy iptables'` + "`" + ` runs and replaces one part. Only an image of an unmodified commit is recorded.
+` + "`" + `ARGS=-short` + "`" + ` runs about 25 of the specs, and records nothing.
 
 The cluster has four nodes in two racks, dual stack, eBGP to FRR ToRs, and real Kubernetes, containerd and kube-proxy.
 A combination is Causeway's policy backend (iptables means iptables-nft with ipsets) and kube-proxy's mode.

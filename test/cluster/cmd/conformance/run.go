@@ -54,6 +54,9 @@ func runSuite(ctx context.Context, c *cluster.Cluster, s *suite, o options, dir 
 		r.took = time.Since(start)
 		slices.SortFunc(r.specs, func(a, b spec) int { return strings.Compare(a.name, b.name) })
 	}
+	if r != nil && o.short && o.focus == "" {
+		err = errors.Join(err, s.checkShort(r.specs))
+	}
 	return r, err
 }
 
@@ -70,6 +73,9 @@ func runGinkgo(ctx context.Context, c *cluster.Cluster, s *suite, o options, dir
 		return nil, err
 	}
 	r := &outcome{atOnce: s.atOnce}
+	if o.short {
+		r.atOnce = s.shortAtOnce
+	}
 	if o.atOnce > 0 {
 		r.atOnce = o.atOnce
 	}

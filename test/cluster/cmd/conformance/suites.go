@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -14,13 +15,15 @@ type suite struct {
 	focus string // -ginkgo.focus; empty for a suite that is no Ginkgo suite
 	// left says which of the specs in focus cannot run here, and why.
 	left []reason
-	// short picks the specs of -short, a dozen or so that stand for all.
+	// short has a part of the name of each spec of -short. A name of a Go test selects all its subtests.
 	short []string
 	// atOnce is how many specs run at a time unless -at-once says another number. A spec of
 	// policy mostly waits for packets that must not arrive; one of services keeps the
 	// processors busy, and some measure time.
 	atOnce int
-	dns    bool // needs CoreDNS
+	// shortAtOnce replaces atOnce with -short, whose specs measure no time.
+	shortAtOnce int
+	dns         bool // needs CoreDNS
 	// crds are the CRDs that it needs: a Go module, and the path in it.
 	crds [2]string
 }
@@ -33,39 +36,32 @@ type reason struct {
 
 var suites = []suite{
 	{
-		name:   "network",
-		about:  "The network conformance specs of Kubernetes: Services, DNS, endpoints, and traffic between pods and nodes, without policies.",
-		focus:  `\[sig-network\].*\[Conformance\]`,
-		atOnce: 1,
-		dns:    true,
+		name:        "network",
+		about:       "The network conformance specs of Kubernetes: Services, DNS, endpoints, and traffic between pods and nodes, without policies.",
+		focus:       `\[sig-network\].*\[Conformance\]`,
+		atOnce:      1,
+		shortAtOnce: 2,
+		dns:         true,
 		short: []string{
 			`Granular Checks: Pods should function for intra-pod communication: http`,
 			`Granular Checks: Pods should function for node-pod communication: udp`,
 			`should be able to create a functioning NodePort service`,
+			`should serve multiport endpoints from pods`,
+			`should provide DNS for the cluster`,
+			`no conflict between pods with same hostPort but different hostIP and protocol`,
 		},
 	},
 	{
-		name:   "netpol",
-		about:  "The NetworkPolicy specs of Kubernetes. They probe all pairs of their pods through Services.",
-		focus:  `\[sig-network\] Netpol`,
-		atOnce: 4,
+		name:        "netpol",
+		about:       "The NetworkPolicy specs of Kubernetes. They probe all pairs of their pods through Services.",
+		focus:       `\[sig-network\] Netpol`,
+		atOnce:      4,
+		shortAtOnce: 4,
 		short: []string{
-			`server and client should support a 'default-deny-all' policy`,
-			`should enforce policy to allow traffic from pods within server namespace based on PodSelector`,
 			`should enforce policy based on Multiple PodSelectors and NamespaceSelectors`,
-			`server and client should enforce policy based on Ports`,
 			`using UDP should enforce policy based on Ports`,
-			`using SCTP should enforce policy based on Ports`,
-			`should enforce multiple, stacked policies with overlapping podSelectors`,
-			`should allow ingress access from namespace on one named port`,
 			`should allow egress access on one named port`,
 			`should enforce except clause while egress access to server in CIDR block`,
-			`should work with Ingress, Egress specified together`,
-			`should enforce updated policy`,
-			`should allow ingress access from updated namespace`,
-			`should deny ingress access to updated pod`,
-			`should stop enforcing policies after they are deleted`,
-			`API with endport field`,
 		},
 	},
 	{
@@ -73,7 +69,7 @@ var suites = []suite{
 		about: "The ClusterNetworkPolicy suite of sigs.k8s.io/network-policy-api, standard and experimental channel. A denied\n" +
 			"connection must time out: a refused one counts as a failure.",
 		crds:  [2]string{"sigs.k8s.io/network-policy-api", "config/crd/experimental/policy.networking.k8s.io_clusternetworkpolicies.yaml"},
-		short: []string{`CNPAdminTierIntegration`},
+		short: []string{`CNPAdminTierIntegration`, `CNPAdminTierPriorityField`, `CNPAdminTierIngressNamedPort`, `CNPAdminTierEgressNodePeers`},
 	},
 }
 
@@ -109,6 +105,18 @@ func (s *suite) whyLeft(spec string) string {
 // inShort reports whether -short includes a spec.
 func (s *suite) inShort(spec string) bool {
 	return slices.ContainsFunc(s.short, func(part string) bool { return strings.Contains(spec, part) })
+}
+
+// checkShort returns an error for each entry of short that matches none of the specs that ran.
+func (s *suite) checkShort(specs []spec) error {
+	var errs []error
+	for _, part := range s.short {
+		ran := func(sp spec) bool { return sp.outcome != notRun && strings.Contains(sp.name, part) }
+		if !slices.ContainsFunc(specs, ran) {
+			errs = append(errs, fmt.Errorf("-short: no spec with %q has run", part))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // combination is what the specs run against: a row of the record.
