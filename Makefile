@@ -108,7 +108,7 @@ test-api: deps build plugins kubernetes-api
 test-smoke: deps build plugins kubernetes-nodes image
 	deploy/scripts/test-cluster smoke
 
-## test-cluster: run the end-to-end suite on the test cluster
+## test-cluster: run the end-to-end suite on three test clusters
 test-cluster: deps build plugins kubernetes image
 	deploy/scripts/test-cluster suite
 
@@ -132,9 +132,10 @@ tier:
 campaign: deps build kubernetes-api
 	$(GO) run -exec 'deploy/scripts/repeat-if-paused /dev/stderr' ./test/campaign/cmd/campaign $(ARGS)
 
-## test-upgrade: upgrade from each release to this tree and back, under traffic; needs the full git history
+## test-upgrade: upgrade from each release to this tree and back, under traffic; needs the full git history;
+## ARGS='-run UpgradeAndBack -releases last' for the last release, ARGS='-releases earlier' for the rest
 test-upgrade: deps build kubernetes-api
-	$(GO) test -count=1 -vet=off -timeout 40m -parallel 4 -v ./test/upgrade
+	$(GO) test -count=1 -vet=off -timeout 40m -parallel 4 -v ./test/upgrade $(ARGS)
 
 ## test-encryption: switch WireGuard on and off under traffic, and prove its required mode under faults
 test-encryption: deps build plugins
@@ -234,7 +235,7 @@ bench-watchers: build kubernetes-api
 	$(GO) run ./test/bench/watchers --write docs/reference/benchmarks.md $(ARGS)
 
 ## conformance: run the upstream networking and policy conformance suites, and update docs/reference/conformance.md (75 minutes);
-## ARGS='-suites netpol -policy iptables -short' for a part, ARGS=-help for more
+## ARGS='-short -policy iptables -proxy-mode nftables' for about 25 specs in one combination, ARGS=-help for more
 conformance: kubernetes-nodes image
 	$(GO) run ./test/cluster/cmd/kubernetes conformance
 	$(GO) run ./test/cluster/cmd/conformance $(ARGS)

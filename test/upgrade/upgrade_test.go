@@ -2,10 +2,12 @@
 package upgrade_test
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +21,22 @@ import (
 const root = "../.."
 
 var releases = []string{"3af8cfb", "0035af7", "d06be91", "ef5fdc6", "1930301", "13187ef6"}
+
+var selection = flag.String("releases", "all", "the releases of TestUpgradeAndBack: all, last or earlier")
+
+func selectedReleases(t *testing.T) []string {
+	last := len(releases) - 1
+	switch *selection {
+	case "all":
+		return releases
+	case "last":
+		return releases[last:]
+	case "earlier":
+		return releases[:last]
+	}
+	t.Fatalf("-releases %s: use all, last or earlier", *selection)
+	return nil
+}
 
 // binVar names the directory of the old release's binaries. It is set in the process of a lab.
 const binVar = "UPGRADE_TEST_RELEASE"
@@ -59,7 +77,11 @@ func allLabs() (labs []upgradeLab) {
 // TestUpgradeAndBack builds the releases of the selected labs first, so that no compiler competes with a lab.
 func TestUpgradeAndBack(t *testing.T) {
 	dir := t.TempDir()
+	selected := selectedReleases(t)
 	for _, l := range allLabs() {
+		if !slices.Contains(selected, l.release) {
+			continue
+		}
 		t.Run(l.release+"/"+l.variant, func(t *testing.T) {
 			if bin := os.Getenv(binVar); bin != "" {
 				l.run(t, bin)
