@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"net/netip"
 	"os"
@@ -23,9 +24,10 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/test/cluster"
 	"github.com/causeway-net/causeway/test/cluster/bench/driver"
+	testsandbox "github.com/causeway-net/causeway/test/sandbox"
 )
 
-var churnSeed = flag.Uint64("churn.seed", 0, "seed of the churn; 0: a new one")
+var churnSeed = flag.Uint64("churn.seed", testsandbox.Seed(), "seed of the churn")
 
 const (
 	pauseImage  = "registry.k8s.io/pause:3.10.2"
@@ -143,11 +145,8 @@ type attachment struct {
 func newChurn(t *testing.T, lanes int) *churn {
 	t.Helper()
 	ns := namespace(t)
-	seed := *churnSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-churn.seed=%d", seed)
+	t.Logf("-churn.seed=%d", *churnSeed)
+	seed := *churnSeed + uint64(crc32.ChecksumIEEE([]byte(ns))) // each scenario has its own container IDs
 	api, err := kubeapi.New(c.Config())
 	if err != nil {
 		t.Fatal(err)

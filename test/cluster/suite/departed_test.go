@@ -22,6 +22,7 @@ const nodeGrace = 5 * time.Second
 // back as a new one, and serves pods with blocks of its own.
 func TestNodeDeleted(t *testing.T) {
 	ns := namespace(t)
+	shortRestartTime(t)
 	web := daemonSet(t, ns, "web")
 	gone := c.Node("node4")
 	shortGrace(t)
@@ -67,7 +68,7 @@ func TestNodeDeleted(t *testing.T) {
 		return nil
 	})
 	t.Logf("its blocks were back %s after the plug was pulled", time.Since(off).Round(time.Second))
-	// The routers keep its routes for the restart time that it announced, two minutes.
+	// The routers keep its routes for the restart time that it announced.
 	for _, rack := range []int{1, 2} {
 		eventually(t, 4*time.Minute, func() error { return known(t.Context(), rack, before, false) })
 	}

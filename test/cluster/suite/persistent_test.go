@@ -14,6 +14,7 @@ import (
 // TestPersistentAddresses moves a StatefulSet's pod between racks: gracefully, and with both remedies for a lost node.
 func TestPersistentAddresses(t *testing.T) {
 	ns := namespace(t)
+	shortRestartTime(t)
 	shortGrace(t)
 	place := func(node string) {
 		template := strings.Replace(webPod("db"), "metadata: {", `metadata: {annotations: {causeway-net.github.io/persistent-addresses: "true"}, `, 1)

@@ -144,14 +144,8 @@ func (k *knocks) none(t *testing.T) {
 // another makes one more namespace of a test.
 func another(t *testing.T, name string) string {
 	t.Helper()
-	kubectl(t, "create", "namespace", name)
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-		defer cancel()
-		if _, err := c.Kubectl(ctx, "delete", "namespace", name, "--timeout=110s"); err != nil {
-			t.Error(err)
-		}
-	})
+	createNamespace(t, name)
+	t.Cleanup(func() { deleteNamespace(t, name) })
 	return name
 }
 

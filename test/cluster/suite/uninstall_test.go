@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -19,14 +20,24 @@ func TestUninstall(t *testing.T) {
 	t.Run("command", testUninstallCommand)
 }
 
+// shortRestartTime makes the ToRs keep the routes of a lost node for 30 s instead of two minutes, until the test ends.
+// All nodes must be back by then.
+func shortRestartTime(t *testing.T) {
+	t.Helper()
+	t.Cleanup(func() { setRestartTime(t, "2m", 120) })
+	setRestartTime(t, "30s", 30)
+}
+
 // setRestartTime sets maxRestartTime of the ToRs' BGPPeers, and waits until the ToRs have received it.
 func setRestartTime(t *testing.T, text string, seconds int) {
 	t.Helper()
-	kubectl(t, "patch", "bgppeers", "tor1-ipv4", "tor1-ipv6", "tor2-ipv4", "tor2-ipv6", "--type=merge", "-p", `{"spec": {"maxRestartTime": "`+text+`"}}`)
+	ctx := context.WithoutCancel(t.Context()) // also called in a cleanup
+	_, err := c.Kubectl(ctx, "patch", "bgppeers", "tor1-ipv4", "tor1-ipv6", "tor2-ipv4", "tor2-ipv6", "--type=merge", "-p", `{"spec": {"maxRestartTime": "`+text+`"}}`)
+	must(t, err)
 	for _, n := range c.Nodes() {
 		for _, addr := range n.Addrs() {
 			eventually(t, 2*time.Minute, func() error {
-				out, err := c.ToR(n.Rack()).Vtysh(t.Context(), "show bgp neighbors "+addr.String())
+				out, err := c.ToR(n.Rack()).Vtysh(ctx, "show bgp neighbors "+addr.String())
 				for _, want := range []string{"BGP state = Established", fmt.Sprintf("Remote Restart timer is %d seconds", seconds), "End-of-RIB received: IPv"} {
 					if err == nil && !strings.Contains(out, want) {
 						err = fmt.Errorf("the session of %s lacks %q:\n%s", addr, want, out)

@@ -22,7 +22,7 @@ import (
 func namespace(t *testing.T) string {
 	t.Helper()
 	name := strings.ToLower(strings.NewReplacer("/", "-", "_", "-").Replace(t.Name()))
-	kubectl(t, "create", "namespace", name)
+	createNamespace(t, name)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 		defer cancel()
@@ -33,11 +33,28 @@ func namespace(t *testing.T) string {
 				t.Error(err)
 			}
 		}
-		if _, err := c.Kubectl(ctx, "delete", "namespace", name, "--timeout=110s"); err != nil {
-			t.Error(err)
-		}
+		deleteNamespace(t, name)
 	})
 	return name
+}
+
+// createNamespace waits if an earlier run's namespace of that name is still terminating.
+func createNamespace(t *testing.T, name string) {
+	t.Helper()
+	eventually(t, time.Minute, func() error {
+		_, err := c.Kubectl(t.Context(), "create", "namespace", name)
+		return err
+	})
+}
+
+// deleteNamespace returns when the objects that could disturb the next scenario are gone. It deletes them itself,
+// because the namespace controller begins only after five seconds.
+func deleteNamespace(t *testing.T, name string) {
+	t.Helper()
+	const kinds = "daemonsets,deployments,statefulsets,jobs,pods,services," +
+		"networkpolicies.projectcalico.org,egressgateways.causeway-net.github.io"
+	kubectlAfter(t, "delete", "namespace", name, "--wait=false")
+	kubectlAfter(t, "-n", name, "delete", kinds, "--all", "--ignore-not-found", "--timeout=110s")
 }
 
 // kubectl runs kubectl; an error ends the test.
