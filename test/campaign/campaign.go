@@ -25,6 +25,8 @@ type Config struct {
 	Kinds     []string      // the kinds of fault; empty: all
 	Except    []string      // kinds to omit
 	KeepGoing bool          // continue with the next round after unexcused packets
+	// MaxExcused lowers the percentage of packets that may be under an excuse. The default limits hold for any seed.
+	MaxExcused float64
 }
 
 const (
@@ -101,10 +103,10 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 			}
 			fmt.Fprintf(b.Out, "round %d took %s; so far %s\n", round, time.Since(began).Round(time.Second), totals)
 		}
-		if len(cfg.Kinds) > 0 {
+		if len(cfg.Kinds) > 0 && cfg.MaxExcused == 0 {
 			fmt.Fprintln(b.Out, "the excused share has no limit, because -kinds may select only faults with an excuse")
 		} else {
-			failures = append(failures, totals.checkExcusedShare())
+			failures = append(failures, totals.checkExcusedShare(cfg.MaxExcused))
 		}
 		return errors.Join(failures...)
 	})

@@ -30,12 +30,16 @@ var (
 	forbiddenLimit = shareLimit{base: 12, margin: 40}
 )
 
-func (l shareLimit) check(verdict string, c Coverage, faults int) error {
+// check applies the limit, or ceiling if that is lower and not 0.
+func (l shareLimit) check(verdict string, c Coverage, faults int, ceiling float64) error {
 	if c.Packets == 0 {
 		return fmt.Errorf("the probes sent no %s packet", verdict)
 	}
 	rounds := max(1, float64(faults)/faultsPerRound)
 	limit := l.base + l.margin/math.Sqrt(rounds)
+	if ceiling > 0 {
+		limit = min(limit, ceiling)
+	}
 	if c.percent() > limit {
 		return fmt.Errorf("%.1f %% of the %s packets were under an excuse, and the limit for %d faults is %.1f %%; look for a slow recovery or a wide rule in excuses.go",
 			c.percent(), verdict, faults, limit)
@@ -44,6 +48,9 @@ func (l shareLimit) check(verdict string, c Coverage, faults int) error {
 }
 
 // checkExcusedShare returns an error if the excuses cover too many of the allowed or of the forbidden packets.
-func (t Totals) checkExcusedShare() error {
-	return errors.Join(allowedLimit.check("allowed", t.Allowed, t.Faults), forbiddenLimit.check("forbidden", t.Forbidden, t.Faults))
+func (t Totals) checkExcusedShare(ceiling float64) error {
+	return errors.Join(
+		allowedLimit.check("allowed", t.Allowed, t.Faults, ceiling),
+		forbiddenLimit.check("forbidden", t.Forbidden, t.Faults, ceiling),
+	)
 }

@@ -130,11 +130,14 @@ func TestExcusedShare(t *testing.T) {
 		round, _ := evaluate(packets, []window{w}, nil)
 		totals := Totals{Faults: c.faults}
 		totals.Add(round)
-		if err := totals.checkExcusedShare(); (err != nil) != c.fails {
+		if err := totals.checkExcusedShare(0); (err != nil) != c.fails {
 			t.Errorf("%+v: got %v", c, err)
 		}
+		if err := totals.checkExcusedShare(20); (err != nil) != (c.percent > 20) {
+			t.Errorf("%+v with a ceiling of 20 %%: got %v", c, err)
+		}
 	}
-	if (Totals{Faults: 30}).checkExcusedShare() == nil {
+	if (Totals{Faults: 30}).checkExcusedShare(0) == nil {
 		t.Error("a run without packets passes")
 	}
 }

@@ -28,13 +28,14 @@ import (
 var allLabs = []string{"folder-iptables", "folder-nftables", "kubernetes-iptables", "kubernetes-nftables"}
 
 var (
-	seed      = flag.Uint64("seed", 0, "seed of the faults; 0: a random one")
+	seed      = flag.Uint64("seed", 0, "seed of the faults; 0: a new one under make campaign, and otherwise 1")
 	faults    = flag.Int("faults", 300, "number of faults for each lab")
 	duration  = flag.Duration("duration", 0, "apply faults for at least this time; replaces -faults")
 	labs      = flag.String("labs", "", "labs to run at the same time: datastore and first backend; without -labs and -lab: "+strings.Join(allLabs, ","))
 	kinds     = flag.String("kinds", "", "apply only these kinds of fault, of: "+strings.Join(campaign.Kinds(), ","))
 	except    = flag.String("except", "", "omit these kinds of fault")
 	keepGoing = flag.Bool("keep-going", false, "go on after a round with unexcused packets")
+	excused   = flag.Float64("max-excused", 0, "fail if more than this percentage of a lab's packets is under an excuse; 0: only the limits for any seed")
 	offload   = flag.Bool("flow-offload", false, "enable nftablesFlowTableOffload; needs a kernel with a flowtable")
 	wireGuard = flag.Bool("wireguard", false, "require WireGuard, add its faults, and fail if a ToR sees a clear packet between pods")
 	podStream = flag.Bool("pod-stream", false, "select remote pods that the controller serves, and add the controller's faults; needs Kubernetes")
@@ -106,6 +107,9 @@ func runAll(ctx context.Context, names []string) error {
 	}
 	if *faults < 1 {
 		return fmt.Errorf("-faults %d: want 1 or more", *faults)
+	}
+	if *excused < 0 || *excused > 100 {
+		return fmt.Errorf("-max-excused %g: want a percentage from 0 to 100", *excused)
 	}
 	if *seed == 0 {
 		*seed = sandbox.Seed()
@@ -189,7 +193,7 @@ func runOne(ctx context.Context) error {
 			Balancer: *balancer, Links: *links, Persistent: *keep,
 		},
 		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, Duration: *duration, KeepGoing: *keepGoing,
-		Kinds: splitList(*kinds), Except: splitList(*except),
+		Kinds: splitList(*kinds), Except: splitList(*except), MaxExcused: *excused,
 	}
 	if cfg.Surroundings, err = campaign.ChooseSurroundings(*surround, cfg); err != nil {
 		return err
