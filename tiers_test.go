@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 func readText(t *testing.T, path string) string {
@@ -41,13 +43,44 @@ func TestEveryTierIsListed(t *testing.T) {
 	}
 }
 
+// TestTierInputs_Slow checks that the tiers of features depend on the shared code that they use.
+func TestTierInputs_Slow(t *testing.T) {
+	const owned = "felix/nftables/owned/"
+	for tier, input := range map[string]string{
+		"machines":   "ipam/persistent.go",
+		"balancer":   owned,
+		"egress":     owned,
+		"links":      owned,
+		"encryption": owned,
+	} {
+		t.Run(tier, func(t *testing.T) {
+			t.Parallel()
+			if inputs := sandbox.Run(t, "deploy/scripts/tier", "inputs", tier); !strings.Contains(inputs, "\n"+input) {
+				t.Errorf("%s is no input of the tier", input)
+			}
+		})
+	}
+}
+
 const tierFunctions = `commit() { git add -A; git commit -qm change; }
 ran() { echo "ran:$(tr -d '\n' < b/ran)."; }
 `
 
 // tierRepository creates a repository with two current tiers. The files in b make steps fail, edit a or kill the runner.
 const tierRepository = `git init -q; git config user.name test; git config user.email test@localhost
-mkdir test a b; echo > a/x; echo > b/x
+mkdir test a b direct indirect helper unused; echo > a/x; echo > b/x
+echo 'module example.com/m
+go 1.26' > go.mod
+echo 'package a; import _ "example.com/m/direct"' > a/a.go
+echo 'package a; import _ "example.com/m/helper"' > a/a_test.go
+echo 'package direct; import _ "example.com/m/indirect"' > direct/direct.go
+echo 'package direct; import _ "example.com/m/unused"' > direct/direct_test.go
+echo 'package indirect; import _ "embed"
+//go:embed data
+var data string' > indirect/indirect.go
+echo > indirect/data
+echo 'package helper' > helper/helper.go
+echo 'package unused' > unused/unused.go
 cat > test/tiers.txt << 'END'
 one | core | none | - | a test
   echo 1 >> b/ran; test -z "${ARGS-}"
@@ -58,7 +91,7 @@ END
 commit; $T run all > /dev/null; : > b/ran; commit
 `
 
-func TestTierRecord(t *testing.T) {
+func TestTierRecord_Slow(t *testing.T) {
 	script, err := filepath.Abs("deploy/scripts/tier")
 	if err != nil {
 		t.Fatal(err)
@@ -80,6 +113,11 @@ func TestTierRecord(t *testing.T) {
 	}{
 		{"$T check; $T list", `current +one +core +\d`, false},
 		{"echo >> b/x; echo > a/README.md; commit; $T check; $T run all; ran", `ran:\.`, false},
+		{"$T inputs two | xargs", "^a/a.go a/a_test.go a/x direct/direct.go go.mod helper/helper.go indirect/data indirect/indirect.go\n$", false},
+		{"echo >> indirect/indirect.go; commit; $T check", "outdated: one two;", true},
+		{"echo 'package direct' > direct/new.go; $T check", "outdated: one two;", true},
+		{"echo >> direct/direct_test.go; echo >> unused/unused.go; commit; $T check", "^$", false},
+		{"$T inputs three", "use one of one two", true},
 		{"$T run two; ran", `passed +two.*ran:3\.`, false},
 		{"echo > a/new; $T list", "outdated +one", false},
 		{"echo '  true' >> test/tiers.txt; commit; $T list", "current +one.*outdated +two", false},
