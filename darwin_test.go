@@ -18,9 +18,9 @@ type importerFunc func(path string) (*types.Package, error)
 
 func (f importerFunc) Import(path string) (*types.Package, error) { return f(path) }
 
-// TestCausewayctlOnDarwin type-checks causewayctl and its dependencies for macOS. That takes seconds, where a
+// TestCausewayctlOnDarwin_Slow type-checks causewayctl and its dependencies for macOS. That takes seconds, where a
 // cross-compilation takes minutes. Move code that needs Linux to a file *_linux.go.
-func TestCausewayctlOnDarwin(t *testing.T) {
+func TestCausewayctlOnDarwin_Slow(t *testing.T) {
 	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,Standard", "./cmd/causewayctl")
 	list.Env, list.Stderr = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0"), t.Output()
 	out, err := list.Output()

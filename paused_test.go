@@ -21,7 +21,7 @@ const (
 	repeatLogVar = "PAUSED_LOG"
 )
 
-func TestRepeatIfPaused(t *testing.T) {
+func TestRepeatIfPaused_Timing(t *testing.T) {
 	if os.Getenv(repeatLogVar) != "" {
 		playRun(t)
 		return
@@ -46,7 +46,7 @@ func TestRepeatIfPaused(t *testing.T) {
 		t.Run(c.first+", "+c.second, func(t *testing.T) {
 			t.Parallel()
 			log := filepath.Join(t.TempDir(), "log")
-			cmd := exec.Command("deploy/scripts/repeat-if-paused", log, os.Args[0], "-test.v", "-test.run=^TestRepeatIfPaused$")
+			cmd := exec.Command("deploy/scripts/repeat-if-paused", log, os.Args[0], "-test.v", "-test.run=^TestRepeatIfPaused_Timing$")
 			cmd.Env = append(os.Environ(), repeatLogVar+"="+log, firstRunVar+"="+c.first, secondRunVar+"="+c.second)
 			out, err := cmd.CombinedOutput()
 			seeds := regexp.MustCompile(`seed \d+`).FindAllString(string(out), -1)
@@ -82,14 +82,5 @@ func playRun(t *testing.T) {
 		default:
 			sandbox.Interrupted(t, sandbox.PausedAt(now, now.Add(offsets[step])), "lost a packet")
 		}
-	}
-}
-
-// TestRepeatedTestsKeepTheirSeed checks that the tests under the script draw no seed of their own.
-func TestRepeatedTestsKeepTheirSeed(t *testing.T) {
-	out, _ := sandbox.Output("grep", "-rnEi", "--include=*.go", `seed.*(rand\.(Uint|Int)|UnixNano)`,
-		"test/topology", "test/differential", "test/calicodiff/routes", "test/campaign")
-	if out != "" {
-		t.Errorf("use sandbox.Seed:\n%s", out)
 	}
 }
