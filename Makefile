@@ -20,7 +20,7 @@ VM_PACKAGES := qemu-system-x86 kmod
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
 .PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address test-machines test-metallb
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
-.PHONY: test-slow test-timing test-random test-fuzz
+.PHONY: test-slow test-timing test-random test-fuzz test-vm-self
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
 all: build
@@ -244,6 +244,11 @@ conformance: kubernetes-nodes image
 test-vm: deps build plugins
 	@deploy/scripts/deps $(VM_PACKAGES)
 	deploy/scripts/test-vm $(ARGS)
+
+## test-vm-self: test the VM itself
+test-vm-self:
+	@deploy/scripts/deps $(VM_PACKAGES)
+	$(GO) test -count=1 -vet=off -timeout 10m ./test/vm
 
 ## test-containerlab: deploy and test two topologies with containerlab; ARGS=all or ARGS='two-racks dual-stack' selects others
 test-containerlab: image-lab
