@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -151,36 +152,37 @@ func TestDivertIsMakeBeforeBreak(t *testing.T) {
 
 // TestSynced waits for the owners and for what is stale.
 func TestSynced(t *testing.T) {
-	t.Parallel()
-	w := &world{t: t, fake: &fakeKernel{}}
-	w.links(1)
-	if _, err := w.fake.try("route add 10.7.0.0/16 via 10.0.0.2 dev e0 proto 82 metric 1024"); err != nil {
-		t.Fatal(err)
-	}
-	w.start(model.OwnerBGP, model.OwnerTunnel)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	w.table.InSync(model.OwnerBGP)
-	if err := w.table.Synced(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("one owner is not in sync: %v", err)
-	}
-	poll.Eventually(t, func() string { // who gave up is forgotten
-		w.table.mu.Lock()
-		defer w.table.mu.Unlock()
-		if n := len(w.table.core.waiters); n != 0 {
-			return fmt.Sprintf("%d waiters", n)
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, fake: &fakeKernel{}}
+		w.links(1)
+		if _, err := w.fake.try("route add 10.7.0.0/16 via 10.0.0.2 dev e0 proto 82 metric 1024"); err != nil {
+			t.Fatal(err)
 		}
-		return ""
+		w.start(model.OwnerBGP, model.OwnerTunnel)
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		w.table.InSync(model.OwnerBGP)
+		if err := w.table.Synced(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("one owner is not in sync: %v", err)
+		}
+		poll.Eventually(t, func() string { // who gave up is forgotten
+			w.table.mu.Lock()
+			defer w.table.mu.Unlock()
+			if n := len(w.table.core.waiters); n != 0 {
+				return fmt.Sprintf("%d waiters", n)
+			}
+			return ""
+		})
+		w.table.InSync(model.OwnerTunnel)
+		within, done := context.WithTimeout(t.Context(), time.Minute)
+		defer done()
+		if err := w.table.Synced(within); err != nil {
+			t.Fatal(err)
+		}
+		if got := w.show("82"); len(got) != 0 {
+			t.Errorf("stale routes: %v", got)
+		}
 	})
-	w.table.InSync(model.OwnerTunnel)
-	within, done := context.WithTimeout(t.Context(), time.Minute)
-	defer done()
-	if err := w.table.Synced(within); err != nil {
-		t.Fatal(err)
-	}
-	if got := w.show("82"); len(got) != 0 {
-		t.Errorf("stale routes: %v", got)
-	}
 }
 
 // BenchmarkDivert moves a full table to another next hop and back, without the kernel's part.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // golden says what the kernel shall have, the slow way: from the candidates, the foreign
@@ -391,14 +392,14 @@ func readAnew(t *testing.T, c *core, k *fakeKernel) {
 
 var moreSeeds = flag.Int("seeds", 6, "how many random walks to take")
 
-// TestWalkAgainstGolden walks at random and compares with the golden model at each rest.
-// Half of the seeds are always the same, the others never.
-func TestWalkAgainstGolden(t *testing.T) {
+// TestRandomWalkAgainstGolden walks at random and compares with the golden model at each rest.
+// Half of the seeds are always the same, the others follow from sandbox.Seed.
+func TestRandomWalkAgainstGolden(t *testing.T) {
 	t.Parallel()
 	for i := range *moreSeeds {
 		seed := uint64(i)
 		if i%2 == 1 {
-			seed = rand.Uint64()
+			seed += sandbox.Seed() << 16
 		}
 		t.Logf("seed %d", seed)
 		walk(t, seed, 120)

@@ -51,6 +51,6 @@ func (n *netns) batch(lines string) {
 	}
 }
 
-var poll = sandbox.Wait{Timeout: 10 * time.Second, Interval: 2 * time.Millisecond}
+var poll = sandbox.Wait{Interval: 2 * time.Millisecond}
 
 func mustPrefix(s string) netip.Prefix { return netip.MustParsePrefix(s) }

@@ -1,7 +1,6 @@
 package route
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,10 +10,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"golang.org/x/sys/unix"
 )
 
@@ -45,9 +45,7 @@ func TestNewSaysWhatIsWrong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	if err := table.apply(ctx, true); err == nil || !strings.Contains(err.Error(), "there-is-none") {
+	if err := table.apply(t.Context(), true); err == nil || !strings.Contains(err.Error(), "there-is-none") {
 		t.Errorf("apply says %v", err)
 	}
 }
@@ -55,81 +53,84 @@ func TestNewSaysWhatIsWrong(t *testing.T) {
 // TestFullTable: what fits is programmed, the rest fails by name and follows when there is
 // room.
 func TestFullTable(t *testing.T) {
-	t.Parallel()
-	w := fakeWorld(t, 1, model.OwnerBGP)
-	w.fake.mu.Lock()
-	w.fake.limit = len(w.fake.routes) + 60
-	w.fake.mu.Unlock()
-	var routes []model.Route
-	for _, p := range manyPrefixes(100) {
-		routes = append(routes, via(p.String(), "10.0.0.2"))
-	}
-	w.table.Replace(model.OwnerBGP, routes)
-	poll.Eventually(t, func() string {
-		if s := w.table.Status(); len(w.show("82")) == 60 && s.FailureCount == 40 && len(s.Failures) == 40 && strings.Contains(s.Failures[0].Error, "cannot allocate memory") {
-			return ""
+	synctest.Test(t, func(t *testing.T) {
+		w := fakeWorld(t, 1, model.OwnerBGP)
+		w.fake.mu.Lock()
+		w.fake.limit = len(w.fake.routes) + 60
+		w.fake.mu.Unlock()
+		var routes []model.Route
+		for _, p := range manyPrefixes(100) {
+			routes = append(routes, via(p.String(), "10.0.0.2"))
 		}
-		return fmt.Sprintf("%d routes, status %+v", len(w.show("82")), w.table.Status())
-	})
-	if err := w.wait(manyPrefixes(100)[99].String()); !errors.Is(err, syscall.ENOMEM) {
-		t.Fatalf("Wait says %v", err)
-	}
-	w.fake.mu.Lock()
-	w.fake.limit = 0
-	w.fake.mu.Unlock()
-	poll.Eventually(t, func() string {
-		if s := w.table.Status(); len(w.show("82")) == 100 && s.FailureCount == 0 {
-			return ""
+		w.table.Replace(model.OwnerBGP, routes)
+		poll.Eventually(t, func() string {
+			if s := w.table.Status(); len(w.show("82")) == 60 && s.FailureCount == 40 && len(s.Failures) == 40 && strings.Contains(s.Failures[0].Error, "cannot allocate memory") {
+				return ""
+			}
+			return fmt.Sprintf("%d routes, status %+v", len(w.show("82")), w.table.Status())
+		})
+		if err := w.wait(manyPrefixes(100)[99].String()); !errors.Is(err, syscall.ENOMEM) {
+			t.Fatalf("Wait says %v", err)
 		}
-		return fmt.Sprintf("%d routes", len(w.show("82")))
+		w.fake.mu.Lock()
+		w.fake.limit = 0
+		w.fake.mu.Unlock()
+		poll.Eventually(t, func() string {
+			if s := w.table.Status(); len(w.show("82")) == 100 && s.FailureCount == 0 {
+				return ""
+			}
+			return fmt.Sprintf("%d routes", len(w.show("82")))
+		})
 	})
 }
 
 // TestRefusedReplaceIsWithdrawn: a route whose successor is refused leads astray.
 func TestRefusedReplaceIsWithdrawn(t *testing.T) {
-	t.Parallel()
-	w := fakeWorld(t, 2, model.OwnerBGP)
-	w.set(model.OwnerBGP, via("10.9.0.0/16", "10.0.0.2"))
-	w.settled("10.9.0.0/16")
-	w.set(model.OwnerBGP, via("10.9.0.0/16", "10.77.0.1@e1")) // not on that link
-	w.want()
-	if err := w.wait("10.9.0.0/16"); !errors.Is(err, syscall.ENETUNREACH) {
-		t.Fatalf("Wait says %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := fakeWorld(t, 2, model.OwnerBGP)
+		w.set(model.OwnerBGP, via("10.9.0.0/16", "10.0.0.2"))
+		w.settled("10.9.0.0/16")
+		w.set(model.OwnerBGP, via("10.9.0.0/16", "10.77.0.1@e1")) // not on that link
+		w.want()
+		if err := w.wait("10.9.0.0/16"); !errors.Is(err, syscall.ENETUNREACH) {
+			t.Fatalf("Wait says %v", err)
+		}
+	})
 }
 
 // TestFightIsRationed: somebody who deletes our route as often as it comes back costs
 // little, and is reported.
 func TestFightIsRationed(t *testing.T) {
-	t.Parallel()
-	w := fakeWorld(t, 1, model.OwnerBGP)
-	writes := 0
-	w.fake.mu.Lock()
-	w.fake.onWrite = func(o *op, err error) {
-		if o.verb != opDelete && o.prefix == mustPrefix("10.9.0.0/16") {
-			writes++
-			_ = w.fake.del(fibRoute{prefix: o.prefix}, true, true)
+	synctest.Test(t, func(t *testing.T) {
+		w := fakeWorld(t, 1, model.OwnerBGP)
+		writes := 0
+		w.fake.mu.Lock()
+		w.fake.onWrite = func(o *op, err error) {
+			if o.verb != opDelete && o.prefix == mustPrefix("10.9.0.0/16") {
+				writes++
+				_ = w.fake.del(fibRoute{prefix: o.prefix}, true, true)
+			}
 		}
-	}
-	w.fake.mu.Unlock()
-	// The fake calls onWrite after the write and holds the lock.
-	w.set(model.OwnerBGP, via("10.9.0.0/16", "10.0.0.2"), via("10.8.0.0/16", "10.0.0.2"))
-	poll.Eventually(t, func() string {
-		s := w.table.Status()
-		if slices.ContainsFunc(s.Failures, func(f Failure) bool { return strings.Contains(f.Error, ErrContested.Error()) }) {
-			return ""
+		w.fake.mu.Unlock()
+		// The fake calls onWrite after the write and holds the lock.
+		w.set(model.OwnerBGP, via("10.9.0.0/16", "10.0.0.2"), via("10.8.0.0/16", "10.0.0.2"))
+		poll.Eventually(t, func() string {
+			s := w.table.Status()
+			if slices.ContainsFunc(s.Failures, func(f Failure) bool { return strings.Contains(f.Error, ErrContested.Error()) }) {
+				return ""
+			}
+			return fmt.Sprintf("status %+v", s)
+		})
+		w.settled("10.8.0.0/16")
+		w.fake.mu.Lock()
+		n := writes
+		w.fake.onWrite = nil
+		w.fake.mu.Unlock()
+		if n > 3*fightLimit {
+			t.Errorf("%d writes in a fight", n)
 		}
-		return fmt.Sprintf("status %+v", s)
+		w.want("10.8.0.0/16 via 10.0.0.2 dev e0 proto 82 metric 1024", "10.9.0.0/16 via 10.0.0.2 dev e0 proto 82 metric 1024")
 	})
-	w.settled("10.8.0.0/16")
-	w.fake.mu.Lock()
-	n := writes
-	w.fake.onWrite = nil
-	w.fake.mu.Unlock()
-	if n > 3*fightLimit {
-		t.Errorf("%d writes in a fight", n)
-	}
-	w.want("10.8.0.0/16 via 10.0.0.2 dev e0 proto 82 metric 1024", "10.9.0.0/16 via 10.0.0.2 dev e0 proto 82 metric 1024")
 }
 
 // TestWorkIsProportional: what does not touch a next hop or a prefix looks at no route
@@ -361,9 +362,9 @@ func TestNoKernel(t *testing.T) {
 	}
 }
 
-// TestParseSurvivesAnything: the kernel is trusted, and yet nothing may crash the agent.
-func TestParseSurvivesAnything(t *testing.T) {
-	seed := rand.Uint64()
+// TestParseSurvivesRandomDamage: the kernel is trusted, and yet nothing may crash the agent.
+func TestParseSurvivesRandomDamage(t *testing.T) {
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))
 	var enc encoder

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // snapshot reads a namespace for the golden model.
@@ -37,12 +37,12 @@ func snapshot(t *testing.T, s *sockets) *golden {
 	return nil
 }
 
-// TestWalkOnTheKernel lets a Table run while links flap and somebody else changes routes,
+// TestRandomWalkOnTheKernel lets a Table run while links flap and somebody else changes routes,
 // ours among them; at each rest the kernel has what the golden model wants (I5), and
 // nobody else's route is gone.
-func TestWalkOnTheKernel(t *testing.T) {
+func TestRandomWalkOnTheKernel(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	u := newUniverse(seed)
 	w := &world{t: t, ns: newNetNS(t)}

@@ -3,6 +3,7 @@ package tunnel
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -80,14 +81,19 @@ func TestErrorsOfTheKernel(t *testing.T) {
 	d := n.devices(discard)
 	startIn(t, n, d)
 	dev := deviceOf(model.TunnelVXLAN4, 1, 2)
+	// A round can start before the notification of the test's last command has arrived. It then reports the error of the
+	// previous state, and a later round reports the current one.
 	expect := func(text string) {
 		t.Helper()
-		d.Set([]model.TunnelDevice{dev, deviceOf(model.TunnelVXLAN6, 1, 2)})
-		if err := wait(t, d); err == nil || !strings.Contains(err.Error(), text) {
-			t.Errorf("Wait: %v\nwant %s", err, text)
-		}
-		want := deviceOf(model.TunnelVXLAN6, 1, 2)
-		if s := d.Status(); len(s) != 2 || s[1].Device != want.Tunnel.Device() || !s[1].Up || s[1].Peers != 1 {
+		other := deviceOf(model.TunnelVXLAN6, 1, 2)
+		d.Set([]model.TunnelDevice{dev, other})
+		poll.Eventually(t, func() string {
+			if err := wait(t, d); err == nil || !strings.Contains(err.Error(), text) {
+				return fmt.Sprintf("Wait: %v\nwant %s", err, text)
+			}
+			return ""
+		})
+		if s := d.Status(); len(s) != 2 || s[1].Device != other.Tunnel.Device() || !s[1].Up || s[1].Peers != 1 {
 			t.Errorf("the other device: %+v", s)
 		}
 	}

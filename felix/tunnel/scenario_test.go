@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 var discard = slog.New(slog.DiscardHandler)
@@ -212,12 +213,12 @@ func TestForeignTunl0(t *testing.T) {
 	})
 }
 
-// TestWalk wants one thing after the other while somebody else does harm; at each rest the
+// TestRandomWalk wants one thing after the other while somebody else does harm; at each rest the
 // kernel has what is wanted and nothing more (I5).
-func TestWalk(t *testing.T) {
+func TestRandomWalk(t *testing.T) {
 	t.Parallel()
 	worlds(t, func(t *testing.T, w world) {
-		seed := rand.Uint64()
+		seed := sandbox.Seed()
 		t.Logf("seed %d", seed)
 		r := rand.New(rand.NewPCG(seed, 0))
 		d := w.devices(discard)

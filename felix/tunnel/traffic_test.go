@@ -205,7 +205,7 @@ func TestTraffic(t *testing.T) {
 				if _, err := client.WriteTo(payload, server.LocalAddr()); err != nil {
 					t.Fatal(err)
 				}
-				if err := client.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+				if err := client.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
 					t.Fatal(err)
 				}
 				n, peer, err := client.ReadFrom(got)

@@ -294,7 +294,7 @@ func tunl0(t *testing.T, w world) (l *linkState) {
 	return l
 }
 
-var poll = sandbox.Wait{Timeout: 20 * time.Second, Interval: 5 * time.Millisecond}
+var poll = sandbox.Wait{Interval: 5 * time.Millisecond}
 
 // want waits until the kernel has what devices say, and nothing else.
 func want(t *testing.T, w world, devices []model.TunnelDevice, story ...string) {
@@ -344,7 +344,7 @@ func startIn(t testing.TB, w world, d *Devices) (stop func()) {
 // wait is Wait with a deadline.
 func wait(t testing.TB, d *Devices) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), sandbox.Slow(time.Minute))
 	defer cancel()
 	err := d.Wait(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {

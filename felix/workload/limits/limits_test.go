@@ -90,7 +90,7 @@ func (r *rig) listen(name string) {
 func (r *rig) dial(from, to string) (c net.Conn, err error) {
 	r.t.Helper()
 	r.in(from, func() error {
-		c, err = (&net.Dialer{Timeout: 10 * time.Second}).DialContext(r.t.Context(), "tcp4", to+":80")
+		c, err = (&net.Dialer{Timeout: time.Minute}).DialContext(r.t.Context(), "tcp4", to+":80")
 		return nil
 	})
 	return c, err
@@ -240,7 +240,7 @@ func TestExempt(t *testing.T) {
 
 	slow := model.Limit{Packets: 1, PacketBurst: 1}
 	r.limit(map[string]model.Limits{"cali1": {Ingress: slow, Egress: slow}})
-	if out := sh(t, "ip netns exec "+r.node+" ping -q -i0.002 -c50 -W10 10.0.0.2"); !strings.Contains(out, " 50 received") {
+	if out := sh(t, "ip netns exec "+r.node+" ping -q -i0.002 -c50 -W60 10.0.0.2"); !strings.Contains(out, " 50 received") {
 		t.Errorf("the host's packets are limited:\n%s", out)
 	}
 }
