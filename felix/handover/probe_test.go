@@ -90,8 +90,11 @@ func (ps *probes) check(step any) {
 	ps.judge(step)
 }
 
-// stopFirst ends the first probe.
+// stopFirst ends the first probe, if there is one.
 func (ps *probes) stopFirst(step any) {
+	if len(ps.all) == 0 {
+		return
+	}
 	ps.all[0].Stop()
 	ps.judge(step)
 	ps.all = ps.all[1:]

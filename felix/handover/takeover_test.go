@@ -28,9 +28,9 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestCalico328 has Felix in iptables mode, behind a FORWARD policy of DROP. It uses IPIP and legacy iptables if the
+// TestCalico328_Timing has Felix in iptables mode, behind a FORWARD policy of DROP. It uses IPIP and legacy iptables if the
 // kernel has IPIP, as in the virtual machine.
-func TestCalico328(t *testing.T) {
+func TestCalico328_Timing(t *testing.T) {
 	if !sandbox.ReexecTest(t) {
 		return
 	}
@@ -39,7 +39,7 @@ func TestCalico328(t *testing.T) {
 		sh(t, "ip link del probe")
 		n.ipip, n.iptables = true, "legacy"
 	}
-	takeAndReturn(n)
+	takeAndReturn(n, n.startProbes)
 	if n.ipip {
 		t.Log("this kernel has ipip, and tunl0 was taken and returned")
 	} else {
@@ -47,17 +47,26 @@ func TestCalico328(t *testing.T) {
 	}
 }
 
-// TestCalico332 has Felix in nftables mode, and routes of metric 1024.
-func TestCalico332(t *testing.T) {
+// TestCalico332_Timing has Felix in nftables mode, and routes of metric 1024.
+func TestCalico332_Timing(t *testing.T) {
 	if sandbox.ReexecTest(t) {
-		takeAndReturn(&node{t: t, calico: takeover.Calico{Version: "v3.32.1"}})
+		n := &node{t: t, calico: takeover.Calico{Version: "v3.32.1"}}
+		takeAndReturn(n, n.startProbes)
 	}
 }
 
-var wait = sandbox.Wait{Timeout: 40 * time.Second, Interval: 20 * time.Millisecond, MaxInterval: time.Second}
+// TestTakeAndReturn checks the routes, rules and devices after each step. It sends no packets.
+func TestTakeAndReturn(t *testing.T) {
+	if sandbox.ReexecTest(t) {
+		n := &node{t: t, calico: takeover.Calico{Version: "v3.28.5"}, iptables: "nft"}
+		takeAndReturn(n, func() *probes { return &probes{t: t} })
+	}
+}
+
+var wait = sandbox.Wait{Interval: 20 * time.Millisecond, MaxInterval: time.Second}
 
 // takeAndReturn takes the node, returns it, takes it again and finishes, all under probes.
-func takeAndReturn(n *node) {
+func takeAndReturn(n *node, startProbes func() *probes) {
 	t := n.t
 	must := func(err error) {
 		t.Helper()
@@ -69,7 +78,7 @@ func takeAndReturn(n *node) {
 	n.startFelix()
 	var current atomic.Value
 	current.Store("before the takeover")
-	probes := n.startProbes()
+	probes := startProbes()
 	monitorRoutes(t, &current)
 	// step waits until each probe has tested the result of the previous step.
 	step := func(name string) {
