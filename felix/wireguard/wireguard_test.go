@@ -77,6 +77,7 @@ func startAgent(t testing.TB, cfg Config) *agent {
 		return err
 	}
 	a.Encryption = New(cfg)
+	a.loop.SetResync(time.Hour) // a periodic resync would hide a missed notification
 	a.SetMTU(1500)
 	a.SetAddrs([2]netip.Addr{addr("10.0.0.1")})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -175,7 +176,6 @@ func TestRepair(t *testing.T) {
 		return kernelState(t) + sandbox.Run(t, "sh", "-c", "ip -4 -br address; wg show all fwmark; ip link | grep -o 'mtu [0-9]*'; cat /proc/sys/net/ipv4/conf/*/rp_filter")
 	}
 	want := state()
-	soon := sandbox.Wait{Timeout: maxResync / 3}
 	for script, notified := range map[string]bool{
 		"nft flush ruleset": true, "nft flush chain ip causeway-wireguard clear": true, "ip rule del priority 99": true, "ip link set " + deviceName + " down": true,
 		"ip route flush table 7179 proto 82": true, "ip address flush dev " + deviceName: true,
@@ -187,7 +187,7 @@ func TestRepair(t *testing.T) {
 		if sandbox.Run(t, "sh", "-c", script); !notified {
 			a.loop.PokeResync()
 		}
-		soon.Eventually(t, func() string {
+		sandbox.Eventually(t, func() string {
 			if got := state(); got != want {
 				return fmt.Sprintf("after %s:\n%s\nwant:\n%s", script, got, want)
 			}
@@ -202,7 +202,7 @@ func TestPollFindsDrift(t *testing.T) {
 	startAgent(t, Config{StateDir: t.TempDir()}).apply(t, cluster(3, true))
 	want := kernelState(t)
 	sandbox.Run(t, "wg", "set", deviceName, "peer", testKey(1).String(), "remove")
-	sandbox.Wait{Timeout: maxResync / 3}.Until(t, "the peer is back", func() bool { return kernelState(t) == want })
+	sandbox.Until(t, "the peer is back", func() bool { return kernelState(t) == want })
 }
 
 // TestSmallUplink checks that the device of IPv6 keeps that protocol, and that the fragments are reported.
@@ -230,7 +230,7 @@ func TestNewStrictLink(t *testing.T) {
 	startAgent(t, Config{StateDir: t.TempDir()}).apply(t, cluster(3, true))
 	sandbox.Run(t, "sh", "-ec", "ip link add up0 type veth peer up1; echo 1 >/proc/sys/net/ipv4/conf/up0/rp_filter")
 	defer sandbox.Run(t, "ip", "link", "delete", "up0")
-	sandbox.Wait{Timeout: maxResync / 3}.Until(t, "the link has src_valid_mark", func() bool {
+	sandbox.Until(t, "the link has src_valid_mark", func() bool {
 		return sysctl.Dir{}.Read("net/ipv4/conf/up0/src_valid_mark") == "1"
 	})
 }
@@ -358,10 +358,10 @@ func TestRequiredByInvalidObject(t *testing.T) {
 	}
 }
 
-// TestGrowth applies random changes, most of them additions. A full resync must find nothing to correct.
-func TestGrowth(t *testing.T) {
+// TestRandomGrowth applies random changes, most of them additions. A full resync must find nothing to correct.
+func TestRandomGrowth(t *testing.T) {
 	provideDevice(t)
-	seed := rand.Uint64()
+	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	// A held key must not expire between the two reads of the kernel.
 	random, a, s := rand.New(rand.NewPCG(seed, 0)), startAgent(t, Config{StateDir: t.TempDir(), holdTime: time.Hour}), cluster(6, true)
