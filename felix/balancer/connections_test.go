@@ -188,8 +188,8 @@ func TestLostNode_Slow(t *testing.T) {
 	}
 }
 
-// TestLostOnlyPeer checks that a node with traffic does not take the loss of all other members for its own isolation.
-func TestLostOnlyPeer(t *testing.T) {
+// TestLostOnlyPeer_Slow checks that a node with traffic does not take the loss of all other members for its own isolation.
+func TestLostOnlyPeer_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"r", "rrrrrrrr", "", ""})
 	l.sh(l.router, "ip route add blackhole %s; ip route add blackhole %s", l.nodes[1].addr[ipv4], l.nodes[1].addr[ipv6])
 	l.open(10, "tcp")

@@ -18,9 +18,9 @@ func (l *lab) changeSnapshot(nodes []*node, change func(*model.Snapshot)) {
 	}
 }
 
-// TestChangedAddress moves n1 from the end of a search to its start, while the other agents are down. With WireGuard
+// TestChangedAddress_Slow moves n1 from the end of a search to its start, while the other agents are down. With WireGuard
 // the tunnel ends at another address than the node's, so their packets still reach n1.
-func TestChangedAddress(t *testing.T) {
+func TestChangedAddress_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "u", "r", ""})
 	n := l.nodes[1]
 	setAddress := func(snap *model.Snapshot, subnet int) {

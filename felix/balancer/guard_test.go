@@ -158,8 +158,8 @@ func TestGuardExceptions(t *testing.T) {
 	l.checkDropped("a pod of a disabled pool")
 }
 
-// TestOlderConnections has masqueraded connections from before the ranges were enabled, and from a time without rules.
-func TestOlderConnections(t *testing.T) {
+// TestOlderConnections_Slow has masqueraded connections from before the ranges were enabled, and from a time without rules.
+func TestOlderConnections_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "", ""})
 	n := l.nodes[0]
 	n.proxy(l.nodes[1].pod(0))

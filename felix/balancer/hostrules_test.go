@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestHostRules has the usual rules against stray TCP packets in the table mangle, and the manual's remedies.
-func TestHostRules(t *testing.T) {
+// TestHostRules_Slow has the usual rules against stray TCP packets in the table mangle, and the manual's remedies.
+func TestHostRules_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "", ""})
 	const withoutSYN = " -p tcp ! --syn -m conntrack --ctstate NEW -j DROP"
 	setRules := func(rules ...string) {

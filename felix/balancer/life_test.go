@@ -112,8 +112,8 @@ func TestObstacles(t *testing.T) {
 	l.open(1, "tcp")
 }
 
-// TestMissingModule lacks a module for the second range, at the start and when that range is added.
-func TestMissingModule(t *testing.T) {
+// TestMissingModule_Slow lacks a module for the second range, at the start and when that range is added.
+func TestMissingModule_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "", ""})
 	n := l.nodes[0]
 	missing := errors.New("no nft_dup_ipv6")
@@ -137,8 +137,8 @@ func TestMissingModule(t *testing.T) {
 	}
 }
 
-// TestForeignRules adds the rules of wg-quick, which have no priority and precede the balancer's.
-func TestForeignRules(t *testing.T) {
+// TestForeignRules_Slow adds the rules of wg-quick, which have no priority and precede the balancer's.
+func TestForeignRules_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "r", ""})
 	l.sh(l.nodes[0].ns, `ip link add vpn up type veth; ip route add 10.0.0.0/16 via 10.0.0.1; ip route add fd00::/32 via fd00::1
 for f in -4 -6; do ip $f route add default dev vpn table 51820; ip $f rule add not fwmark 51820 table 51820; ip $f rule add table main suppress_prefixlength 0; done`)

@@ -97,8 +97,8 @@ func TestLoop(t *testing.T) {
 	}
 }
 
-// TestManyEndpoints has more endpoints on a node than one chain takes.
-func TestManyEndpoints(t *testing.T) {
+// TestManyEndpoints_Slow has more endpoints on a node than one chain takes.
+func TestManyEndpoints_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "", ""})
 	n := l.nodes[1]
 	service := n.service()
@@ -174,8 +174,8 @@ func TestInjection(t *testing.T) {
 	}
 }
 
-// TestFlood sends TCP packets without a connection from many ports.
-func TestFlood(t *testing.T) {
+// TestFlood_Slow sends TCP packets without a connection from many ports.
+func TestFlood_Slow(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "r", "r"})
 	connections := l.open(5, "tcp")
 	from, to := clientAddr(9)[ipv4].AsSlice(), serviceAddr[ipv4].AsSlice()

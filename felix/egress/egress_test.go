@@ -87,8 +87,8 @@ func TestSources(t *testing.T) {
 	}
 }
 
-// TestHairpin connects a client to an external load balancer, which keeps the source and leads to a NodePort of the holder.
-func TestHairpin(t *testing.T) {
+// TestHairpin_Slow connects a client to an external load balancer, which keeps the source and leads to a NodePort of the holder.
+func TestHairpin_Slow(t *testing.T) {
 	l := newLab(t)
 	client, backend := l.c.addPod(via(first)), l.b.addPod(via(second))
 	for _, f := range families {

@@ -33,15 +33,18 @@ func (l *lab) setReachable(n *node, on bool) {
 	run(l.t, l.router, script, "nft", "-f", "-")
 }
 
-// TestFailover freezes the active holder, and then lets it return with outdated conntrack entries.
-func TestFailover(t *testing.T) {
+func TestFailover(t *testing.T)      { testFailover(t, 20) }
+func TestFailover_Slow(t *testing.T) { testFailover(t, 1000) }
+
+// testFailover freezes the active holder, and then lets it return with outdated conntrack entries.
+func testFailover(t *testing.T, connections int) {
 	l := newLab(t)
 	l.c.addPod(via(first))
 	l.b.addPod(via(first))
 	l.awaitHolder(l.a, l.nodes()...)
 	idle, uploads, downloads, resets := l.openConnections(), l.openConnections(), l.openConnections(), l.openConnections()
 	var many []connection
-	for i := range 1000 {
+	for i := range connections {
 		many = append(many, connect(t, l.pods[0].ns, l.server, serverAddr[i%2]))
 	}
 	udp := newFlow(t, l.pods[0].ns, l.server, serverAddr[ipv6])
@@ -121,8 +124,8 @@ func TestRelay(t *testing.T) {
 	}
 }
 
-// TestRelayWithTimestamps has the qdisc fq on the relay's uplink, and a socket with receive timestamps.
-func TestRelayWithTimestamps(t *testing.T) {
+// TestRelayWithTimestamps_Slow has the qdisc fq on the relay's uplink, and a socket with receive timestamps.
+func TestRelayWithTimestamps_Slow(t *testing.T) {
 	l := newLab(t)
 	if out, err := sandbox.Output("tc", "-n", l.b.ns, "qdisc", "add", "dev", "eth0", "root", "fq"); err != nil {
 		t.Skipf("the kernel lacks sch_fq; make test-vm runs this test: %s %v", out, err)
@@ -198,8 +201,8 @@ func testHandover(t *testing.T, restart bool) {
 	}
 }
 
-// TestHolderWithoutRoute checks that a holder without a route to its address is the active one.
-func TestHolderWithoutRoute(t *testing.T) {
+// TestHolderWithoutRoute_Slow checks that a holder without a route to its address is the active one.
+func TestHolderWithoutRoute_Slow(t *testing.T) {
 	l := newLab(t)
 	p := l.b.addPod(via(first))
 	l.awaitHolder(l.a, l.b)

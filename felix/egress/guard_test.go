@@ -56,8 +56,8 @@ func TestSourceValidMark(t *testing.T) {
 	wait.Until(t, "the resync sets src_valid_mark", func() bool { return value(l.b) == "1" })
 }
 
-// TestPodsOutsidePools checks the reverse paths of pods with addresses outside the pools, with and without src_valid_mark.
-func TestPodsOutsidePools(t *testing.T) {
+// TestPodsOutsidePools_Slow checks the reverse paths of pods with addresses outside the pools, with and without src_valid_mark.
+func TestPodsOutsidePools_Slow(t *testing.T) {
 	l := newLab(t)
 	l.b.stop()
 	sandbox.In(t, l.b.ns, "sh", "-ec", "for f in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 >$f; done")

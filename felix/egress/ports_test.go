@@ -166,8 +166,8 @@ func TestPortsExhausted(t *testing.T) {
 	}
 }
 
-// TestPortsUpgrade begins with a holder that accepts no aliases. Connections from that time survive, also a later move.
-func TestPortsUpgrade(t *testing.T) {
+// TestPortsUpgrade_Slow begins with a holder that accepts no aliases. Connections from that time survive, also a later move.
+func TestPortsUpgrade_Slow(t *testing.T) {
 	l := newLab(t)
 	claimOfB := l.snap.Node("b").EgressPorts
 	l.setClaims(map[*node]string{l.b: ""})
@@ -191,8 +191,8 @@ func TestPortsUpgrade(t *testing.T) {
 	}
 }
 
-// TestPortsUpgradeOfClient upgrades a client's node after the holders. Its pods connect before it has a range.
-func TestPortsUpgradeOfClient(t *testing.T) {
+// TestPortsUpgradeOfClient_Slow upgrades a client's node after the holders. Its pods connect before it has a range.
+func TestPortsUpgradeOfClient_Slow(t *testing.T) {
 	l := newLab(t)
 	p := l.c.addPod(via(first))
 	l.awaitHolder(l.a, l.nodes()...)
@@ -228,8 +228,8 @@ func TestPortsOfTwoNodes(t *testing.T) {
 	p.wantSource(serverAddr, first)
 }
 
-// TestHolderErrors checks that the ICMP errors of a holder reach the pod.
-func TestHolderErrors(t *testing.T) {
+// TestHolderErrors_Slow checks that the ICMP errors of a holder reach the pod.
+func TestHolderErrors_Slow(t *testing.T) {
 	l := newLab(t)
 	pods := []*testPod{l.c.addPod(via(first)), l.a.addPod(via(first))}
 	l.awaitHolder(l.a, l.nodes()...)

@@ -53,8 +53,8 @@ func TestDisabledPool(t *testing.T) {
 	open.exchange(t, 1000)
 }
 
-// TestHolderAddresses connects to an address that the active holder has beside that of its Node.
-func TestHolderAddresses(t *testing.T) {
+// TestHolderAddresses_Slow connects to an address that the active holder has beside that of its Node.
+func TestHolderAddresses_Slow(t *testing.T) {
 	l := newLab(t)
 	client, local, remote := l.c.addPod(via(first)), l.a.addPod(nil), l.b.addPod(nil)
 	l.awaitHolder(l.a, l.c)

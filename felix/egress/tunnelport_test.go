@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestReplyToTunnelPort checks flows whose source a node translates to its own tunnel port, as random masquerading can.
-func TestReplyToTunnelPort(t *testing.T) {
+// TestReplyToTunnelPort_Slow checks flows whose source a node translates to its own tunnel port, as random masquerading can.
+func TestReplyToTunnelPort_Slow(t *testing.T) {
 	l := newLab(t)
 	pod := l.c.addPod(via(first))
 	l.awaitHolder(l.a, l.nodes()...)

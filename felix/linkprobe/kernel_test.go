@@ -89,8 +89,8 @@ func measured(st *status.Links) bool {
 	return len(st.Peers) == 2 && len(st.Uplinks) == 1 && min(st.Uplinks[0].In.Probes, st.Uplinks[0].Out.Probes) > minProbes
 }
 
-// TestOnDemand finds a loss through a host firewall that drops all UDP, and leaves nothing in the kernel.
-func TestOnDemand(t *testing.T) {
+// TestOnDemand_Timing finds a loss through a host firewall that drops all UDP, and leaves nothing in the kernel.
+func TestOnDemand_Timing(t *testing.T) {
 	r := newRouted(t)
 	sandbox.In(t, r.netns[0], "nft", "table inet firewall { chain raw { type filter hook prerouting priority raw; meta l4proto udp drop; }; }")
 	sandbox.In(t, r.router, "nft", "table inet loss { chain forward { type filter hook forward priority 0; oifname n0 meta length > 1400 drop; }; }")
@@ -106,11 +106,26 @@ func TestOnDemand(t *testing.T) {
 	}
 	t.Log(f, st.Uplinks)
 	r.until(t, "a latency", func(st *status.Links) bool { return st.Uplinks[0].RoundTrip > 0 })
+	r.endTest(t)
+}
+
+// endTest ends the test on all nodes, and checks that nothing remains in the kernel.
+func (r *routed) endTest(t *testing.T) {
+	t.Helper()
 	r.each(t, func(p *Prober) error { return p.Test(0) })
 	r.until(t, "no status", func(st *status.Links) bool { return st == nil })
 	if left := sandbox.In(t, r.netns[1], "sh", "-c", "nft list ruleset; cat /proc/net/netfilter/nfnetlink_log"); strings.TrimSpace(left) != "" {
 		t.Errorf("after the test the kernel has %s", left)
 	}
+}
+
+// TestPeersAreFound exchanges hellos through a host firewall that drops all UDP.
+func TestPeersAreFound(t *testing.T) {
+	r := newRouted(t)
+	sandbox.In(t, r.netns[0], "nft", "table inet firewall { chain raw { type filter hook prerouting priority raw; meta l4proto udp drop; }; }")
+	r.each(t, func(p *Prober) error { return p.Test(time.Hour) })
+	r.until(t, "two peers", func(st *status.Links) bool { return len(st.Peers) == 2 })
+	r.endTest(t)
 }
 
 // TestChecksums has Linux verify the hellos at a node without probes. NFLOG would accept any checksum.
@@ -128,7 +143,7 @@ func TestChecksums(t *testing.T) {
 	})
 }
 
-func TestKey(t *testing.T) {
+func TestKey_Slow(t *testing.T) {
 	r := newRouted(t)
 	r.snap.BGP.LinkProbes.Continuous = true
 	r.snap.SharedKey = []byte("short")
@@ -199,8 +214,8 @@ func TestRisenCounters(t *testing.T) {
 	}
 }
 
-// TestNetem runs the example of docs/reference/links.md. The drops of any other qdisc are an overload.
-func TestNetem(t *testing.T) {
+// TestNetem_Timing runs the example of docs/reference/links.md. The drops of any other qdisc are an overload.
+func TestNetem_Timing(t *testing.T) {
 	r := newRouted(t)
 	if _, err := sandbox.Output("ip", "netns", "exec", r.netns[0], "sh", "-c", "tc qdisc add dev eth0 root netem loss 5%"); err != nil {
 		t.Skip("this kernel has no sch_netem; run make test-vm")

@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var manyEntries = flag.Int("entries", 1000, "number of conntrack entries in TestManyEntries")
+var manyEntries = flag.Int("entries", 1000, "number of conntrack entries in TestManyEntries_Slow")
 
 func bothFamilies(t *testing.T, test func(*testing.T, *rig)) {
 	t.Parallel()
@@ -258,8 +258,8 @@ func TestOwnEntriesMeetPolicy(t *testing.T) {
 	}
 }
 
-// TestManyEntries logs the time of a full copy, and the relay's delay during the last one.
-func TestManyEntries(t *testing.T) {
+// TestManyEntries_Slow logs the time of a full copy, and the relay's delay during the last one.
+func TestManyEntries_Slow(t *testing.T) {
 	r := newRig(t, false)
 	p := r.inbound("udp")
 	var entries []conntrack.Entry
