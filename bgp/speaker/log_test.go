@@ -87,7 +87,7 @@ func TestFloodIsBounded(t *testing.T) {
 	})
 }
 
-func TestLongValueIsCut(t *testing.T) {
+func TestValueIsCut(t *testing.T) {
 	var out bytes.Buffer
 	newLog(&out, slog.LevelInfo).Warn("failed", log.Fields{"Data": make([]byte, 1<<16)})
 	if out.Len() > 2*maxValue {

@@ -184,9 +184,9 @@ func frame(t *testing.T, req wire.Request) []byte {
 	return b
 }
 
-// TestLongNames: what the kernel has no room for is refused with the specification's code, and the
+// TestNamesAtTheLimit: what the kernel has no room for is refused with the specification's code, and the
 // message names it without repeating all of it. DEL has nothing to refuse.
-func TestLongNames(t *testing.T) {
+func TestNamesAtTheLimit(t *testing.T) {
 	r := newRig(t)
 	r.start()
 	ns, long := sandbox.Pod(t), strings.Repeat("a", 240)

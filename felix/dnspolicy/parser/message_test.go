@@ -105,7 +105,7 @@ func TestTruncated(t *testing.T) {
 	expect(t, newTracker().run(c.udp(true, plainQuery), c.udp(false, cut), c.syn(), c.synAck(), c.query(), c.answer()), "a.test: 198.18.0.0/60", plainResult)
 }
 
-func TestLongChain(t *testing.T) {
+func TestChainLimit(t *testing.T) {
 	m, names := answerFor("a.test"), []string{"a.test"}
 	for i := range 26 {
 		names = append(names, strings.Repeat(string(rune('a'+i)), 63)+".test")

@@ -46,8 +46,8 @@ func TestRetry(t *testing.T) {
 	}
 }
 
-// TestLongOutage checks that an enclosing Retry does not repeat a call that has given up.
-func TestLongOutage(t *testing.T) {
+// TestLastingOutage checks that an enclosing Retry does not repeat a call that has given up.
+func TestLastingOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		r := admin.Retrier{Out: &out, Poll: time.Second, Advice: "; try later"}
