@@ -42,6 +42,12 @@ func OutgoingNAT(snap *model.Snapshot, v6 bool) model.OutgoingNAT {
 				out.Exempt = append(out.Exempt, netip.PrefixFrom(a, a.BitLen()))
 			}
 		}
+		// Calico counts externalNodesList as hosts, in IPv4 only (felix/dataplane/linux/ipset_hosts_mgr.go).
+		for _, p := range snap.Felix.ExternalNodes {
+			if !v6 && p.Addr().Is4() {
+				out.Exempt = append(out.Exempt, p)
+			}
+		}
 	}
 	out.Sources, out.Exempt = aggregate(out.Sources), aggregate(out.Exempt)
 	out.Ports, out.Interface = snap.Felix.NATPorts, snap.Felix.NATInterface

@@ -33,6 +33,7 @@ func TestOutgoingNAT(t *testing.T) {
 	}
 	sources, all := prefixes("10.99.0.0/24", "10.244.0.0/16"), prefixes("10.99.0.0/24", "10.100.0.0/24", "10.244.0.0/16")
 	six := prefixes("fd00:10:244::/64")
+	external := prefixes("203.0.113.0/24", "fd00:e::/64")
 	for _, c := range []struct {
 		name   string
 		pools  []model.Pool
@@ -48,6 +49,11 @@ func TestOutgoingNAT(t *testing.T) {
 		{"hosts, too", pools, model.Felix{NATExcludesHosts: true},
 			model.OutgoingNAT{Sources: sources, Exempt: prefixes("10.99.0.0/24", "10.100.0.0/24", "10.244.0.0/16", "192.0.2.10/31")},
 			model.OutgoingNAT{Sources: six, Exempt: prefixes("fd00::a/128", "fd00:10:244::/64")}},
+		{"external nodes are hosts in IPv4", pools, model.Felix{NATExcludesHosts: true, ExternalNodes: external},
+			model.OutgoingNAT{Sources: sources, Exempt: slices.Concat(all, prefixes("192.0.2.10/31", "203.0.113.0/24"))},
+			model.OutgoingNAT{Sources: six, Exempt: prefixes("fd00::a/128", "fd00:10:244::/64")}},
+		{"external nodes, pools only", pools, model.Felix{ExternalNodes: external},
+			model.OutgoingNAT{Sources: sources, Exempt: all}, model.OutgoingNAT{Sources: six, Exempt: six}},
 		{"address of one family", pools, model.Felix{NATOutgoingAddress: addr("198.51.100.1"), NATPorts: model.PortRange{First: 1000, Last: 2000}, NATInterface: "eth+"},
 			model.OutgoingNAT{Sources: sources, Exempt: all, Address: addr("198.51.100.1"), Ports: model.PortRange{First: 1000, Last: 2000}, Interface: "eth+"},
 			model.OutgoingNAT{Sources: six, Exempt: six, Ports: model.PortRange{First: 1000, Last: 2000}, Interface: "eth+"}},
