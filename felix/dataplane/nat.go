@@ -28,6 +28,10 @@ func OutgoingNAT(snap *model.Snapshot, v6 bool) model.OutgoingNAT {
 		if p.NATOutgoing {
 			out.Sources = append(out.Sources, p.CIDR)
 		}
+		// Calico does not track packets to the VXLAN port, so it never translates them (felix/rules/static.go).
+		if t, mode := encapsulation(p, &snap.Felix); t != model.TunnelIPIP && mode != model.EncapNever {
+			out.VXLANPort = uint16(cmp.Or(snap.Felix.VXLANPort, model.DefaultVXLANPort))
+		}
 	}
 	if len(out.Sources) == 0 {
 		return model.OutgoingNAT{}

@@ -33,6 +33,8 @@ func TestOutgoingNAT(t *testing.T) {
 	}
 	sources, all := prefixes("10.99.0.0/24", "10.244.0.0/16"), prefixes("10.99.0.0/24", "10.100.0.0/24", "10.244.0.0/16")
 	six := prefixes("fd00:10:244::/64")
+	vxlan := pools[0]
+	vxlan.VXLANMode = model.EncapCrossSubnet
 	external := prefixes("203.0.113.0/24", "fd00:e::/64")
 	for _, c := range []struct {
 		name   string
@@ -54,6 +56,9 @@ func TestOutgoingNAT(t *testing.T) {
 			model.OutgoingNAT{Sources: six, Exempt: prefixes("fd00::a/128", "fd00:10:244::/64")}},
 		{"external nodes, pools only", pools, model.Felix{ExternalNodes: external},
 			model.OutgoingNAT{Sources: sources, Exempt: all}, model.OutgoingNAT{Sources: six, Exempt: six}},
+		{"VXLAN in one family", []model.Pool{vxlan, pools[3]}, model.Felix{VXLANPort: 4790},
+			model.OutgoingNAT{Sources: prefixes("10.244.0.0/16"), Exempt: prefixes("10.244.0.0/16"), VXLANPort: 4790},
+			model.OutgoingNAT{Sources: six, Exempt: six}},
 		{"address of one family", pools, model.Felix{NATOutgoingAddress: addr("198.51.100.1"), NATPorts: model.PortRange{First: 1000, Last: 2000}, NATInterface: "eth+"},
 			model.OutgoingNAT{Sources: sources, Exempt: all, Address: addr("198.51.100.1"), Ports: model.PortRange{First: 1000, Last: 2000}, Interface: "eth+"},
 			model.OutgoingNAT{Sources: six, Exempt: six, Ports: model.PortRange{First: 1000, Last: 2000}, Interface: "eth+"}},

@@ -45,6 +45,9 @@ func NATOutgoing(n model.OutgoingNAT) TableState {
 	for _, p := range n.Exempt {
 		chain = append(chain, Rule{Match: Destination(p), Action: Return()})
 	}
+	if n.VXLANPort != 0 {
+		chain = append(chain, Rule{Match: []string{"-p", "udp", "-m", "udp", "--dport", fmt.Sprint(n.VXLANPort)}, Action: Return()})
+	}
 	if n.Ports != (model.PortRange{}) {
 		for _, protocol := range []string{"tcp", "udp"} {
 			chain = append(chain, Rule{Match: []string{"-p", protocol}, Action: translate(n.Address, n.Ports)})

@@ -38,6 +38,8 @@ func TestNATOutgoingRules(t *testing.T) {
 				"-d 10.244.0.0/16 -j RETURN", "-d 10.250.0.0/16 -j RETURN", "-j MASQUERADE --random-fully"}},
 			{vocabulary.OutgoingNAT{Sources: four, Exempt: four, Interface: "eth+"}, []string{
 				"-d 10.244.0.0/16 -j RETURN", "-d 10.250.0.0/16 -j RETURN", "-j MASQUERADE --random-fully"}},
+			{vocabulary.OutgoingNAT{Sources: four[:1], Exempt: four[:1], VXLANPort: 4790}, []string{
+				"-d 10.244.0.0/16 -j RETURN", "-p udp -m udp --dport 4790 -j RETURN", "-j MASQUERADE --random-fully"}},
 			{vocabulary.OutgoingNAT{Sources: four[:1], Exempt: four[:1], Ports: ports}, []string{
 				"-d 10.244.0.0/16 -j RETURN", "-p tcp -j MASQUERADE --to-ports 32768-65535 --random-fully",
 				"-p udp -j MASQUERADE --to-ports 32768-65535 --random-fully", "-j MASQUERADE --random-fully"}},

@@ -65,6 +65,9 @@ func (s *ruleset) nat(families [2]model.OutgoingNAT) {
 		for _, p := range n.Exempt {
 			c.rules = append(c.rules, rule{text: and(ip(f), "daddr", p.Masked().String(), "return")})
 		}
+		if n.VXLANPort != 0 {
+			c.rules = append(c.rules, rule{text: fmt.Sprintf("meta l4proto 17 th dport %d return", n.VXLANPort)})
+		}
 		if n.Ports != (model.PortRange{}) {
 			c.rules = append(c.rules, rule{text: "meta l4proto { 6, 17 } " + translate(f, n.Address, ":"+portRange(n.Ports))})
 		}

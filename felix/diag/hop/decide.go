@@ -342,5 +342,8 @@ func (p *packet) natOutgoing() (none netip.Addr) {
 	if p.q.Reply || p.In == "" || !over || !slices.ContainsFunc(n.Sources, holds(p.q.From)) || slices.ContainsFunc(n.Exempt, holds(p.q.To)) {
 		return none
 	}
+	if n.VXLANPort != 0 && p.q.Protocol == model.ProtocolUDP && p.q.Port == n.VXLANPort {
+		return none
+	}
 	return cmp.Or(n.Address, p.masqueradeSource())
 }

@@ -137,6 +137,22 @@ ip rule add to 10.2.0.8 fwmark 1 prohibit priority 50`)
 	}
 }
 
+func TestVXLANKeepsItsSource(t *testing.T) {
+	snap := &model.Snapshot{Pools: []model.Pool{{CIDR: prefix("10.1.0.0/16"), NATOutgoing: true, VXLANMode: model.EncapAlways}}}
+	snap.Felix.NATOutgoingAddress = addr("10.0.0.1")
+	p := packet{Node: New(Config{Snapshot: func() *model.Snapshot { return snap }}), Hop: &explain.Hop{In: "cali1"}}
+	for _, c := range []struct {
+		protocol   uint8
+		port       uint16
+		translated bool
+	}{{model.ProtocolUDP, 4789, false}, {model.ProtocolUDP, 4790, true}, {model.ProtocolTCP, 4789, true}} {
+		p.q.Packet = explain.Packet{From: addr("10.1.0.1"), To: addr("203.0.113.9"), Protocol: c.protocol, Port: c.port}
+		if got := p.natOutgoing(); got.IsValid() != c.translated {
+			t.Errorf("protocol %d, port %d: the source is %s, want translated=%t", c.protocol, c.port, got, c.translated)
+		}
+	}
+}
+
 func TestFind(t *testing.T) {
 	n := New(Config{Name: "n1", Policy: rules{}, Snapshot: func() *model.Snapshot {
 		return &model.Snapshot{Nodes: []model.Node{{Name: "n2", IPv4: prefix("10.0.0.2/24")}}}

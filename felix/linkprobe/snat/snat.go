@@ -43,6 +43,9 @@ func objects(snap *model.Snapshot, uplinks map[netip.Addr][]string) (out []owned
 				continue
 			}
 			outgoing := fmt.Sprintf("oifname %q %s saddr @%s %s daddr != @%s", link, ip, sources, ip, exempt)
+			if nat.VXLANPort != 0 {
+				rules = append(rules, fmt.Sprintf("%s meta l4proto 17 th dport %d return", outgoing, nat.VXLANPort))
+			}
 			if ports := nat.Ports; ports != (model.PortRange{}) {
 				rules = append(rules, fmt.Sprintf("%s meta l4proto { 6, 17 } snat %s to %s:%d-%d fully-random", outgoing, ip, host, ports.First, ports.Last))
 			}

@@ -58,6 +58,9 @@ func TestTable(t *testing.T) {
 	table.Close()
 	table = New(slog.New(slog.DiscardHandler), file, func() {})
 	expect(map[string]int{"ct status dnat": 4, "@nat-sources-ipv4": 2, "@nat-sources-ipv6": 2, "10.244.0.0/16": 2})
+	snap.Pools[0].VXLANMode = model.EncapAlways
+	expect(map[string]int{"@nat-exempt-ipv4 udp dport 4789 return": 2, "return": 2})
+	snap.Pools[0].VXLANMode = model.EncapNever
 	snap.Felix.NATPorts = model.PortRange{First: 2000, Last: 3000}
 	expect(map[string]int{"10.0.0.11:2000-3000": 2, "[fd00::11]:2000-3000": 2})
 	snap.Felix.NATInterface = "eth+"
