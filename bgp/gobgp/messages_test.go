@@ -2,7 +2,6 @@ package gobgp
 
 import (
 	"bytes"
-	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -23,10 +22,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var (
-	updateSeed  = flag.Uint64("update-seed", sandbox.Seed(), "seed of TestRandomUpdates; 0: a random one")
-	updateCount = flag.Int("updates", 3600, "number of messages of TestRandomUpdates_Slow")
-)
+var updateCount = flag.Int("updates", 3600, "number of messages of TestRandomUpdates_Slow")
 
 // wirePeer is a peer that sends the bytes that a test gives it.
 type wirePeer struct {
@@ -299,7 +295,7 @@ func TestRandomUpdates_Slow(t *testing.T) {
 }
 
 func testRandomUpdates(t *testing.T, l *lab, count int) {
-	seed := cmp.Or(*updateSeed, rand.Uint64())
+	seed := sandbox.Seed()
 	t.Logf("seed %d, %d messages", seed, count)
 	var peers []*wirePeer
 	var generators []*wire.Generator

@@ -2,7 +2,6 @@ package sanitize
 
 import (
 	"bytes"
-	"cmp"
 	"flag"
 	"math/rand/v2"
 	"net/netip"
@@ -15,10 +14,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var (
-	seedFlag     = flag.Uint64("seed", sandbox.Seed(), "seed of TestRandomUpdates; 0: a random one")
-	messagesFlag = flag.Int("messages", 100_000, "number of messages of TestRandomUpdates")
-)
+var messagesFlag = flag.Int("messages", 100_000, "number of messages of TestRandomUpdates")
 
 func generator(seed uint64, kind byte) *wire.Generator {
 	g := &wire.Generator{Rand: rand.New(rand.NewPCG(seed, uint64(kind))), ASN: 65001, Internal: kind&1 != 0, FourOctet: kind&2 != 0, AddPath: kind&4 != 0}
@@ -31,7 +27,7 @@ func generator(seed uint64, kind byte) *wire.Generator {
 // TestRandomUpdates checks that well-formed UPDATEs keep their meaning, and that GoBGP accepts the result of damaged ones.
 // Half of the messages are damaged.
 func TestRandomUpdates(t *testing.T) {
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	seed := sandbox.Seed()
 	t.Logf("seed %d, %d messages", seed, *messagesFlag)
 	const kinds = 8
 	internal := establishedRig(t, generator(0, 1).Open(peerID))

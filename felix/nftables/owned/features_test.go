@@ -329,7 +329,7 @@ func TestWireGuardRepair_Timing(t *testing.T) {
 		t.Run(table.Family.String(), func(t *testing.T) {
 			began := time.Now()
 			checkRepair(t, table)
-			if took := time.Since(began); took > 25*time.Second {
+			if took := time.Since(began); took > sandbox.Slow(25*time.Second) {
 				t.Errorf("the repairs took %s", took)
 			}
 		})

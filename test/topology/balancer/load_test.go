@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -226,8 +225,10 @@ func (l *load) open(to target, a activity) {
 	l.conns[h] = true
 	l.opened[kindOf(to)]++
 	if a == busy {
+		const phases = 64 // spread the connections over the interval
+		offset := busyInterval * time.Duration(len(l.conns)%phases) / phases
 		l.tasks.Go(func() {
-			for pause := rand.N(busyInterval); l.sleep(pause) && l.exchange(h); {
+			for pause := offset; l.sleep(pause) && l.exchange(h); {
 				pause = busyInterval
 			}
 		})

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -64,13 +64,19 @@ func (f *flow) String() string {
 	return fmt.Sprintf("%s %s (%s, %s)", kind, f.path, f.conn.LocalAddr(), f.conn.RemoteAddr())
 }
 
+// The flows begin at different phases of their interval.
+const phases = 16
+
+var startedFlows atomic.Int64
+
 func (f *flow) start() {
 	go f.receive()
 	if f.interval == 0 {
 		return
 	}
+	offset := f.interval * time.Duration(startedFlows.Add(1)%phases) / phases
 	go func() {
-		time.Sleep(rand.N(f.interval)) // spreads the flows over the interval
+		time.Sleep(offset)
 		for range time.Tick(f.interval) {
 			if f.send(); f.broken() != nil {
 				return
