@@ -19,7 +19,7 @@ VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
 .PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address test-machines test-metallb
-.PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
+.PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-api-large test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: test-slow test-timing test-random test-fuzz test-vm-self
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
 
@@ -103,6 +103,10 @@ cluster-down:
 ## test-api: run the tests that need an API server, but no cluster
 test-api: deps build plugins kubernetes-api
 	deploy/scripts/test api $(ARGS)
+
+## test-api-large: run the tests of load and size against an API server
+test-api-large: deps kubernetes-api
+	$(GO) test -count=1 -vet=off -timeout 20m $(addprefix ./test/cluster/,admission controller ipam watch) -run '^TestLong' -skip MetalLB $(ARGS)
 
 ## test-smoke: install the Helm chart on the test cluster, and test pods, Services, a policy and the removal
 test-smoke: deps build plugins kubernetes-nodes image
@@ -207,11 +211,11 @@ test-takeover:
 	@$(MAKE) --no-print-directory deps build plugins kubernetes-nodes image
 	$(GO) test -count=1 -vet=off -timeout 60m -v ./test/cluster/takeover $(ARGS)
 
-## test-metallb: move from the MetalLB in CAUSEWAY_METALLB_PREBUILT, run beside it, and walk longer over Services (test/cluster/README.md)
+## test-metallb: move from the MetalLB in CAUSEWAY_METALLB_PREBUILT, and run beside it (test/cluster/README.md)
 test-metallb:
 	@[ -x "$$CAUSEWAY_METALLB_PREBUILT/controller" ] || { echo "test-metallb: set CAUSEWAY_METALLB_PREBUILT to a directory with MetalLB's controller and crds/ (test/cluster/README.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory deps kubernetes-api
-	$(GO) test -count=1 -vet=off -timeout 20m -v ./test/cluster/controller -run 'MetalLB|ServiceWalk' -metallb -service-steps 3000 $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 20m -v ./test/cluster/controller -run '^TestLongMetalLB' $(ARGS)
 
 ## test-tunnels: take over Calico's VXLAN, and its IPIP and WireGuard in a VM (test/cluster/README.md); ARGS='-run IPIP' for one
 test-tunnels: deps build kubernetes-api

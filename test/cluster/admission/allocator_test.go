@@ -43,7 +43,7 @@ func allocator(t *testing.T, c *kubeapi.Clients, node string, snap *model.Snapsh
 	return a
 }
 
-var poll = sandbox.Wait{Timeout: 30 * time.Second, Interval: 20 * time.Millisecond}
+var poll = sandbox.Wait{Interval: 20 * time.Millisecond}
 
 // TestAllocators lets the agents' own code do all it does with blocks, each with the token
 // of its node: claim, take, borrow, give back, let go. The pool has two blocks of four

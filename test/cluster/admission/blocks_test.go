@@ -326,8 +326,8 @@ func TestBlockDeletion(t *testing.T) {
 	}
 }
 
-// TestLongNodeName borrows as a node whose name is longer than a label's value.
-func TestLongNodeName(t *testing.T) {
+// TestNodeWithLongName borrows as a node whose name is longer than a label's value.
+func TestNodeWithLongName(t *testing.T) {
 	c := setUp(t)
 	blocks := newBlocks(agentClients(t, c.admin, longName))
 	b := c.put(t.Context(), t, block(t, "10.75.0.0/26", other, nil))
@@ -343,9 +343,9 @@ func TestLongNodeName(t *testing.T) {
 	must(t, err)
 }
 
-// TestLargestBlock shows that the policies can judge a block of 4096 addresses, each with
+// TestLongLargestBlock shows that the policies can judge a block of 4096 addresses, each with
 // an attribute of its own, half of them another node's: CEL has a budget.
-func TestLargestBlock(t *testing.T) {
+func TestLongLargestBlock(t *testing.T) {
 	c := setUp(t)
 	in := ipam.NewBlock(netip.MustParsePrefix("10.76.0.0/20"), own, time.Unix(1700000000, 0))
 	in.Unallocated = nil

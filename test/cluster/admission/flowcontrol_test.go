@@ -27,7 +27,7 @@ func TestFlowControl(t *testing.T) {
 		must(t, err)
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, config.Host+path, nil)
 		must(t, err)
-		classified := sandbox.Wait{Timeout: 30 * time.Second, Interval: 100 * time.Millisecond}.Reached(func() bool {
+		classified := sandbox.Wait{Interval: 100 * time.Millisecond}.Reached(func() bool {
 			response, err := c.agent.V3.(*rest.RESTClient).Client.Do(request)
 			must(t, err)
 			defer response.Body.Close()

@@ -157,8 +157,8 @@ func TestHoldersOfAgents(t *testing.T) {
 	must(t, admin.Delete(t.Context(), expect("", "")))
 }
 
-// TestHoldersInLargestBlock removes 512 holders from 4096 persistent addresses in one write, within CEL's budget.
-func TestHoldersInLargestBlock(t *testing.T) {
+// TestLongHoldersInLargestBlock removes 512 holders from 4096 persistent addresses in one write, within CEL's budget.
+func TestLongHoldersInLargestBlock(t *testing.T) {
 	c := setUp(t)
 	in := ipam.NewBlock(netip.MustParsePrefix("10.93.0.0/20"), own, time.Unix(1700000000, 0))
 	in.Unallocated = nil

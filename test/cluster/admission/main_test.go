@@ -55,20 +55,26 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// setUp applies CRDs, rights and policies once, and makes the nodes.
+// policiesInstalled is false before the first test, and after a test has deleted the policies.
+var policiesInstalled bool
+
+// setUp applies CRDs, rights and policies, and makes the nodes.
 func setUp(t *testing.T) *cluster {
 	t.Helper()
 	ctx := t.Context()
 	deploy := filepath.Join("..", "..", "..", "deploy")
-	must(t, apiserver.Apply(ctx, config,
-		filepath.Join(deploy, "crds", "projectcalico.org_ipamblocks.yaml"),
-		filepath.Join(deploy, "crds", "projectcalico.org_tiers.yaml"),
-		filepath.Join(deploy, "crds", "projectcalico.org_networkpolicies.yaml"),
-		filepath.Join(deploy, "crds", "projectcalico.org_globalnetworkpolicies.yaml"),
-		filepath.Join(deploy, "kustomize", "base", "causeway.yaml"),
-		filepath.Join(deploy, "policies", "controller-binding.yaml"),
-		filepath.Join(deploy, "policies", "tiers.yaml"),
-		filepath.Join(deploy, "policies", "node-binding.yaml")))
+	must(t, apiserver.Apply(ctx, config, filepath.Join(deploy, "kustomize", "base", "causeway.yaml"))) // tests change the DaemonSet
+	if !policiesInstalled {
+		must(t, apiserver.Apply(ctx, config,
+			filepath.Join(deploy, "crds", "projectcalico.org_ipamblocks.yaml"),
+			filepath.Join(deploy, "crds", "projectcalico.org_tiers.yaml"),
+			filepath.Join(deploy, "crds", "projectcalico.org_networkpolicies.yaml"),
+			filepath.Join(deploy, "crds", "projectcalico.org_globalnetworkpolicies.yaml"),
+			filepath.Join(deploy, "policies", "controller-binding.yaml"),
+			filepath.Join(deploy, "policies", "tiers.yaml"),
+			filepath.Join(deploy, "policies", "node-binding.yaml")))
+		policiesInstalled = true
+	}
 	admin, err := kubeapi.New(config)
 	must(t, err)
 	for _, name := range []string{own, other, longName} {
@@ -95,7 +101,7 @@ func setUp(t *testing.T) *cluster {
 // force after a moment.
 func (c *cluster) until(t *testing.T, policy string, write func() error) {
 	t.Helper()
-	sandbox.Wait{Timeout: 30 * time.Second, Interval: 50 * time.Millisecond}.Eventually(t, func() string {
+	sandbox.Wait{Interval: 50 * time.Millisecond}.Eventually(t, func() string {
 		if err := write(); err == nil || !strings.Contains(err.Error(), policy) {
 			return fmt.Sprintf("%s does not refuse it: %v", policy, err)
 		}
@@ -106,7 +112,7 @@ func (c *cluster) until(t *testing.T, policy string, write func() error) {
 // comes repeats a write until it is let through.
 func comes(t *testing.T, what string, write func() error) {
 	t.Helper()
-	if err := (sandbox.Wait{Timeout: 30 * time.Second, Interval: 50 * time.Millisecond}).Poll(context.Background(), write); err != nil {
+	if err := (sandbox.Wait{Interval: 50 * time.Millisecond}).Poll(context.Background(), write); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }

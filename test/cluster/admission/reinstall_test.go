@@ -60,6 +60,7 @@ func TestReinstall(t *testing.T) {
 
 	must(t, c.admin.Core.AppsV1().DaemonSets("kube-system").Delete(t.Context(), "causeway-agent", metav1.DeleteOptions{}))
 	ours := metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=causeway"}
+	policiesInstalled = false
 	admission := c.admin.Core.AdmissionregistrationV1()
 	must(t, admission.ValidatingAdmissionPolicyBindings().DeleteCollection(t.Context(), metav1.DeleteOptions{}, ours))
 	must(t, admission.ValidatingAdmissionPolicies().DeleteCollection(t.Context(), metav1.DeleteOptions{}, ours))

@@ -13,7 +13,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -98,12 +100,9 @@ func (c *cluster) eventually(what string, holds func() string) {
 
 func newCluster(t *testing.T) *cluster {
 	c := &cluster{t: t, top: t, dir: t.TempDir(), prefix: fmt.Sprintf("cwagent%d", os.Getpid())}
-	c.bin = filepath.Join(c.dir, "bin")
-	c.must(os.Mkdir(c.bin, 0o755))
-	c.run("go", "build", "-o", c.bin+"/", "github.com/causeway-net/causeway/cmd/causeway", "github.com/causeway-net/causeway/cmd/causeway-cni",
-		"github.com/causeway-net/causeway/cmd/causewayctl", "github.com/containernetworking/cni/cnitool",
-		"github.com/containernetworking/plugins/plugins/meta/portmap", "github.com/containernetworking/plugins/plugins/meta/bandwidth")
 	var err error
+	c.bin, err = filepath.Abs("../../../bin") // from `make build plugins`
+	c.must(err)
 	c.clients, err = kubeapi.New(server.Config)
 	c.must(err)
 	c.run("ip", "link", "add", "br0", "type", "bridge")
@@ -253,14 +252,14 @@ func (n *node) onFailure() {
 
 // status asks the agent.
 func (n *node) status() (status.Status, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	return status.Fetch(ctx, n.path("run", "agent.sock"))
 }
 
 // probe asks the agent's health address, from the node.
 func (n *node) probe(path string) (code int, body string) {
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return dialInside(n.ns, addr)
 	}}}
 	res, err := client.Get("http://" + n.health + path)
@@ -398,23 +397,37 @@ func (p *pod) reaches(addr string) {
 }
 
 // stream pings ten times a second until the returned function is called, which fails the test
-// when an answer was lost.
+// when an answer was lost. Lost answers are gaps in the sequence numbers, so late ones do not count.
 func (p *pod) stream(addr string) (end func()) {
 	p.on.t.Helper()
-	var out bytes.Buffer
-	cmd := exec.Command("ip", "netns", "exec", p.ns, "ping", "-n", "-i0.1", "-W2", addr)
-	cmd.Stdout, cmd.Stderr = &out, &out
+	out, err := os.CreateTemp(p.on.dir, "ping")
+	p.on.must(err)
+	defer out.Close()
+	cmd := exec.Command("ip", "netns", "exec", p.ns, "ping", "-n", "-i0.1", addr)
+	cmd.Stdout, cmd.Stderr = out, out
 	ended := p.on.launch(cmd)
+	answers := func() [][]string {
+		text, err := os.ReadFile(out.Name())
+		p.on.must(err)
+		return pingAnswer.FindAllStringSubmatch(string(text), -1)
+	}
+	sandbox.Until(p.on.t, "the first answer from "+addr, func() bool { return len(answers()) > 0 })
 	return func() {
 		p.on.t.Helper()
-		cmd.Process.Signal(unix.SIGINT)
-		err := <-ended
-		if !strings.Contains(out.String(), " 0% packet loss") {
-			lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-			p.on.t.Errorf("pings from %s to %s were lost (%v): %s", p.name, addr, err, strings.Join(lines[max(0, len(lines)-3):], "\n"))
+		before := len(answers())
+		sandbox.Until(p.on.t, "a later answer from "+addr, func() bool { return len(answers()) > before+1 })
+		p.on.must(cmd.Process.Kill())
+		<-ended
+		for i, answer := range answers() {
+			if answer[1] != strconv.Itoa(i+1) {
+				p.on.t.Errorf("ping %d from %s to %s was lost; the next answer is %s", i+1, p.name, addr, answer[1])
+				return
+			}
 		}
 	}
 }
+
+var pingAnswer = regexp.MustCompile(`bytes from .* icmp_seq=(\d+) `)
 
 // keepAdding attaches and detaches sandboxes of those names, all at once and again and again,
 // until the returned function is called, which fails the test for every call that failed.

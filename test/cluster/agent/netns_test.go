@@ -2,7 +2,6 @@ package agent_test
 
 import (
 	"net"
-	"time"
 
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -10,7 +9,7 @@ import (
 // dialInside connects from a named network namespace.
 func dialInside(ns, addr string) (conn net.Conn, err error) {
 	err = sandbox.Do(ns, func() (err error) {
-		conn, err = net.DialTimeout("tcp", addr, 2*time.Second)
+		conn, err = net.DialTimeout("tcp", addr, patience)
 		return err
 	})
 	return conn, err

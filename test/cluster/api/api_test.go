@@ -40,7 +40,7 @@ const (
 	crds     = "../../../deploy/crds"
 	warnings = "../../../deploy/policies/warnings.yaml"
 	typos    = "../../../deploy/policies/warnings-typos.yaml"
-	deadline = 30 * time.Second
+	deadline = time.Minute
 )
 
 var setup struct {

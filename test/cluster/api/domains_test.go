@@ -65,8 +65,8 @@ func manifestFile(t *testing.T, manifest string) string {
 	return path
 }
 
-// TestDomainNames compares admission with domain.Parse. In Cilium the two differed in underscores (cilium/cilium#15801).
-func TestDomainNames(t *testing.T) {
+// TestRandomDomainNames compares admission with domain.Parse. In Cilium the two differed in underscores (cilium/cilium#15801).
+func TestRandomDomainNames(t *testing.T) {
 	domainsReady(t)
 	label := strings.Repeat("a", 63)
 	longest := strings.Repeat(label+".", 3) + label[:61]
@@ -74,7 +74,7 @@ func TestDomainNames(t *testing.T) {
 		"", ".", "*", "*.", "_a.test", "API.Example.org.", "a.*.test", "*.*.test", "*a.test", "a*.test", "a.test..", "a.test\n", "https://a.test", "bücher.test",
 		"192.0.2.1", "192.0.2.1.", "192.0.2.01", "192.0.2.256", "192.0.2.0/24", "2001:db8::1", label, label + "a", longest, longest + ".", longest + "a", longest + "a.",
 	}
-	seed := rand.Uint64()
+	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	parts := []string{"a", "Z", "1", "1.", "a.", ".a", ".", "*.", "*", "-", "_", label, label + "."}

@@ -64,8 +64,9 @@ func run(m *testing.M, set func(*Server), extra []string) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	s, err := Start(dir, extra...)
-	if err != nil {
+	// The servers trade memory for CPU time. Start does not set this, because benchmarks measure them.
+	s := &Server{dir: dir, extra: extra, env: []string{"GOGC=300"}}
+	if err := s.startBoth(); err != nil {
 		fmt.Fprintln(os.Stderr, "kube-apiserver for the tests:", err)
 		return 1
 	}
@@ -79,10 +80,14 @@ type Server struct {
 	Config *rest.Config // of a member of system:masters
 	dir    string
 	extra  []string
+	env    []string  // added to the environment of both programs
 	procs  []process // etcd first
 
 	programs map[string]string // paths by name; a restart runs the same program, also if the environment has changed
 }
+
+// Dir returns the directory of the server's files. Main removes it after the last test.
+func (s *Server) Dir() string { return s.dir }
 
 // process is a program that runs.
 type process struct {
@@ -103,19 +108,26 @@ const readyTime = 10 * time.Minute
 // Start starts etcd and kube-apiserver in this process's network namespace, whose loopback
 // it brings up, and waits until they are ready. Files go to dir.
 func Start(dir string, extra ...string) (*Server, error) {
+	s := &Server{dir: dir, extra: extra}
+	if err := s.startBoth(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Server) startBoth() error {
 	lo, err := netlink.LinkByName("lo")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := netlink.LinkSetUp(lo); err != nil {
-		return nil, err
+		return err
 	}
-	s := &Server{dir: dir, extra: extra}
 	if err := s.writeKeys(); err != nil {
-		return nil, err
+		return err
 	}
 	if err := s.startEtcd(); err != nil {
-		return nil, err
+		return err
 	}
 	s.Config = &rest.Config{
 		Host: "https://127.0.0.1:6443", BearerToken: token, QPS: 1000, Burst: 2000,
@@ -123,9 +135,9 @@ func Start(dir string, extra ...string) (*Server, error) {
 	}
 	if err := s.StartAPI(); err != nil {
 		s.Stop()
-		return nil, err
+		return err
 	}
-	return s, nil
+	return nil
 }
 
 func (s *Server) startEtcd() error {
@@ -173,7 +185,7 @@ func (s *Server) StartAPI() error {
 	}
 	deadline := time.Now().Add(readyTime)
 	for {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Config.Host+"/readyz", nil)
 		if err != nil {
 			cancel()
@@ -220,6 +232,7 @@ func (s *Server) start(name string, args ...string) error {
 	}
 	defer out.Close()
 	cmd := exec.Command(path, args...)
+	cmd.Env = append(os.Environ(), s.env...)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
 	started, ended := make(chan error), make(chan struct{})

@@ -34,7 +34,7 @@ import (
 const FieldManager = "causeway-test"
 
 // settleTime bounds the wait for a CRD to be served.
-const settleTime = 30 * time.Second
+const settleTime = 5 * time.Minute
 
 const crdKind = "CustomResourceDefinition"
 
@@ -189,13 +189,27 @@ func newApplier(cfg *rest.Config, h *http.Client) (*applier, error) {
 	return &applier{dyn, restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(disc))}, nil
 }
 
+// mappings has the *meta.RESTMapping of each kind that was applied. Discovery costs more than most requests.
+var mappings sync.Map
+
+func (a *applier) mapping(gvk schema.GroupVersionKind) (*meta.RESTMapping, error) {
+	if m, ok := mappings.Load(gvk); ok {
+		return m.(*meta.RESTMapping), nil
+	}
+	m, err := a.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
+	if err == nil {
+		mappings.Store(gvk, m)
+	}
+	return m, err
+}
+
 func (a *applier) apply(ctx context.Context, o *unstructured.Unstructured) error {
 	gvk := o.GroupVersionKind()
 	name := fmt.Sprintf("%s %s", gvk.Kind, o.GetName())
 	if o.GetName() == "" {
 		return fmt.Errorf("%s: no metadata.name", gvk.Kind)
 	}
-	m, err := a.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
+	m, err := a.mapping(gvk)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}

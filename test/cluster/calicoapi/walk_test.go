@@ -3,7 +3,6 @@ package calicoapi_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -26,19 +25,14 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
 	"github.com/causeway-net/causeway/ipam/ipamtest"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var seedFlag = flag.Uint64("ipam.seed", 0, "seed of the random walks; 0: a new one")
+// seed is a multiple of 3, for which ipamtest.Walk has no cooldown, like Calico before 3.33.
+func seed() uint64 { return 3 * sandbox.Seed() }
 
-func seed() uint64 {
-	if *seedFlag != 0 {
-		return *seedFlag
-	}
-	return 3 * rand.Uint64N(1<<40) // ipamtest.Walk has no cooldown for a multiple of 3, like Calico before 3.33
-}
-
-// TestWalk is ipam's random walk with its golden model (I1), on Calico's CRD.
-func TestWalk(t *testing.T) {
+// TestRandomWalk is ipam's random walk with its golden model (I1), on Calico's CRD.
+func TestRandomWalk(t *testing.T) {
 	reset(t, "ipamblocks")
 	ipamtest.Walk{Seed: seed(), Steps: 60, Open: func(node string) ipam.Store { return store(t, node) }}.Do(t)
 }
@@ -181,7 +175,7 @@ type allocator interface {
 	release(ctx context.Context, id string, addr netip.Addr) error
 }
 
-// poolBlocks is the number of /30 blocks in the pool of TestTwoAllocators.
+// poolBlocks is the number of /30 blocks in the pool of TestRandomTwoAllocators.
 const poolBlocks = 8
 
 // ledger has the pods that are alive, by address.
@@ -228,8 +222,8 @@ func (l *ledger) churn(ctx context.Context, node string, a allocator, rng *rand.
 	return nil
 }
 
-// TestTwoAllocators checks I1 while two nodes of Causeway and two of Calico compete for a small pool.
-func TestTwoAllocators(t *testing.T) {
+// TestRandomTwoAllocators checks I1 while two nodes of Causeway and two of Calico compete for a small pool.
+func TestRandomTwoAllocators(t *testing.T) {
 	reset(t, "ipamblocks")
 	seed := seed()
 	t.Logf("seed %d", seed)

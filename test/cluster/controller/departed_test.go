@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -129,6 +130,28 @@ func (c *cluster) deletePod(name string) {
 	c.must(c.Core.CoreV1().Pods(c.namespace).Delete(c.ctx, name, metav1.DeleteOptions{GracePeriodSeconds: &now}))
 }
 
+// manualClock is the clock of a replica. It advances only when the test adds to elapsed.
+type manualClock struct{ elapsed atomic.Int64 }
+
+func (k *manualClock) use(cfg *replicaConfig) {
+	start := time.Now()
+	cfg.Now = func() time.Time { return start.Add(time.Duration(k.elapsed.Load())) }
+}
+
+func (k *manualClock) advance(d time.Duration) { k.elapsed.Add(int64(d)) }
+
+// passGrace advances the clock until the controller has deleted a new block of a missing node. All grace periods that
+// began earlier have then ended.
+func (c *cluster) passGrace(clock *manualClock) {
+	c.Helper()
+	const cidr = "10.244.99.0/29"
+	c.block(cidr, "missing", slot{node: "missing", pod: "p"})
+	c.until(func() error {
+		clock.advance(grace)
+		return c.says(cidr, "")
+	})
+}
+
 // TestNodeDeleted takes a node away that owns blocks, lends and borrows, and one of whose
 // pods lives on.
 func TestNodeDeleted(t *testing.T) {
@@ -150,11 +173,15 @@ func TestNodeDeleted(t *testing.T) {
 	c.block("10.244.3.0/29", "gone", slot{node: "gone", pod: "survivor"}, slot{node: "gone", pod: "dead"})
 	c.block("10.244.4.0/29", "stays")
 	c.block("10.244.5.0/29", "gone")
-	c.ready(c.replica())
-	c.remain(2*grace, blocks)
+	var clock manualClock
+	c.ready(c.replica(clock.use))
+	c.passGrace(&clock)
+	c.remain(grace, blocks)
 
 	c.deleteNode("gone")
-	c.remain(grace/2, blocks)
+	clock.advance(grace / 2)
+	c.remain(2*grace, blocks)
+	c.passGrace(&clock)
 	c.become(map[string]string{
 		"10.244.0.0/29": "",
 		"10.244.1.0/29": ": 1=lent",
@@ -192,8 +219,11 @@ func TestNodeDeleted(t *testing.T) {
 func TestNodeDeletedUnseen(t *testing.T) {
 	c := newCluster(t)
 	c.block("10.244.0.0/29", "never-was", slot{node: "never-was", pod: "a"})
-	c.ready(c.replica())
-	c.remain(grace/2, map[string]string{"10.244.0.0/29": "never-was: 0=a"})
+	var clock manualClock
+	c.ready(c.replica(clock.use))
+	clock.advance(grace / 2)
+	c.remain(2*grace, map[string]string{"10.244.0.0/29": "never-was: 0=a"})
+	c.passGrace(&clock)
 	c.become(map[string]string{"10.244.0.0/29": ""})
 }
 
@@ -208,13 +238,17 @@ func TestCooldown(t *testing.T) {
 	}, metav1.CreateOptions{})
 	c.must(err)
 	c.block("10.244.0.0/29", "gone", slot{node: "gone", pod: "a"})
-	began := time.Now() // before the address is freed
-	c.ready(c.replica())
-	c.become(map[string]string{"10.244.0.0/29": ":"})
+	var clock manualClock
+	c.ready(c.replica(clock.use, func(cfg *replicaConfig) { cfg.ipam.NodeGrace = time.Microsecond }))
+	c.until(func() error {
+		clock.advance(time.Microsecond)
+		return c.says("10.244.0.0/29", ":")
+	})
+	// The controller checks the block again after three real seconds.
+	clock.advance(1900 * time.Millisecond)
+	c.remain(3*time.Second+grace, map[string]string{"10.244.0.0/29": ":"})
+	clock.advance(2 * time.Second)
 	c.become(map[string]string{"10.244.0.0/29": ""})
-	if d := time.Since(began); d < 3*time.Second {
-		t.Errorf("the block was deleted within %s, its address rests for 3s", d)
-	}
 }
 
 // TestNodeRecreated gives a node's name to another machine: whatever the blocks give to the name
@@ -226,11 +260,14 @@ func TestNodeRecreated(t *testing.T) {
 	c.block("10.244.1.0/29", "b", slot{node: "a", pod: "old-borrowed", at: before}, slot{node: "b", pod: "bs", at: before})
 	c.node("b")
 	c.node("a")
-	c.ready(c.replica())
+	var clock manualClock
+	c.ready(c.replica(clock.use))
 	as := map[string]string{"10.244.0.0/29": "a: 0=causeway-stash-a 1=old 2=new", "10.244.1.0/29": "b: 0=old-borrowed 1=bs"}
-	c.remain(2*grace, as)
+	c.passGrace(&clock)
+	c.remain(grace, as)
 	// The name goes and comes back within the grace time: nothing is lost.
 	c.deleteNode("a")
 	c.node("a")
-	c.remain(2*grace, as)
+	c.passGrace(&clock)
+	c.remain(grace, as)
 }

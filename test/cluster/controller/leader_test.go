@@ -2,6 +2,7 @@ package controller_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -51,6 +53,22 @@ func TestTwoReplicas(t *testing.T) {
 	c.holders(map[string]string{"10.5.0.1": "one", "10.5.0.2": "two"})
 }
 
+func (c *cluster) awaitLeaseLost(r replica) {
+	c.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(r.Collector())
+	c.until(func() error {
+		families, err := registry.Gather()
+		c.must(err)
+		for _, f := range families {
+			if f.GetName() == "causeway_controller_leader" && f.Metric[0].Gauge.GetValue() == 0 {
+				return nil
+			}
+		}
+		return errors.New("the replica is still the leader")
+	})
+}
+
 // TestServerRestart stops the API server under a leader: nothing is lost or freed, and what
 // happens afterwards is seen.
 func TestServerRestart(t *testing.T) {
@@ -58,22 +76,12 @@ func TestServerRestart(t *testing.T) {
 	c.node("a", "192.0.2.1")
 	c.pool("lb", "10.5.0.0/28", size(28), loadBalancerPool)
 	c.block("10.244.0.0/29", "a", slot{node: "a", pod: "p"})
-	r := c.replica()
+	r := c.replica(func(cfg *replicaConfig) { cfg.LeaseDuration, cfg.RenewDeadline = 3*time.Second, 2*time.Second })
 	c.ready(r)
 	c.service("one")
 	c.shows("one", "10.5.0.1")
 	server.StopAPI()
-	// Long enough for the lease to be lost.
-	c.until(func() error {
-		if err := r.Ready(); err == nil {
-			if _, err := c.holder(); err == nil {
-				return fmt.Errorf("the API server answers")
-			}
-		}
-		return nil
-	})
-	timer := time.NewTimer(4 * time.Second)
-	<-timer.C
+	c.awaitLeaseLost(r)
 	c.must(server.StartAPI())
 	c.service("two")
 	c.shows("two", "10.5.0.2")

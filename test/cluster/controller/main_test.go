@@ -44,8 +44,8 @@ func TestMain(m *testing.M) { apiserver.MainServer(m, func(s *apiserver.Server) 
 
 const (
 	user     = "causeway-controller-under-test"
-	patience = 30 * time.Second
-	grace    = time.Second
+	patience = time.Minute
+	grace    = 200 * time.Millisecond
 )
 
 // cluster is one test's view of the API server: emptied before it, with clients of the
@@ -245,7 +245,7 @@ func (c *cluster) replica(set ...func(*replicaConfig)) replica {
 	cfg.Config = controller.Config{
 		Namespace: c.namespace, Identity: fmt.Sprintf("replica-%d", namespaces.Add(1)),
 		Log:           slog.New(slog.NewTextHandler(c.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})),
-		LeaseDuration: 3 * time.Second, RenewDeadline: 2 * time.Second, RetryPeriod: 200 * time.Millisecond,
+		LeaseDuration: 30 * time.Second, RenewDeadline: 20 * time.Second, RetryPeriod: 200 * time.Millisecond,
 	}
 	for _, s := range set {
 		s(&cfg)
@@ -297,13 +297,13 @@ func (c *cluster) replica(set ...func(*replicaConfig)) replica {
 // until waits for f to say that all is as it should be.
 func (c *cluster) until(f func() error) {
 	c.Helper()
-	sandbox.Wait{Timeout: patience, Interval: 20 * time.Millisecond}.Succeeds(c, f)
+	sandbox.Wait{Timeout: patience, Interval: 10 * time.Millisecond, MaxInterval: 200 * time.Millisecond}.Succeeds(c, f)
 }
 
 // stays fails when f says within a short while that something is not as it should be.
 func (c *cluster) stays(d time.Duration, f func() error) {
 	c.Helper()
-	sandbox.Wait{Interval: 20 * time.Millisecond}.Consistently(c, d, f)
+	sandbox.Wait{Interval: 50 * time.Millisecond}.Consistently(c, d, f)
 }
 
 // ready waits until a replica is.

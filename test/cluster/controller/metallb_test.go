@@ -2,7 +2,6 @@ package controller_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -23,15 +22,10 @@ import (
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 )
 
-var withMetalLB = flag.Bool("metallb", false, "run the tests with the MetalLB in CAUSEWAY_METALLB_PREBUILT")
-
 // newMetalLBCluster starts MetalLB's controller with IPAddressPools, whose specs are given by name. It returns a
 // function that stops the controller.
 func newMetalLBCluster(t *testing.T, pools map[string]string) (*cluster, func()) {
 	t.Helper()
-	if !*withMetalLB {
-		t.Skip("needs MetalLB's controller; run make test-metallb")
-	}
 	dir := os.Getenv("CAUSEWAY_METALLB_PREBUILT")
 	if dir == "" {
 		t.Fatal("set CAUSEWAY_METALLB_PREBUILT to a directory with MetalLB's controller and crds/")
@@ -95,9 +89,9 @@ func (c *cluster) records(pairs func() []string) {
 	})
 }
 
-// TestMetalLBMove takes over the addresses that MetalLB has assigned to 50 Services. For a while both controllers run
+// TestLongMetalLBMove takes over the addresses that MetalLB has assigned to 50 Services. For a while both controllers run
 // with the same ranges.
-func TestMetalLBMove(t *testing.T) {
+func TestLongMetalLBMove(t *testing.T) {
 	c, stopMetalLB := newMetalLBCluster(t, map[string]string{
 		"public":   `addresses: [10.6.0.0/26, "fd00:6::/122"]`,
 		"internal": "addresses: [10.6.1.250-10.6.2.16], autoAssign: false, avoidBuggyIPs: true",
@@ -203,9 +197,9 @@ func (c *cluster) quiet() {
 	})
 }
 
-// TestMetalLBBeside runs both controllers with separate ranges. MetalLB has its defaults, so it manages all Services
+// TestLongMetalLBBeside runs both controllers with separate ranges. MetalLB has its defaults, so it manages all Services
 // without a class.
-func TestMetalLBBeside(t *testing.T) {
+func TestLongMetalLBBeside(t *testing.T) {
 	c, _ := newMetalLBCluster(t, map[string]string{"layer2": "addresses: [10.7.0.16-10.7.0.63]"})
 	c.service("metal-old")
 	c.addressed()

@@ -229,7 +229,7 @@ func TestPersistentLoad(t *testing.T) {
 	clients, err := kubeapi.New(rc)
 	c.must(err)
 	c.ready(c.replica(func(cfg *replicaConfig) { cfg.Clients = clients }))
-	c.stays(grace/2, func() error {
+	c.stays(500*time.Millisecond, func() error {
 		if n := reads.Load(); n > 0 {
 			return fmt.Errorf("running machines cost %d requests", n)
 		}

@@ -23,10 +23,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var (
-	walkSteps = flag.Int("service-steps", 250, "steps of TestServiceWalk")
-	walkSeed  = flag.Uint64("service-seed", 0, "seed of TestServiceWalk; 0 for a random one")
-)
+var walkSteps = flag.Int("service-steps", 3000, "steps of TestLongServiceWalk")
 
 // history records every version of every Service.
 type history struct {
@@ -107,7 +104,7 @@ var walkPools = map[string]string{
 	"a": "10.5.0.0/29", "b": "10.5.0.8/30", "c": "10.5.0.12/32", "wide": "10.5.0.0/28", "far": "10.5.1.0/29", "six": "fd00:5::/125",
 }
 
-// The annotations of TestServiceWalk that request addresses and pools.
+// The annotations of the walk that request addresses and pools.
 var (
 	walkAddressKeys = []string{metalAddresses, "kube-vip.io/loadbalancerIPs", "lbipam.cilium.io/ips"}
 	walkPoolKeys    = []string{metalPool, serviceaddr.AnnotationPools4}
@@ -301,15 +298,16 @@ func mayShare(s *corev1.Service, others []*corev1.Service) bool {
 	return present || !slices.Contains(slices.Collect(maps.Values(consents)), false)
 }
 
-// TestServiceWalk changes Services, pools and the configuration at random, and restarts the controller. It then checks
+func TestRandomServiceWalk(t *testing.T) { walkServices(t, 250) }
+
+func TestLongServiceWalk(t *testing.T) { walkServices(t, *walkSteps) }
+
+// walkServices changes Services, pools and the configuration at random, and restarts the controller. It then checks
 // each write of a status: an address is replaced only after an edit of the request and by a requested one (I9), is
 // shared only by the rules, and has an event.
-func TestServiceWalk(t *testing.T) {
+func walkServices(t *testing.T, steps int) {
 	c := newCluster(t)
-	seed := *walkSeed
-	if seed == 0 {
-		seed = sandbox.Seed()
-	}
+	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)
 	w := &serviceWalk{cluster: c, rng: rand.New(rand.NewPCG(seed, 0)), tenants: []*cluster{c, c.tenant()}, imported: map[string]bool{}}
 	h := c.history()
@@ -318,7 +316,7 @@ func TestServiceWalk(t *testing.T) {
 	}
 	w.running = c.replica()
 	c.ready(w.running)
-	for range *walkSteps {
+	for range steps {
 		switch n := w.rng.IntN(100); {
 		case n < 77:
 			w.changeService()

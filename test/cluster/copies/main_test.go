@@ -32,6 +32,7 @@ import (
 )
 
 var (
+	server      *apiserver.Server
 	config      *rest.Config
 	defaultHelm string
 	home        string // of kubectl and Helm
@@ -48,7 +49,10 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	defaultHelm = strings.TrimSpace(string(path))
-	apiserver.Main(m, func(c *rest.Config) { config, c.QPS, c.WarningHandler = c, -1, rest.NoWarnings{} })
+	apiserver.MainServer(m, func(s *apiserver.Server) {
+		server, config = s, s.Config
+		config.QPS, config.WarningHandler = -1, rest.NoWarnings{}
+	})
 }
 
 func must(t *testing.T, err error) {
@@ -58,14 +62,22 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestCopies has all tests, because they share the installation and the tools' cache of the API's discovery.
-func TestCopies(t *testing.T) {
-	home = t.TempDir()
+// install applies the manifests once. The tests also share the tools' cache of the API's discovery.
+func install(t *testing.T) {
+	if home != "" {
+		return
+	}
+	home = filepath.Join(server.Dir(), "home")
+	must(t, os.Mkdir(home, 0o700))
 	must(t, os.WriteFile(filepath.Join(home, "config"), fmt.Appendf(nil,
 		`{kind: Config, current-context: c, clusters: [{name: c, cluster: {server: %q, insecure-skip-tls-verify: true}}],
 contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {token: %q}}]}`, config.Host, config.BearerToken), 0o600))
 	must(t, apiserver.Apply(t.Context(), config, "../../../deploy/crds", "../../../deploy/calico-v1.yaml"))
 	awaitInstallation(t)
+}
+
+func TestCopies(t *testing.T) {
+	install(t)
 	t.Run("stored by ef5fdc6", testOldCopies)
 	t.Run("both files", testBothFiles)
 	t.Run("restore", testRestore)
@@ -79,7 +91,6 @@ contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {
 	t.Run("helm without the copier", testHelmWithoutCopier)
 	t.Run("helm adoption", testHelmAdoption)
 	t.Run("helm storage", testHelmStorage)
-	t.Run("sequences", testSequences)
 }
 
 // cluster has a namespace and a copier for one test.

@@ -15,12 +15,10 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/takeover/calicov1"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var (
-	firstSeed = flag.Uint64("seed", 0, "seed of the first random sequence; 0: a random one")
-	sequences = flag.Int("sequences", 5, "number of random sequences; the seed selects the tool")
-)
+var sequences = flag.Int("sequences", 5, "number of random sequences; the seed selects the tool")
 
 // sequenceLength is short enough to read a failed sequence without shrinking it.
 const sequenceLength = 10
@@ -69,25 +67,25 @@ type sequence struct {
 	changed bool
 }
 
-func testSequences(t *testing.T) {
-	first := *firstSeed
-	if first == 0 {
-		first = rand.Uint64N(1<<32) + 1
-	}
+func TestRandomSequences(t *testing.T) {
+	install(t)
+	first := sandbox.Seed()
 	counts := map[string]int{}
 	for seed := first; seed < first+uint64(*sequences); seed++ {
 		tool := tools[seed%uint64(len(tools))]
 		t.Run(fmt.Sprintf("%s-%d", tool.name, seed), func(t *testing.T) {
 			s := &sequence{cluster: newCluster(t), tool: tool, random: rand.New(rand.NewPCG(seed, 0)), counts: counts}
 			s.subject = subjects[s.random.IntN(len(subjects))]
-			defer func() { t.Logf("-seed %d -sequences 1, %s: %s", seed, s.kind, strings.Join(s.steps, "; ")) }()
+			defer func() {
+				t.Logf("CAUSEWAY_TEST_SEED=%d, -sequences 1, %s: %s", seed, s.kind, strings.Join(s.steps, "; "))
+			}()
 			if tool.helm != 0 {
 				s.release = newRelease(s.cluster, tool)
 			}
 			s.walk()
 		})
 	}
-	t.Logf("-seed %d -sequences %d: %v", first, *sequences, counts)
+	t.Logf("CAUSEWAY_TEST_SEED=%d, -sequences %d: %v", first, *sequences, counts)
 }
 
 func (s *sequence) walk() {

@@ -262,7 +262,7 @@ func newNode(t *testing.T) *node {
 		}
 	})
 	n.sh(`mkdir %[1]s/bin %[1]s/net.d
-go build -ldflags '-s -w' -o %[1]s/bin/ ../../../cmd/causeway ../../../cmd/causeway-cni
+cp ../../../bin/causeway ../../../bin/causeway-cni %[1]s/bin/
 cp /bin/true %[1]s/bin/calico
 echo '{"name":"k8s-pod-network","cniVersion":"0.3.1","plugins":[{"type":"calico","ipam":{"type":"calico-ipam"}}]}' >%[1]s/net.d/10-calico.conflist
 ip link add eth0 type veth peer fabric

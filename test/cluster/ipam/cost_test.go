@@ -54,9 +54,9 @@ func cost(t *testing.T, what string, addresses int, do func()) (writes, reads fl
 	return writes, reads
 }
 
-// TestCost counts what an address costs the API server: the whole life of a pod, its ADD
+// TestCost_Timing counts what an address costs the API server: the whole life of a pod, its ADD
 // and its DEL and all that follows from them.
-func TestCost(t *testing.T) {
+func TestCost_Timing(t *testing.T) {
 	ready(t)
 	const (
 		nodes = 4
@@ -180,9 +180,9 @@ func TestCost(t *testing.T) {
 	}
 }
 
-// TestManyBlocks: what a node reads does not grow with the blocks of others, but for their
+// TestLongManyBlocks: what a node reads does not grow with the blocks of others, but for their
 // names, and for the bodies of those it means to borrow from.
-func TestManyBlocks(t *testing.T) {
+func TestLongManyBlocks(t *testing.T) {
 	ready(t)
 	const others = 1024 // the whole of 10.0.0.0/16 at /26
 	var wg sync.WaitGroup

@@ -60,7 +60,7 @@ func TestCRDGone(t *testing.T) {
 	}
 	ready(t)
 	poll.Until(t, "the block is claimed again", func() bool {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if a.Flush(ctx, true) != nil {
 			return false

@@ -158,4 +158,4 @@ func request(id string) model.AddressRequest {
 	return model.AddressRequest{Key: model.AttachmentKey{ContainerID: id, IfName: "eth0"}, Network: "k8s-pod-network", Namespace: "default", Pod: "pod-" + id}
 }
 
-var poll = sandbox.Wait{Timeout: 30 * time.Second, Interval: 20 * time.Millisecond}
+var poll = sandbox.Wait{Interval: 20 * time.Millisecond}

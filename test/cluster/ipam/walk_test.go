@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -16,21 +15,16 @@ import (
 	"github.com/causeway-net/causeway/ipam"
 	"github.com/causeway-net/causeway/ipam/ipamtest"
 	"github.com/causeway-net/causeway/ipam/kube"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-var (
-	seed  = flag.Uint64("ipam.seed", 0, "seed of the random walks; 0: a new one")
-	walks = flag.Int("ipam.walks", 3, "how many random walks")
-)
+var walks = flag.Uint64("ipam.walks", 3, "how many random walks")
 
-// TestWalk is ipam's random walk, with its golden model (I1), over the real API server: one
+// TestRandomWalk is ipam's random walk, with its golden model (I1), over the real API server: one
 // client for each node, whose requests fail, are lost, or clash.
-func TestWalk(t *testing.T) {
-	first := *seed
-	if first == 0 {
-		first = rand.Uint64N(1 << 40)
-	}
-	for i := range uint64(*walks) {
+func TestRandomWalk(t *testing.T) {
+	first := sandbox.Seed()
+	for i := range *walks {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			ready(t)
 			var (
@@ -146,7 +140,7 @@ func TestServerDies(t *testing.T) {
 						return
 					default:
 					}
-					churn(t, golden, s, node, a, fmt.Sprintf("%s-%d-%d", node, w, i))
+					churn(t, golden, s, node, a, fmt.Sprintf("%s-%d-%d", node, w, i), i%20 == 0)
 				}
 			})
 		}
@@ -193,8 +187,8 @@ func TestServerDies(t *testing.T) {
 	}
 }
 
-// churn lets a pod begin, and most end.
-func churn(t *testing.T, m *ipamtest.Model, s *model.Snapshot, node string, a *ipam.Allocator, id string) {
+// churn adds a pod, and deletes it unless it stays.
+func churn(t *testing.T, m *ipamtest.Model, s *model.Snapshot, node string, a *ipam.Allocator, id string, stays bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 	defer cancel()
 	req := request(id)
@@ -203,7 +197,7 @@ func churn(t *testing.T, m *ipamtest.Model, s *model.Snapshot, node string, a *i
 		if err := m.Assigned(node, req, ep, s, time.Now()); err != nil {
 			t.Error(err)
 		}
-		if rand.IntN(20) == 0 {
+		if stays {
 			return
 		}
 		m.Dead(ipamtest.Holder{Node: node, Key: req.Key}, time.Now())

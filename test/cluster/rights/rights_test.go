@@ -110,7 +110,7 @@ func TestCompare(t *testing.T) {
 	unused := []string{"kube-system/a list namespaces", "kube-system/a list secrets in kube-system named two", "kube-system/a watch namespaces"}
 	denied := []string{"kube-system/a list pods in default", "kube-system/a list secrets in kube-system"}
 	var r *rights.Report
-	sandbox.Wait{Timeout: 10 * time.Second, Interval: 20 * time.Millisecond}.Eventually(t, func() string {
+	sandbox.Wait{Interval: 20 * time.Millisecond}.Eventually(t, func() string {
 		log, err := os.ReadFile(filepath.Join(dir, "audit.log"))
 		must(err)
 		r, err = rights.Compare([]byte(manifest), bytes.NewReader(log[:bytes.LastIndexByte(log, '\n')+1]))

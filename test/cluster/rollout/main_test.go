@@ -3,7 +3,10 @@
 package rollout_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +14,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 	"github.com/causeway-net/causeway/takeover/rollout"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -67,21 +71,36 @@ func command(t *testing.T, api *rest.Config, cfg rollout.Config) (*rollout.Rollo
 	t.Helper()
 	out := &output{}
 	t.Cleanup(func() { t.Log("\n" + out.String()) })
-	cfg.Out, cfg.Poll, cfg.LockDuration = out, 30*time.Millisecond, sandbox.Slow(time.Second)
+	cfg.Out, cfg.Poll = out, 30*time.Millisecond
+	cfg.LockDuration = cmp.Or(cfg.LockDuration, time.Second)
 	r, err := rollout.New(api, cfg)
 	must(t, err)
 	return r, out
 }
 
-// patient is for commands that must succeed, and impatient for those that must time out.
+// patient is for commands that must succeed, or fail at once.
 func patient(t *testing.T) *rollout.Rollout {
 	r, _ := command(t, config, rollout.Config{Timeout: time.Minute})
 	return r
 }
 
-func impatient(t *testing.T) *rollout.Rollout {
-	r, _ := command(t, config, rollout.Config{Timeout: sandbox.Slow(700 * time.Millisecond)})
-	return r
+// timesOut checks that a command times out with all the texts. On a busy machine it can time out at an earlier step,
+// so it is resumed until then.
+func timesOut(t *testing.T, run func(*rollout.Rollout) error, texts ...string) {
+	t.Helper()
+	sandbox.Eventually(t, func() string {
+		r, _ := command(t, config, rollout.Config{Timeout: 200 * time.Millisecond})
+		err := run(r)
+		if !errors.Is(err, admin.ErrTimeout) {
+			t.Fatalf("got %v, want a timeout with %q", err, texts)
+		}
+		for _, text := range texts {
+			if !strings.Contains(err.Error(), text) {
+				return fmt.Sprintf("got %v, want a timeout with %q", err, text)
+			}
+		}
+		return ""
+	})
 }
 
 // background runs f until the returned function, which cancels it if asked to, has its result.

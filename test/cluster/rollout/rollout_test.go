@@ -152,7 +152,7 @@ func TestStartRefusals(t *testing.T) {
 	fails(t, patient(t).Start(ctx, external), "--skip-crds", "cniBinDir: /srv/cni/bin", "- tor", "host: api.example.net")
 
 	s.set("b", noAgent)
-	fails(t, impatient(t).Start(ctx, s.startConfig()), "b: Unknown", "the agent has no pod")
+	timesOut(t, func(r *rollout.Rollout) error { return r.Start(ctx, s.startConfig()) }, "b: Unknown", "the agent has no pod")
 	if ds := s.daemonSet(t); ds.Generation != 1 {
 		t.Errorf("calico-node was changed: %v", ds.Spec.Template.Spec.Affinity)
 	}
@@ -193,14 +193,14 @@ func TestFaults(t *testing.T) {
 	})
 	run("an unhealthy node stops the rollout", func(ctx context.Context, t *testing.T) {
 		s.set("b", noSessions)
-		fails(t, impatient(t).Take(ctx, all), "node b", string(noSessions), "takeover revert b`")
-		fails(t, impatient(t).Take(ctx, named("c")), "waiting for node b", "not changed")
+		timesOut(t, func(r *rollout.Rollout) error { return r.Take(ctx, all) }, "node b", string(noSessions), "takeover revert b`")
+		timesOut(t, func(r *rollout.Rollout) error { return r.Take(ctx, named("c")) }, "waiting for node b", "not changed")
 		s.expect(t, onlyB)
 	})
 	run("the report of a dead agent does not count", func(ctx context.Context, t *testing.T) {
 		s.set("b", noAgent)
 		sandbox.Until(t, "b is unhealthy", func() bool { return strings.Contains(statusText(t), "b\tStandby\tno") })
-		fails(t, impatient(t).Take(ctx, named("b")), "the agent has no pod", "not changed")
+		timesOut(t, func(r *rollout.Rollout) error { return r.Take(ctx, named("b")) }, "the agent has no pod", "not changed")
 	})
 	run("a route reflector is down", func(ctx context.Context, t *testing.T) {
 		s.set("a", noCalico)
@@ -209,14 +209,15 @@ func TestFaults(t *testing.T) {
 			_, err := s.core.CoreV1().Pods("calico-system").Get(ctx, "a", metav1.GetOptions{})
 			return err != nil
 		})
-		fails(t, impatient(t).Take(ctx, named("b")), "route reflector a", "not changed")
+		timesOut(t, func(r *rollout.Rollout) error { return r.Take(ctx, named("b")) }, "route reflector a", "not changed")
 	})
 	run("two commands", func(ctx context.Context, t *testing.T) {
 		s.set("b", noSessions)
 		first, out := command(t, config, rollout.Config{})
 		wait := background(t, func(ctx context.Context) error { return first.Take(ctx, named("b")) })
 		out.await(t, string(noSessions))
-		fails(t, patient(t).Take(ctx, named("c")), "another command is running")
+		second, _ := command(t, config, rollout.Config{LockDuration: time.Minute}) // waits for the next renewal
+		fails(t, second.Take(ctx, named("c")), "another command is running")
 		fails(t, wait(true), "again to resume")
 		s.expect(t, onlyB)
 	})
@@ -241,7 +242,8 @@ func TestFaults(t *testing.T) {
 		out.await(t, string(noSessions))
 		down.Store(true)
 		s.set("b", "")
-		must(t, patient(t).Take(ctx, named("b")))
+		// A renewal that began before the outage can still refuse the other command.
+		sandbox.Wait{}.Succeeds(t, func() error { return patient(t).Take(ctx, named("b")) })
 		down.Store(false)
 		fails(t, wait(false), "has taken the lock")
 		s.expect(t, onlyB)

@@ -78,7 +78,7 @@ clusters: [{name: it, cluster: {server: %q, insecure-skip-tls-verify: true}}], u
 		servicemap.New(f).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/flows/"+route+"?q="+url.QueryEscape(string(text)), nil))
 		return w.Body.String()
 	}
-	wait := sandbox.Wait{Timeout: 10 * time.Second, Interval: 100 * time.Millisecond}
+	wait := sandbox.Wait{Interval: 100 * time.Millisecond}
 	want := func(route string, q any, text string) {
 		t.Helper()
 		if !wait.Reached(func() bool { return strings.Contains(get(route, q), text) }) {

@@ -36,7 +36,7 @@ var (
 	shopPorts   = []int{7001, 7002, 7003, 7004, 7005}
 	markerPorts = [2]int{7010, 7011}
 	shopPools   = []netip.Prefix{netip.MustParsePrefix("10.1.0.0/24"), netip.MustParsePrefix("198.51.100.0/25")}
-	patience    = sandbox.Wait{Timeout: 20 * time.Second, Interval: 20 * time.Millisecond}
+	patience    = sandbox.Wait{Interval: 20 * time.Millisecond}
 )
 
 // TestIsolation writes each input as the tenant, without admission rules. It expects the input's effect and no other.

@@ -63,6 +63,22 @@ func (i interrupter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, errInterrupted
 }
 
+// withPromptJobs returns a configuration whose Jobs have finished when their creation returns. A short NodeTimeout then
+// applies only to the node "hung", also on a busy machine.
+func (c *cluster) withPromptJobs() *rest.Config {
+	api := rest.CopyConfig(config)
+	api.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripper(func(r *http.Request) (*http.Response, error) {
+			response, err := next.RoundTrip(r)
+			if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/jobs") {
+				c.step(r.Context())
+			}
+			return response, err
+		})
+	})
+	return api
+}
+
 // tenantsDaemonSet has the agents' name and labels in another namespace.
 const tenantsDaemonSet = `{apiVersion: apps/v1, kind: DaemonSet,
 metadata: {name: causeway-agent, namespace: default, labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}},
@@ -106,22 +122,23 @@ scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, se
 	c.addService(t, "ours", "10.244.0.3")
 	c.addService(t, "metallb", "203.0.113.1")
 
-	cfg := uninstall.Config{BackupDir: t.TempDir(), NodeTimeout: 4 * time.Second}
+	cfg := uninstall.Config{BackupDir: t.TempDir(), NodeTimeout: 400 * time.Millisecond}
+	api := c.withPromptJobs()
 	apply(t, tenantsDaemonSet)
-	plan, out := inspect(t, config, cfg)
+	plan, out := inspect(t, api, cfg)
 	kubectl(t, "delete", "-n", "default", "daemonset/causeway-agent")
 	contains(t, out.String(), "namespace net", "2 pods", "Node down is skipped", "sh.helm.release.v1.net.v1", "No controller recreates these pods: default/stuck, default/web")
 	contains(t, fmt.Sprint(plan.Run(t.Context())), "--delete-pods")
 	cfg.DeletePods = true
 	unwritable := cfg
 	unwritable.BackupDir = filepath.Join(cfg.BackupDir, "missing")
-	plan, _ = inspect(t, config, unwritable)
+	plan, _ = inspect(t, api, unwritable)
 	contains(t, fmt.Sprint(plan.Run(t.Context())), "--backup-dir")
 	if _, err := uninstall.Inspect(t.Context(), config, uninstall.Config{Namespace: "kube-system"}); err == nil {
 		t.Error("a wrong namespace is accepted")
 	}
 
-	flaky, seen := rest.CopyConfig(config), map[string]bool{}
+	flaky, seen := rest.CopyConfig(api), map[string]bool{}
 	var interrupt context.CancelCauseFunc // a lost response alone is retried
 	flaky.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return interrupter{next, seen, func() { interrupt(errInterrupted) }}
@@ -153,7 +170,7 @@ scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, se
 
 	// The node returns. Its Job needs nothing that the first run deleted.
 	c.setNode(t, "down", corev1.ConditionFalse)
-	plan, _ = inspect(t, config, cfg)
+	plan, _ = inspect(t, api, cfg)
 	must(t, plan.Run(t.Context()))
 	for node, account := range map[string]string{"up": "causeway-agent", "unready": "causeway-agent", "down": ""} {
 		stored, _ := c.cleaned.Load(node)
@@ -165,7 +182,7 @@ scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, se
 			t.Errorf("%s: ServiceAccount %q, want %q", node, spec.ServiceAccountName, account)
 		}
 	}
-	if plan, out = inspect(t, config, cfg); !plan.Empty() {
+	if plan, out = inspect(t, api, cfg); !plan.Empty() {
 		t.Errorf("something is left:\n%s", out)
 	}
 
@@ -186,15 +203,14 @@ scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, se
 
 	// A Job that never starts does not block the uninstall. A deleted node needs no cleanup.
 	c.setNode(t, "hung", corev1.ConditionTrue)
-	cfg.NodeTimeout = time.Second
-	plan, out = inspect(t, config, cfg)
+	plan, out = inspect(t, api, cfg)
 	if err := plan.Run(t.Context()); !errors.Is(err, uninstall.ErrNodesLeft) {
 		t.Fatal(err)
 	}
 	contains(t, out.String(), "Not cleaned: hung: its cleanup Job did not finish")
 	must(t, c.CoreV1().Nodes().Delete(t.Context(), "hung", metav1.DeleteOptions{}))
 	cfg.NodeTimeout = time.Minute
-	plan, _ = inspect(t, config, cfg)
+	plan, _ = inspect(t, api, cfg)
 	must(t, plan.Run(t.Context()))
 	kubectl(t, "delete", "crd/ippools.crd.projectcalico.org", "clusterrole/causeway-team", "node/up", "node/unready", "node/down")
 }

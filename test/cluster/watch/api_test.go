@@ -17,6 +17,7 @@ var crdResource = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Ver
 // server serves them no more.
 func removeCRDs(t *testing.T, names ...string) {
 	t.Helper()
+	crdsIntact = false
 	c := clients(t, server.Config).Metadata.Resource(crdResource)
 	if len(names) == 0 {
 		list, err := c.List(t.Context(), metav1.ListOptions{})
@@ -51,6 +52,7 @@ func removeCRDs(t *testing.T, names ...string) {
 // server goes by them.
 func setSelectable(t *testing.T, paths []string) error {
 	t.Helper()
+	crdsIntact = false
 	value := []any{}
 	for _, p := range paths {
 		value = append(value, map[string]any{"jsonPath": p})
@@ -87,6 +89,7 @@ func mayRead(t *testing.T, user, name string) bool {
 // again.
 func relaxCRD(t *testing.T, resource string) {
 	t.Helper()
+	crdsIntact = false
 	c := clients(t, server.Config)
 	const lax = `[{"op":"replace","path":"/spec/versions/0/schema/openAPIV3Schema","value":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}]`
 	if _, err := c.Metadata.Resource(crdResource).Patch(t.Context(), resource+".projectcalico.org", types.JSONPatchType, []byte(lax), metav1.PatchOptions{}); err != nil {

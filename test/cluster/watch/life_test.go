@@ -327,11 +327,6 @@ func TestNarrow(t *testing.T) {
 func TestLateCRDs(t *testing.T) {
 	installed(t)
 	removeCRDs(t)
-	t.Cleanup(func() { // for whatever runs next
-		if err := apiserver.Apply(t.Context(), server.Config, crds); err != nil && t.Context().Err() == nil {
-			t.Error(err)
-		}
-	})
 	r := start(t, server.Config)
 	const problem = "CustomResourceDefinition ippools.projectcalico.org"
 	eventually(t, "the problem in the log", func() bool { return strings.Contains(r.logged(), problem) }, r.logged)

@@ -41,11 +41,17 @@ func TestMain(m *testing.M) {
 // patience bounds every wait: a feed that was refused for long comes back within 16 s.
 const patience = time.Minute
 
+// crdsIntact is false before the CRDs are applied, and after a test has changed one.
+var crdsIntact bool
+
 // installed makes sure that the CRDs are there and that no objects are.
 func installed(t *testing.T) {
 	t.Helper()
-	if err := apiserver.Apply(t.Context(), server.Config, crds); err != nil {
-		t.Fatal(err)
+	if !crdsIntact {
+		if err := apiserver.Apply(t.Context(), server.Config, crds); err != nil {
+			t.Fatal(err)
+		}
+		crdsIntact = true
 	}
 	clear(t)
 }
@@ -202,7 +208,7 @@ func (r *running) logged() string {
 // eventually polls until ok.
 func eventually(t testing.TB, what string, ok func() bool, state func() string) {
 	t.Helper()
-	if !(sandbox.Wait{Timeout: patience, Interval: 2 * time.Millisecond}).Reached(ok) {
+	if !(sandbox.Wait{Timeout: patience, Interval: 5 * time.Millisecond, MaxInterval: 200 * time.Millisecond}).Reached(ok) {
 		t.Fatalf("not seen: %s; %s", what, state())
 	}
 }

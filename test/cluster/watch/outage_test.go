@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 const podYAML = `
@@ -144,14 +145,17 @@ func TestWorkload(t *testing.T) {
 		t.Errorf("a pod of another node: %+v %v", f, err)
 	}
 	// Nothing runs yet: the server is asked.
-	c := kube.Config{Clients: clients(t, server.Config), Node: "n1", Log: silent, Publish: func(*model.Snapshot) {}, PodWait: 2 * time.Second} // for the answer, too
+	c := kube.Config{Clients: clients(t, server.Config), Node: "n1", Log: silent, Publish: func(*model.Snapshot) {}, PodWait: 200 * time.Millisecond}
 	idle, err := kube.New(c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w, err := idle.Workload(t.Context(), "team", "late", w.UID); err != nil || !w.Known || w.NamespaceLabels["team"] != "a" {
-		t.Errorf("asked: %+v %v", w, err)
-	}
+	sandbox.Eventually(t, func() string { // PodWait also limits the request
+		if w, err := idle.Workload(t.Context(), "team", "late", w.UID); err != nil || !w.Known || w.NamespaceLabels["team"] != "a" {
+			return fmt.Sprintf("asked: %+v %v", w, err)
+		}
+		return ""
+	})
 	// Who may not know is told so.
 	c.Clients = clients(t, impersonated(server.Config, "nobody"))
 	if idle, err = kube.New(c); err != nil {

@@ -18,8 +18,8 @@ import (
 
 const webAddress = "10.244.9.1/32"
 
-// TestPodStream follows an agent through the failures of one replica. It never has to watch the pods.
-func TestPodStream(t *testing.T) {
+// TestPodStream_Timing follows an agent through the failures of one replica. It never has to watch the pods.
+func TestPodStream_Timing(t *testing.T) {
 	streamCluster(t)
 	a := servePods(t, podserver.Options{Address: replicaA})
 	s := subscribe(t, false)
@@ -59,8 +59,8 @@ func TestPodStream(t *testing.T) {
 	}
 }
 
-// TestPodStreamBlackholed drops the stream's packets without a reset. A frozen controller looks the same.
-func TestPodStreamBlackholed(t *testing.T) {
+// TestPodStreamBlackholed_Timing drops the stream's packets without a reset. A frozen controller looks the same.
+func TestPodStreamBlackholed_Timing(t *testing.T) {
 	streamCluster(t)
 	podAt(t, "stable", "n2", "10.244.9.9")
 	setApp(t, "stable", "web")
@@ -111,8 +111,9 @@ func TestPodStreamOlderReplica(t *testing.T) {
 	s.expectRemovals(0)
 }
 
-// TestPodStreamAPIRestart restarts the API server, and then restores etcd to an older state.
-func TestPodStreamAPIRestart(t *testing.T) {
+// TestPodStreamAPIRestart_Timing restarts the API server, and then restores etcd to an older state.
+// It needs an idle machine, because the agent waits only ten seconds for a replica.
+func TestPodStreamAPIRestart_Timing(t *testing.T) {
 	streamCluster(t)
 	a := servePods(t, podserver.Options{Address: replicaA})
 	s := subscribe(t, false)

@@ -77,7 +77,7 @@ func TestPowerCycle(t *testing.T) {
 	if err := m.Kill(t.Context(), "sleeper"); err != nil {
 		t.Fatal(err)
 	}
-	if !(sandbox.Wait{Timeout: 10 * time.Second, Interval: 10 * time.Millisecond}).Reached(func() bool { return status().Starts == 3 }) {
+	if !(sandbox.Wait{Interval: 10 * time.Millisecond}).Reached(func() bool { return status().Starts == 3 }) {
 		t.Fatalf("a killed daemon is not started again: %+v", status())
 	}
 	if err := m.Stop(t.Context(), "sleeper"); err != nil {
