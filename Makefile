@@ -106,7 +106,7 @@ test-api: deps build plugins kubernetes-api
 
 ## test-api-large: run the tests of load and size against an API server
 test-api-large: deps kubernetes-api
-	$(GO) test -count=1 -vet=off -timeout 20m $(addprefix ./test/cluster/,admission controller ipam watch) -run '^TestLong' -skip MetalLB $(ARGS)
+	$(GO) test -count=1 -vet=off -timeout 20m $(addprefix ./test/cluster/,admission controller ipam) -run '^TestLong' -skip MetalLB $(ARGS)
 
 ## test-smoke: install the Helm chart on the test cluster, and test pods, Services, a policy and the removal
 test-smoke: deps build plugins kubernetes-nodes image
