@@ -193,6 +193,7 @@ func (l *Lab) arrival(fd int, b []byte, from unix.Sockaddr, take func(uint32, st
 			return
 		}
 		if tag, _, ok := parse(b[14:]); ok {
+			l.noteSource(departure{tag, l.byFar[at.Ifindex]}, b[14:])
 			take(tag, l.byFar[at.Ifindex])
 		}
 		return

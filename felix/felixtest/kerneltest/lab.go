@@ -51,6 +51,8 @@ type Lab struct {
 	nl     *netlink.Handle
 	tag    uint32
 
+	sources map[departure]netip.Addr // nil outside an Exchange
+
 	frames   int         // AF_PACKET in FarNS
 	barrier  int         // the same, for barrier frames only
 	out4     int         // raw sockets in HostNS that packets of the host are sent by

@@ -1,10 +1,12 @@
 package kerneltest
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -18,20 +20,26 @@ type Shot struct {
 	trace.Packet
 	TCPFlags uint8         // 0 is SYN
 	Quoted   *trace.Packet // the packet that an ICMP error is about
+	VNI      int           // makes a UDP packet a VXLAN packet without a frame
 }
 
-// Exchange deletes the host's connections, sends the rounds in order, and reports which shots arrived. A shot can be a
-// reply to one of an earlier round. Connections of loopback addresses stay.
-func (l *Lab) Exchange(rounds ...[]Shot) ([][]bool, error) {
+// ForgetExceptLoopback is Forget that keeps the connections of loopback addresses. It takes much longer.
+func (l *Lab) ForgetExceptLoopback() error {
 	for _, family := range []netlink.InetFamily{unix.AF_INET, unix.AF_INET6} {
 		_, err := l.nl.ConntrackDeleteFilters(netlink.ConntrackTable, family, notLoopback{})
 		if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-			return nil, fmt.Errorf("delete connections: %w", err)
+			return fmt.Errorf("delete connections: %w", err)
 		}
 	}
+	return nil
+}
+
+// Exchange sends the rounds in order, and returns the source address with which each shot arrived, or the zero Addr.
+// A shot can be a reply to one of an earlier round. The caller first deletes the host's connections.
+func (l *Lab) Exchange(rounds ...[]Shot) ([][]netip.Addr, error) {
 	// The upper half of the tag is the ICMP identifier, which a reply must repeat.
 	l.tag = (l.tag | math.MaxUint16) + 1
-	var out [][]bool
+	var out [][]netip.Addr
 	for _, shots := range rounds {
 		arrived, err := l.shoot(shots)
 		if err != nil {
@@ -48,7 +56,9 @@ func (notLoopback) MatchConntrackFlow(f *netlink.ConntrackFlow) bool {
 	return !f.Forward.SrcIP.IsLoopback()
 }
 
-func (l *Lab) shoot(shots []Shot) ([]bool, error) {
+func (l *Lab) shoot(shots []Shot) ([]netip.Addr, error) {
+	l.sources = map[departure]netip.Addr{}
+	defer func() { l.sources = nil }()
 	first := l.tag
 	var packets []trace.Packet
 	for batch := range slices.Chunk(shots, batchSize) {
@@ -70,7 +80,34 @@ func (l *Lab) shoot(shots []Shot) ([]bool, error) {
 			return nil, err
 		}
 	}
-	return l.collect(first, packets)
+	arrived, err := l.collect(first, packets)
+	if err != nil {
+		return nil, err
+	}
+	sources := make([]netip.Addr, len(shots))
+	for i, p := range packets {
+		if arrived[i] {
+			sources[i] = cmp.Or(l.sources[departure{first + uint32(i), p.Out}], p.Src)
+		}
+	}
+	return sources, nil
+}
+
+// departure is a packet on a link. The host's answer to a shot has its tag, and leaves on another link.
+type departure struct {
+	tag  uint32
+	link string
+}
+
+// noteSource records the source of an IP packet that has left the host during an Exchange.
+func (l *Lab) noteSource(d departure, packet []byte) {
+	switch {
+	case l.sources == nil:
+	case packet[0]>>4 == 4:
+		l.sources[d] = netip.AddrFrom4([4]byte(packet[12:16]))
+	default:
+		l.sources[d] = netip.AddrFrom16([16]byte(packet[8:24]))
+	}
 }
 
 func (s Shot) build(tag uint32) []byte {
@@ -82,6 +119,12 @@ func (s Shot) build(tag uint32) []byte {
 		body = binary.BigEndian.AppendUint32(body, trailerMagic)
 		body = binary.BigEndian.AppendUint32(body, tag)
 		setChecksum(s.Packet, body, 2)
+	case s.VNI != 0:
+		binary.BigEndian.PutUint64(body[8:], uint64(s.VNI)<<8)
+		body = binary.BigEndian.AppendUint32(body, trailerMagic)
+		body = binary.BigEndian.AppendUint32(body, tag)
+		binary.BigEndian.PutUint16(body[4:], uint16(len(body)))
+		setChecksum(s.Packet, body, 6)
 	case s.TCPFlags != 0:
 		body[13] = s.TCPFlags
 		setChecksum(s.Packet, body, 16)
@@ -98,7 +141,7 @@ func setChecksum(p trace.Packet, body []byte, offset int) {
 	binary.BigEndian.PutUint16(body[offset:], ^fold(sum(header, body)))
 }
 
-// trailerMagic precedes the tag at the end of an ICMP error, whose payload begins with the quoted packet.
+// trailerMagic precedes the tag at the end of an ICMP error or a VXLAN packet, whose payload begins with a header.
 const trailerMagic = 0x6b74_6572
 
 func trailerTag(b []byte) (uint32, bool) {
