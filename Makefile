@@ -164,7 +164,7 @@ test-calico:
 	@$(MAKE) --no-print-directory deps build plugins kubernetes-api
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/policies/live -sets 50
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/routes -run Record -record 24 -seed $$RANDOM -results $(CURDIR)/$(BIN)/calico-routes.json.gz
-	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/routes -run Routes -results $(CURDIR)/$(BIN)/calico-routes.json.gz
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/routes -run 'Routes|Reported' -results $(CURDIR)/$(BIN)/calico-routes.json.gz
 
 ## test-ipvs: test policy behind kube-proxy's IPVS mode in a VM (test/cluster/README.md)
 test-ipvs: deps build kubernetes-nodes

@@ -2,122 +2,121 @@ package policies
 
 import (
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
+	"sync"
 	"testing"
-
-	"github.com/causeway-net/causeway/internal/calico/meaning"
 )
 
-// Mismatch is a probe for which Calico and a part of Causeway have different verdicts.
+// Mismatch is a probe for which a part of Causeway has another verdict than the recording demands.
 type Mismatch struct {
-	Index  int
-	Probe  Probe
-	Calico bool   // the probe passes Calico
-	Part   string // a backend or a model
+	Index             int
+	Probe             Probe
+	Part              string // a backend or a model
+	Calico, Want, Got byte   // characters of Verdicts; Want is not Calico's verdict for a listed difference
 }
 
 func (m Mismatch) String() string {
-	verdicts := map[bool]string{false: "drops", true: "passes"}
-	return fmt.Sprintf("%s\n  Calico %s it, Causeway's %s %s it", m.Probe, verdicts[m.Calico], m.Part, verdicts[!m.Calico])
+	text := fmt.Sprintf("%s\n  in Calico it %s; in Causeway's %s it %s", m.Probe, describe(m.Calico), m.Part, describe(m.Got))
+	if m.Want != m.Calico {
+		text += "; by a listed difference it " + describe(m.Want)
+	}
+	return text
 }
 
-// Totals counts the results of comparisons.
+// Totals counts the results of comparisons. It is safe for concurrent use.
 type Totals struct {
-	Sets, Probes, Passed int
-	// Listed counts, by problem, the probes with one of the differences that `takeover check` reports.
-	Listed map[string]int
+	mu           sync.Mutex
+	sets, probes int
+	passed       int            // by Calico
+	sourceNAT    int            // in Calico
+	listed       int            // probes that must have another verdict than in Calico
+	unknown      int            // probes that may have any verdict
+	translated   map[string]int // sets by the name of a translation
 }
 
 func (t *Totals) String() string {
-	lines := []string{fmt.Sprintf("%d sets, %d packets, of which Calico passes %d; listed differences:", t.Sets, t.Probes, t.Passed)}
-	for _, problem := range slices.Sorted(maps.Keys(t.Listed)) {
-		lines = append(lines, fmt.Sprintf("%7d  %s", t.Listed[problem], problem))
-	}
-	return strings.Join(lines, "\n")
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return fmt.Sprintf("%d sets, %d packets; Calico passes %d, of which %d get another source; %d must differ, and %d are not compared; translated sets: %v",
+		t.sets, t.probes, t.passed, t.sourceNAT, t.listed, t.unknown, t.translated)
 }
 
-// Compare gives a recorded set to the models and the backends, and returns the differences that are not listed.
+func (t *Totals) add(c *comparison) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sets++
+	for i, calico := range []byte(c.calico) {
+		t.probes++
+		if calico != dropped {
+			t.passed++
+		}
+		if calico != dropped && calico != passed {
+			t.sourceNAT++
+		}
+		switch c.want[i] {
+		case calico:
+		case unknown:
+			t.unknown++
+		default:
+			t.listed++
+		}
+	}
+	if t.translated == nil {
+		t.translated = map[string]int{}
+	}
+	for name := range c.cluster.translated {
+		t.translated[name]++
+	}
+}
+
+// Compare gives a recorded set, with Calico's meaning, to the models and the backends. It returns the wrong verdicts.
 func (totals *Totals) Compare(t testing.TB, s *Set, backends []*Backend) []Mismatch {
+	t.Helper()
+	c := newComparison(t, s, translations)
+	totals.add(c)
+	out := c.models()
+	for _, b := range backends {
+		out = append(out, c.backend(t, b)...)
+	}
+	return out
+}
+
+// comparison is one set with Calico's verdicts.
+type comparison struct {
+	cluster      *Cluster
+	probes       []Probe
+	calico, want Verdicts
+}
+
+func newComparison(t testing.TB, s *Set, translations []translation) *comparison {
 	t.Helper()
 	probes, err := s.Probes()
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, err := Read(s)
+	cluster, err := read(s, translations)
 	if err != nil {
-		t.Errorf("seed %d: Calico accepts all objects: %v", s.Seed, err)
+		t.Fatalf("seed %d: Calico accepts all objects: %v", s.Seed, err)
 	}
-	results, err := cluster.Models(probes)
-	if err != nil {
-		t.Fatalf("seed %d: %v", s.Seed, err)
-	}
-	c := comparison{cluster: cluster, probes: probes, calico: s.Calico, findings: meaning.Differences(cluster.objects)}
-	for _, b := range backends {
-		b.Program(t, cluster)
-		results[b.Name] = b.lab.Send(t, probes)
-		if unlisted, _ := c.compare(Results{b.Name: results[b.Name]}); len(unlisted) > 0 {
-			results[b.Name] = b.lab.confirm(t, probes, results[b.Name])
+	return &comparison{cluster: cluster, probes: probes, calico: s.Calico, want: cluster.expected(probes, s.Calico)}
+}
+
+// models compares the golden model, and the tracer that `explain` and the preview use.
+func (c *comparison) models() []Mismatch {
+	return append(c.mismatches("golden model", c.cluster.golden(c.probes)), c.mismatches("tracer", c.cluster.traced(c.probes))...)
+}
+
+func (c *comparison) backend(t testing.TB, b *Backend) []Mismatch {
+	t.Helper()
+	b.Program(t, c.cluster)
+	return c.mismatches(b.Name, b.lab.Send(t, c.probes))
+}
+
+func (c *comparison) mismatches(part string, got Verdicts) []Mismatch {
+	var out []Mismatch
+	for i, p := range c.probes {
+		if got[i] != c.want[i] && got[i] != unknown && c.want[i] != unknown {
+			out = append(out, Mismatch{Index: i, Probe: p, Part: part, Calico: c.calico[i], Want: c.want[i], Got: got[i]})
 		}
 	}
-	unlisted, listed := c.compare(results)
-	totals.add(s, listed)
-	return unlisted
-}
-
-func (totals *Totals) add(s *Set, listed map[int]meaning.Difference) {
-	totals.Sets++
-	totals.Probes += len(s.Calico)
-	totals.Passed += strings.Count(string(s.Calico), string(passed))
-	if totals.Listed == nil {
-		totals.Listed = map[string]int{}
-	}
-	for _, d := range listed {
-		totals.Listed[d.Problem]++
-	}
-}
-
-// confirm sends the probes again. On a busy machine an allowed packet can arrive too late, so a probe counts as passed
-// if it has passed once. A repetition therefore never hides a forbidden packet.
-func (l Lab) confirm(t testing.TB, probes []Probe, first Verdicts) Verdicts {
-	out := []byte(first)
-	for i, v := range []byte(l.Send(t, probes)) {
-		if v == passed {
-			out[i] = passed
-		}
-	}
-	return Verdicts(out)
-}
-
-// comparison is one set with Calico's verdicts.
-type comparison struct {
-	cluster  *Cluster
-	probes   []Probe
-	calico   Verdicts
-	findings []meaning.Finding
-}
-
-// compare returns the mismatches that are not listed, and the listed ones by the index of their probe.
-func (c *comparison) compare(results Results) (unlisted []Mismatch, listed map[int]meaning.Difference) {
-	listed = map[int]meaning.Difference{}
-	for _, part := range results.names() {
-		verdicts := results[part]
-		for i, p := range c.probes {
-			if verdicts[i] == unknown || verdicts[i] == c.calico[i] {
-				continue
-			}
-			m := Mismatch{Index: i, Probe: p, Calico: c.calico[i] == passed, Part: part}
-			d, ok := c.listed(m)
-			if !ok && p.follows() && verdicts[p.cause] != c.calico[p.cause] {
-				d, ok = listed[p.cause]
-			}
-			if ok {
-				listed[i] = d
-			} else {
-				unlisted = append(unlisted, m)
-			}
-		}
-	}
-	return unlisted, listed
+	return out
 }

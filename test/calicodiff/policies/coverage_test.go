@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/tools/compat"
 )
 
@@ -24,7 +23,9 @@ var otherFields = map[string]string{
 		".spec.ingress[].from[].namespaces.matchLabels .spec.egress[].to[].pods.namespaceSelector.matchLabels .spec.egress[].to[].networks " +
 		".spec.ingress[].protocols[].tcp .spec.egress[].protocols[].udp .spec.ingress[].protocols[].sctp .spec.ingress[].protocols[].destinationNamedPort",
 	"FelixConfiguration": ".spec.defaultEndpointToHostAction .spec.allowIPIPPacketsFromWorkloads .spec.allowVXLANPacketsFromWorkloads .spec.vxlanPort " +
-		".spec.failsafeInboundHostPorts .spec.failsafeInboundHostPorts[].net .spec.failsafeOutboundHostPorts .spec.failsafeOutboundHostPorts[].net",
+		".spec.failsafeInboundHostPorts .spec.failsafeInboundHostPorts[].net .spec.failsafeOutboundHostPorts .spec.failsafeOutboundHostPorts[].net " +
+		".spec.externalNodesList .spec.natOutgoingExclusions .spec.natOutgoingAddress .spec.iptablesNATOutgoingInterfaceFilter",
+	"IPPool":           ".spec.natOutgoing .spec.ipipMode .spec.vxlanMode .spec.allowedUses",
 	"Pod":              ".metadata.labels",
 	"Namespace":        ".metadata.labels",
 	"ServiceAccount":   ".metadata.labels",
@@ -126,17 +127,13 @@ func substitute(name string) any {
 	return nil
 }
 
-// traced returns the tracer's verdicts, or none if Causeway refuses an object.
+// traced returns the tracer's verdicts for the translated set, or none if Causeway refuses an object.
 func traced(s *Set, probes []Probe) Verdicts {
-	cluster, err := Read(s)
+	cluster, err := read(s, translations)
 	if err != nil {
 		return ""
 	}
-	trial, err := cluster.trial()
-	if err != nil {
-		return ""
-	}
-	return cluster.verdicts(probes, func(p trace.Packet) bool { return trace.Allowed(trial.Program, p) })
+	return cluster.traced(probes)
 }
 
 func decides(calico, before, after Verdicts) bool {

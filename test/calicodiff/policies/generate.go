@@ -25,6 +25,9 @@ func Generate(seed uint64) *Set {
 		labels.workloads(), labels.endpointSlices(), labels.tiers(), labels.networkSets(),
 		hosts, g.policies(len(hosts) > 0), g.corner(),
 	)}
+	if hasPools(seed) {
+		s.addPools()
+	}
 	return s.clone()
 }
 

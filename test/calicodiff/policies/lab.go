@@ -1,6 +1,7 @@
 package policies
 
 import (
+	"bytes"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,7 +12,11 @@ import (
 )
 
 // Lab is the node, in a network namespace. Calico or Causeway programs its packet filter.
-type Lab struct{ *kerneltest.Lab }
+type Lab struct {
+	*kerneltest.Lab
+	// KeepLoopback keeps the conntrack entries of Felix's connections to the API server.
+	KeepLoopback bool
+}
 
 // NewLab builds the node's links, routes and Services.
 func NewLab(t testing.TB) Lab {
@@ -29,7 +34,7 @@ func NewLab(t testing.TB) Lab {
 			cfg.Routes[netip.PrefixFrom(a, a.BitLen())] = p.link
 		}
 	}
-	l := Lab{kerneltest.New(t, cfg)}
+	l := Lab{Lab: kerneltest.New(t, cfg)}
 	l.Run(t, "nft", serviceTable())
 	return l
 }
@@ -56,17 +61,38 @@ type Verdicts string
 const (
 	passed  = '+'
 	dropped = '-'
-	unknown = '?' // a model has no verdict for this kind of packet
+	unknown = '?' // a model has no verdict for this kind of packet, or the recording does not determine one
+
+	// A packet that passes with another source has the index of that address in nodeAddresses, or foreignSource.
+	firstNodeSource = '0'
+	foreignSource   = 'x'
 )
 
-func verdict(allowed bool) byte {
-	if allowed {
+// passedFrom returns the verdict of a probe that arrives with the given source.
+func passedFrom(p Probe, source netip.Addr) byte {
+	if source == p.Src || p.follows() { // the source of a reply only reverses a DNAT
 		return passed
 	}
-	return dropped
+	i := slices.IndexFunc(nodeAddresses, func(n place) bool { return inFamily(n.addr, source.Is6()) == source })
+	if i < 0 {
+		return foreignSource
+	}
+	return firstNodeSource + byte(i)
 }
 
-// Send sends the probes, and returns which of them arrived.
+func describe(verdict byte) string {
+	switch verdict {
+	case passed:
+		return "passes"
+	case dropped:
+		return "is dropped"
+	case foreignSource:
+		return "passes with a source that the node does not have"
+	}
+	return "passes with the address of " + nodeAddresses[verdict-firstNodeSource].name
+}
+
+// Send sends the probes, and returns which of them arrived, and with which source.
 func (l Lab) Send(t testing.TB, probes []Probe) Verdicts {
 	t.Helper()
 	var first, later []kerneltest.Shot
@@ -77,13 +103,20 @@ func (l Lab) Send(t testing.TB, probes []Probe) Verdicts {
 			first = append(first, p.Shot)
 		}
 	}
+	forget := l.Forget
+	if l.KeepLoopback {
+		forget = l.ForgetExceptLoopback
+	}
+	kerneltest.Must(t, forget())
 	arrived, err := l.Exchange(first, later)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out []byte
-	for _, ok := range slices.Concat(arrived...) {
-		out = append(out, verdict(ok))
+	out := bytes.Repeat([]byte{dropped}, len(probes))
+	for i, source := range slices.Concat(arrived...) {
+		if source.IsValid() {
+			out[i] = passedFrom(probes[i], source)
+		}
 	}
 	return Verdicts(out)
 }

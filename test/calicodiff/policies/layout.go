@@ -3,8 +3,10 @@ package policies
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
+	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -85,6 +87,8 @@ func named(name, protocol string, port int) any {
 func podInterface(namespace, name string) string {
 	return veth.HostName(model.AttachmentKey{IfName: "eth0"}, namespace, name)
 }
+
+func isPodLink(link string) bool { return strings.HasPrefix(link, trace.WorkloadPrefix) }
 
 // inFamily returns an IPv4 address of the layout, or its IPv6 counterpart.
 func inFamily(a netip.Addr, v6 bool) netip.Addr {

@@ -6,76 +6,160 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/calico/meaning"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// podLinkMessages has no finding, because it affects no object.
-var podLinkMessages = meaning.Difference{Problem: "A pod's MLDv2 reports always reach its node, and its router advertisements never."}
+// This file has the differences of docs/reference/compatibility.md that no object can express. Each demands the
+// documented verdict. The verdict is unknown only where it depends on policies that Calico has not evaluated.
 
-// listed returns the difference of docs/reference/compatibility.md that explains a mismatch. `takeover check` must report it for
-// this set, and it must concern this packet.
-func (c *comparison) listed(m Mismatch) (meaning.Difference, bool) {
-	p := m.Probe
-	if p.from.namespace != "" && p.Out == "" && p.Protocol == unix.IPPROTO_ICMPV6 && slices.Contains(localLinks(), p.In) {
-		if p.ICMPType == 143 && !m.Calico || p.ICMPType == 134 && m.Calico {
-			return podLinkMessages, true
-		}
-	}
-	for _, f := range c.findings {
-		if c.explains(f, m) {
-			return f.Difference, true
-		}
-	}
-	return meaning.Difference{}, false
+// expectation derives Causeway's verdicts from Calico's.
+type expectation struct {
+	*Cluster
+	probes []Probe
+	calico Verdicts
+	want   []byte
 }
 
-func localLinks() []string {
-	var out []string
-	for _, p := range localPods {
-		out = append(out, p.link)
+// expected returns the verdicts that Causeway must have for the translated objects.
+func (c *Cluster) expected(probes []Probe, calico Verdicts) Verdicts {
+	e := expectation{Cluster: c, probes: probes, calico: calico}
+	for i, p := range probes {
+		e.want = append(e.want, e.verdict(p, calico[i]))
 	}
-	return out
+	return Verdicts(e.want)
 }
 
-func (c *comparison) explains(f meaning.Finding, m Mismatch) bool {
-	p := m.Probe
-	involves := func(a netip.Addr) bool { return a == p.Src || a == p.Dst || a == p.FirstDst }
-	contains := func(n netip.Prefix) bool { return n.Contains(p.Src) || n.Contains(p.Dst) || n.Contains(p.FirstDst) }
-	has := func(input model.PolicyInput) bool {
-		switch o := input.(type) {
-		case model.NetworkSet:
-			return slices.ContainsFunc(o.Nets, contains)
-		case model.PolicyEndpoint:
-			return o.ID.Kind == model.EndpointHost && slices.ContainsFunc(o.Addresses, involves)
-		}
+func (e *expectation) verdict(p Probe, calico byte) byte {
+	fromPodToHost := isPodLink(p.In) && p.Out == ""
+	switch {
+	case fromPodToHost && isICMPv6(p, routerAdvertisement):
+		return dropped
+	case fromPodToHost && isICMPv6(p, podLinkMessages...):
+		return passed
+	case p.loopback() && isTunnel(&e.guards[family(p)], p):
+		return dropped // a node is not its own peer
+	case p.follows() && e.causeDiffers(p):
+		return unknown
+	case e.reports(meaning.LinkMessages) && e.exempt(p) && staysAtHost(p):
+		return passed
+	case e.reports(meaning.LinkMessages) && e.exempt(p) && e.meetsEarlyPolicy(p.In):
+		return unknown // it skips that policy, and meets the later ones
+	case e.reports(meaning.LinkMessages) && calico == dropped && p.loopback() && e.bfdExemptOneWay(p):
+		return unknown // it skips either the egress or the ingress policy
+	case e.reports(meaning.Loopback) && p.loopback() && e.skipsPreDNATOnLoopback():
+		return unknown
+	case e.reports(meaning.InvalidAtPods) && calico != dropped && meetsPodPolicy(p) && e.invalid(p):
+		return dropped
+	}
+	return calico
+}
+
+// reports is true if `takeover check` reports the difference for this set.
+func (e *expectation) reports(d meaning.Difference) bool {
+	return slices.ContainsFunc(e.findings, func(f meaning.Finding) bool { return f.Difference == d })
+}
+
+// causeDiffers reports whether conntrack can have another entry than in Calico for the connection of a reply or error.
+func (e *expectation) causeDiffers(p Probe) bool {
+	cause := e.probes[p.cause]
+	skipsUntracked := e.exempt(cause) && (e.meetsUntrackedPolicy(cause.In) || e.meetsUntrackedPolicy(cause.Out))
+	return e.want[p.cause] != e.calico[p.cause] || skipsUntracked
+}
+
+// staysAtHost reports whether the packet begins or ends at the host, and meets no pod's policy.
+func staysAtHost(p Probe) bool { return p.In == "" || p.Out == "" && !isPodLink(p.In) }
+
+func meetsPodPolicy(p Probe) bool { return isPodLink(p.In) || isPodLink(p.Out) && p.In != "" }
+
+// invalid reports whether conntrack classifies the packet as INVALID.
+func (e *expectation) invalid(p Probe) bool {
+	if e.untracked(p) {
 		return false
 	}
-	switch f.Difference {
-	case meaning.Loopback:
-		return p.loopback() // a preDNAT policy of "*" can also allow a packet that the policies of lo deny
-	case meaning.LinkMessages:
-		// If the first packet skips the doNotTrack policies, its connection is tracked, and the reply passes.
-		exempt := linkMessage(p) || isBFD(p) || p.follows() && isBFD(c.probes[p.cause])
-		forwarded := p.In != "" && p.Out != "" // the exemption also skips a preDNAT policy that would allow the packet
-		return exempt && (!m.Calico || forwarded)
-	case meaning.InvalidAtPods:
-		atPod := slices.Contains(localLinks(), p.In) || slices.Contains(localLinks(), p.Out)
-		return atPod && !p.modelled() && m.Calico
-	case meaning.ReservedLabels:
-		return slices.ContainsFunc(c.cluster.inputs, func(input model.PolicyInput) bool { return input.Key() == f.Object && has(input) })
-	case meaning.NamespacesPeer:
-		return slices.ContainsFunc(c.cluster.inputs, has)
-	case meaning.ServiceNamespace:
-		return slices.ContainsFunc(c.cluster.inputs, func(input model.PolicyInput) bool {
-			s, ok := input.(model.ServiceEndpoints)
-			return ok && s.ID.Namespace == f.Object.Namespace && slices.ContainsFunc(s.Endpoints, func(e model.ServiceEndpoint) bool { return involves(e.Addr) })
-		})
+	if !p.follows() {
+		return p.state == stray && !isICMPv6(p, untrackedByKernel...)
 	}
-	return f.Difference == meaning.ThirdList || f.Difference == meaning.NumericPortProtocol
+	if p.Protocol == unix.IPPROTO_UDP {
+		return false // it opens a connection
+	}
+	// A reply is sent to the original source, so it does not belong to a connection with source NAT.
+	return e.calico[p.cause] != passed || e.untracked(e.probes[p.cause])
 }
 
-func isBFD(p Probe) bool { return p.Protocol == unix.IPPROTO_UDP && p.DstPort == 3784 }
+// untracked reports whether a doNotTrack policy allows the packet.
+func (e *expectation) untracked(p Probe) bool { return e.trial.World.Verdict(p.Packet).Untracked }
+
+func (e *expectation) endpoint(link string) policy.Endpoint { return e.trial.Program.Endpoints[link] }
+
+func (e *expectation) meetsUntrackedPolicy(link string) bool {
+	host := e.endpoint(link)
+	return len(host.UntrackedIngress.Tiers)+len(host.UntrackedEgress.Tiers) > 0
+}
+
+// meetsEarlyPolicy reports whether a doNotTrack or preDNAT policy applies to packets from a link.
+func (e *expectation) meetsEarlyPolicy(link string) bool {
+	host := e.endpoint(link)
+	return len(host.UntrackedIngress.Tiers)+len(host.PreDNAT.Tiers)+len(e.endpoint(model.AllInterfaces).PreDNAT.Tiers) > 0
+}
+
+// skipsPreDNATOnLoopback reports whether the set's own HostEndpoint for lo leaves its packets to the preDNAT policies
+// of "*", which Causeway does not apply there.
+func (e *expectation) skipsPreDNATOnLoopback() bool {
+	return len(e.endpoint("lo").PreDNAT.Tiers) == 0 && len(e.endpoint(model.AllInterfaces).PreDNAT.Tiers) > 0
+}
+
+// exempt reports whether the packet skips the policies of host endpoints only in Causeway.
+func (e *expectation) exempt(p Probe) bool {
+	if !isBFD(p) {
+		return linkMessage(p)
+	}
+	in, out := e.failsafeBGP(p)
+	switch {
+	case p.loopback():
+		return in && out
+	case p.In == "":
+		return out
+	}
+	return in
+}
+
+func (e *expectation) bfdExemptOneWay(p Probe) bool {
+	in, out := e.failsafeBGP(p)
+	return isBFD(p) && in != out
+}
+
+func isBFD(p Probe) bool { return p.Protocol == unix.IPPROTO_UDP && p.DstPort == bfdPort }
+
+// failsafeBGP reports whether BGP is a failsafe port from the packet's source, and towards its destination.
+func (e *expectation) failsafeBGP(p Probe) (in, out bool) {
+	host := e.trial.World.Host
+	return opensBGP(host.FailsafeIn, p.Src), opensBGP(host.FailsafeOut, p.Dst)
+}
+
+func opensBGP(failsafe []model.FailsafePort, peer netip.Addr) bool {
+	return slices.ContainsFunc(failsafe, func(f model.FailsafePort) bool {
+		return f.Protocol == unix.IPPROTO_TCP && f.Port == bgpPort && (!f.Net.IsValid() || f.Net.Contains(peer))
+	})
+}
+
+const (
+	bgpPort             = 179
+	bfdPort             = 3784
+	routerAdvertisement = 134
+)
+
+// ICMPv6 types of the probes.
+var (
+	// podLinkMessages always reach a pod's node: MLD reports, router solicitation and neighbour discovery.
+	podLinkMessages   = []uint8{131, 133, 135, 136, 143}
+	untrackedByKernel = append([]uint8{routerAdvertisement}, podLinkMessages...)
+)
+
+func isICMPv6(p Probe, types ...uint8) bool {
+	return p.Protocol == unix.IPPROTO_ICMPV6 && slices.Contains(types, p.ICMPType)
+}
 
 // linkMessage reports whether the probe is one of the messages in RFC 4890, section 4.4.1, or of their IPv4 counterparts.
 func linkMessage(p Probe) bool {
@@ -84,8 +168,6 @@ func linkMessage(p Probe) bool {
 		return p.Src.Is4()
 	case unix.IPPROTO_ICMP:
 		return p.ICMPType == 3 && p.ICMPCode == 4
-	case unix.IPPROTO_ICMPV6:
-		return p.ICMPType == 3 && p.ICMPCode == 0 || slices.Contains([]uint8{1, 2, 131, 133, 134, 135, 136, 143}, p.ICMPType)
 	}
-	return false
+	return isICMPv6(p, 3) && p.ICMPCode == 0 || isICMPv6(p, 1, 2) || isICMPv6(p, untrackedByKernel...)
 }

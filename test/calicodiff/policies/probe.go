@@ -57,10 +57,13 @@ func Probes(seed uint64) []Probe {
 	used := map[connection]bool{}
 	for len(first) < firstProbes {
 		p, ok := g.probe()
-		if !ok || !claim(used, p.Packet) {
+		if hasPools(seed) {
+			p = g.withTunnels(p)
+		}
+		if !ok || !claim(used, p.Packet, hasPools(seed)) {
 			continue
 		}
-		if answer, ok := g.answer(p); ok {
+		if answer, ok := g.answer(p); ok && p.VNI == 0 { // VXLAN has no replies
 			answer.cause = len(first)
 			later = append(later, answer)
 		}
@@ -75,8 +78,9 @@ type connection struct {
 	src, dst netip.AddrPort
 }
 
-// claim reports whether no earlier probe belongs to the packet's connection.
-func claim(used map[connection]bool, p trace.Packet) bool {
+// claim reports whether no earlier probe belongs to the packet's connection. With nat, all pods and the node
+// count as one end, because they can get the same address and port.
+func claim(used map[connection]bool, p trace.Packet, nat bool) bool {
 	if p.Protocol == unix.IPPROTO_UDPLITE { // newer kernels track it by addresses alone
 		p.SrcPort, p.DstPort = 0, 0
 	}
@@ -84,6 +88,12 @@ func claim(used map[connection]bool, p trace.Packet) bool {
 	tuples := []connection{{p.Protocol, src, dst}, {p.Protocol, dst, src}}
 	if p.FirstDst.IsValid() {
 		tuples = append(tuples, connection{p.Protocol, src, netip.AddrPortFrom(p.FirstDst, p.FirstDstPort)})
+	}
+	if nat && p.Out != "" && !isPodLink(p.Out) {
+		tuples = append(tuples, connection{protocol: p.Protocol, dst: dst})
+	}
+	if nat && p.Out == "" && p.In != "" && !isPodLink(p.In) {
+		tuples = append(tuples, connection{protocol: p.Protocol, dst: src})
 	}
 	if slices.ContainsFunc(tuples, func(c connection) bool { return used[c] }) {
 		return false

@@ -10,6 +10,7 @@ const (
 	streamLabels
 	streamPolicies
 	streamProbes
+	streamPools
 )
 
 func newRandom(seed, stream uint64) random { return random{rand.New(rand.NewPCG(seed, stream))} }

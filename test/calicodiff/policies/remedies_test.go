@@ -145,6 +145,5 @@ func (r remedy) passes(t *testing.T, b *Backend, c *Cluster) bool {
 	p.Src, p.In = inFamily(p.from.addr, r.v6), p.from.link
 	p.Dst, p.Out = inFamily(p.to.addr, r.v6), p.to.link
 	b.Program(t, c)
-	probes := []Probe{p}
-	return b.lab.confirm(t, probes, b.lab.Send(t, probes))[0] == passed
+	return b.lab.Send(t, []Probe{p})[0] == passed
 }

@@ -62,7 +62,7 @@ func (s *Set) Manifests() string {
 	return b.String()
 }
 
-// Fixed reports whether every set has the object. Only its labels differ.
+// Fixed reports whether every set has the object. Only its labels and annotations differ.
 func Fixed(object map[string]any) bool { return object["apiVersion"] == "v1" }
 
 // marshal returns one line of JSON, with a selector's && unescaped.

@@ -88,8 +88,9 @@ func Shrink(s *Set, fails func(*Set) bool) *Set {
 	for _, wholeObjects := range []bool{true, false} {
 		for i := 0; i < len(s.removals()); i++ {
 			r := s.removals()[i]
-			// Felix needs its failsafe ports to reach the API server.
-			if wholeObjects && len(r.path) > 0 || s.Objects[r.object]["kind"] == "FelixConfiguration" {
+			// Felix needs its failsafe ports to reach the API server, and exits if the pools' tunnels change.
+			kind := s.Objects[r.object]["kind"]
+			if wholeObjects && len(r.path) > 0 || kind == "FelixConfiguration" || kind == "IPPool" {
 				continue
 			}
 			if smaller := s.without(r); fails(smaller) {

@@ -41,6 +41,7 @@ type calico struct {
 
 func newCalico(t *testing.T, release string, config *rest.Config) *calico {
 	c := &calico{t: t, release: release, lab: policies.NewLab(t), objects: map[string]*unstructured.Unstructured{}}
+	c.lab.KeepLoopback = true
 	c.client = dynamic.NewForConfigOrDie(config)
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	text := fmt.Sprintf(`{kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
@@ -136,6 +137,9 @@ func (c *calico) apply(s *policies.Set) error {
 	}
 	for key, o := range c.objects {
 		if !unchanged[key] && !policies.Fixed(o.Object) {
+			if restartsFelix(o) {
+				c.felix.stop()
+			}
 			c.remove(o)
 		}
 	}
@@ -148,10 +152,15 @@ func (c *calico) apply(s *policies.Set) error {
 		}
 		c.objects[keyOf(o)] = o.DeepCopy()
 	}
-	if slices.ContainsFunc(own, func(o *unstructured.Unstructured) bool { return o.GetKind() == "FelixConfiguration" }) {
+	if slices.ContainsFunc(own, restartsFelix) {
 		c.felix.stop()
 	}
 	return c.writeCalico(own)
+}
+
+// restartsFelix reports whether Felix can exit when the object changes. A pool can change the encapsulation.
+func restartsFelix(o *unstructured.Unstructured) bool {
+	return o.GetKind() == "FelixConfiguration" || o.GetKind() == "IPPool"
 }
 
 func (c *calico) writeCalico(objects []*unstructured.Unstructured) error {
@@ -172,7 +181,10 @@ func (c *calico) writeCalico(objects []*unstructured.Unstructured) error {
 func (c *calico) writeKubernetes(o *unstructured.Unstructured) error {
 	ctx, resource := c.t.Context(), c.resource(o)
 	if c.objects[keyOf(o)] != nil {
-		patch, err := json.Marshal([]any{map[string]any{"op": "add", "path": "/metadata/labels", "value": o.GetLabels()}})
+		patch, err := json.Marshal([]map[string]any{
+			{"op": "add", "path": "/metadata/labels", "value": o.GetLabels()},
+			{"op": "add", "path": "/metadata/annotations", "value": o.GetAnnotations()},
+		})
 		c.must(err)
 		_, err = resource.Patch(ctx, o.GetName(), types.JSONPatchType, patch, metav1.PatchOptions{})
 		return err

@@ -2,9 +2,12 @@
 package live
 
 import (
+	"errors"
 	"flag"
+	"io/fs"
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -52,10 +55,20 @@ func TestPolicies(t *testing.T) {
 	t.Log(&totals)
 }
 
+// recordSets reuses the verdicts that the file has for the same objects and probes.
 func recordSets(t *testing.T, c *calico, first uint64) {
+	old, err := policies.ReadSets(*record)
+	if !errors.Is(err, fs.ErrNotExist) {
+		c.must(err)
+	}
 	var recorded []*policies.Set
 	for seed := first; seed < first+*sets; seed++ {
 		s := policies.Generate(seed)
+		i := slices.IndexFunc(old, func(o *policies.Set) bool { return o.Seed == seed && isCurrent(o, s) })
+		if i >= 0 {
+			recorded = append(recorded, old[i])
+			continue
+		}
 		if err := c.record(s); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 			continue
@@ -68,13 +81,18 @@ func recordSets(t *testing.T, c *calico, first uint64) {
 	c.must(policies.WriteSets(*record, recorded))
 }
 
+func isCurrent(recorded, generated *policies.Set) bool {
+	_, err := recorded.Probes()
+	return err == nil && reflect.DeepEqual(recorded.Objects, generated.Objects)
+}
+
 func shrink(c *calico, backends []*policies.Backend, s *policies.Set, first policies.Mismatch) *policies.Set {
 	return policies.Shrink(s, func(smaller *policies.Set) bool {
 		if _, err := policies.Read(smaller); err != nil || c.record(smaller) != nil {
 			return false
 		}
 		return slices.ContainsFunc(new(policies.Totals).Compare(c.t, smaller, backends), func(m policies.Mismatch) bool {
-			return m.Index == first.Index && m.Calico == first.Calico
+			return m.Index == first.Index && m.Want == first.Want
 		})
 	})
 }
