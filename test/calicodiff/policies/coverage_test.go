@@ -94,9 +94,9 @@ func fieldName(s *Set, r removal) string {
 	return inRule.ReplaceAllString(inEntity.ReplaceAllString(name, "Ends of rules ."), "Rules of policies .")
 }
 
-// TestEveryFieldDecides shows that the recording proves each field. A field decides if a valid set without it changes a
+// TestEveryFieldDecides_Slow shows that the recording proves each field. A field decides if a valid set without it changes a
 // verdict on which Causeway and Calico agree.
-func TestEveryFieldDecides(t *testing.T) {
+func TestEveryFieldDecides_Slow(t *testing.T) {
 	missing := wantedFields(t)
 	t.Logf("%d fields", len(missing))
 	for _, s := range recorded(t) {

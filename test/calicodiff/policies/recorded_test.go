@@ -79,8 +79,8 @@ func reversed(v Verdicts) Verdicts {
 	}, string(v)))
 }
 
-// TestTranslationsAreNeeded requires for each translation a set in which Causeway differs from Calico without it.
-func TestTranslationsAreNeeded(t *testing.T) {
+// TestTranslationsAreNeeded_Slow requires for each translation a set in which Causeway differs from Calico without it.
+func TestTranslationsAreNeeded_Slow(t *testing.T) {
 	for i, omitted := range translations {
 		t.Run(omitted.name, func(t *testing.T) {
 			var backends []*Backend

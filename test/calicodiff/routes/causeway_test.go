@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -75,16 +73,11 @@ func (c *causeway) start(ctx context.Context, layout *set) (err error) {
 // errDiffers means that the neighbours' routes differ in a way that is not listed.
 var errDiffers = errors.New("the routes differ")
 
-// compare applies a set, and waits until the neighbours have Calico's routes and receive no more UPDATEs.
-func (c *causeway) compare(ctx context.Context, s *set, calico view) (result comparison, err error) {
-	err = c.await(ctx, s, func(got view) error {
-		result = compareViews(s, calico, got)
-		if len(result.unlisted) > 0 {
-			return fmt.Errorf("%w:\n%s", errDiffers, strings.Join(slices.Sorted(maps.Values(result.unlisted)), "\n"))
-		}
-		return nil
-	})
-	return result, err
+// compare applies a set with Calico's meaning, and waits until the neighbours have exactly the expected routes.
+func (c *causeway) compare(ctx context.Context, f *facts) error {
+	s, _ := translate(f)
+	x := expect(f, "")
+	return c.await(ctx, s, func(got view) error { return x.check(f, got) })
 }
 
 // await applies a set, and waits until check accepts the neighbours' routes and these receive no more UPDATEs.

@@ -3,58 +3,93 @@ package routes
 import (
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 )
 
-// comparison is the result for one set.
-type comparison struct {
-	equal    int               // routes that are equal, apart from listed attributes
-	excused  int               // routes that a listed difference takes out of the comparison
-	listed   map[string]int    // routes by the name of a listed difference
-	unlisted map[string]string // the other differences, by the key of a view
+// expectation has exactly the routes that the neighbours must receive from Causeway.
+type expectation struct {
+	want view
+	// added are the keys of want that Calico does not have. Their attributes are not compared.
+	added map[string]bool
+	// adjusted counts Calico's routes by the name of an adjustment that has changed or removed them.
+	adjusted map[string]int
+	equal    int // the routes that no adjustment has changed
 }
 
-// entry is one prefix at one neighbour.
-type entry struct {
-	*set
-	to               string
-	prefix           netip.Prefix
-	calico, causeway *attributes // nil if the neighbour has no route
-}
-
-func (e *entry) equal() bool { return toJSON(e.calico) == toJSON(e.causeway) }
-
-func compareViews(s *set, calico, causeway view) comparison {
-	out := comparison{listed: map[string]int{}, unlisted: map[string]string{}}
-	all := view{}
-	maps.Copy(all, calico)
-	maps.Copy(all, causeway)
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		e := &entry{set: s, calico: calico.get(key), causeway: causeway.get(key)}
+// expect applies the adjustments to Calico's routes, except the one with the name omit.
+func expect(f *facts, omit string) expectation {
+	out := expectation{want: view{}, added: map[string]bool{}, adjusted: map[string]int{}}
+	for key, calico := range f.calico {
+		e := &entry{facts: f, want: f.calico.get(key)}
 		e.to, e.prefix = splitKey(key)
-		excused := false
-		for _, d := range differences {
-			if e.equal() || excused {
-				break
+		e.source = f.best[e.prefix]
+		for _, a := range adjustments {
+			if e.want == nil || a.name == omit {
+				continue
 			}
-			before := toJSON([]any{e.calico, e.causeway})
-			excused = d.explain(e)
-			if excused || before != toJSON([]any{e.calico, e.causeway}) {
-				out.listed[d.name]++
+			before := *e.want
+			a.apply(e)
+			if e.want == nil || !e.want.equal(before) {
+				out.adjusted[a.name]++
 			}
 		}
-		switch {
-		case excused:
-			out.excused++
-		case e.equal():
+		if e.want == nil {
+			continue
+		}
+		out.want[key] = *e.want
+		if e.want.equal(calico) {
 			out.equal++
-		default:
-			out.unlisted[key] = fmt.Sprintf("%s\n    Calico:   %s\n    Causeway: %s\n    learned:  %s", key, toJSON(e.calico), toJSON(e.causeway), toJSON(e.learned()))
+		}
+	}
+	for _, to := range f.peerNames() {
+		for prefix, l := range f.best {
+			if key := to + " " + prefix.String(); f.calico.get(key) == nil && f.addedInMesh(to, l) {
+				out.want[key] = attributes{}
+				out.added[key] = true
+			}
 		}
 	}
 	return out
+}
+
+// differing returns the sorted keys of the routes that are missing, surplus or wrong.
+func (x expectation) differing(got view) (out []string) {
+	all := maps.Clone(x.want)
+	maps.Copy(all, got)
+	for key := range all {
+		want, wanted := x.want[key]
+		have, present := got[key]
+		if wanted != present || !x.added[key] && !want.equal(withoutNodeMarks(key, have)) {
+			out = append(out, key)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// check returns errDiffers with the routes that differ, or nil.
+func (x expectation) check(f *facts, got view) error {
+	var text strings.Builder
+	for _, key := range x.differing(got) {
+		_, prefix := splitKey(key)
+		fmt.Fprintf(&text, "\n%s\n    Calico:   %s\n    wanted:   %s\n    Causeway: %s\n    learned:  %s",
+			key, toJSON(f.calico.get(key)), toJSON(x.want.get(key)), toJSON(got.get(key)), toJSON(f.best[prefix].route))
+	}
+	if text.Len() == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w:%s", errDiffers, text.String())
+}
+
+// withoutNodeMarks removes the communities that Causeway's nodes use among themselves.
+func withoutNodeMarks(key string, a attributes) attributes {
+	if to, _ := splitKey(key); neighbours[to].node {
+		a.Communities = slices.DeleteFunc(slices.Clone(a.Communities), func(c string) bool {
+			return c == "4294967295:1:0" || strings.HasPrefix(c, "4294967295:2:")
+		})
+	}
+	return a
 }
 
 // get returns a copy of a route, or nil.
@@ -63,97 +98,18 @@ func (v view) get(key string) *attributes {
 	if !ok {
 		return nil
 	}
-	a.Communities = slices.Clone(a.Communities)
 	return &a
+}
+
+func (a attributes) equal(b attributes) bool {
+	return a.NextHop == b.NextHop && a.LocalPref == b.LocalPref && slices.Equal(a.Path, b.Path) && slices.Equal(a.Communities, b.Communities)
 }
 
 // accepted reports whether an export rule has accepted the route.
 func (a *attributes) accepted() bool { return a != nil && slices.Contains(a.Communities, acceptedMark) }
 
-func (e *entry) both() bool         { return e.calico != nil && e.causeway != nil }
-func (e *entry) onlyCalico() bool   { return e.causeway == nil }
-func (e *entry) onlyCauseway() bool { return e.calico == nil }
-
-// learned returns the neighbours' routes to the prefix.
-func (e *entry) learned() []route {
-	return slices.DeleteFunc(slices.Clone(e.Routes), func(r route) bool {
-		_, present := e.Peers[r.From]
-		return r.Prefix != e.prefix || !present
-	})
-}
-
-func (e *entry) learnedFrom(match func(route) bool) bool {
-	return slices.ContainsFunc(e.learned(), match)
-}
-
-// podRoute reports whether the prefix is a block of the node or a borrowed address.
-func (e *entry) podRoute() bool {
-	for p, block := range e.blocks() {
-		if p.Borrowed && e.prefix == hostRoute(p.Addr) || !p.Borrowed && e.prefix == block {
-			return true
-		}
-	}
-	return false
-}
-
-// insideBlock reports whether the prefix is a part of one of the node's blocks.
-func (e *entry) insideBlock() bool {
-	for p, block := range e.blocks() {
-		if !p.Borrowed && within(e.prefix, block) && e.prefix != block {
-			return true
-		}
-	}
-	return false
-}
-
-func (e *entry) serviceAddress() bool {
-	return e.prefix.IsSingleIP() && slices.ContainsFunc(e.Services, func(x service) bool {
-		return slices.Contains([]netip.Addr{x.ClusterIP, x.ExternalIP, x.LoadBalancer}, e.prefix.Addr())
-	})
-}
-
-func (s *set) serviceRanges() []serviceRange {
-	return slices.Concat(s.Config.ClusterIPs, s.Config.ExternalIPs, s.Config.LoadBalancerIPs)
-}
-
-// mayOriginate reports whether the prefix is of a kind that the node originates.
-func (e *entry) mayOriginate() bool {
-	return e.podRoute() || e.serviceAddress() || slices.Contains(e.serviceRanges(), serviceRange{e.prefix})
-}
-
-func (e *entry) inRanges(ranges []serviceRange) bool {
-	return slices.ContainsFunc(ranges, func(r serviceRange) bool { return within(e.prefix, r.CIDR) })
-}
-
-// coversNodes reports whether the prefix contains the nodes' subnet, or is a part of it.
-func (e *entry) coversNodes() bool {
-	return e.prefix.Overlaps(onLink(e.prefix.Addr().Is6(), 1, nodeHost))
-}
-
-// prefixCommunities returns the communities that prefixAdvertisements give the prefix.
-func (e *entry) prefixCommunities() (out []string) {
-	c := e.Config
-	if len(e.NodeConfig.PrefixAdvertisements) > 0 {
-		c = e.NodeConfig
-	}
-	for _, a := range c.PrefixAdvertisements {
-		for _, community := range a.Communities {
-			if i := slices.IndexFunc(c.Communities, func(n namedCommunity) bool { return n.Name == community }); i >= 0 {
-				community = c.Communities[i].Value
-			}
-			if within(e.prefix, a.CIDR) {
-				out = append(out, strings.Replace(community, "0200:02", "200:2", 1))
-			}
-		}
-	}
-	return out
-}
-
-// hasRule reports whether a neighbour's filters have a matching rule for the direction "import" or "export".
-func (e *entry) hasRule(name, direction string, match func(rule) bool) bool {
-	list := direction + "V4"
-	if e.prefix.Addr().Is6() {
-		list = direction + "V6"
-	}
-	return slices.ContainsFunc(e.options(name).Filters, func(f string) bool { return slices.ContainsFunc(e.Filters[f][list], match) })
+func (a *attributes) add(communities ...string) {
+	a.Communities = slices.Concat(a.Communities, communities)
+	slices.Sort(a.Communities)
+	a.Communities = slices.Compact(a.Communities)
 }

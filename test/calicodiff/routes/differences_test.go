@@ -3,165 +3,172 @@ package routes
 import (
 	"net/netip"
 	"slices"
-	"strings"
 )
 
-// difference is a deliberate difference from Calico. Any other difference fails the test.
-type difference struct {
-	name string
-	// finding is a part of the finding that `takeover check` must report for a set with this difference.
-	finding string
-	// explain returns true if the difference accounts for the entry. It may instead make one attribute equal.
-	explain func(e *entry) bool
+// facts is a set with Calico's recorded routes, and with the origin of each prefix.
+type facts struct {
+	*set
+	calico     view
+	originated []netip.Prefix
+	addresses  map[netip.Prefix]bool    // of set.serviceAddresses
+	best       map[netip.Prefix]learned // without the originated prefixes
 }
 
-// differences has the rows of docs/reference/bgp-differences.md, "Differences from Calico".
-var differences = []difference{
-	{"missing-filter", "names the BGPFilter", func(e *entry) bool {
-		lacks := func(name string) bool {
-			return slices.ContainsFunc(e.options(name).Filters, func(f string) bool { return e.Filters[f] == nil })
+func newFacts(s *set, calico view) *facts {
+	f := &facts{set: s, calico: calico, originated: s.originated(), addresses: s.serviceAddresses(), best: s.best()}
+	for _, p := range f.originated {
+		delete(f.best, p)
+	}
+	return f
+}
+
+// entry is one route that a neighbour must have.
+type entry struct {
+	*facts
+	to     string
+	prefix netip.Prefix
+	source learned     // the zero value unless the node has learned the route
+	want   *attributes // at first Calico's; nil if the neighbour must not have the route
+}
+
+// adjustment is a deliberate difference that no other input avoids for all neighbours. apply changes Calico's route
+// to the one that the documentation promises.
+type adjustment struct {
+	name    string
+	finding string // a part of the finding that `takeover check` must report if a route changes
+	apply   func(e *entry)
+}
+
+// withheld makes an adjustment that forbids some of Calico's routes.
+func withheld(match func(e *entry) bool) func(*entry) {
+	return func(e *entry) {
+		if match(e) {
+			e.want = nil
 		}
-		if e.learnedFrom(func(r route) bool { return lacks(r.From) }) {
-			return e.onlyCalico() || len(e.learned()) > 1
-		}
-		return e.onlyCalico() && lacks(e.to)
-	}},
-	{"host-routes", "routes of the host", func(e *entry) bool {
+	}
+}
+
+var adjustments = []adjustment{
+	{"host-routes", "routes of the host", withheld(func(e *entry) bool {
 		v6 := e.prefix.Addr().Is6()
-		connected := e.prefix == onLink(v6, 1, 0) || e.prefix == onLink(v6, 2, 0)
-		isPod := slices.Contains(e.Pods, pod{Addr: e.prefix.Addr()}) && e.prefix.IsSingleIP()
-		return e.onlyCalico() && e.calico.accepted() && (connected || isPod)
-	}},
-	{"unexported-blocks", "despite disableBGPExport", func(e *entry) bool {
-		if !e.podRoute() || !e.poolOf(e.prefix).DisableBGPExport {
-			return false
+		connected := e.prefix == onLink(v6, 1, 0).Masked() || e.prefix == onLink(v6, 2, 0).Masked()
+		return connected || slices.Contains(e.Pods, pod{Addr: e.prefix.Addr()}) && e.prefix.IsSingleIP()
+	})},
+	{"unexported-blocks", "despite disableBGPExport", withheld(func(e *entry) bool { return e.unexported(e.prefix) })},
+	{"service-addresses", "each address of a Service", withheld(func(e *entry) bool { return e.onlyCalicoOriginates(e.prefix) })},
+	{"no-transit", "from one eBGP peer to another", withheld(func(e *entry) bool {
+		return e.isLearned() && !e.want.accepted() && e.isTransit(e.to, e.source)
+	})},
+	{"own-session", "has its own session", withheld(func(e *entry) bool {
+		return e.fromNode() && !e.source.ViaToR && e.Peers[e.to].AllNodes && e.external(e.to)
+	})},
+	{"from-nodes", "routes of the host", withheld(func(e *entry) bool {
+		return e.inMesh(e.source.From) && e.refusedFromNode(e.source)
+	})},
+	{"graceful-shutdown", "GRACEFUL_SHUTDOWN", func(e *entry) {
+		if e.leaving(e.source) && e.want.LocalPref == 100 {
+			e.want.LocalPref = 1
 		}
-		// Without its own route, Causeway applies the filters to a learned route with the same prefix.
-		return e.onlyCalico() && e.calico.accepted() || len(e.learned()) > 0 && e.causeway.accepted()
 	}},
-	{"service-addresses", "each address of a Service", func(e *entry) bool {
-		if !e.serviceAddress() || e.calico == nil {
-			return len(e.learned()) > 0 && e.serviceAddress() && e.calicoOriginatesMore()
+	{"kept-communities", "keep the communities of prefixAdvertisements", func(e *entry) {
+		if !e.isLearned() && e.want.accepted() {
+			e.want.add(e.prefixCommunities(e.prefix)...)
 		}
-		return e.calicoOriginatesMore() && (e.onlyCalico() || len(e.learned()) > 0)
 	}},
-	{"matched-communities", "match the communities of prefixAdvertisements", func(e *entry) bool {
-		return e.mayOriginate() && e.hasRule(e.to, "export", func(r rule) bool {
-			return len(r.Communities.Values) > 0 && slices.Contains(e.prefixCommunities(), r.Communities.Values[0])
-		})
-	}},
-	{"unknown-priority", "priority of routes from iBGP peers", func(e *entry) bool {
-		byPriority := func(r rule) bool { return r.Priority != 0 }
-		return e.learnedFrom(func(r route) bool {
-			return !e.external(r.From) && (e.hasRule(r.From, "import", byPriority) || e.hasRule(e.to, "export", byPriority))
-		})
-	}},
-	{"no-transit", "from one eBGP peer to another", func(e *entry) bool {
-		return e.onlyCalico() && !e.calico.accepted() && e.external(e.to) && e.learnedFrom(func(r route) bool {
-			// The path of a node's route is the node's AS, and more if the node has learned the route.
-			return e.external(r.From) || neighbours[r.From].node && !neighbours[e.to].node && len(e.calico.Path) > 1
-		})
-	}},
-	{"own-session", "has its own session", func(e *entry) bool {
-		return e.onlyCalico() && e.Peers[e.to].AllNodes && e.external(e.to) &&
-			e.learnedFrom(func(r route) bool { return neighbours[r.From].node && !r.ViaToR })
-	}},
-	{"from-nodes", "routes of the host", func(e *entry) bool {
-		inCluster := e.poolOf(e.prefix).CIDR.IsValid() || e.inRanges(e.serviceRanges())
-		return e.onlyCalico() && e.calico.accepted() && !inCluster && e.learnedFrom(func(r route) bool { return neighbours[r.From].node })
-	}},
-	{"local-as", "localASNumber", func(e *entry) bool {
-		return (e.onlyCalico() || len(e.learned()) > 1) &&
-			e.learnedFrom(func(r route) bool { return e.options(r.From).LocalAS != 0 && slices.Contains(r.Path, nodeAS) })
-	}},
-	{"selector-options", "Calico ignores numAllowedLocalASNumbers", func(e *entry) bool {
-		return e.onlyCauseway() && e.learnedFrom(func(r route) bool {
-			p := e.Peers[r.From]
-			return neighbours[r.From].node && (p.Reverse || !p.ByAddress) && e.options(r.From).AllowOwnAS > 0 && slices.Contains(r.Path, nodeAS)
-		})
-	}},
-	{"routes-to-nodes", "cover the nodes' addresses", func(e *entry) bool {
-		return e.onlyCauseway() && !e.causeway.accepted() && neighbours[e.to].node && e.coversNodes()
-	}},
-	{"inside-blocks", "inside a node's own block", func(e *entry) bool {
-		return e.onlyCauseway() && !e.causeway.accepted() && e.insideBlock() && len(e.learned()) > 0 && !e.poolOf(e.prefix).DisableBGPExport
-	}},
-	{"service-ranges", "range that it does not advertise itself", func(e *entry) bool {
-		advertised := slices.Concat(e.Config.ClusterIPs, e.Config.ExternalIPs)
-		if e.Config.Aggregation != "Disabled" {
-			advertised = append(advertised, e.Config.LoadBalancerIPs...)
+	{"local-pref", "LOCAL_PREF 100", func(e *entry) {
+		if !e.isLearned() && !e.external(e.to) && !e.setsOwnPriority(e.to, e.prefix) {
+			e.want.LocalPref = 100
 		}
-		advertised = slices.DeleteFunc(advertised, func(r serviceRange) bool { return e.Excluded || r.CIDR.IsSingleIP() })
-		return e.onlyCauseway() && !e.causeway.accepted() && len(e.learned()) > 0 &&
-			e.inRanges(e.serviceRanges()) && !e.inRanges(advertised) && !e.poolOf(e.prefix).CIDR.IsValid()
 	}},
-	{"graceful-shutdown", "GRACEFUL_SHUTDOWN", func(e *entry) bool {
-		leaving := e.learnedFrom(func(r route) bool {
-			return e.external(r.From) && (slices.Contains(r.Communities, gracefulShutdown) ||
-				e.hasRule(r.From, "import", func(x rule) bool { return strings.Contains(toJSON(x.Operations), gracefulShutdown) }))
-		})
-		if leaving && e.both() && e.causeway.LocalPref == 1 {
-			e.causeway.LocalPref = e.calico.LocalPref
-		}
-		return leaving && len(e.learned()) > 1 && !e.equal()
-	}},
-	{"kept-communities", "keep the communities of prefixAdvertisements", func(e *entry) bool {
-		if e.mayOriginate() && e.calico.accepted() && e.causeway.accepted() {
-			e.causeway.Communities = slices.DeleteFunc(e.causeway.Communities, func(c string) bool {
-				return slices.Contains(e.prefixCommunities(), c) && !slices.Contains(e.calico.Communities, c)
-			})
-		}
-		return false
-	}},
-	{"local-pref", "LOCAL_PREF 100", func(e *entry) bool {
-		if e.both() && e.mayOriginate() && e.causeway.LocalPref == 100 && int(e.calico.LocalPref) == maxPriority-e.priority(e.prefix.Addr().Is6()) {
-			e.causeway.LocalPref = e.calico.LocalPref
-		}
-		return false
-	}},
-	{"next-hop", "original next hop", func(e *entry) bool {
+	{"next-hop", "original next hop", func(e *entry) {
 		to := neighbours[e.to]
-		if e.calico == nil || !e.external(e.to) || to.node || to.link != 1 || e.options(e.to).NextHopMode == "Self" {
-			return false
+		onSubnet := e.external(e.to) && !to.node && to.link == 1 && e.options(e.to).NextHopMode != "Self"
+		if !onSubnet || !e.isLearned() || e.external(e.source.From) || neighbours[e.source.From].link != 1 {
+			return
 		}
-		keeps := func(hop netip.Addr) bool {
-			return e.learnedFrom(func(r route) bool { return !e.external(r.From) && neighbours[r.From].link == 1 && r.nextHop() == hop })
+		e.want.NextHop = e.source.nextHop()
+		if e.source.ViaToR { // the router drops a route through itself
+			e.want = nil
 		}
-		if e.onlyCalico() { // the router drops a route through itself
-			return keeps(to.addr(e.prefix.Addr().Is6()))
-		}
-		if keeps(e.causeway.NextHop) {
-			e.causeway.NextHop = e.calico.NextHop
-		}
-		return false
 	}},
-	{"mesh-next-hop", "mesh between AS numbers", func(e *entry) bool {
-		if e.both() && e.inMesh(e.to) && e.external(e.to) && e.learnedFrom(func(r route) bool { return r.nextHop() == e.calico.NextHop }) {
-			e.causeway.NextHop = e.calico.NextHop
+	{"mesh-next-hop", "mesh between AS numbers", func(e *entry) {
+		if e.inMesh(e.to) && e.external(e.to) {
+			e.want.NextHop = onLink(e.prefix.Addr().Is6(), 1, nodeHost).Addr()
 		}
-		return false
-	}},
-	{"marks", "", func(e *entry) bool {
-		if e.both() && neighbours[e.to].node {
-			e.causeway.Communities = slices.DeleteFunc(e.causeway.Communities, func(c string) bool {
-				return c == "4294967295:1:0" || strings.HasPrefix(c, "4294967295:2:")
-			})
-		}
-		return false
 	}},
 }
 
-// calicoOriginatesMore reports whether Calico can advertise a Service address for the sake of another one. It does so
-// for a cluster IP outside the ranges, and for all addresses of a Service with the traffic policy Cluster.
-func (e *entry) calicoOriginatesMore() bool {
-	return !e.Excluded && slices.ContainsFunc(e.Services, func(x service) bool {
-		a := e.prefix.Addr()
-		switch {
-		case a == x.ClusterIP && !e.inRanges(e.Config.ClusterIPs):
-			return true
-		case x.Local || slices.Contains(e.serviceRanges(), serviceRange{e.prefix}):
-			return false
-		}
-		return a == x.ClusterIP || a == x.ExternalIP || a == x.LoadBalancer && e.Config.Aggregation != "Disabled"
+func (e *entry) isLearned() bool { return e.source.From != "" }
+func (e *entry) fromNode() bool  { return neighbours[e.source.From].node }
+
+// isTransit reports whether the route would pass from an eBGP peer to an eBGP peer, also through another node.
+func (f *facts) isTransit(to string, l learned) bool {
+	return f.external(to) && (f.external(l.From) || neighbours[l.From].node && !neighbours[to].node && len(l.Path) > 0)
+}
+
+// leaving reports whether Causeway lowers the route's LOCAL_PREF (RFC 8326).
+func (f *facts) leaving(l learned) bool {
+	return l.From != "" && f.external(l.From) && slices.Contains(l.Communities, gracefulShutdown)
+}
+
+func (f *facts) unexported(p netip.Prefix) bool {
+	return slices.Contains(f.podRoutes(), p) && f.poolOf(p).DisableBGPExport
+}
+
+// acceptedByRule reports whether a neighbour has an export rule with Accept for the prefix's family.
+func (f *facts) acceptedByRule(p netip.Prefix) bool {
+	return slices.ContainsFunc(f.peerNames(), func(name string) bool {
+		return slices.ContainsFunc(f.rules(name, ruleList("export", p)), func(x rule) bool { return x.Action == "Accept" })
 	})
+}
+
+func (f *facts) onlyCalicoOriginates(p netip.Prefix) bool {
+	causeway, calico := f.addresses[p]
+	return calico && !causeway
+}
+
+func overlapsNodes(p netip.Prefix) bool { return p.Overlaps(onLink(p.Addr().Is6(), 1, nodeHost)) }
+
+// refusedFromNode reports whether only Calico imports the route. Of the routes outside the cluster's ranges, Causeway's
+// nodes accept from each other only those that lead to nodes through a router.
+func (f *facts) refusedFromNode(l learned) bool {
+	_, hasToR := f.Peers["tor1"]
+	throughRouter := overlapsNodes(l.Prefix) && l.ViaToR && hasToR
+	return neighbours[l.From].node && !l.accepted && !f.inCluster(l.Prefix) && !throughRouter
+}
+
+// The following three match the learned routes that only Causeway advertises if no export rule decides.
+
+func (f *facts) coversNodes(to string, l learned) bool {
+	return neighbours[to].node && overlapsNodes(l.Prefix)
+}
+
+func (f *facts) insideBlock(_ string, l learned) bool {
+	inside := func(block netip.Prefix) bool { return within(l.Prefix, block) }
+	return slices.ContainsFunc(f.podRoutes(), inside) && !f.poolOf(l.Prefix).DisableBGPExport
+}
+
+func (f *facts) inOtherRange(_ string, l learned) bool {
+	advertised := f.advertisedRanges()
+	if f.Reflector {
+		advertised = append(advertised, f.Config.LoadBalancerIPs...)
+	}
+	return inRanges(l.Prefix, f.serviceRanges()) && !inRanges(l.Prefix, advertised) && !f.poolOf(l.Prefix).CIDR.IsValid()
+}
+
+// addedInMesh reports whether a neighbour in the mesh, which has no filter, gets a route that Calico does not advertise.
+func (f *facts) addedInMesh(to string, l learned) bool {
+	if !f.inMesh(to) || !f.coversNodes(to, l) && !f.insideBlock(to, l) && !f.inOtherRange(to, l) {
+		return false
+	}
+	has := func(community string) bool { return slices.Contains(l.Communities, community) }
+	switch {
+	case f.refusedFromNode(l):
+		return false
+	case l.From == to || has(noAdvertise) || has(llgrStale) || slices.Contains(l.Path, neighbours[to].as):
+		return false
+	case f.external(to):
+		return !f.isTransit(to, l) && !has(noExport) && !has(noExportSubconfed)
+	}
+	return f.external(l.From)
 }

@@ -20,12 +20,18 @@ var (
 	rulePrefixes = strings.Fields(`
 		0.0.0.0/0 10.0.0.0/8 10.244.0.0/16 10.244.0.0/16 10.244.1.0/26 10.244.3.0/26 10.245.0.0/20 172.16.0.0/12 10.96.0.0/16
 		192.0.2.0/24 198.51.100.0/24 203.0.113.0/24`)
-	plainCommunities = []string{"100:1", "100:2", "100:10", "0:7", "4200000000:1:2"}
-	// NO_EXPORT, NO_ADVERTISE, NO_EXPORT_SUBCONFED, GRACEFUL_SHUTDOWN, LLGR_STALE and BLACKHOLE.
-	wellKnownCommunities = []string{"65535:65281", "65535:65282", "65535:65283", gracefulShutdown, "65535:6", "65535:666"}
+	plainCommunities     = []string{"100:1", "100:2", "100:10", "0:7", "4200000000:1:2"}
+	wellKnownCommunities = []string{noExport, noAdvertise, noExportSubconfed, gracefulShutdown, llgrStale, blackhole}
 )
 
-const gracefulShutdown = "65535:0"
+const (
+	noExport          = "65535:65281"
+	noAdvertise       = "65535:65282"
+	noExportSubconfed = "65535:65283"
+	gracefulShutdown  = "65535:0"
+	llgrStale         = "65535:6"
+	blackhole         = "65535:666"
+)
 
 type generator struct{ *rand.Rand }
 

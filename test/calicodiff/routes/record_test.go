@@ -134,14 +134,15 @@ func (c *calico) decide(t *testing.T, fields []string, records []*record) {
 				continue
 			}
 			// A node that ignores the field advertises the variant's routes. It must fail the comparison.
-			unlisted := compareViews(r.Set, r.Calico, c.mustRun(t, r.Seed, variant)).unlisted
+			want := expect(newFacts(r.Set, r.Calico), "")
+			changed := want.differing(expect(newFacts(variant, c.mustRun(t, r.Seed, variant)), "").want)
 			if t.Failed() {
 				return
 			}
-			if len(unlisted) > 0 {
-				t.Logf("%s decides %d routes of seed %d", field, len(unlisted), r.Seed)
+			if len(changed) > 0 {
+				t.Logf("%s decides %d routes of seed %d", field, len(changed), r.Seed)
 				mu.Lock()
-				r.Decided[field] = slices.Sorted(maps.Keys(unlisted))
+				r.Decided[field] = changed
 				mu.Unlock()
 				return
 			}

@@ -74,6 +74,24 @@ var remedies = []remedy{
 		`{"mesh": false, "peers": {"node3": {"nextHopMode": "Keep"}}}`},
 }
 
+// remedied has, for each remedy, the sorted keys of the routes that differ from Calico's without it.
+var remedied = map[string][]string{
+	"routes-to-nodes":     {"node2 0.0.0.0/0"},
+	"inside-blocks":       {"tor1 10.244.1.9/32", "tor2 10.244.1.9/32"},
+	"service-ranges":      {"tor1 203.0.113.7/32", "tor2 203.0.113.7/32"},
+	"selector-options":    {"tor2 10.244.3.0/26"},
+	"no-transit":          {"tor2 10.244.3.0/26"},
+	"from-nodes":          {"tor2 192.0.2.0/24"},
+	"unexported-blocks":   {"tor1 10.244.1.0/26"},
+	"service-addresses":   {"ibgp1 10.96.5.10/32", "node2 10.96.5.10/32", "tor1 10.96.5.10/32", "tor2 10.96.5.10/32"},
+	"local-as":            {"tor2 10.244.3.0/26"},
+	"missing-filter":      {"tor1 10.244.1.0/26"},
+	"matched-communities": {"tor1 10.244.1.0/26"},
+	"local-pref":          {"ibgp1 10.244.1.0/26", "node2 10.244.1.0/26"},
+	"next-hop":            {"tor1 10.244.3.0/26"},
+	"mesh-next-hop":       {"node3 10.244.3.0/26"},
+}
+
 func overlay(t *testing.T, texts ...string) *set {
 	t.Helper()
 	s := &set{}
@@ -85,8 +103,9 @@ func overlay(t *testing.T, texts ...string) *set {
 	return s
 }
 
-// TestRemedies applies each documented remedy. The set must show its difference without the remedy, and not with it.
-func TestRemedies(t *testing.T) {
+// TestRemedies_Slow applies each documented remedy. The set must show its difference without the remedy, and not with it.
+func TestRemedies_Slow(t *testing.T) {
+	t.Parallel()
 	if *remediesFlag {
 		recordRemedies(t)
 	}
@@ -103,20 +122,21 @@ func TestRemedies(t *testing.T) {
 	}()
 	for _, r := range remedies {
 		before := overlay(t, remedyBase, r.set)
-		for _, step := range []struct {
-			set     *set
-			differs bool
-		}{{before, true}, {overlay(t, remedyBase, r.set, r.change), false}} {
-			err := agent.await(t.Context(), step.set, func(got view) error {
-				result := compareViews(before, withMarksOf(got, calico[r.difference]), got)
-				if differs := result.listed[r.difference] > 0; differs != step.differs || len(result.unlisted) > 0 {
-					return fmt.Errorf("listed differences %v, other differences %v", result.listed, result.unlisted)
+		check := func(differing []string) func(view) error {
+			return func(got view) error {
+				f := newFacts(before, withMarksOf(got, calico[r.difference]))
+				x := expect(f, r.difference)
+				if keys := x.differing(got); !slices.Equal(keys, differing) {
+					return fmt.Errorf("%q differ, want %q: %w", keys, differing, x.check(f, got))
 				}
 				return nil
-			})
-			if err != nil {
-				t.Errorf("%s, with the remedy %t: %v", r.difference, !step.differs, err)
 			}
+		}
+		if err := agent.await(t.Context(), before, check(remedied[r.difference])); err != nil {
+			t.Errorf("%s, without the remedy: %v", r.difference, err)
+		}
+		if err := agent.await(t.Context(), overlay(t, remedyBase, r.set, r.change), check(nil)); err != nil {
+			t.Errorf("%s, with the remedy: %v", r.difference, err)
 		}
 	}
 }
@@ -127,8 +147,7 @@ func withMarksOf(got, calico view) view {
 	for key := range calico {
 		a := calico.get(key)
 		if got.get(key).accepted() && !a.accepted() {
-			a.Communities = append(a.Communities, acceptedMark)
-			slices.Sort(a.Communities)
+			a.add(acceptedMark)
 		}
 		out[key] = *a
 	}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"flag"
+	"maps"
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -26,7 +26,7 @@ var (
 	verdictsFlag = flag.Bool("verdicts", false, "check the verdicts of testdata/objects.txt with Calico")
 	labsFlag     = flag.Int("labs", 3, "number of labs that run at a time")
 	binFlag      = flag.String("bin", cmp.Or(os.Getenv("CAUSEWAY_TEST_BIN"), "../../../bin"), "directory of Causeway's programs")
-	waitFlag     = flag.Duration("wait", 30*time.Second, "how long the routes may differ after a change")
+	waitFlag     = flag.Duration("wait", time.Minute, "how long the routes may differ after a change")
 )
 
 func TestMain(m *testing.M) {
@@ -34,11 +34,21 @@ func TestMain(m *testing.M) {
 	sandbox.Main(m, sandbox.Config{})
 }
 
-// TestRoutes compares the agent with Calico's recorded results.
+// TestRoutes compares the agent with Calico's recorded results for the first layout.
 func TestRoutes(t *testing.T) {
+	t.Parallel()
 	records := readRecords(t)
-	var mu sync.Mutex // guards total and sets
-	total, sets := comparison{listed: map[string]int{}}, 0
+	compareRecords(t, records[:min(setsPerLayout, len(records))])
+}
+
+// TestRoutes_Slow compares the other layouts.
+func TestRoutes_Slow(t *testing.T) {
+	t.Parallel()
+	records := readRecords(t)
+	compareRecords(t, records[min(setsPerLayout, len(records)):])
+}
+
+func compareRecords(t *testing.T, records []*record) {
 	inParallel(slices.Collect(slices.Chunk(records, setsPerLayout)), func(group []*record) {
 		var agent causeway
 		defer func() {
@@ -47,28 +57,53 @@ func TestRoutes(t *testing.T) {
 			}
 		}()
 		for _, r := range group {
-			result, err := agent.compare(t.Context(), r.Set, r.Calico)
-			if err != nil {
-				t.Errorf("seed %d: %v\nto shrink it: go test ./test/calicodiff/routes -timeout 0 -run Minimal -results %s -shrink %[1]d", r.Seed, err, *resultsFlag)
-				if errors.Is(err, errDiffers) {
-					continue
-				}
+			err := agent.compare(t.Context(), newFacts(r.Set, r.Calico))
+			if err == nil {
+				continue
+			}
+			t.Errorf("seed %d: %v\nto shrink it: go test ./test/calicodiff/routes -timeout 0 -run Minimal -results %s -shrink %[1]d", r.Seed, err, *resultsFlag)
+			if !errors.Is(err, errDiffers) {
 				t.Logf("the agent's log ends with:\n%s", agent.log())
 				return
 			}
-			checkNamed(t, r, result)
-			mu.Lock()
-			sets++
-			total.equal += result.equal
-			total.excused += result.excused
-			for name, n := range result.listed {
-				total.listed[name] += n
-			}
-			mu.Unlock()
 		}
 	})
-	t.Logf("%d of %d sets agree, from seed %d: %d routes are equal, and %d have a listed difference; by difference: %v",
-		sets, len(records), records[0].Seed, total.equal, total.excused, total.listed)
+}
+
+// TestNoLostRouteIsAccepted measures the blind spot of TestRoutes. It removes each route of a correct result, and
+// adds each of Calico's routes that the result lacks.
+func TestNoLostRouteIsAccepted(t *testing.T) {
+	var recorded, equal, wanted, added, accepted int
+	records := readRecords(t)
+	for _, r := range records {
+		x := expect(newFacts(r.Set, r.Calico), "")
+		recorded += len(r.Calico)
+		equal += x.equal
+		wanted += len(x.want)
+		added += len(x.added)
+		all := maps.Clone(r.Calico)
+		maps.Copy(all, x.want)
+		for key, route := range all {
+			got := maps.Clone(x.want)
+			if got.get(key) != nil {
+				delete(got, key)
+			} else {
+				got[key] = route
+			}
+			if len(x.differing(got)) == 0 {
+				accepted++
+			}
+		}
+	}
+	withheld := recorded + added - wanted
+	t.Logf("Calico has %d routes in %d sets: %d must be equal, %d must have other attributes, and %d must be absent; %d more must be present",
+		recorded, len(records), equal, wanted-added-equal, withheld, added)
+	if accepted > 0 {
+		t.Errorf("the comparison accepts %d lost or surplus routes", accepted)
+	}
+	if withheld*4 > recorded {
+		t.Errorf("the adjustments forbid %d of Calico's %d routes; at most a quarter is expected", withheld, recorded)
+	}
 }
 
 func takeoverCheck(t *testing.T, objects []object) *check.Report {
@@ -81,20 +116,42 @@ func takeoverCheck(t *testing.T, objects []object) *check.Report {
 	return report
 }
 
-// checkNamed requires a finding of `takeover check` for each listed difference that a set has shown.
-func checkNamed(t *testing.T, r *record, result comparison) {
-	t.Helper()
-	objects := slices.DeleteFunc(r.Set.objects(calicoAPI), func(o object) bool { return o["kind"] == "Service" || o["kind"] == "EndpointSlice" })
-	report := takeoverCheck(t, objects)
-	findings := toJSON(slices.Concat(report.Differences, report.Blockers))
-	for _, d := range differences {
-		if result.listed[d.name] > 0 && !strings.Contains(findings, d.finding) {
-			t.Errorf("seed %d has the difference %s, and `takeover check` reports no finding with %q", r.Seed, d.name, d.finding)
+// TestDifferencesAreReported requires a finding of `takeover check` for each translation and adjustment of a set.
+func TestDifferencesAreReported(t *testing.T) {
+	sets := map[string]int{}
+	for _, r := range readRecords(t) {
+		objects := slices.DeleteFunc(r.Set.objects(calicoAPI), func(o object) bool { return o["kind"] == "Service" || o["kind"] == "EndpointSlice" })
+		report := takeoverCheck(t, objects)
+		findings := toJSON(slices.Concat(report.Differences, report.Blockers))
+		for name, finding := range differencesOf(newFacts(r.Set, r.Calico)) {
+			sets[name]++
+			if !strings.Contains(findings, finding) {
+				t.Errorf("seed %d has the difference %s, and `takeover check` reports no finding with %q", r.Seed, name, finding)
+			}
 		}
 	}
+	t.Logf("sets by difference: %v", sets)
 }
 
-// TestFieldsDecide checks that a node fails TestRoutes if it ignores any one field.
+// differencesOf returns the findings of a set's translations and adjustments, by their names.
+func differencesOf(f *facts) map[string]string {
+	out := map[string]string{}
+	_, applied := translate(f)
+	for _, t := range translations {
+		if slices.Contains(applied, t.name) {
+			out[t.name] = t.finding
+		}
+	}
+	adjusted := expect(f, "").adjusted
+	for _, a := range adjustments {
+		if adjusted[a.name] > 0 {
+			out[a.name] = a.finding
+		}
+	}
+	return out
+}
+
+// TestFieldsDecide checks that a node fails the comparison if it ignores any one field.
 func TestFieldsDecide(t *testing.T) {
 	records := readRecords(t)
 	if missing := undecided(records); len(missing) > 0 {
@@ -120,7 +177,7 @@ func TestMinimal(t *testing.T) {
 		if err != nil {
 			return false // Calico rejects the smaller set
 		}
-		_, err = agent.compare(t.Context(), s, want)
+		err = agent.compare(t.Context(), newFacts(s, want))
 		if !errors.Is(err, errDiffers) && !errors.Is(err, errNoSession) {
 			return false
 		}
