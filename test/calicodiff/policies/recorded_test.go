@@ -49,7 +49,7 @@ func report(t *testing.T, s *Set, mismatches []Mismatch) {
 }
 
 // maxBlindShare limits the packets whose verdict the comparison does not check.
-const maxBlindShare = 0.005
+const maxBlindShare = 0.003
 
 // TestModelsAgreeWithCalico also measures the blind spot: it reverses each verdict, and counts those that the
 // comparison accepts.
