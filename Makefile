@@ -162,7 +162,7 @@ test-verdicts: deps
 test-calico:
 	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "test-calico: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/calicodiff/routes/README.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory deps build plugins kubernetes-api
-	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/policies/live -sets 50
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/policies/live -sets 50 -seed $$RANDOM
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/routes -run Record -record 24 -seed $$RANDOM -results $(CURDIR)/$(BIN)/calico-routes.json.gz
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./test/calicodiff/routes -run 'Routes|Reported' -results $(CURDIR)/$(BIN)/calico-routes.json.gz
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"reflect"
 	"slices"
@@ -18,7 +17,7 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 0, "the first seed; 0 draws one")
+	firstSeed = flag.Uint64("seed", 1000, "the first seed")
 	sets      = flag.Uint64("sets", 100, "the number of sets")
 	record    = flag.String("record", "", "write Calico's verdicts to this file, and compare nothing")
 )
@@ -33,9 +32,6 @@ func TestPolicies(t *testing.T) {
 		t.Fatal("set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with calico-node and calicoctl in bin/")
 	}
 	first := *firstSeed
-	if first == 0 {
-		first = rand.Uint64N(1 << 40)
-	}
 	t.Logf("-seed %d -sets %d", first, *sets)
 	c := newCalico(t, release, config)
 	if *record != "" {
