@@ -106,7 +106,7 @@ func TestTranslationsAreNeeded_Slow(t *testing.T) {
 // TestBackendsAgreeWithCalico sends the packets of a sample of the sets, or of all.
 func TestBackendsAgreeWithCalico(t *testing.T) {
 	const (
-		maxLabs       = 3 // a lab often waits for the kernel to commit its rules
+		maxLabs       = 4
 		minSetsPerLab = 50
 	)
 	sets := sample(recorded(t), *kernelSets)
