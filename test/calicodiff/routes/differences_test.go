@@ -115,10 +115,10 @@ func (f *facts) unexported(p netip.Prefix) bool {
 	return slices.Contains(f.podRoutes(), p) && f.poolOf(p).DisableBGPExport
 }
 
-// acceptedByRule reports whether a neighbour has an export rule with Accept for the prefix's family.
+// acceptedByRule reports whether a neighbour has an export rule with Accept for the prefix.
 func (f *facts) acceptedByRule(p netip.Prefix) bool {
 	return slices.ContainsFunc(f.peerNames(), func(name string) bool {
-		return slices.ContainsFunc(f.rules(name, ruleList("export", p)), func(x rule) bool { return x.Action == "Accept" })
+		return slices.ContainsFunc(f.rules(name, ruleList("export", p)), func(x rule) bool { return x.Action == "Accept" && x.matchesPrefix(p) })
 	})
 }
 
