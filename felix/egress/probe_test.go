@@ -39,9 +39,10 @@ type fabric struct {
 	notified bool // the prober has reported a change since the last call of advance
 }
 
-// newFabric starts the prober of a node for an address with the holders a and b. It returns after the first probe.
-func newFabric(t *testing.T, family family, self, to string) *fabric {
-	f := &fabric{t: t, addr: first[family], to: to, replies: make(chan packet, 1), closed: make(chan struct{})}
+// newFabric starts the prober of a node for an address with the holders a and b, which is routed to a.
+// It returns after the first probe.
+func newFabric(t *testing.T, family family, self string) *fabric {
+	f := &fabric{t: t, addr: first[family], to: "a", replies: make(chan packet, 1), closed: make(chan struct{})}
 	f.prober = newProber(family, self, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -157,7 +158,7 @@ const (
 // TestClientFollowsHolder silences the active holder, and then lets the fabric converge on the other one.
 func TestClientFollowsHolder(t *testing.T) {
 	simulate(t, func(t *testing.T, family family) {
-		f := newFabric(t, family, "client", "a")
+		f := newFabric(t, family, "client")
 		f.deliverTo(toNowhere)
 		f.expectAfter(silence, outcome{via: "a"})
 		f.deliverTo("b")
@@ -170,7 +171,7 @@ func TestClientFollowsHolder(t *testing.T) {
 // TestShortSilence loses one probe less than a failover needs, several times.
 func TestShortSilence(t *testing.T) {
 	simulate(t, func(t *testing.T, family family) {
-		f := newFabric(t, family, "b", "a")
+		f := newFabric(t, family, "b")
 		for range 3 {
 			f.deliverTo(toNowhere)
 			changed := f.advance(silence - 2*nextRetry)
@@ -185,7 +186,7 @@ func TestShortSilence(t *testing.T) {
 // TestStandbyTakesOver silences the active holder. After its return, the standby keeps its connections for 5 s.
 func TestStandbyTakesOver(t *testing.T) {
 	simulate(t, func(t *testing.T, family family) {
-		f := newFabric(t, family, "b", "a")
+		f := newFabric(t, family, "b")
 		f.deliverTo(toNowhere)
 		f.expectAfter(silence, outcome{via: "b", active: "b", relay: "a", changes: 1, moves: 1})
 		f.deliverTo("a")
@@ -201,7 +202,7 @@ func TestStandbyTakesOver(t *testing.T) {
 func TestHolderFindsItself(t *testing.T) {
 	simulate(t, func(t *testing.T, family family) {
 		for _, to := range []string{toSender, toNoRoute} {
-			f := newFabric(t, family, "b", "a")
+			f := newFabric(t, family, "b")
 			f.deliverTo(to)
 			f.expectAfter(nextProbe, outcome{via: "b", active: "b", relay: "a", changes: 1, moves: 1})
 		}
@@ -211,7 +212,7 @@ func TestHolderFindsItself(t *testing.T) {
 // TestHandoverAfterRestart starts on a holder that is not the active one. It may have connections of the previous agent.
 func TestHandoverAfterRestart(t *testing.T) {
 	simulate(t, func(t *testing.T, family family) {
-		f := newFabric(t, family, "b", "a")
+		f := newFabric(t, family, "b")
 		f.expectAfter(19*nextProbe, outcome{via: "a", active: "a", relay: "a", handovers: 1})
 	})
 }
