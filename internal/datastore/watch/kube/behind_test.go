@@ -102,3 +102,23 @@ func TestBehind(t *testing.T) {
 		})
 	}
 }
+
+// TestAbsentAfterForbidden has a starting API server, which forbids a watch before it reports the missing CRD.
+// Policy waits for that kind until it counts as absent. No event marks that time, so the Source must wake itself.
+func TestAbsentAfterForbidden(t *testing.T) {
+	s := policySource(t)
+	f := feedNamed(t, s, "clusternetworkpolicies.policy.networking.k8s.io")
+	synctest.Test(t, func(t *testing.T) {
+		s.wake = make(chan struct{}, 1) // a channel of the bubble
+		f.failed(apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("no rules yet")))
+		time.Sleep(refusalGrace / 2)
+		f.failed(apierrors.NewNotFound(schema.GroupResource{}, ""))
+		for !f.absent() {
+			select {
+			case <-s.wake:
+			case <-time.After(time.Hour):
+				t.Fatal("the Source was not woken after the kind became absent")
+			}
+		}
+	})
+}

@@ -356,6 +356,7 @@ func (f *feed) failed(err error) {
 	case apierrors.IsNotFound(err):
 		if f.missing.IsZero() {
 			f.missing = time.Now()
+			f.s.changedAfter(refusalGrace) // absent is true from then on
 		}
 	case refused(err) || !f.absent():
 		f.missing = time.Time{}
