@@ -12,7 +12,8 @@ import (
 // 22 MB, mostly of the Kubernetes API. text/template does that, and gRPC's tracing pulls it in unless the build has the
 // tag grpcnotrace.
 func TestUnusedMethodsAreNotLinked_Slow(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-tags", "grpcnotrace", "-ldflags", "-s -w -dumpdep", "-o", os.DevNull, ".").CombinedOutput()
+	// The unused tag gives this build its own entry in Go's cache. Otherwise `make build` would print the dump again.
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-tags", "grpcnotrace,dumpdep", "-ldflags", "-s -w -dumpdep", "-o", os.DevNull, ".").CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte(" -> main.main\n")) {
 		t.Fatalf("go build -ldflags -dumpdep: %v; its output ends with:\n%s", err, out[max(0, len(out)-2000):])
 	}
