@@ -78,7 +78,7 @@ type endpoints [nodeCount]string
 func (l *lab) sh(ns, format string, args ...any) (out string) {
 	l.t.Helper()
 	must(l.t, sandbox.Do(ns, func() error {
-		out = sandbox.Run(l.t, "sh", "-ec", fmt.Sprintf(format, args...))
+		out = sandbox.Run(l.t, "sh", "-ec", sandbox.NoDAD(fmt.Sprintf(format, args...)))
 		return nil
 	}))
 	return out
@@ -88,7 +88,7 @@ func (l *lab) sh(ns, format string, args ...any) (out string) {
 func (l *lab) ip(ns, format string, args ...any) {
 	l.t.Helper()
 	cmd := exec.Command("ip", "-batch", "-")
-	cmd.Stdin = strings.NewReader(fmt.Sprintf(format+"\n", args...))
+	cmd.Stdin = strings.NewReader(sandbox.NoDAD(fmt.Sprintf(format+"\n", args...)))
 	var out []byte
 	if err := sandbox.Do(ns, func() (err error) { out, err = cmd.CombinedOutput(); return err }); err != nil {
 		l.t.Fatalf("ip %s: %v\n%s", fmt.Sprintf(format, args...), err, out)

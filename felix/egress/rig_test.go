@@ -92,7 +92,8 @@ func run(t *testing.T, ns, script string, command ...string) {
 // ip runs commands of ip(8), separated by semicolons.
 func ip(t *testing.T, ns, format string, args ...any) {
 	t.Helper()
-	run(t, ns, strings.ReplaceAll(fmt.Sprintf(format, args...), ";", "\n"), "ip", "-batch", "-")
+	script := sandbox.NoDAD(fmt.Sprintf(format, args...))
+	run(t, ns, strings.ReplaceAll(script, ";", "\n"), "ip", "-batch", "-")
 }
 
 func sysctls(t *testing.T, ns string, settings ...string) {

@@ -42,7 +42,7 @@ func feed(t *testing.T, ns, text string, command ...string) {
 
 func ip(t *testing.T, ns, format string, args ...any) {
 	t.Helper()
-	feed(t, ns, fmt.Sprintf(format, args...), "ip", "-batch", "-")
+	feed(t, ns, sandbox.NoDAD(fmt.Sprintf(format, args...)), "ip", "-batch", "-")
 }
 
 func sysctl(t *testing.T, ns string, settings ...string) {

@@ -43,7 +43,7 @@ func newPair(t *testing.T, loopback bool) (p pair) {
 		n.ip(fmt.Sprintf("addr add 192.0.2.%d/24 dev up0", me))
 		n.ip(fmt.Sprintf("addr add 2001:db8::%d/64 dev up0 nodad", me))
 		n.ip(fmt.Sprintf("addr add 10.0.0.%d/32 dev lo", me))
-		n.ip(fmt.Sprintf("addr add fd00:a::%d/128 dev lo", me))
+		n.ip(fmt.Sprintf("addr add fd00:a::%d/128 dev lo nodad", me))
 		n.ip(fmt.Sprintf("route add 10.0.0.%d via 192.0.2.%[1]d", other))
 		n.ip(fmt.Sprintf("-6 route add fd00:a::%d via 2001:db8::%[1]d", other))
 	}

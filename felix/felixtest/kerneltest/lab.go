@@ -117,7 +117,7 @@ func (l *Lab) build(cfg Config) error {
 				return err
 			}
 		}
-		return batch(b.String())
+		return batch(sandbox.NoDAD(b.String()))
 	})
 	if err != nil {
 		return err

@@ -104,7 +104,8 @@ func (r *rig) sh(ns string, n int, script string) string {
 	for i := range 60 {
 		words = append(words, fmt.Sprintf("@%02d", i), r.addr(i/10, i%10).String())
 	}
-	return sandbox.In(r.t, ns, "sh", "-ec", strings.NewReplacer(words...).Replace(script))
+	script = strings.NewReplacer(words...).Replace(script)
+	return sandbox.In(r.t, ns, "sh", "-ec", sandbox.NoDAD(script))
 }
 
 func (r *rig) namespace() string {
