@@ -26,6 +26,7 @@ var manualSwitches = map[string]string{
 
 var (
 	testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TF]\)`)
+	constraint   = regexp.MustCompile(`(?m)^//go:build (.*)$`)
 	switchFlag   = regexp.MustCompile(`flag\.Bool\("([\w.-]+)", false`)
 )
 
@@ -59,6 +60,16 @@ func TestTargets(t *testing.T) {
 				runs := func(c command) bool { return c.runs(pkg, name) }
 				if !slices.ContainsFunc(commands, runs) && !slices.Contains(builtByConformance, pkg) {
 					t.Errorf("%s: neither CI nor a tier runs %s; rename it, or add a step to test/tiers.txt", pkg, name)
+				}
+			}
+		}
+	})
+
+	t.Run("no build constraint hides a test", func(t *testing.T) {
+		for pkg, constraints := range declared(t, constraint) {
+			for _, c := range constraints {
+				if c != "race" && c != "!race" {
+					t.Errorf("%s: no target builds a test file with the constraint %q; select its tests by name", pkg, c)
 				}
 			}
 		}
