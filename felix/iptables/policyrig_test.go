@@ -130,7 +130,10 @@ func startRefusing(t testing.TB, l *kerneltest.Lab, b iptables.Backend, refuse s
 	host := ipset.NewHost()
 	r := &policyRig{}
 	r.bad.Store(refuse)
-	sets, err := ipset.New(ipset.Config{Log: log, Owners: []string{"policy"}, Kernel: setsWithin{host, l, &r.bad, &r.beforeSets}, Glance: 200 * time.Millisecond})
+	const resync = time.Hour // the periodic resync must not hide a lost notification
+	sets, err := ipset.New(ipset.Config{
+		Log: log, Owners: []string{"policy"}, Kernel: setsWithin{host, l, &r.bad, &r.beforeSets}, Glance: 200 * time.Millisecond, Resync: resync,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +143,7 @@ func startRefusing(t testing.TB, l *kerneltest.Lab, b iptables.Backend, refuse s
 	for _, f := range []iptables.Family{iptables.IPv4, iptables.IPv6} {
 		to := &written{Host: iptables.NewHost(f, b, 0).Within(l.Within)}
 		r.to = append(r.to, to)
-		cfg := iptables.Config{Family: f, Log: log, Kernel: to}
+		cfg := iptables.Config{Family: f, Log: log, Kernel: to, Resync: resync}
 		if b == iptables.Legacy { // the kernel does not tell of changes
 			cfg.Resync = 300 * time.Millisecond
 		}

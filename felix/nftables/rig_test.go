@@ -101,6 +101,7 @@ func startWith(t testing.TB, cfg nftables.Config) *rig {
 	t.Helper()
 	r := &rig{}
 	cfg.Log = slog.New(slog.NewTextHandler(testWriter{t}, nil))
+	cfg.Resync = time.Hour // the periodic resync must not hide a lost notification
 	p, err := nftables.New(cfg)
 	if err != nil {
 		t.Fatal(err)

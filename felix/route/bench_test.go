@@ -81,13 +81,16 @@ func BenchmarkProgram(b *testing.B) {
 	}
 }
 
+// noResync is an interval that no test reaches. The periodic resync must not hide a lost notification.
+const noResync = time.Hour
+
 // startTable runs a Table in a namespace until stop.
 func startTable(t testing.TB, path string, log *slog.Logger, owners ...model.Owner) (table *Table, stop func()) {
 	t.Helper()
 	if len(owners) == 0 {
 		owners = []model.Owner{model.OwnerBGP}
 	}
-	table, err := New(Config{Log: log, Owners: owners, NetNS: path})
+	table, err := New(Config{Log: log, Owners: owners, NetNS: path, Resync: noResync})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -168,7 +168,7 @@ func (w *world) start(owners ...model.Owner) {
 	if len(owners) == 0 {
 		owners = []model.Owner{model.OwnerBGP}
 	}
-	table, err := New(Config{Log: slog.New(slog.NewTextHandler(w.t.Output(), nil)), Owners: owners, NetNS: path})
+	table, err := New(Config{Log: slog.New(slog.NewTextHandler(w.t.Output(), nil)), Owners: owners, NetNS: path, Resync: noResync})
 	if err != nil {
 		w.t.Fatal(err)
 	}
