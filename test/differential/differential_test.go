@@ -58,7 +58,12 @@ func selected[T any](t *testing.T, list string, all []T, name func(T) string) []
 }
 
 // TestDifferential_Slow gives all peers the long hold time, and omits the silence events.
-func TestDifferential_Slow(t *testing.T) {
+func TestDifferential_Slow(t *testing.T) { differential(t, false) }
+
+// TestDifferential_Timing also lets hold timers expire during the other faults.
+func TestDifferential_Timing(t *testing.T) { differential(t, true) }
+
+func differential(t *testing.T, withSilence bool) {
 	t.Setenv(binVar, *binFlag)
 	seed := cmp.Or(*seedFlag, sandbox.Seed())
 	tops := selected(t, *fabricFlag, topologies, func(top topology) string { return top.Name })
@@ -68,14 +73,17 @@ func TestDifferential_Slow(t *testing.T) {
 	}
 	count := (*eventsFlag + len(tops) - 1) / len(tops)
 	t.Logf("seed %d, %d events for each of %d fabrics", seed, count, len(tops))
+	name := t.Name()
 	together(t, tops, func(t *testing.T, top topology) {
 		initial, events := generate(top, seed, count, kinds)
-		events = slices.DeleteFunc(events, func(e event) bool { return e.kind == silence })
-		top.Peers = slices.Clone(top.Peers)
-		for i := range top.Peers {
-			top.Peers[i].ShortHold = false
+		if !withSilence {
+			events = slices.DeleteFunc(events, func(e event) bool { return e.kind == silence })
+			top.Peers = slices.Clone(top.Peers)
+			for i := range top.Peers {
+				top.Peers[i].ShortHold = false
+			}
 		}
-		repeat := fmt.Sprintf("go test ./test/differential -run TestDifferential -seed %d -fabric %s -events %d -kinds '%s'", seed, top.Name, count, *kindsFlag)
+		repeat := fmt.Sprintf("go test ./test/differential -run %s -seed %d -fabric %s -events %d -kinds '%s'", name, seed, top.Name, count, *kindsFlag)
 		run(t, top, initial, events, repeat)
 	})
 }

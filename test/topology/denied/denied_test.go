@@ -109,6 +109,13 @@ func (n node) known(t *testing.T, want ...string) (d status.Denied) {
 	return d
 }
 
+// listed are the flows that lists leaves in the agent.
+var listed = []string{
+	"bad/rogue > shop/web udp 80 staged=false: workload ingress: no rule of tier default matched, for Pod shop/web",
+	"bad/rogue > shop/web udp 53 staged=false: NetworkPolicy shop/web ingress rule 0, for Pod shop/web",
+	"good/client > shop/web udp 80 staged=true: workload egress: no rule of tier default matched, with StagedNetworkPolicy good/trial, for Pod good/client",
+}
+
 func (n node) lists(t *testing.T) {
 	for _, h := range []*probe.Hail{n.hail(t, n.rogue, 80), n.hail(t, n.rogue, 53), n.hail(t, n.client, 80), n.hail(t, n.client, 7)} {
 		scenario.Eventually(t, time.Minute, "packets are sent", func() error {
@@ -119,11 +126,7 @@ func (n node) lists(t *testing.T) {
 		})
 		h.Close()
 	}
-	n.known(t,
-		"bad/rogue > shop/web udp 80 staged=false: workload ingress: no rule of tier default matched, for Pod shop/web",
-		"bad/rogue > shop/web udp 53 staged=false: NetworkPolicy shop/web ingress rule 0, for Pod shop/web",
-		"good/client > shop/web udp 80 staged=true: workload egress: no rule of tier default matched, with StagedNetworkPolicy good/trial, for Pod good/client",
-	)
+	n.known(t, listed...)
 	out, err := n.Exec(t.Context(), "causewayctl", "denied", "rogue")
 	if err != nil || strings.Count(out, "bad/rogue (") != 2 || strings.Contains(out, "good/client") {
 		t.Errorf("causewayctl denied rogue: %v\n%s", err, out)
@@ -132,6 +135,7 @@ func (n node) lists(t *testing.T) {
 }
 
 func (n node) flooded(t *testing.T) {
+	n.lists(t) // the flood must not displace these flows
 	before := usage(t, n.Node)
 	sent, stop := flood(t, n.rogue, netip.AddrPortFrom(n.web.Address(false), 9))
 	scenario.Eventually(t, 3*time.Minute, "the flood", func() error {
@@ -142,9 +146,9 @@ func (n node) flooded(t *testing.T) {
 	})
 	// A denied packet from another source must still be reported during the flood.
 	quiet := n.hail(t, n.client, 53)
-	d := n.known(t,
+	d := n.known(t, append(slices.Clone(listed),
 		"bad/rogue > shop/web udp 9 staged=false: workload ingress: no rule of tier default matched, for Pod shop/web",
-		"good/client > shop/web udp 53 staged=false: NetworkPolicy shop/web ingress rule 0, for Pod shop/web")
+		"good/client > shop/web udp 53 staged=false: NetworkPolicy shop/web ingress rule 0, for Pod shop/web")...)
 	quiet.Close()
 	after := usage(t, n.Node)
 	stop()
