@@ -141,6 +141,7 @@ func (c Config) run(ctx context.Context, e Entry, kernel, binary string) result 
 	if e.Slow != 0 {
 		m.Env = append(m.Env, fmt.Sprintf("%s=%g", lab.SlowVar, e.Slow))
 	}
+	m.Env = append(m.Env, "CAUSEWAY_TEST_SEED="+os.Getenv("CAUSEWAY_TEST_SEED"))
 	if e.LightTraffic {
 		m.Env = append(m.Env, lab.LightTrafficVar+"=1")
 	}
