@@ -69,6 +69,7 @@ test-fuzz: prepare-test
 
 ## race: run the unit tests with the race detector; ARGS=./ipam for some packages
 race: prepare-test
+	@deploy/scripts/deps chromium
 	deploy/scripts/test race $(ARGS)
 
 ## lint: run gofmt and go vet on all files, and golangci-lint on the files that are newer than the first release

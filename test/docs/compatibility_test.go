@@ -303,7 +303,7 @@ var filterRules = map[string][2]string{
 }
 
 // TestFilterRules holds that each field of a rule reaches the node's speaker, without a complaint.
-// What the speaker does with it: bgp/gobgp.TestFilters.
+// What the speaker does with it: bgp/gobgp.TestRandomFilters.
 func TestFilterRules(t *testing.T) {
 	for _, r := range readTables(t)["Rules of BGPFilters"] {
 		pair, ok := filterRules[r.Name]
