@@ -49,15 +49,17 @@ func (s *Server) RunUntilSignal(ctx context.Context) error {
 //   - Without an agent the host is probably shutting down, and nothing would restore the timers. The sessions get
 //     AdminDown.
 func (s *Server) shutdown(ctx context.Context) {
-	if s.standby.Load() {
-		s.log.Info("the previous process is still running and takes the sessions back")
-		return
-	}
-	s.awaitNone(ctx, successorTimeout, isUpAtPeer)
+	s.awaitNone(ctx, successorTimeout, func(st control.Session) bool { return !s.standby.Load() && isUpAtPeer(st) })
 	if ctx.Err() != nil {
 		return
 	}
 	s.mu.Lock()
+	// The signal can arrive during a handover. runActive sets standby before it resumes the sessions with mu held.
+	if s.standby.Load() {
+		s.mu.Unlock()
+		s.log.Info("the previous process is still running and takes the sessions back")
+		return
+	}
 	s.stopping = true
 	if s.receivers != nil && len(s.sessions) > 0 {
 		s.parkOrDisable()
