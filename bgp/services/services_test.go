@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -156,7 +157,9 @@ func startWith(t *testing.T, cfg Config) *node {
 	}
 	n.Announcer = a
 	a.proxy.grace = time.Hour // must not expire on a busy machine
-	go func() { _ = a.Run(t.Context()) }()
+	var tasks sync.WaitGroup
+	tasks.Go(func() { _ = a.Run(t.Context()) })
+	t.Cleanup(tasks.Wait)
 	return n
 }
 

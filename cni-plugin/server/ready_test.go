@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -63,7 +64,9 @@ func TestReadyFile(t *testing.T) {
 			}
 			return nil
 		}
-		go s.keepReadyFile(t.Context())
+		var tasks sync.WaitGroup
+		tasks.Go(func() { s.keepReadyFile(t.Context()) })
+		t.Cleanup(tasks.Wait)
 		for i, want := range []bool{false, true, false, true} {
 			ready.Store(want)
 			time.Sleep(2 * wire.RefreshReady) // a new file has the real time until its first refresh

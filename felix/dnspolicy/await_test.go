@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,7 +30,9 @@ func (s *stalled) firstRule(t *testing.T) (wantApplied func(bool)) {
 		}
 	}
 	l.resume() // it must not block
-	go func() { _ = l.awaitCaptures(t.Context()) }()
+	var tasks sync.WaitGroup
+	tasks.Go(func() { _ = l.awaitCaptures(t.Context()) })
+	t.Cleanup(tasks.Wait)
 	synctest.Wait()
 	return func(want bool) {
 		t.Helper()

@@ -55,7 +55,9 @@ func (s *stalled) Wait(ctx context.Context, _ ...string) error {
 
 func newStalled(t *testing.T) *stalled {
 	s, l := &stalled{resume: make(chan struct{})}, New(Config{Log: slog.New(slog.DiscardHandler), StateDir: t.TempDir(), Allowed: func(netip.Addr) {}})
-	go func() { _ = l.runSaves(t.Context()) }()
+	var tasks sync.WaitGroup
+	tasks.Go(func() { _ = l.runSaves(t.Context()) })
+	t.Cleanup(tasks.Wait)
 	b := l.Wrap(s)
 	b.Apply(&policy.Delta{
 		Chains:    []policy.Chain{{IPv4: []policy.Rule{{Action: policy.Allow, Dst: policy.Peer{Domains: domain.NewSet("a.test")}}}}},

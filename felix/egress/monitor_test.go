@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,7 +28,9 @@ func startMonitor(t *testing.T) monitored {
 	e.in.update(&model.EgressUpdate{PodsKnown: true, Pods: map[model.PodName]*model.EgressPod{{Namespace: "ns", Name: "p"}: {Rules: via(first)[:1]}}})
 	e.report.views[ipv4] = &view{self: "c"}
 	m := &monitor{session: &session{Egress: e, flows: &flows{}}}
-	go m.run(t.Context())
+	var tasks sync.WaitGroup
+	tasks.Go(func() { m.run(t.Context()) })
+	t.Cleanup(tasks.Wait)
 	time.Sleep(500 * time.Millisecond) // the test acts between two checks
 	return monitored{e, t}
 }

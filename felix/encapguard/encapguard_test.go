@@ -261,7 +261,7 @@ func TestLife(t *testing.T) {
 		if got, want := h.source.Load(), "192.0.2.9 2 [{invalid IP 203.0.113.5} {192.0.2.10 203.0.113.6}]"; got != want {
 			t.Errorf("the source of IPIP is told %q, want %q", got, want)
 		}
-		h.source.Store("") // as if somebody had flushed nftables
+		h.source.Store("") // as after `nft flush ruleset`
 		g.Mend()
 		poll.Until(t, "the IPIP source is set again", func() bool { return h.source.Load() != "" })
 		g.SetHost(nil)
@@ -290,7 +290,7 @@ func TestLife(t *testing.T) {
 			t.Errorf("a node's coming and going wrote %q, and rules", log)
 		}
 
-		// The next agent changes nothing until it is told, and then nothing that is right.
+		// The next agent changes nothing before its first update. After it, correct rules stay unchanged.
 		stop()
 		h.sets.Log()
 		for i := range h.rules {
@@ -328,7 +328,7 @@ func TestLife(t *testing.T) {
 		g, sets, _ = h.agent()
 		set(model.EncapGuard{}, model.EncapGuard{})
 		h.check(t, "", "", "")
-		// It is said at the end of the round that took them away.
+		// The status is updated at the end of the round that deletes the sets.
 		poll.Eventually(t, func() string {
 			if s := sets.Status(); s.Err != nil || s.Sets != 0 || s.Leaving != 0 {
 				return fmt.Sprintf("%+v", s)

@@ -86,7 +86,7 @@ func TestBlocks(t *testing.T) {
 			}
 			return out
 		}
-		// Connections of an address that is lent are nobody's while no route leads there.
+		// The connections of a borrowed address are deleted if it has no route.
 		if got, want := left(), []int{2, 3, 9, 64}; !slices.Equal(got, want) {
 			t.Errorf("left are connections of %v, want %v", got, want)
 		}

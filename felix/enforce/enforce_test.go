@@ -360,8 +360,8 @@ func TestAnAddressHandedOn(t *testing.T) {
 			if err := w.attach(ep); err != nil {
 				t.Fatal(err)
 			}
-			// Once for whoever had it before this agent, and once for each that went: no block says that
-			// nobody else can have had it.
+			// The connections are deleted once for each removed pod. They are also deleted once at the
+			// start, because no block shows that the address was unused before.
 			if n := forgotten(addr); n != i+1 {
 				t.Fatalf("with pod %d attached, connections of its address were forgotten %d times, want %d", i, n, i+1)
 			}
@@ -375,7 +375,7 @@ func TestAnAddressHandedOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Detach(other)
-		w.sees("the other's connections forgotten", func() bool { return forgotten(other.Addresses[0]) == 2 }) // by nobody's Attach
+		w.sees("the other's connections forgotten", func() bool { return forgotten(other.Addresses[0]) == 2 }) // without an Attach
 		if n := forgotten(addr); n != rounds {
 			t.Errorf("connections of a running pod were forgotten: %d times, want %d", n, rounds)
 		}

@@ -63,9 +63,9 @@ func randomMember(rng *rand.Rand, t ipset.Type, f ipset.Family) ipset.Member {
 	return m
 }
 
-// TestRandomWalk wanders through states while somebody damages ours and changes theirs, rules come
-// and go, agents are replaced and the way to the kernel breaks; after each step the sets
-// converge to exactly the wanted ones, and theirs are theirs.
+// TestRandomWalk applies random states while another program damages our sets and changes its own.
+// Rules change, agents restart and the netlink connection breaks. After each step our sets
+// converge to the desired state, and the foreign sets are unchanged.
 func TestRandomWalk(t *testing.T) {
 	rigs(t, func(t *testing.T, r *rig) {
 		steps := 600

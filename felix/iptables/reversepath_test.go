@@ -100,7 +100,7 @@ func TestReversePathPackets(t *testing.T) {
 				in(pod, "ping -q -c 1 -w 60 2001:db8::2")
 				in(pod, "ping -q -c 1 -w 60 "+gateway+"%eth0") // from its link-local address
 				in(node, "ip -6 neighbour flush dev cali0123456789a")
-				in(node, "ping -q -c 1 -w 60 fd00:65::2") // the node asks for the pod
+				in(node, "ping -q -c 1 -w 60 fd00:65::2") // the node sends a neighbour solicitation
 			}
 			own()
 			if !spoof("iptables-legacy", "10.65.0.3", "192.0.2.2") || !spoof("ip6tables-legacy", "fd00:65::3", "2001:db8::2") {

@@ -131,8 +131,7 @@ func TestInstallAdoptAndRemove(t *testing.T) {
 func TestHeal(t *testing.T)      { fakes(t, iptables.IPv4, heal) }
 func TestHeal_Slow(t *testing.T) { kernels(t, iptables.IPv4, heal) }
 
-// heal has somebody damage what is ours in many ways; everything comes back, and
-// nothing else changes.
+// heal damages our chains and rules in many ways. All are repaired, and nothing else changes.
 func heal(t *testing.T, r *rig) {
 	r.must(t, foreignFilter)
 	rec, _ := r.start(t)
@@ -187,7 +186,7 @@ func heal(t *testing.T, r *rig) {
 			t.Fatalf("%s: others' rules changed to\n%s", damage.name, got)
 		}
 	}
-	// Somebody inserts before us: we return to the head, and they keep their rule.
+	// Another program inserts a rule before ours. Ours returns to the head, and the foreign rule stays.
 	r.must(t, "*filter\n-I OUTPUT 1 -p udp -j MINE\n-A OUTPUT -p tcp -j MINE\nCOMMIT\n")
 	poll.Eventually(t, func() string {
 		got := r.chain(iptables.Filter, "OUTPUT")
@@ -262,7 +261,7 @@ func TestOptional(t *testing.T) {
 func TestRefused(t *testing.T)      { fakes(t, iptables.IPv4, refusals) }
 func TestRefused_Slow(t *testing.T) { kernels(t, iptables.IPv4, refusals) }
 
-// refusals: whatever the kernel refuses costs nobody else anything (I6).
+// refusals checks that a chain that the kernel refuses does not affect other chains (I6).
 func refusals(t *testing.T, r *rig) {
 	rec, _ := r.start(t)
 	state := sample()
@@ -326,8 +325,8 @@ func refusals(t *testing.T, r *rig) {
 	if strings.Contains(r.rules(iptables.Filter), "OTHER") {
 		t.Error("wrote a chain that is not ours")
 	}
-	// Mended, they come in; and a good chain that turns bad keeps what it was, with
-	// the chains it goes to.
+	// Corrected chains are installed. A chain that becomes invalid keeps its last valid rules,
+	// and the chains that they jump to.
 	var mended []iptables.Chain
 	for _, c := range bad {
 		if c.Name != "OTHER" && len(c.Name) < 29 {

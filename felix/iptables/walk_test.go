@@ -88,8 +88,8 @@ func (r *rig) chainIn(text, name string) []string {
 func TestRandomWalk(t *testing.T)      { fakes(t, iptables.IPv4, randomWalk) }
 func TestRandomWalk_Slow(t *testing.T) { kernels(t, iptables.IPv4, randomWalk) }
 
-// randomWalk wanders through states while somebody damages ours and changes theirs; after
-// each step the table converges to exactly the wanted state, and theirs is theirs.
+// randomWalk applies random states while another program damages our rules and changes its own.
+// After each step the table converges to the desired state, and the foreign rules are unchanged.
 func randomWalk(t *testing.T, r *rig) {
 	steps := 60
 	if r.netns == "" {

@@ -106,7 +106,7 @@ func TestOrder(t *testing.T) {
 			a.idle(dataplane.NewOverlay(snap, "a"), "")
 			n.check(fmt.Sprintf("step %d", i), snap)
 		}
-		// The same again says nothing.
+		// An equal update causes no call.
 		n.mu.Lock()
 		calls := n.calls
 		n.mu.Unlock()
@@ -187,7 +187,7 @@ func TestKilled(t *testing.T) {
 						a.Overlay.Set(after)
 						survived := a.idle(dataplane.NewOverlay(after, "a"), "")
 						a.stop()
-						// Another one, which BGP tells something only later.
+						// The next agent receives its BGP routes late.
 						n.mu.Lock()
 						n.killAt = 0
 						stood := maps.Clone(n.routes)

@@ -3,6 +3,7 @@ package packetfilter
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -34,7 +35,9 @@ func TestHandover(t *testing.T) {
 			previous.Store(true)
 			b := &idleBackend{}
 			h := newHandover(b, func(context.Context) bool { return previous.Load() }, true)
-			go func() { _ = h.Run(t.Context()) }()
+			var tasks sync.WaitGroup
+			tasks.Go(func() { _ = h.Run(t.Context()) })
+			t.Cleanup(tasks.Wait)
 			attach := func() error {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()

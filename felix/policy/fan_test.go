@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestRandomFans: whoever goes by the fans asks, of any packet, exactly the chains that ask for its port, and all that are
-// bound to none, in order.
+// TestRandomFans checks that a packet passes, in order, exactly the chains that match its port
+// and the chains that match any port.
 func TestRandomFans(t *testing.T) {
 	seed := sandbox.Seed()
 	t.Logf("seed %d", seed)

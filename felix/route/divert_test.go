@@ -165,7 +165,7 @@ func TestSynced(t *testing.T) {
 		if err := w.table.Synced(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("one owner is not in sync: %v", err)
 		}
-		poll.Eventually(t, func() string { // who gave up is forgotten
+		poll.Eventually(t, func() string { // a cancelled waiter is removed
 			w.table.mu.Lock()
 			defer w.table.mu.Unlock()
 			if n := len(w.table.core.waiters); n != 0 {

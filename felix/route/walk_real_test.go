@@ -37,9 +37,9 @@ func snapshot(t *testing.T, s *sockets) *golden {
 	return nil
 }
 
-// TestRandomWalkOnTheKernel lets a Table run while links flap and somebody else changes routes,
-// ours among them; at each rest the kernel has what the golden model wants (I5), and
-// nobody else's route is gone.
+// TestRandomWalkOnTheKernel runs a Table while links flap and another program changes routes,
+// including ours. After each step the kernel has the golden model's routes (I5), and
+// no foreign route is deleted.
 func TestRandomWalkOnTheKernel(t *testing.T) {
 	t.Parallel()
 	seed := sandbox.Seed()

@@ -213,8 +213,8 @@ func TestForeignTunl0(t *testing.T) {
 	})
 }
 
-// TestRandomWalk wants one thing after the other while somebody else does harm; at each rest the
-// kernel has what is wanted and nothing more (I5).
+// TestRandomWalk applies random states while another program damages the tunnels. After each step
+// the kernel has exactly the desired state (I5).
 func TestRandomWalk(t *testing.T) {
 	t.Parallel()
 	worlds(t, func(t *testing.T, w world) {

@@ -60,8 +60,8 @@ func established(t *testing.T, n *Node) map[string]bool {
 	return up
 }
 
-// TestTwoRacksFabric_Slow: the routers' half of the fabric, with nobody in the nodes' seats.
-// The ToRs wait for them until their update-delay is over.
+// TestTwoRacksFabric_Slow starts the fabric's routers without nodes.
+// The ToRs wait for the nodes until their update-delay is over.
 func TestTwoRacksFabric_Slow(t *testing.T) {
 	t.Parallel()
 	l := upShipped(t, "two-racks")

@@ -116,7 +116,7 @@ func Must(t testing.TB, errs ...error) {
 	}
 }
 
-// Eventually polls until ok says nothing, a minute at most.
+// Eventually polls until ok returns "", for at most a minute.
 func Eventually(t testing.TB, ok func() string) {
 	t.Helper()
 	sandbox.Wait{Interval: 5 * time.Millisecond}.Eventually(t, ok)

@@ -3,6 +3,7 @@ package limits
 import (
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -20,7 +21,9 @@ func TestBandwidthRepair(t *testing.T) {
 	l := New(slog.New(slog.DiscardHandler), time.Hour, func() (map[string]model.Limits, bool) {
 		return map[string]model.Limits{"cali1": {Ingress: limit, Egress: limit}}, true
 	})
-	go func() { _ = l.Run(t.Context()) }()
+	var tasks sync.WaitGroup
+	tasks.Go(func() { _ = l.Run(t.Context()) })
+	t.Cleanup(tasks.Wait)
 	for _, command := range []string{"true", "tc qdisc delete dev cali1 root", "tc filter delete dev cali1 ingress", "ip link delete bwcali1", "tc qdisc delete dev bwcali1 root"} {
 		sh(t, command)
 		sandbox.Until(t, "the repair of "+command, func() bool {

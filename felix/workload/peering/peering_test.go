@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -82,7 +83,9 @@ func TestRepair(t *testing.T) {
 	run(t, "link add cali1 up type veth peer name p1")
 	x := New(slog.New(slog.DiscardHandler), time.Hour)
 	x.Set([]model.LinkAddr{at("cali1", "169.254.0.179")})
-	go func() { _ = x.Run(t.Context()) }()
+	var tasks sync.WaitGroup
+	tasks.Go(func() { _ = x.Run(t.Context()) })
+	t.Cleanup(tasks.Wait)
 	for range 3 {
 		sandbox.Until(t, "the link has the address", func() bool { return strings.Contains(run(t, "address show"), "169.254.0.179") })
 		run(t, "address delete 169.254.0.179/32 dev cali1")

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -33,7 +34,9 @@ func serveState(t *testing.T, w *world) (*State, string) {
 	server.mu.Lock()
 	server.state = state
 	server.mu.Unlock()
-	go server.broadcast(t.Context(), state)
+	var tasks sync.WaitGroup
+	tasks.Go(func() { server.broadcast(t.Context(), state) })
+	t.Cleanup(tasks.Wait)
 	return state, url
 }
 

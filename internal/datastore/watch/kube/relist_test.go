@@ -83,7 +83,9 @@ func (l *requestLog) minute(err error) []string {
 func (l *requestLog) feed(t *testing.T) *feed {
 	f := policySource(t).nsFeed
 	f.source = kubeapi.Typed(l, nil)
-	go f.read(t.Context())
+	var tasks sync.WaitGroup
+	tasks.Go(func() { f.read(t.Context()) })
+	t.Cleanup(tasks.Wait)
 	return f
 }
 

@@ -157,7 +157,7 @@ func TestPolicyKeeper(t *testing.T) {
 			t.Errorf("recalled %+v, want %+v", have, want)
 		}
 		second.mu.Unlock()
-		// The datastore begins to answer: until it has told everything nothing is taken away.
+		// The datastore sends its first objects. Nothing is removed before the sync is complete.
 		second.policies.SetNamespace(model.Namespace{Name: "other"})
 		second.see("a part", func() bool { return second.updates >= 4 })
 		second.see("the policies still", func() bool {
