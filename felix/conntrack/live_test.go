@@ -135,6 +135,7 @@ func TestCut(t *testing.T) {
 					k.hears(t)
 				}
 			}
+			poll.Until(t, "the count of cleared marks", func() bool { return c.Stats().Cleared >= uint64(2*len(forbidden)) })
 			if s := c.Stats(); s.Cut != s.Cleared || s.Failures != 0 {
 				t.Errorf("after all: %+v", s)
 			}
@@ -239,6 +240,7 @@ func TestJudgedByPolicy(t *testing.T) {
 	shell(t, "ip netns exec "+n.name+" iptables-legacy -F deny")
 	r.flush(t).Poke(c)
 	web.hears(t)
+	poll.Until(t, "the count of cleared marks", func() bool { return c.Stats().Cleared > 0 })
 	if s := c.Stats(); s.Cut != 2 || s.Cleared != 1 {
 		t.Errorf("%+v", s)
 	}

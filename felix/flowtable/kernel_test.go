@@ -233,8 +233,9 @@ func TestMembers(t *testing.T) {
 		o.Flush()
 		must(t, conns[0].echo(8, sandbox.Slow(wait.Timeout)), conns[1].echo(8, sandbox.Slow(wait.Timeout)))
 	}
+	wait.Until(t, "the first flush", func() bool { return o.Status().Flushes > before })
 	await(t, fastPath, conns...)
-	if n, limit := o.Status().Flushes-before, uint64(time.Since(began)/time.Second)+1; n == 0 || n > limit {
+	if n, limit := o.Status().Flushes-before, uint64(time.Since(began)/time.Second)+1; n > limit {
 		t.Errorf("%d flushes, want 1 to %d", n, limit)
 	}
 
