@@ -30,6 +30,8 @@ type history struct {
 	c      *cluster
 	mu     sync.Mutex
 	events []watch.Event
+	// replayed are the events that replay has passed.
+	replayed []watch.Event
 }
 
 func (c *cluster) history() *history {
@@ -75,7 +77,8 @@ func (h *history) replay(f func(old, now *corev1.Service, all map[types.UID]*cor
 		return fmt.Errorf("the watch has not delivered %s", marker.Name)
 	})
 	all := map[types.UID]*corev1.Service{}
-	for _, e := range events {
+	for i, e := range events {
+		h.replayed = events[:i]
 		now := e.Object.(*corev1.Service)
 		if e.Type == watch.Modified {
 			f(all[now.UID], now, all)
@@ -85,6 +88,27 @@ func (h *history) replay(f func(old, now *corev1.Service, all map[types.UID]*cor
 			delete(all, now.UID)
 		}
 	}
+}
+
+// holdersDuring returns the Services that had an address when s was created, and those that had it since.
+func (h *history) holdersDuring(s *corev1.Service, ip string) (before, since []*corev1.Service) {
+	holders := map[types.UID]*corev1.Service{}
+	created := false
+	for _, e := range h.replayed {
+		other := e.Object.(*corev1.Service)
+		holds := e.Type != watch.Deleted && slices.Contains(addressesOf(other), ip)
+		switch {
+		case other.UID == s.UID:
+			created = true
+		case created && holds:
+			since = append(since, other)
+		case holds:
+			holders[other.UID] = other
+		case !created:
+			delete(holders, other.UID)
+		}
+	}
+	return slices.Collect(maps.Values(holders)), since
 }
 
 func addressesOf(s *corev1.Service) []string {
@@ -286,16 +310,25 @@ func requests(s *corev1.Service, ip string) bool {
 }
 
 // mayShare reports whether s may join the Services that have an address.
-func mayShare(s *corev1.Service, others []*corev1.Service) bool {
-	consents := map[string]bool{}
+//
+// The controller allocates before it writes the status. So the consenting Service may be deleted by then, and s may
+// have been the first with the address, unless another Service had it when s was created.
+func (h *history) mayShare(s *corev1.Service, ip string, others []*corev1.Service) bool {
+	consents := func(o *corev1.Service) bool { return o.Annotations[serviceaddr.AnnotationShareWith] != "" }
+	before, since := h.holdersDuring(s, ip)
+	holders := slices.Concat(before, since)
+	present := slices.ContainsFunc(holders, func(o *corev1.Service) bool { return o.Namespace == s.Namespace })
+	first := len(before) == 0 && consents(s)
 	for _, o := range others {
 		if s.Annotations[metalSharing] == "" || o.Annotations[metalSharing] == "" || s.Spec.Ports[0].Port == o.Spec.Ports[0].Port {
 			return false
 		}
-		consents[o.Namespace] = consents[o.Namespace] || o.Annotations[serviceaddr.AnnotationShareWith] != ""
+		consented := slices.ContainsFunc(holders, func(c *corev1.Service) bool { return c.Namespace == o.Namespace && consents(c) })
+		if !present && !first && !consented {
+			return false
+		}
 	}
-	_, present := consents[s.Namespace]
-	return present || !slices.Contains(slices.Collect(maps.Values(consents)), false)
+	return true
 }
 
 func TestRandomServiceWalk(t *testing.T) { walkServices(t, 250) }
@@ -360,7 +393,7 @@ func walkServices(t *testing.T, steps int) {
 			assigned++
 			others := slices.DeleteFunc(slices.Collect(maps.Values(all)), func(o *corev1.Service) bool { return !slices.Contains(addressesOf(o), ip) })
 			shared += min(1, len(others))
-			if !mayShare(now, others) {
+			if !h.mayShare(now, ip, others) {
 				t.Errorf("Service %s got %s, which Service %s has", now.Name, ip, others[0].Name)
 			}
 			mentions := func(e eventsv1.Event) bool {
