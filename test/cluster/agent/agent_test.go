@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -257,8 +258,13 @@ func TestAgents(t *testing.T) {
 
 	step("the run folder is removed", func(t *testing.T) {
 		end := p1.stream(p2.addr)
-		c.must(os.RemoveAll(n1.path("run")))
-		err := <-n1.ended
+		// The agent writes its files at any time, so the folder can have a new one before it is removed.
+		err := os.RemoveAll(n1.path("run"))
+		for errors.Is(err, unix.ENOTEMPTY) {
+			err = os.RemoveAll(n1.path("run"))
+		}
+		c.must(err)
+		err = <-n1.ended
 		n1.agent = nil
 		text, _ := os.ReadFile(n1.path("log"))
 		if err == nil || !strings.Contains(string(text), "removed or replaced") {
