@@ -78,6 +78,10 @@ func (n *entries) store(ctx context.Context, connections []connection) (stored i
 		if c.Forbidden {
 			c.Mark = n.x.node.cfg.Forbidden
 		}
+		if n.divertsLocal(c.Entry) {
+			c.Entry = translated(c.Entry)
+		}
+		c.Timeout = min(c.Timeout, maxTimeout)
 		copies = append(copies, lasting(c.Entry))
 	}
 	existing, err := n.editor.Lookup(ctx, copies)
@@ -100,6 +104,12 @@ func (n *entries) store(ctx context.Context, connections []connection) (stored i
 		err = fmt.Errorf("%w; raise net.netfilter.nf_conntrack_max", err)
 	}
 	return max(len(copies)-failed, 0), cmp.Or(err, refusal)
+}
+
+// divertsLocal reports whether a copy would send packets for this node or one of its pods to the machine. It is called
+// with mu held.
+func (n *entries) divertsLocal(e conntrack.Entry) bool {
+	return e.DNAT() && !n.x.has(e.Source.Addr()) && isLocal(n.linkTo(e.First.Addr()))
 }
 
 // plan returns the edit for a copy, if it needs one. old is the entry that has its original tuple, or nil.

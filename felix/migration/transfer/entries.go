@@ -24,6 +24,9 @@ const (
 	establishedTimeout = 24 * 60 * 60
 )
 
+// maxTimeout limits the timeout that the source sends, in seconds. It is the kernel's default for established connections.
+const maxTimeout = 5 * 24 * 60 * 60
+
 // hostLink is the result of linkTo for the node's own addresses.
 const hostLink = "lo"
 

@@ -189,6 +189,20 @@ func (r *rig) create(n *node, entries ...conntrack.Entry) {
 	}
 }
 
+// TestLimitsOfCopies lets the source translate the address of a pod on the target's node, for 46 days.
+func TestLimitsOfCopies(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, false)
+	e := r.entry(1)
+	e.First = netip.AddrPortFrom(r.addr(netPods, 1), 443)
+	e.Timeout = 4_000_000
+	r.create(r.nodes[0], e)
+	r.migrate(0).awaitCopies(1)
+	if got := r.entriesOf(r.nodes[1]); len(got) != 1 || got[0].DNAT() || got[0].Timeout > 5*24*60*60 {
+		t.Errorf("want one entry without DNAT, for at most five days: %+v", got)
+	}
+}
+
 func TestContentOfCopies(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, false)
