@@ -52,7 +52,9 @@ func (a *Allocator) Assign(ctx context.Context, req model.AddressRequest) (model
 	defer unlock()
 	ep, err := a.assign(ctx, req)
 	if err != nil {
-		return model.Endpoint{}, fmt.Errorf("assign %s: %w", req.Key, err)
+		err = fmt.Errorf("assign %s: %w", req.Key, err)
+		a.noteRefusal(req, err)
+		return model.Endpoint{}, err
 	}
 	return ep, nil
 }
@@ -78,19 +80,24 @@ func (a *Allocator) assign(ctx context.Context, req model.AddressRequest) (model
 		}
 		return ep, nil
 	}
-	if len(req.NoIPAM) > 0 {
-		a.mu.Unlock()
+	a.mu.Unlock()
+	if req.NoGuest { // the machine's other pod has the addresses that the template names
+		req.Addresses = nil
+	}
+	switch {
+	case len(req.NoIPAM) > 0:
 		return a.assignOutside(req)
+	case req.Owner.Kind != "":
+		return a.assignOwned(ctx, req)
+	case req.Declined != "":
+		return a.assignDeclined(ctx, req)
 	}
-	if req.Owner.Kind != "" {
-		a.mu.Unlock()
-		ep, err := a.assignPersistent(ctx, req)
-		if !errors.Is(err, errOrdinary) {
-			return ep, err
-		}
-		a.log.Warn("the pod gets ordinary addresses", "pod", req.Namespace+"/"+req.Pod, "reason", err)
-		a.mu.Lock()
-	}
+	return a.assignOrdinary(ctx, req)
+}
+
+// assignOrdinary gives addresses that end with the pod.
+func (a *Allocator) assignOrdinary(ctx context.Context, req model.AddressRequest) (model.Endpoint, error) {
+	a.mu.Lock()
 	wants, err := a.wants(req)
 	a.mu.Unlock()
 	if err != nil {

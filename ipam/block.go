@@ -51,6 +51,8 @@ type Query struct {
 	Owner    string // those that this node owns
 	Borrower string // those of others in which this node has addresses, or waits for one
 	Handle   string // those with this persistent handle, or a claim on it
+	VacantIn string // those with a vacant address of this namespace
+	Unowned  bool   // those without an affinity
 }
 
 // Selects reports whether q selects b.
@@ -62,6 +64,10 @@ func (q Query) Selects(b *Block) bool {
 		return slices.Contains(b.Borrowers(), q.Borrower) || slices.Contains(b.Waiting, model.NodeMark(q.Borrower))
 	case q.Handle != "":
 		return slices.ContainsFunc(b.Slots, func(s Slot) bool { return s.IndexedHandle() == q.Handle })
+	case q.Unowned:
+		return b.Affinity == ""
+	case q.VacantIn != "":
+		return slices.ContainsFunc(b.Slots, func(s Slot) bool { return s.VacantIn() == q.VacantIn })
 	}
 	return true
 }

@@ -24,6 +24,7 @@ type marks struct {
 	n      int           // up to so many free addresses
 	exact  netip.Addr    // this one, which it then takes, and not others
 	tunnel *model.Tunnel // they are that of a tunnel; nil: our stash
+	adopt  bool          // this node becomes the owner of a block that has none
 }
 
 // less returns m with n addresses fewer.
@@ -48,6 +49,9 @@ func (a *Allocator) writeBlock(ctx context.Context, cidr netip.Prefix, b *Block,
 			}
 		}
 		c := b.Clone()
+		if m.adopt && !a.adoptBlock(c) {
+			return 0, fmt.Errorf("adopt block %s: %w", cidr, ErrExists)
+		}
 		a.mu.Lock()
 		settled := a.settle(c)
 		got, err := a.mark(c, m)
@@ -81,6 +85,9 @@ func (a *Allocator) writeBlock(ctx context.Context, cidr netip.Prefix, b *Block,
 			a.absorb(c)
 			a.take(m.exact)
 			a.mu.Unlock()
+			if c.Affinity != b.Affinity {
+				a.log.Info("block without an owner adopted", "block", cidr.String())
+			}
 			return got, nil
 		}
 		// Another node wrote, or nobody knows what is there.
@@ -167,11 +174,7 @@ func (a *Allocator) mark(b *Block, m marks) (int, error) {
 		case a.stashHandle():
 			// Ours; what rested was freed by settle.
 		default:
-			err := fmt.Errorf("address %s: %w: block %s allocates it to %s", m.exact, ErrAddressInUse, b.CIDR, h)
-			if b.Slots[i].Vacant() {
-				err = fmt.Errorf("%w; if that workload no longer needs a persistent address, run kubectl causeway ipam release %s", err, m.exact)
-			}
-			return 0, err
+			return 0, errAllocated(b, i)
 		}
 	} else if m.n > 0 {
 		picks = b.pick(m.n, a.cfg.Now(), a.cooldown(), func(addr netip.Addr) bool {
@@ -191,6 +194,19 @@ func (a *Allocator) mark(b *Block, m marks) (int, error) {
 		}
 	}
 	return len(picks), nil
+}
+
+// errAllocated is the error for a request of slot i. It omits a workload's name, because any tenant can read the error.
+func errAllocated(b *Block, i int) error {
+	s := b.Slots[i]
+	owner := s.Handle
+	switch {
+	case s.Vacant():
+		owner = "a workload without a pod; if that no longer needs a persistent address, run kubectl causeway ipam release " + b.Addr(i).String()
+	case s.Persistent():
+		owner = "a running virtual machine or StatefulSet replica"
+	}
+	return fmt.Errorf("address %s: %w: block %s allocates it to %s", b.Addr(i), ErrAddressInUse, b.CIDR, owner)
 }
 
 // take takes exact, if it is valid and marked as our stash. One that still rested stays

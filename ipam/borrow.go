@@ -34,10 +34,11 @@ func (a *Allocator) borrow(ctx context.Context, mp *model.Pool, m marks) (int, e
 		return 0, nil
 	}
 	a.mu.Lock()
-	strict := a.snap.IPAM.StrictAffinity
+	snap := a.snap
+	strict := snap.IPAM.StrictAffinity
 	since := a.cfg.Now().Sub(a.poolState(mp.Name).searched)
 	a.mu.Unlock()
-	s := search{a: a, pool: mp, marks: m, strict: strict, vacant: vacancies{}, claims: a.mayClaim(mp, model.UseWorkload, thisPool) == nil}
+	s := search{a: a, snap: snap, pool: mp, marks: m, strict: strict, vacant: vacancies{}, claims: a.mayClaim(mp, model.UseWorkload, thisPool) == nil}
 	why := because(ErrExhausted, "no block of another node has a free address")
 	if strict {
 		why = because(ErrExhausted, "IPAMConfiguration strictAffinity forbids borrowing from other nodes' blocks")
@@ -66,6 +67,7 @@ func (a *Allocator) borrow(ctx context.Context, mp *model.Pool, m marks) (int, e
 // search is one borrow. The writer's token is held.
 type search struct {
 	a      *Allocator
+	snap   *model.Snapshot
 	pool   *model.Pool
 	marks  marks
 	strict bool // IPAMConfiguration strictAffinity
@@ -87,6 +89,16 @@ func (s *search) run(ctx context.Context) error {
 	}
 	s.try(ctx, own)
 	if s.got >= s.marks.n || s.strict && !s.claims {
+		return s.errs.orNil()
+	}
+	if s.claims { // an adopted block needs no host routes
+		unowned, err := Collect(s.a.cfg.Store.List(ctx, Query{Unowned: true}))
+		if err != nil {
+			return err
+		}
+		s.try(ctx, unowned)
+	}
+	if s.got >= s.marks.n {
 		return s.errs.orNil()
 	}
 	var picked []*Block
@@ -152,12 +164,20 @@ func (s *search) try(ctx context.Context, blocks []*Block) {
 		if s.got >= s.marks.n || b.Free() == 0 || !nodes || !fits(s.pool, b.CIDR) {
 			continue
 		}
+		m := s.marks.less(s.got)
+		m.adopt = b.Affinity == "" && s.a.mayClaim(s.pool, model.UseWorkload, thisPool) == nil
+		if s.strict && b.Node() != s.a.cfg.Node && !m.adopt {
+			continue
+		}
 		s.a.mu.Lock()
 		s.a.absorb(b)
 		s.a.mu.Unlock()
-		k, err := s.a.writeBlock(ctx, b.CIDR, b, s.marks.less(s.got))
+		k, err := s.a.writeBlock(ctx, b.CIDR, b, m)
+		if errors.Is(err, ErrExists) && !s.strict { // another node has adopted it
+			k, err = s.a.writeBlock(ctx, b.CIDR, nil, s.marks.less(s.got))
+		}
 		s.got += k
-		if err != nil && !errors.Is(err, ErrNotFound) {
+		if err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrExists) {
 			s.errs = append(s.errs, err)
 		}
 	}

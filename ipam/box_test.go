@@ -52,6 +52,7 @@ type box struct {
 	cfg    ipam.Config
 	client *ipamtest.Client
 	now    *atomic.Int64
+	events *[]string // nil: events are dropped
 }
 
 func open(t testing.TB, node string, s ipam.Store, snap *model.Snapshot, change ...func(*ipam.Config)) *box {
@@ -62,6 +63,11 @@ func open(t testing.TB, node string, s ipam.Store, snap *model.Snapshot, change 
 		Node: node, Store: b.client, JournalDir: filepath.Join(t.TempDir(), "j"), Log: slog.New(slog.DiscardHandler),
 		Now:      func() time.Time { return time.Unix(b.now.Load(), 0) },
 		Patience: time.Millisecond,
+		PodEvent: func(_, _, _, _, reason, note string) {
+			if b.events != nil {
+				*b.events = append(*b.events, reason+": "+note)
+			}
+		},
 	}
 	for _, c := range change {
 		c(&b.cfg)

@@ -27,12 +27,13 @@ import (
 
 // Errors that callers tell apart with errors.Is; they come wrapped with the object.
 var (
-	ErrNotReady     = errors.New("ipam is not ready")                  // no snapshot yet, or the Store was never read
-	ErrNoPool       = errors.New("no usable pool")                     // no pool may serve this request on this node
-	ErrExhausted    = errors.New("no free address")                    // pools are there, but nothing is free
-	ErrAddressInUse = errors.New("address is in use")                  // the requested address has another holder
-	ErrNotInPool    = errors.New("address is in no pool of this node") // the requested address may not be given here
-	ErrReserved     = errors.New("address is reserved")                // an IPReservation covers the requested address
+	ErrNotReady     = errors.New("ipam is not ready")                     // no snapshot yet, or the Store was never read
+	ErrNoPool       = errors.New("no usable pool")                        // no pool may serve this request on this node
+	ErrExhausted    = errors.New("no free address")                       // pools are there, but nothing is free
+	ErrAddressInUse = errors.New("address is in use")                     // the requested address has another holder
+	ErrNotInPool    = errors.New("address is in no pool of this node")    // the requested address may not be given here
+	ErrReserved     = errors.New("address is reserved")                   // an IPReservation covers the requested address
+	ErrRenumbers    = errors.New("the migration would cut the guest off") // its target cannot get the guest's addresses
 	ErrClosed       = errors.New("ipam is closed")
 )
 
@@ -88,6 +89,11 @@ type Config struct {
 	// OwnerRecovered, if set, is called once for an endpoint whose Owner and Standby were restored from its block, as
 	// after a downgrade. It must not call Assign or Release.
 	OwnerRecovered func(model.Endpoint)
+	// HostRouted, if set, reports whether a node's pod is reachable at an address outside the node's blocks. owned is
+	// set if another node advertises the address's block. It must not block.
+	HostRouted func(snap *model.Snapshot, node string, addr netip.Addr, owned bool) bool
+	// PodEvent, if set, records a Kubernetes event. It must not block or call the Allocator.
+	PodEvent func(namespace, name, uid, kind, reason, note string)
 
 	// Tunnels, if set, hears of this node's tunnel addresses, by model.Tunnel: of those that
 	// the journal has when Run begins, once when it is known which there are, and of every
@@ -175,6 +181,7 @@ type Allocator struct {
 	handedBack      bool // HandBack was called
 	urgent          bool // a holder of a persistent address has changed; Run does not linger
 	tunnels         tunnels
+	heldSince       map[string]time.Time  // by NAMESPACE/POD; see stopsWaiting
 	recoveredOwners []model.AttachmentKey // for Config.OwnerRecovered
 
 	backup     backup
@@ -218,6 +225,7 @@ func New(cfg Config) (*Allocator, error) {
 		stale:   map[netip.Prefix]struct{}{},
 		empty:   map[netip.Prefix]time.Time{},
 	}
+	a.heldSince = map[string]time.Time{}
 	a.writer <- struct{}{}
 	a.backup, a.lost = backup{dir: cfg.BackupDir, log: a.log}, map[model.AttachmentKey]model.Endpoint{}
 	if cfg.Links != nil {
@@ -291,7 +299,9 @@ func (a *Allocator) displaced(old, now *model.Snapshot) bool {
 		return true
 	}
 	return slices.ContainsFunc(old.Blocks, func(b model.Block) bool {
-		return a.staysIn(b.CIDR) && !slices.ContainsFunc(now.Blocks, func(c model.Block) bool { return c.CIDR == b.CIDR && c.Node == b.Node })
+		// The adoption of a block without an owner frees no address.
+		same := func(c model.Block) bool { return c.CIDR == b.CIDR && (c.Node == b.Node || b.Node == "") }
+		return a.staysIn(b.CIDR) && !slices.ContainsFunc(now.Blocks, same)
 	})
 }
 

@@ -44,6 +44,9 @@ func (j *join) run(ctx context.Context, req model.AddressRequest) error {
 			return err
 		}
 		j.holds = append(j.holds, h)
+		if err := a.checkNewAddress(ctx, j.workload, h.addr); err != nil {
+			return err
+		}
 	}
 	if len(p.retire) > 0 { // only now, when the requested addresses are known to be available
 		return j.retire(ctx, p.retire)
@@ -108,6 +111,9 @@ func (j *join) checkLocal(s placedSlot) error {
 		return errHeld(s.addr, holder)
 	case h == nil:
 		return nil
+	case h.state == inUse && holder[AttrPod] == j.ep.Pod:
+		return errPending("the sandbox %s of an earlier pod with this name still holds %s; wait until the kubelet of node %s has stopped it",
+			h.key.ContainerID, s.addr, a.cfg.Node)
 	case h.state == inUse:
 		return errPending("Pod %s/%s on this node (%s) still holds %s; delete that pod, so that the kubelet stops its sandbox %s",
 			j.ep.Namespace, holder[AttrPod], a.cfg.Node, s.addr, h.key.ContainerID)
@@ -177,7 +183,7 @@ func (j *join) retire(ctx context.Context, slots []placedSlot) error {
 		}
 		err := j.a.editSlot(ctx, s.block, s.addr, func(now placedSlot) (Slot, error) {
 			if now.Handle != s.Handle || !now.Vacant() {
-				return Slot{}, errPending("its previous address %s is still allocated to %s", s.addr, holder(now.Slot))
+				return Slot{}, errPending("its previous address %s has changed during the request", s.addr)
 			}
 			return Slot{Handle: s.Handle, Attrs: attrs}, nil
 		})
@@ -243,7 +249,7 @@ func (a *Allocator) editSlot(ctx context.Context, cidr netip.Prefix, addr netip.
 func (a *Allocator) swapSlot(ctx context.Context, cidr netip.Prefix, addr netip.Addr, edit func(placedSlot) (Slot, error)) (*Block, error) {
 	try := func(b *Block) (written bool, err error) {
 		i := b.Ordinal(addr)
-		s, err := edit(placedSlot{b.Slots[i], addr, cidr})
+		s, err := edit(placedSlot{b.Slots[i], addr, cidr, b.Node()})
 		if err != nil || s.equal(b.Slots[i]) {
 			return false, err
 		}

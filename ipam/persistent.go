@@ -12,9 +12,6 @@ import (
 
 // This file decides which persistent addresses an ADD gets. join.go writes them, and holders.go maintains them.
 
-// errOrdinary makes assign continue with addresses that end with the pod.
-var errOrdinary = errors.New("the addresses are not persistent")
-
 // maxNetworkName leaves 22 characters (132 bits) for the hash in a machine's handle.
 const maxNetworkName = 100
 
@@ -23,6 +20,7 @@ type placedSlot struct {
 	Slot
 	addr  netip.Addr
 	block netip.Prefix
+	owner string // the block's node, or ""
 }
 
 // plan is the work of one attempt to assign persistent addresses.
@@ -39,6 +37,10 @@ func (a *Allocator) assignPersistent(ctx context.Context, req model.AddressReque
 	ep.Owner = req.Owner
 	if err := a.checkNetwork(ep); err != nil {
 		return model.Endpoint{}, err
+	}
+	// A standby has no network, and KubeVirt waits for the target pod's sidecars before it moves the guest.
+	if req.MigrationTarget && req.PrivateGuest && len(req.Addresses) == 0 {
+		return model.Endpoint{}, notPersistent("the guest does not use the pod's addresses, so a migration changes them")
 	}
 	var last error
 	_, err := a.retryWhilePending(ctx, func() (*hold, error) {
@@ -80,23 +82,14 @@ func (a *Allocator) stillHeld(ctx context.Context, last error) bool {
 func (a *Allocator) checkNetwork(ep model.Endpoint) error {
 	parsed, _ := parseHandle(WorkloadOf(ep).Handle())
 	if parsed.Network != ep.Network || len(ep.Network) > maxNetworkName {
-		return unsupported(ep.Owner, fmt.Sprintf("the network name %q has a part .vmi or .sts, or more than %d characters; rename the network", ep.Network, maxNetworkName))
+		return notPersistent("the network name %q has a part .vmi or .sts, or more than %d characters; rename the network", ep.Network, maxNetworkName)
 	}
 	for _, other := range a.Endpoints() {
 		if other.Key.ContainerID == ep.Key.ContainerID && other.Network == ep.Network {
-			return fmt.Errorf("%w: the pod's interface %s is on the same network", errOrdinary, other.Key.IfName)
+			return notPersistent("the pod's interface %s is on the same network", other.Key.IfName)
 		}
 	}
 	return nil
-}
-
-// unsupported fails the ADD of a StatefulSet, which has requested persistence. Machines have it by default, so they
-// fall back to ordinary addresses.
-func unsupported(owner model.AddressOwner, reason string) error {
-	if owner.Kind == model.KindVirtualMachine {
-		return fmt.Errorf("%w: %s", errOrdinary, reason)
-	}
-	return because(ErrNoPool, "%s, or remove the annotation %s", reason, model.AnnotationPersistentAddresses)
 }
 
 // find returns the slots that have the handle or a claim on it, in the order of their addresses.
@@ -108,7 +101,7 @@ func (a *Allocator) find(ctx context.Context, handle string) ([]placedSlot, erro
 		}
 		for i, s := range b.Slots {
 			if s.IndexedHandle() == handle {
-				out = append(out, placedSlot{s, b.Addr(i), b.CIDR})
+				out = append(out, placedSlot{s, b.Addr(i), b.CIDR, b.Node()})
 			}
 		}
 	}
@@ -123,16 +116,43 @@ func (a *Allocator) planFor(req model.AddressRequest, slots []placedSlot) (plan,
 	if _, err := a.node(); err != nil {
 		return plan{}, err
 	}
-	var p plan
-	for _, s := range slots {
-		if req.MigrationTarget && a.runsElsewhere(s.Slot, req.Owner) {
-			p.standby = true
-			p.reuse = append(p.reuse, s)
+	choose := a.planStart
+	if req.MigrationTarget {
+		choose = a.planMigration
+	}
+	p, err := choose(req, slots)
+	if err != nil || len(req.Addresses) > 0 { // the owner of a named address accepts its routes
+		return p, err
+	}
+	for _, s := range p.reuse {
+		if s.owner != a.cfg.Node && !a.hostRouted(s.addr, s.owner) {
+			return plan{}, notPersistent(noHostRoute, s.addr)
 		}
 	}
-	if p.standby { // a running guest cannot change its addresses
-		return p, nil
+	return p, nil
+}
+
+// planMigration shares the source's addresses, because a running guest cannot change them. a.mu is held.
+func (a *Allocator) planMigration(req model.AddressRequest, slots []placedSlot) (plan, error) {
+	p := plan{standby: true}
+	held := false
+	for _, s := range slots {
+		if a.runsElsewhere(s.Slot, req.Owner) {
+			p.reuse = append(p.reuse, s)
+		}
+		held = held || s.Attrs[AttrVMIUID] == req.Owner.UID || s.Alternate[AttrVMIUID] == req.Owner.UID
 	}
+	switch {
+	case len(p.reuse) > 0:
+		return p, nil
+	case held, len(req.Addresses) > 0: // planStart waits for the other holder, or gives the named addresses
+		return a.planStart(req, slots)
+	}
+	return plan{}, notPersistent("the source pod has no persistent addresses of this machine; a restart of the machine assigns them")
+}
+
+// planStart is the plan of a workload's only pod. a.mu is held.
+func (a *Allocator) planStart(req model.AddressRequest, slots []placedSlot) (p plan, err error) {
 	for _, s := range slots {
 		if err := a.checkHolders(s, req.Owner, false); err != nil {
 			return p, err
@@ -142,13 +162,12 @@ func (a *Allocator) planFor(req model.AddressRequest, slots []placedSlot) (plan,
 		case !wanted || hasFamily(p.reuse, s.addr.Is4()): // a block that was restored may have a second address
 		case requested.IsValid() && requested != s.addr:
 			p.retire = append(p.retire, s)
-		case a.poolOf(s.addr) == nil: // a new address would be a second one if the snapshot is stale
-			return p, releasePendingError{because(ErrNotInPool, "%s is in no IPPool; restore the pool, or wait for the controller to free the address", s.addr)}
+		case a.poolOf(s.addr) == nil: // the snapshot may be stale
+			return p, releasePendingError{notPersistent("%s is in no IPPool; restore the pool, or wait for the controller to free the address", s.addr)}
 		default:
 			p.reuse = append(p.reuse, s)
 		}
 	}
-	var err error
 	p.create, err = a.missing(req, p.reuse)
 	return p, err
 }
@@ -192,7 +211,7 @@ func (a *Allocator) missing(req model.AddressRequest, have []placedSlot) ([]want
 		if len(have) > 0 && !required && !w.addr.IsValid() {
 			return nil, nil
 		}
-		return nil, unsupported(req.Owner, "an address of a podCIDR cannot move to another node; use an IPPool without "+model.AnnotationUsePodCIDR)
+		return nil, notPersistent("an address of a podCIDR cannot move to another node; use an IPPool without %s", model.AnnotationUsePodCIDR)
 	}
 	return wants, err
 }

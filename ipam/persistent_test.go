@@ -140,15 +140,12 @@ func (h *hookedStore) List(ctx context.Context, q ipam.Query) iter.Seq2[*ipam.Bl
 
 func TestPersistentMigration(t *testing.T) {
 	n1, n2 := pair(t)
-	addrs := n1.add(target("a")) // its source has ordinary addresses
-	if n1.Endpoints()[0].Standby {
-		t.Error("a target without a handle is standby")
-	}
+	addrs := n1.add(machine("a"))
 	n1.refuses(target("b"), ipam.ErrAddressInUse, "Pod ns/pod-a on this node")
 	n2.refuses(machine("b"), ipam.ErrAddressInUse, "Pod ns/pod-a on node n1 still holds "+addrs[0])
 	stranger := target("b")
 	stranger.Owner.UID = "next instance"
-	n2.refuses(stranger, ipam.ErrAddressInUse, "out-of-service")
+	n2.refuses(stranger, ipam.ErrRenumbers, "no persistent addresses of this machine")
 
 	h := n2.hook()
 	ep := n2.gets(target("b"), addrs)
@@ -404,7 +401,7 @@ func TestPersistentRenumbering(t *testing.T) {
 	n1.add(at(req("other"), "10.0.0.2"))
 	n1.refuses(at(machine("b"), "10.0.0.2"), ipam.ErrAddressInUse, "other")
 	n1.controller(collect)
-	n1.refuses(at(req("c"), "10.0.0.1"), ipam.ErrAddressInUse, "net.vmi.ns.vm")
+	n1.refuses(at(req("c"), "10.0.0.1"), ipam.ErrAddressInUse, "allocates it to a workload without a pod")
 
 	n1.refuses(at(machine("b"), "10.0.0.3"), ipam.ErrAddressInUse, "10.0.0.1 is not freed yet")
 	n1.controller(collect)
@@ -413,9 +410,11 @@ func TestPersistentRenumbering(t *testing.T) {
 	n1.leave("b")
 
 	n1.Set(snapshot(pool(t, "new", "10.1.0.0/28", 28)))
-	n1.refuses(machine("d"), ipam.ErrNotInPool, "10.0.0.3 is in no IPPool")
+	n1.falls(machine("d"), "10.0.0.3 is in no IPPool")
+	n1.leave("d")
 	n1.controller(func(b *ipam.Block, i int) { b.Release(i, time.Time{}) })
-	n1.gets(machine("d"), []string{"10.1.0.0"})
+	n1.add(machine("d"))
+	n1.holders(1, "n1/")
 }
 
 func TestPersistentUnsupported(t *testing.T) {
@@ -423,8 +422,9 @@ func TestPersistentUnsupported(t *testing.T) {
 		p.UsePodCIDR = true
 		p.PodCIDR = netip.MustParsePrefix("10.0.1.0/24")
 	}))
-	n1.refuses(replica("a"), ipam.ErrNoPool, "podCIDR")
-	n1.add(target("b"))
+	n1.falls(replica("a"), "podCIDR")
+	n1.falls(machine("b"), "podCIDR")
+	n1.refuses(target("c"), ipam.ErrRenumbers, "persistent-addresses=false")
 	n1.flush()
 	n1.holders(0, "")
 
@@ -432,7 +432,8 @@ func TestPersistentUnsupported(t *testing.T) {
 	for _, network := range []string{"net.vmi.other", "net.sts", "net.vmi", strings.Repeat("n", 101)} {
 		r := replica("a")
 		r.Network = network
-		n1.refuses(r, ipam.ErrNoPool, "rename the network")
+		n1.falls(r, "rename the network")
+		n1.leave("a")
 	}
 	for ifName, network := range map[string]string{"eth0": "net", "net1": "net", "net2": "second", "net3": "a.vmi.b"} {
 		r := machine("a")
@@ -521,13 +522,15 @@ func TestPersistentHandles(t *testing.T) {
 func TestPersistentRestoredLocalHolder(t *testing.T) {
 	for _, want := range []string{"n1/", "n2/n1"} {
 		n1, n2 := pair(t)
+		pod := machine
 		if want == "n2/n1" {
 			n2.add(machine("source"))
+			pod = target
 		}
-		addrs := n1.add(target("a"))
+		addrs := n1.add(pod("a"))
 		backup := blocks(t, n1.client)
 		n1.leave("a")
-		key := n1.gets(target("b"), addrs).Key
+		key := n1.gets(pod("b"), addrs).Key
 		n1.controller(func(b *ipam.Block, i int) { b.Slots[i] = backup[b.CIDR.String()].Slots[i] })
 		n1.flush()
 		n1.holders(2, want)

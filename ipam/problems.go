@@ -14,7 +14,7 @@ import (
 func (a *Allocator) Problems() []model.Problem {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.Concat(a.notPinned(), a.aroundHosts(), a.withoutAddress(), a.contested(), a.podCIDRProblems())
+	return slices.Concat(a.notPinned(), a.aroundHosts(), a.withoutAddress(), a.contested(), a.unrouted(), a.podCIDRProblems())
 }
 
 // notPinned returns the pools that would serve this node if its datastore directory were shared. In a private

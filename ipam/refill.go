@@ -245,7 +245,8 @@ func (a *Allocator) mayClaim(mp *model.Pool, use model.Use, left choice) error {
 	}
 	own := 0
 	for cidr, b := range a.blocks {
-		if b.Node() == a.cfg.Node && cidr.Addr().Is4() == mp.CIDR.Addr().Is4() {
+		// A block that is full of other pods' persistent addresses is of no use to this node.
+		if b.Node() == a.cfg.Node && cidr.Addr().Is4() == mp.CIDR.Addr().Is4() && a.countAway(a.snap, b) < len(b.Slots) {
 			own++
 		}
 	}
@@ -485,10 +486,11 @@ func (a *Allocator) markExact(ctx context.Context, addr netip.Addr) error {
 	if mp.UsePodCIDR && b.Node() != a.cfg.Node {
 		return fmt.Errorf("address %s: %w: block %s still belongs to %q", addr, ErrNotInPool, cidr, b.Affinity)
 	}
-	if strict && b.Node() != a.cfg.Node {
+	adopt := strict && b.Affinity == "" && a.mayClaim(mp, model.UseWorkload, thisAddr) == nil
+	if strict && b.Node() != a.cfg.Node && !adopt {
 		return fmt.Errorf("address %s: %w: block %s belongs to %q and IPAMConfiguration strictAffinity is true", addr, ErrNotInPool, cidr, b.Affinity)
 	}
-	_, err = a.writeBlock(ctx, cidr, b, marks{exact: addr})
+	_, err = a.writeBlock(ctx, cidr, b, marks{exact: addr, adopt: adopt})
 	if errors.Is(err, ErrAddressInUse) {
 		return a.requestAddress(ctx, addr, cidr, err)
 	}

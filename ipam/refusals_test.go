@@ -84,17 +84,18 @@ func TestWiredNeedsTheAssignedAddresses(t *testing.T) {
 
 // TestFullPoolIsReported checks that a full pool causes a warning and a pod's event, and leaves the agent operational.
 func TestFullPoolIsReported(t *testing.T) {
-	b := open(t, "n1", ipamtest.NewStore(), nil)
+	var events []string
+	b := open(t, "n1", ipamtest.NewStore(), nil, func(c *ipam.Config) {
+		c.PodEvent = func(_, name, _, _, reason, _ string) { events = append(events, name+" "+reason) }
+	})
 	if err := b.Operational(); !errors.Is(err, ipam.ErrNotReady) || len(b.Warnings()) > 0 {
 		t.Errorf("before the first snapshot: error %v, warnings %q", err, b.Warnings())
 	}
 	b.Set(snapshot(pool(t, "a", "10.0.0.0/32", 32)))
-	var events []string
-	w := ipam.WithEvents{Allocator: b.Allocator, PodEvent: func(_, name, _, _, reason, _ string) { events = append(events, name+" "+reason) }}
-	if _, err := w.Assign(ctx, req("first")); err != nil {
+	if _, err := b.Assign(ctx, req("first")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Assign(ctx, req("second")); !errors.Is(err, ipam.ErrExhausted) {
+	if _, err := b.Assign(ctx, req("second")); !errors.Is(err, ipam.ErrExhausted) {
 		t.Fatalf("in a full pool: %v", err)
 	}
 	if !slices.Equal(events, []string{"pod-second FailedAddress"}) {

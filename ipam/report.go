@@ -1,7 +1,6 @@
 package ipam
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,21 +31,18 @@ func (a *Allocator) Warnings() []string {
 	return nil
 }
 
-// WithEvents is an Allocator that records a Kubernetes event on each pod for which it has no address.
-type WithEvents struct {
-	*Allocator
-	// PodEvent records an event. It must not block.
-	PodEvent func(namespace, name, uid, kind, reason, note string)
+// podErrors are the errors that a pod's request or its pools cause. Other errors are faults of the agent.
+var podErrors = []error{ErrNoPool, ErrExhausted, ErrAddressInUse, ErrNotInPool, ErrReserved, ErrRenumbers}
+
+// noteRefusal records the event FailedAddress if err rejects the request.
+func (a *Allocator) noteRefusal(req model.AddressRequest, err error) {
+	if slices.ContainsFunc(podErrors, func(target error) bool { return errors.Is(err, target) }) {
+		a.podEvent(req, "Warning", "FailedAddress", err.Error())
+	}
 }
 
-// podErrors are the errors that a pod's request or its pools cause. Other errors are faults of the agent.
-var podErrors = []error{ErrNoPool, ErrExhausted, ErrAddressInUse, ErrNotInPool, ErrReserved}
-
-// Assign calls Allocator.Assign, and records the event FailedAddress if that rejects the request.
-func (w WithEvents) Assign(ctx context.Context, req model.AddressRequest) (model.Endpoint, error) {
-	ep, err := w.Allocator.Assign(ctx, req)
-	if req.Pod != "" && slices.ContainsFunc(podErrors, func(target error) bool { return errors.Is(err, target) }) {
-		w.PodEvent(req.Namespace, req.Pod, req.PodUID, "Warning", "FailedAddress", err.Error())
+func (a *Allocator) podEvent(req model.AddressRequest, kind, reason, note string) {
+	if a.cfg.PodEvent != nil && req.Pod != "" {
+		a.cfg.PodEvent(req.Namespace, req.Pod, req.PodUID, kind, reason, note)
 	}
-	return ep, err
 }

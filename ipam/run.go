@@ -386,9 +386,13 @@ func (a *Allocator) giveBack(ctx context.Context) error {
 		a.mu.Lock()
 		// A borrower may have taken and given back an address meanwhile: with the block
 		// the rest of that address would be forgotten.
-		ok := b != nil && len(a.state.byBlock[cidr]) == 0 && b.Free() == len(b.Slots) && !b.resting(a.cfg.Now(), a.cooldown())
+		ok := b != nil && len(a.state.byBlock[cidr]) == 0 && a.unused(b) && !b.resting(a.cfg.Now(), a.cooldown())
 		a.mu.Unlock()
 		if !ok {
+			continue
+		}
+		if b.Free() < len(b.Slots) {
+			errs = append(errs, a.disown(ctx, b))
 			continue
 		}
 		err := a.cfg.Store.Delete(ctx, b)
@@ -396,9 +400,7 @@ func (a *Allocator) giveBack(ctx context.Context) error {
 		a.stale[cidr] = struct{}{}
 		if err == nil || errors.Is(err, ErrNotFound) {
 			a.vanish(cidr)
-			if mp := a.poolOf(cidr.Addr()); mp != nil && len(a.ownBlocks(mp)) == 0 {
-				a.poolState(mp.Name).target = 0 // until the next ADD; somebody waits for the block
-			}
+			a.stopRefills(cidr)
 			a.log.Info("empty block released", "block", cidr.String())
 			err = nil
 		}
@@ -412,6 +414,14 @@ func (a *Allocator) giveBack(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// stopRefills keeps the node from claiming a block before its next ADD, if it has given back its last one of a pool.
+// Another node may wait for that block. a.mu is held.
+func (a *Allocator) stopRefills(released netip.Prefix) {
+	if mp := a.poolOf(released.Addr()); mp != nil && len(a.ownBlocks(mp)) == 0 {
+		a.poolState(mp.Name).target = 0
+	}
 }
 
 // superfluous returns the empty blocks that may go, after it began to free the stash in
@@ -464,8 +474,8 @@ func (a *Allocator) superfluous() []netip.Prefix {
 	return out
 }
 
-// unused reports whether a block has no address but stash of ours that nobody takes.
-// a.mu is held.
+// unused reports whether a block has no address but stash of ours that nobody takes, and
+// the persistent addresses of countAway. a.mu is held.
 func (a *Allocator) unused(b *Block) bool {
 	holds := a.state.byBlock[b.CIDR]
 	for _, h := range holds {
@@ -473,5 +483,5 @@ func (a *Allocator) unused(b *Block) bool {
 			return false
 		}
 	}
-	return len(b.Slots)-b.Free() <= len(holds)
+	return len(b.Slots)-b.Free() <= len(holds)+a.countAway(a.snap, b)
 }

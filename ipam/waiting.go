@@ -62,9 +62,14 @@ func (s *search) lends(b *Block) bool {
 		return false
 	}
 	if s.strict {
-		return s.claims && b.Node() != "" && b.Node() != s.a.cfg.Node && !slices.ContainsFunc(b.Slots, func(slot Slot) bool {
-			return slot.Handle != "" && slot.Handle != StashPrefix+b.Node()
-		})
+		usable := b.Free()
+		for _, slot := range b.Slots {
+			if slot.Handle == StashPrefix+b.Node() {
+				usable++
+			}
+		}
+		idle := usable > 0 && usable+s.a.countAway(s.snap, b) == len(b.Slots)
+		return s.claims && b.Node() != "" && b.Node() != s.a.cfg.Node && idle
 	}
 	return slices.ContainsFunc(b.Slots, s.a.stashedByOther)
 }
@@ -105,7 +110,7 @@ func (s *search) retryWaitedBlocks(ctx context.Context) (waits bool, err error) 
 		if err != nil {
 			return false, err
 		}
-		if !s.strict {
+		if !s.strict || b.Affinity == "" {
 			s.try(ctx, []*Block{b})
 		}
 		if s.got >= s.marks.n {

@@ -5,10 +5,16 @@ import (
 	"maps"
 	"net/netip"
 
+	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// SetMigrating sets the host routes of migrating virtual machines. The caller must not change the map afterwards.
+// HostRouted is bgp.HostRouted.
+func HostRouted(snap *model.Snapshot, node string, addr netip.Addr, owned bool) bool {
+	return bgp.HostRouted(snap, node, addr, owned)
+}
+
+// SetMigrating sets the preferences of the host routes to persistent addresses. The caller must not change the map afterwards.
 func (c *ControlPlane) SetMigrating(routes map[netip.Addr]model.Preference) {
 	c.plan.mu.Lock()
 	defer c.plan.mu.Unlock()

@@ -98,6 +98,12 @@ func (a *agent) newIPAM() (err error) {
 	cfg.Recovered = func(eps []model.Endpoint) { a.felix.Recovered(eps) }
 	cfg.Superseded = func(key model.AttachmentKey) { a.felix.Supersede(key) }
 	cfg.OwnerRecovered = func(ep model.Endpoint) { a.felix.AdoptMachine(ep) }
+	cfg.HostRouted = controlplane.HostRouted
+	if a.data.clients != nil {
+		cfg.PodEvent = func(namespace, name, uid, kind, reason, note string) {
+			a.node.PodEvent(namespace, name, uid, kind, reason, note)
+		}
+	}
 	a.ipam, err = ipam.New(cfg)
 	return err
 }
@@ -195,7 +201,7 @@ func (a *agent) newCNI() (err error) {
 		Resync: a.o.resync, ProcSys: a.o.procSys, AllowIPForwarding: a.o.podForwarding, SourceGrants: a.felix.SourceGrants(),
 	}
 	if a.data.clients != nil {
-		cfg.IPAM, cfg.Workload = ipam.WithEvents{Allocator: a.ipam, PodEvent: a.node.PodEvent}, a.data.Source.Pod
+		cfg.Workload = a.data.Source.Pod
 	}
 	if a.o.podAnnotations {
 		a.annotate = podannotations.New(podannotations.Config{Log: a.log, Clients: a.data.clients, Pods: a.data.LocalPods, Endpoints: a.ipam.Endpoints})

@@ -113,6 +113,9 @@ func (s *Server) addressRequest(ctx context.Context, r *request) (model.AddressR
 	}
 	ask, mac, err := r.conf.request(r.args, of)
 	ask.Key, ask.Network = r.key, r.conf.Name
+	if r.IfName != "eth0" { // KubeVirt connects a guest directly to each secondary network
+		ask.PrivateGuest = false
+	}
 	ask.Namespace, ask.Pod, ask.PodUID, ask.NamespaceLabels = r.args.namespace, r.args.pod, cmp.Or(of.UID, r.args.uid), of.NamespaceLabels
 	return ask, mac, err
 }

@@ -215,7 +215,7 @@ func (c *conf) list(name string, of Workload) (values []string, source string, e
 
 // request says which addresses and which hardware address the pod asks for.
 func (c *conf) request(a podArgs, of Workload) (req model.AddressRequest, mac net.HardwareAddr, err error) {
-	req.Owner, req.MigrationTarget = of.Owner, of.MigrationTarget
+	req.Persistence = of.Persistence
 	addresses, source, err := c.addresses(a, of)
 	if err != nil {
 		return req, nil, err

@@ -53,6 +53,11 @@ func (t *Term) trimNode(obj any) (any, error) {
 	out.Spec.PodCIDRs = n.Spec.PodCIDRs
 	out.Spec.Taints = n.Spec.Taints
 	out.Status.Addresses = n.Status.Addresses
+	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeReady {
+			out.Status.Conditions = []corev1.NodeCondition{{Type: c.Type, Status: c.Status}}
+		}
+	}
 	return out, nil
 }
 

@@ -34,10 +34,7 @@ type AddressRequest struct {
 	EachFamily bool
 	// PodCIDR limits the automatic choice to pools that take their blocks from the Node's podCIDRs.
 	PodCIDR bool
-	// Owner requests that workload's persistent addresses.
-	Owner AddressOwner
-	// MigrationTarget shares the owner's addresses with the pod that holds them.
-	MigrationTarget bool
+	Persistence
 }
 
 // Endpoint is one attached pod interface on this node: what was promised to the pod (the

@@ -252,6 +252,9 @@ type Pool struct {
 	// unless it is inside CIDR and has room for a block.
 	UsePodCIDR bool         `json:"UsePodCIDR,omitzero"`
 	PodCIDR    netip.Prefix `json:"PodCIDR,omitzero"`
+	// MaxVacant and ExternalHostRoutes are AnnotationMaxVacant and AnnotationExternalHostRoutes.
+	MaxVacant          *int `json:"MaxVacant,omitempty"`
+	ExternalHostRoutes bool `json:"ExternalHostRoutes,omitzero"`
 }
 
 // InPool reports whether the block is one that a pool in force has: within it, and of its

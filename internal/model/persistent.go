@@ -9,6 +9,39 @@ import (
 // persistent. "false" gives a virtual machine's pods ordinary addresses.
 const AnnotationPersistentAddresses = "causeway-net.github.io/persistent-addresses"
 
+// Annotations of an IPPool.
+const (
+	// AnnotationMaxVacant is the number of the pool's addresses that one namespace may keep for workloads without a pod.
+	AnnotationMaxVacant = "causeway-net.github.io/max-vacant-addresses"
+	// AnnotationExternalHostRoutes is "true" if another program distributes the nodes' routes to single pods.
+	AnnotationExternalHostRoutes = "causeway-net.github.io/external-host-routes"
+)
+
+// VacantLimit returns the value of AnnotationMaxVacant. The default is a quarter of the pool, and at most 1,024.
+func (p *Pool) VacantLimit() int {
+	if p.MaxVacant != nil {
+		return *p.MaxVacant
+	}
+	hostBits := p.CIDR.Addr().BitLen() - p.CIDR.Bits()
+	return 1 << min(max(hostBits-2, 0), 10)
+}
+
+// Persistence is the verified part of a pod's request for persistent addresses. The zero value is that of an ordinary pod.
+type Persistence struct {
+	// Owner requests that workload's persistent addresses.
+	Owner AddressOwner
+	// MigrationTarget is set if the pod is the target of an unfinished migration of Owner.
+	MigrationTarget bool
+	// PrivateGuest is set if the guest does not depend on the pod's addresses, as with the masquerade binding.
+	PrivateGuest bool
+	// Required is set if the annotation requests the addresses. The pod then waits for their holder without a limit.
+	Required bool
+	// NoGuest is set for a machine's pod in which the guest will never run. It has no Owner.
+	NoGuest bool
+	// Declined is the reason why a pod that requests persistent addresses has no Owner.
+	Declined string
+}
+
 // The kinds of an AddressOwner.
 const (
 	KindVirtualMachine = "VirtualMachine" // also a VirtualMachineInstance without a VirtualMachine
@@ -107,12 +140,15 @@ func (m LiveMigration) ConvergenceTime() time.Duration {
 	return *m.Convergence
 }
 
-// Preference ranks this node's route to a migrating virtual machine against the other node's.
+// Preference ranks this node's host route to a persistent address against that of another node.
 type Preference string
 
-// The preferences.
+// The preferences, in ascending order.
 const (
-	PreferenceDemoted  Preference = "demoted"
+	PreferenceDemoted Preference = "demoted" // the source of a migration
+	// PreferenceLow applies inside the node's own blocks. The route replaces a stale one in a router that is restarting.
+	// It loses against the workload's next node, as the block does.
+	PreferenceLow      Preference = "low"
 	PreferenceNormal   Preference = "normal"
-	PreferenceElevated Preference = "elevated"
+	PreferenceElevated Preference = "elevated" // the target of a migration
 )

@@ -10,8 +10,5 @@ type PodMetadata struct {
 	Annotations, NamespaceAnnotations map[string]string
 	// NamespaceLabels is not nil if Known is set.
 	NamespaceLabels map[string]string
-	// Owner is set if the pod gets persistent addresses.
-	Owner AddressOwner
-	// MigrationTarget is set if the pod is the target of an unfinished migration of Owner.
-	MigrationTarget bool
+	Persistence
 }

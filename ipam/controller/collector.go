@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,7 @@ const (
 	minPersistentGrace = 5 * time.Minute
 	// checksPerGrace is how often a workload without a pod is read in one grace period.
 	checksPerGrace = 5
-	// checksPerSecond limits those reads. A check has at most two requests.
+	// checksPerSecond limits those reads. A check has two requests, or more in a pool without room.
 	checksPerSecond = 10
 )
 
@@ -40,6 +41,8 @@ const (
 type vacancy struct {
 	state string
 	since time.Time
+	// lone is set if the last holder's instance had no VirtualMachine. As in Calico, there is then no grace period.
+	lone bool
 }
 
 // collector frees the persistent addresses of deleted workloads. It reads only the workloads of vacant addresses, so
@@ -78,10 +81,20 @@ func (c *collector) blockChanged(old, now *entry) {
 	}
 	for i, handle := range now.vacant {
 		if old.vacant[i] != handle {
-			c.vacancies[now.block.Addr(i)] = vacancy{}
+			c.vacancies[now.block.Addr(i)] = vacancy{lone: heldByLoneInstance(old.block, i, handle)}
 			c.Add(handle)
 		}
 	}
+}
+
+// heldByLoneInstance reports whether slot i of b, which may be nil, is held for an instance without a VirtualMachine.
+func heldByLoneInstance(b *ipam.Block, i int, handle string) bool {
+	if b == nil || i >= len(b.Slots) || b.Slots[i].Handle != handle {
+		return false
+	}
+	s := b.Slots[i]
+	holder := cmp.Or(ipam.OwnerOf(s.Attrs), ipam.OwnerOf(s.Alternate))
+	return holder.Kind == model.KindVirtualMachine && holder.UID != "" && holder.MachineUID == ""
 }
 
 // reconcile reads the blocks before the workload. An ADD after that read therefore makes the release conflict.
@@ -99,6 +112,7 @@ func (c *collector) reconcile(ctx context.Context, handle string) (time.Duration
 		return 0, ctx.Err()
 	}
 	grace := c.grace()
+	interval := grace / checksPerGrace
 	for _, s := range slots {
 		addr := s.block.Addr(s.index)
 		state := vacantExpiring
@@ -114,13 +128,18 @@ func (c *collector) reconcile(ctx context.Context, handle string) (time.Duration
 			c.t.Log.Warn("keeping a persistent address whose owner cannot be checked", "address", addr, "owner", workload.String(), "error", cause)
 			c.event(blockReference(s.obj), corev1.EventTypeWarning, "AddressOwnerUnknown", "Keep", fmt.Sprintf("%s stays with %s: %v", addr, workload, cause))
 		}
-		if state == vacantExpiring && age >= grace {
+		lone := c.isLone(addr)
+		if lone { // KubeVirt removes the instance shortly after its pod
+			interval = min(interval, max(age, time.Second))
+		}
+		expired := state == vacantExpiring && (age >= grace || lone)
+		if expired || state == vacantKept && c.isSpare(ctx, workload, addr) {
 			if err := c.release(ctx, s, workload); err != nil {
 				return 0, err
 			}
 		}
 	}
-	return grace / checksPerGrace, nil
+	return interval, nil
 }
 
 // keeps reports whether the workload's next pod would use its persistent addresses.
@@ -166,8 +185,14 @@ func (c *collector) observe(addr netip.Addr, state string) (age time.Duration, e
 	case v.state == state:
 		return c.t.Now().Sub(v.since), false
 	}
-	c.vacancies[addr] = vacancy{state: state, since: c.t.Now()}
+	c.vacancies[addr] = vacancy{state: state, since: c.t.Now(), lone: v.lone}
 	return 0, true
+}
+
+func (c *collector) isLone(addr netip.Addr) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.vacancies[addr].lone
 }
 
 func (c *collector) release(ctx context.Context, s vacantSlot, w ipam.Workload) error {

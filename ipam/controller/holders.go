@@ -79,29 +79,38 @@ func (s *sweeper) switchedOff(ctx context.Context, node string, graceExpired boo
 
 // clearHolders removes the node's holders whose Pods are gone, and reports whether any holder remains.
 func (s *sweeper) clearHolders(ctx context.Context, e *entry, node string, c claims) (held bool, err error) {
-	next := e.block.Clone()
-	var cleared []string
+	var stale []int
 	for i, slot := range e.block.Slots {
 		switch {
 		case !holdsPersistent(slot, node):
-		case c.holdsAs(next.Addr(i), slot.HolderOn(node)):
+		case c.holdsAs(e.block.Addr(i), slot.HolderOn(node)):
 			held = true
 		default:
-			next.Slots[i] = slot.WithoutHolder(node)
-			cleared = append(cleared, next.Addr(i).String())
+			stale = append(stale, i)
 		}
 	}
-	if len(cleared) == 0 {
-		return held, nil
+	return held, s.removeHolders(ctx, e, node, stale, "is deleted or out of service")
+}
+
+// removeHolders removes the node's holders from the given slots. state describes the node.
+func (s *sweeper) removeHolders(ctx context.Context, e *entry, node string, slots []int, state string) error {
+	if len(slots) == 0 {
+		return nil
+	}
+	next := e.block.Clone()
+	var cleared []string
+	for _, i := range slots {
+		next.Slots[i] = next.Slots[i].WithoutHolder(node)
+		cleared = append(cleared, next.Addr(i).String())
 	}
 	o, err := s.blocks.update(ctx, e.obj, next)
 	if err != nil {
-		return false, err
+		return err
 	}
 	s.blockCache.written(o)
 	s.counts.holdersCleared.Add(float64(len(cleared)))
-	s.log.Info("removed the holders of persistent addresses on a node that is deleted or out of service", "node", node, "addresses", cleared)
+	s.log.Info("removed the holders of persistent addresses on a node that "+state, "node", node, "addresses", cleared)
 	s.event(blockReference(o), corev1.EventTypeNormal, "AddressHolderRemoved", "RemoveHolder",
-		fmt.Sprintf("Node %s is deleted or out of service, so its pods no longer hold %v", node, cleared))
-	return held, nil
+		fmt.Sprintf("Node %s %s, so its pods no longer hold %v", node, state, cleared))
+	return nil
 }

@@ -160,6 +160,9 @@ func (t *term) addSweeperHandlers() error {
 			if now != nil && outOfService(now) {
 				t.sweeper.Add(holdersKey + now.Name)
 			}
+			if now != nil && notReady(now) {
+				t.sweeper.Add(alternatesKey + now.Name)
+			}
 		}),
 		controller.OnChange(t.blocks, func(old, now *v3.IPAMBlock) {
 			if now == nil {

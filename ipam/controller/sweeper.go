@@ -34,6 +34,7 @@ type sweeper struct {
 	*controller.Worker
 	log        *slog.Logger
 	core       kubernetes.Interface
+	api        *kubeapi.Clients // reads KubeVirt's objects; nil during a takeover
 	blocks     blockClient
 	blockCache *blockCache
 	nodes      cache.Store
@@ -53,7 +54,7 @@ type sweeper struct {
 
 func newSweeper(t *term) *sweeper {
 	s := &sweeper{
-		log: t.Log, core: t.Clients.Core, blocks: t.blockClient, blockCache: t.blockCache, nodes: t.nodes.GetStore(),
+		log: t.Log, core: t.Clients.Core, api: t.Clients, blocks: t.blockClient, blockCache: t.blockCache, nodes: t.nodes.GetStore(),
 		grace: t.cfg.NodeGrace, cooldown: t.cooldown, now: t.Now, counts: t.counts, event: t.Event, storesLabels: true, gone: map[string]time.Time{},
 	}
 	s.Worker = controller.NewWorker("departed nodes", t.Log, s.reconcile)
@@ -82,6 +83,7 @@ func (s *sweeper) nodeChanged(name string, exists bool) {
 	s.Add(nodeKey + name)
 	if !exists {
 		s.Add(holdersKey + name)
+		s.Add(alternatesKey + name)
 	}
 }
 
@@ -97,6 +99,9 @@ func (s *sweeper) blockChanged(_, now *entry) {
 		}
 		if !exists {
 			s.Add(nodeKey + n)
+		}
+		if s.isDown(n) {
+			s.Add(alternatesKey + n)
 		}
 	}
 	if abandoned(now.block) || s.needsRepair(now) {
@@ -115,6 +120,9 @@ func (s *sweeper) reconcile(ctx context.Context, key string) (time.Duration, err
 	}
 	if node, ok := strings.CutPrefix(key, holdersKey); ok {
 		return s.reconcileHolders(ctx, node)
+	}
+	if node, ok := strings.CutPrefix(key, alternatesKey); ok {
+		return s.reconcileAlternates(ctx, node)
 	}
 	return s.reconcileNode(ctx, strings.TrimPrefix(key, nodeKey))
 }

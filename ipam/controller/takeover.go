@@ -26,6 +26,7 @@ func (l *Loop) sweeperLoop(besideCalico bool) controller.Loop {
 		t.sweeper = newSweeper(t)
 		t.sweeper.besideCalico = besideCalico
 		t.sweeper.storesLabels = false
+		t.sweeper.api = nil
 		t.sweeper.cooldown = func() time.Duration { return 0 } // Calico's CRD prunes the release time
 		t.GoAfterSync(task.Func("ipam", func(ctx context.Context) error {
 			t.sweeper.start() // the handlers queue the blocks that reach the cache later

@@ -27,7 +27,7 @@ type machine struct {
 func newMachine(t *testing.T) *machine {
 	m := &machine{t: t, store: ipamtest.NewStore(), req: model.AddressRequest{
 		Key: model.AttachmentKey{ContainerID: "c", IfName: "eth0"}, Network: "net", Namespace: "shop", Pod: "launcher",
-		Owner: model.AddressOwner{Kind: model.KindVirtualMachine, Name: "vm", UID: "instance"},
+		Persistence: model.Persistence{Owner: model.AddressOwner{Kind: model.KindVirtualMachine, Name: "vm", UID: "instance", MachineUID: "machine"}},
 	}}
 	var err error
 	m.alloc, err = ipam.New(ipam.Config{Node: "a", Store: m.store, JournalDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Patience: time.Millisecond})

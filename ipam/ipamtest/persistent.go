@@ -105,6 +105,7 @@ func (x *walk) persistentRequests() []model.AddressRequest {
 		if kind == 0 {
 			r.Owner.Kind = model.KindStatefulSet
 			r.Pod = name + "-0"
+			r.Required = true
 		}
 	}
 	if running, _ := x.machines(); kind == 1 && len(running) > 0 {
@@ -137,7 +138,8 @@ func (x *walk) promote() {
 	}
 }
 
-// collect plays the controller: it frees a share of the vacant addresses. No ADD may be running.
+// collect plays the controller: it frees a share of the vacant addresses, and deletes the empty blocks without an owner
+// whose cooldown has ended. No ADD may be running.
 func (x *walk) collect(share float64) {
 	store := x.nodes[0].client.Store
 	blocks, _ := ipam.Collect(store.List(context.Background(), ipam.Query{}))
@@ -152,8 +154,12 @@ func (x *walk) collect(share float64) {
 				x.model.mu.Unlock()
 			}
 		}
-		if b.Free() > free {
-			_ = store.Update(context.Background(), b) // a later call repeats it
+		rests := func(s ipam.Slot) bool { return s.ReleasedAt.Add(x.snap.IPAM.Cooldown).After(x.clock()) }
+		switch { // a later call repeats a failed write
+		case b.Free() > free:
+			_ = store.Update(context.Background(), b)
+		case b.Affinity == "" && free == len(b.Slots) && !slices.ContainsFunc(b.Slots, rests):
+			_ = store.Delete(context.Background(), b)
 		}
 	}
 }

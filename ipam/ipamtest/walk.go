@@ -166,6 +166,9 @@ func (x *walk) snapshot() *model.Snapshot {
 		},
 		IPAM: model.IPAMConfig{AutoAllocateBlocks: true, MaxBlocksPerHost: 20, Cooldown: time.Duration(x.Seed%3) * 30 * time.Second},
 	}
+	for i := range s.Pools {
+		s.Pools[i].MaxVacant = new(100) // the model expects persistent addresses
+	}
 	for i := range x.Nodes {
 		s.Nodes = append(s.Nodes, model.Node{Name: fmt.Sprintf("node-%d", i), Labels: map[string]string{"zone": fmt.Sprint(i % 2)}})
 	}

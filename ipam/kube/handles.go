@@ -10,12 +10,18 @@ const HandlePrefix = "causeway-net.github.io/handle-"
 
 func handleLabel(handle string) string { return HandlePrefix + model.NodeMark(handle) }
 
-// HandleLabels returns the labels without which ADD does not find the block's persistent addresses.
+// vacantLabel marks a block with a vacant address of the namespace. No handle contains a slash.
+func vacantLabel(namespace string) string { return handleLabel("vacant/" + namespace) }
+
+// HandleLabels returns the labels without which ADD does not find or count the block's persistent addresses.
 func HandleLabels(b *ipam.Block) map[string]string {
 	out := map[string]string{}
 	for _, s := range b.Slots {
 		if handle := s.IndexedHandle(); handle != "" {
 			out[handleLabel(handle)] = ""
+		}
+		if namespace := s.VacantIn(); namespace != "" {
+			out[vacantLabel(namespace)] = ""
 		}
 	}
 	return out

@@ -297,6 +297,10 @@ func (s *Store) page(ctx context.Context, q ipam.Query, next string) ([]*ipam.Bl
 		r.Param("labelSelector", BorrowerLabel(q.Borrower))
 	case q.Handle != "":
 		r.Param("labelSelector", handleLabel(q.Handle))
+	case q.Unowned:
+		r.Param("fieldSelector", "spec.affinity=")
+	case q.VacantIn != "":
+		r.Param("labelSelector", vacantLabel(q.VacantIn))
 	}
 	if next != "" {
 		r.Param("continue", next)

@@ -73,9 +73,15 @@ func TestPersistentAddresses(t *testing.T) {
 	c.restart(db, "n1", false)
 	c.restart(db, "n2", true)
 
-	t.Log("a machine from before the upgrade can migrate, and changes its address once")
+	t.Log("a machine from before the upgrade can migrate after a restart")
 	early := c.newMachine("early")
-	c.endMigration(c.beginMigration(early, "n2", false))
+	refused, err := early.Migrate(ctx, "n2")
+	c.must(err)
+	if err := refused.Advance(ctx, kubevirt.Scheduled); err == nil || !strings.Contains(err.Error(), ipam.ErrRenumbers.Error()) {
+		t.Fatalf("the target of a guest with ordinary addresses: %v", err)
+	}
+	c.must(refused.Cancel(ctx))
+	c.restart(early, "n2", false)
 	early.addr = c.Sandbox(early.Pod).Address(false)
 	c.ping(client, early.addr)
 	c.restart(early, "n2", true)

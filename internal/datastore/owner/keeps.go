@@ -6,6 +6,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
@@ -58,4 +59,36 @@ func unlessDeleted(err error, resource string) error {
 		return nil
 	}
 	return fmt.Errorf("cannot read %s: %w", resource, err)
+}
+
+// getInstance returns nil if the instance is deleted.
+func getInstance(ctx context.Context, api *kubeapi.Clients, namespace, name string) (*unstructured.Unstructured, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	obj, err := api.Dynamic.Resource(instances).Namespace(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, unlessDeleted(err, instances.GroupResource().String())
+	}
+	return obj, nil
+}
+
+// MayHaveGuest reports whether the guest may be running in a pod that is not the active holder of its addresses.
+func MayHaveGuest(ctx context.Context, api *kubeapi.Clients, pod Pod, machine model.AddressOwner) (bool, error) {
+	obj, err := getInstance(ctx, api, pod.Namespace, machine.Name)
+	if obj == nil || string(obj.GetUID()) != machine.UID {
+		return false, err
+	}
+	in := parseInstance(obj)
+	arrives := in.latest.targetPod == pod.Name && in.latest.progress != failed
+	return arrives || in.node == pod.Node, nil
+}
+
+// MigratedAway reports whether a machine with vacant addresses runs with the ordinary ones of a migration's target.
+func MigratedAway(ctx context.Context, api *kubeapi.Clients, namespace, name string) (bool, error) {
+	obj, err := getInstance(ctx, api, namespace, name)
+	if obj == nil {
+		return false, err
+	}
+	in := parseInstance(obj)
+	return in.privateGuest && in.latest.uid != "" && !in.ended && obj.GetDeletionTimestamp() == nil, nil
 }

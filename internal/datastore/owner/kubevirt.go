@@ -32,9 +32,10 @@ var (
 
 // instance holds the used fields of a VirtualMachineInstance.
 type instance struct {
-	machineUID string
-	node       string
-	ended      bool
+	machineUID   string
+	node         string
+	ended        bool
+	privateGuest bool
 	// latest is the last migration whose target pod became ready, or the zero value.
 	latest migration
 }
@@ -46,8 +47,6 @@ type migration struct {
 	sourcePod, targetPod   string
 	sourceNode, targetNode string
 	progress               progress
-	// received is set if the source is another instance, in another namespace or cluster.
-	received bool
 }
 
 // progress is the evidence of a migration's result. A greater value overrides a smaller one, so the order in which the
@@ -93,7 +92,6 @@ func parseState(obj *unstructured.Unstructured) migration {
 func parseMigration(obj *unstructured.Unstructured) migration {
 	m := parseState(obj)
 	m.uid = string(obj.GetUID())
-	m.received = text(obj, "spec", "receive", "migrationID") != ""
 	switch text(obj, "status", "phase") {
 	case "Succeeded":
 		m.progress = moved
@@ -106,6 +104,7 @@ func parseMigration(obj *unstructured.Unstructured) migration {
 func parseInstance(obj *unstructured.Unstructured) *instance {
 	phase := text(obj, "status", "phase")
 	in := &instance{node: text(obj, "status", "nodeName"), ended: phase == "Succeeded" || phase == "Failed", latest: parseState(obj)}
+	in.privateGuest = hasPrivateGuest(obj)
 	if in.node != "" && in.node == in.latest.targetNode {
 		in.latest.progress = moved
 	}

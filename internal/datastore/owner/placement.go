@@ -28,7 +28,6 @@ func (m *machine) merge(next migration) {
 	next.sourcePod = cmp.Or(next.sourcePod, old.sourcePod)
 	next.targetPod = cmp.Or(next.targetPod, old.targetPod)
 	next.progress = max(next.progress, old.progress)
-	next.received = next.received || old.received
 	m.migrations[next.uid] = next
 }
 

@@ -115,6 +115,7 @@ func (c *checker) pool(p *v3.IPPool) model.Pool {
 		c.ignored(".spec.allowedUses", "LoadBalancer is ignored in a directory datastore, where no controller assigns Service addresses; write them in status.loadBalancer.ingress of the Service")
 	}
 	c.usePodCIDR(p, &out)
+	c.persistence(p, &out)
 	out.RouteAttributes = c.routeAttributes(p)
 	out.Steering = c.steering(p)
 	return out

@@ -127,7 +127,7 @@ func TestHoldersOfAgents(t *testing.T) {
 		a.Set(snap)
 		ep, err = a.Assign(t.Context(), model.AddressRequest{
 			Key: model.AttachmentKey{ContainerID: "c", IfName: "eth0"}, Network: "net", Namespace: "ns", Pod: "on-" + node,
-			Owner: model.AddressOwner{Kind: model.KindVirtualMachine, Name: "moving", UID: "1"}, MigrationTarget: node == other,
+			Persistence: model.Persistence{Owner: model.AddressOwner{Kind: model.KindVirtualMachine, Name: "moving", UID: "1"}, MigrationTarget: node == other},
 		})
 		must(t, err)
 		agents = append(agents, a)

@@ -126,6 +126,12 @@ func TestPodOwner(t *testing.T) {
 			t.Errorf("%s: got %+v, %v; want an error with %q", name, got, err, want)
 		}
 	}
+	hasNoGuest := func(name, reason string) {
+		t.Helper()
+		if got, err := s.Pod(ctx, "default", name, ""); err != nil || !got.NoGuest || got.Owner.Kind != "" || !strings.Contains(got.Declined, reason) {
+			t.Errorf("%s: got %+v, %v; want ordinary addresses because of %q", name, got, err, reason)
+		}
+	}
 	set := func(name, value string) string {
 		applyText(t, `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: %s, namespace: default}, spec: {selector: {matchLabels: {a: b}},
  template: {metadata: {labels: {a: b}, annotations: {%s: %q}}, spec: {containers: [{name: c, image: none}]}}}}`, name, model.AnnotationPersistentAddresses, value)
@@ -157,23 +163,25 @@ func TestPodOwner(t *testing.T) {
 	must(t, err)
 	local, remote := startMachine(t, kv, "local", own), startMachine(t, kv, "remote", other)
 	gets(local.Pod.Name, model.AddressOwner{Kind: model.KindVirtualMachine, Name: "local", UID: local.InstanceUID, MachineUID: local.UID}, false)
-	fails(create("wrong-uid", ofInstance, "local", "u"), "does not exist")
-	fails(create("wrong-node", ofInstance, "remote", remote.InstanceUID), "neither runs")
+	hasNoGuest(create("wrong-uid", ofInstance, "local", "u"), "does not exist")
+	hasNoGuest(create("wrong-node", ofInstance, "remote", remote.InstanceUID), "neither runs")
 	foreign := startMigration(t, local, other)
-	fails(create("wrong-migration", ofInstance+","+ofMigration, "remote", remote.InstanceUID, foreign.UID), "neither runs")
+	hasNoGuest(create("wrong-migration", ofInstance+","+ofMigration, "remote", remote.InstanceUID, foreign.UID), "neither runs")
 	g := startMigration(t, remote, own)
 	must(t, g.Fail(ctx))
-	fails(g.Target.Name, "neither runs")
+	hasNoGuest(g.Target.Name, "neither runs")
 	g = startMigration(t, remote, own)
 	arrived := model.AddressOwner{Kind: model.KindVirtualMachine, Name: "remote", UID: remote.InstanceUID, MachineUID: remote.UID, MigrationUID: g.UID}
 	gets(g.Target.Name, arrived, true)
 	must(t, g.Advance(ctx, kubevirt.Running))
-	fails(create("second-target", ofInstance+","+ofMigration, "remote", remote.InstanceUID, g.UID), "has the target")
+	hasNoGuest(create("second-target", ofInstance+","+ofMigration, "remote", remote.InstanceUID, g.UID), "has the target")
 	must(t, g.Advance(ctx, kubevirt.Succeeded))
 	gets(g.Target.Name, arrived, false)
 
-	for pod, wantError := range map[*corev1.Pod]bool{g.Source: false, g.Target: true} {
-		got, err := owner.ReadClaim(pod).Verify(ctx, nil, owner.Pod{}, model.IPAMConfig{NoVMPersistence: true})
+	next := startMigration(t, remote, other)
+	for pod, wantError := range map[*corev1.Pod]bool{g.Source: false, g.Target: false, next.Target: true} {
+		at := owner.Pod{Namespace: pod.Namespace, Name: pod.Name, Node: pod.Spec.NodeName}
+		got, err := owner.ReadClaim(pod).Verify(ctx, clients, at, model.IPAMConfig{NoVMPersistence: true})
 		if got.Owner != none || (err != nil) != wantError {
 			t.Errorf("%s with persistence disabled: %+v, %v", pod.Name, got, err)
 		}

@@ -198,6 +198,95 @@ func TestPersistentHolders(t *testing.T) {
 	c.awaitEvent("AddressHolderRemoved", cidr)
 }
 
+// TestAlternatesOfADeadNode has five migrations with a node that stops responding.
+func TestAlternatesOfADeadNode(t *testing.T) {
+	const cidr = "10.66.0.0/28"
+	c := newCluster(t)
+	c.pool("v4", "10.66.0.0/16")
+	c.node("live")
+	c.node("dead")
+	kv, err := kubevirt.Install(c.ctx, server.Config)
+	c.must(err)
+	instance := func(name, status string) string {
+		c.applyf("{apiVersion: kubevirt.io/v1, kind: VirtualMachineInstance, metadata: {name: %s, namespace: %s}, spec: {domain: {devices: {}}}, status: {%s}}", name, c.namespace, status)
+		o, err := kv.Dynamic.Resource(kubevirt.Instances).Namespace(c.namespace).Get(c.ctx, name, metav1.GetOptions{})
+		c.must(err)
+		return string(o.GetUID())
+	}
+	uids := []string{
+		instance("failed", "nodeName: live, migrationState: {targetPod: failed-dead, failed: true}"),
+		instance("copying", "nodeName: live, migrationState: {targetPod: copying-dead}"),
+		instance("arrived", "nodeName: dead"),
+		instance("exists", "nodeName: live"),
+		"deleted",
+	}
+	c.pod("exists-dead", "dead", "10.66.0.3")
+	c.persistentBlock(cidr, "live", "failed,live,dead", "copying,live,dead", "arrived,,dead", "exists,live,dead", "stopped,,dead", "active,dead")
+	for i, uid := range uids {
+		patch := fmt.Appendf(nil, `[{"op": "add", "path": "/spec/attributes/%d/alternateOwnerAttrs/vmi-uid", "value": %q},
+		  {"op": "add", "path": "/spec/attributes/%[1]d/alternateOwnerAttrs/vm-uid", "value": "machine"}]`, i, uid)
+		_, err := c.blocks.Patch(c.ctx, name(cidr), types.JSONPatchType, patch, metav1.PatchOptions{})
+		c.must(err)
+	}
+	c.ready(c.replica())
+	const before = "live: failed,live,dead copying,live,dead arrived,,dead exists,live,dead stopped,,dead active,dead"
+	c.until(c.hasSlots(cidr, before))
+	c.stays(300*time.Millisecond, c.hasSlots(cidr, before))
+
+	unknown := []byte(`{"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}`)
+	_, err = c.Core.CoreV1().Nodes().Patch(c.ctx, "dead", types.MergePatchType, unknown, metav1.PatchOptions{}, "status")
+	c.must(err)
+	c.until(c.hasSlots(cidr, "live: failed,live copying,live,dead arrived,dead exists,live,dead stopped active,dead"))
+	c.awaitEvent("AddressHolderRemoved", cidr)
+}
+
+// TestSpareAddresses has machines with vacant addresses in a pool with room, and in one without.
+func TestSpareAddresses(t *testing.T) {
+	const roomy, tight = "10.66.0.0/28", "10.67.0.0/29"
+	c := newCluster(t)
+	c.pool("roomy", "10.66.0.0/16")
+	c.applyf("{apiVersion: projectcalico.org/v3, kind: IPPool, metadata: {name: tight}, spec: {cidr: %s, blockSize: 29}}", tight)
+	c.node("a")
+	_, err := kubevirt.Install(c.ctx, server.Config)
+	c.must(err)
+	for name, instance := range map[string]struct{ binding, status string }{
+		"migrated": {"masquerade", "phase: Running, migrationState: {migrationUid: m}"},
+		"starting": {"masquerade", "phase: Scheduling"},
+		"ended":    {"masquerade", "phase: Succeeded, migrationState: {migrationUid: m}"},
+		"bridged":  {"bridge", "phase: Running, migrationState: {migrationUid: m}"},
+	} {
+		c.applyf(`{apiVersion: kubevirt.io/v1, kind: VirtualMachineInstance, metadata: {name: %s, namespace: %s},
+		  spec: {domain: {devices: {interfaces: [{name: default, %s: {}}]}}, networks: [{name: default, pod: {}}]}, status: {%s}}`, name, c.namespace, instance.binding, instance.status)
+	}
+	c.persistentBlock(roomy, "a", "migrated")
+	c.persistentBlock(tight, "a", "migrated", "starting", "ended", "bridged")
+	c.awaitVacant(c.replica(), "kept", 4)
+	c.until(c.hasSlots(tight, "a: starting ended bridged"))
+	c.until(c.hasSlots(roomy, "a: migrated"))
+}
+
+// TestLoneInstance has the default grace period of 15 minutes, which applies only to the instance of a VirtualMachine.
+func TestLoneInstance(t *testing.T) {
+	const cidr = "10.66.0.0/28"
+	c := newCluster(t)
+	c.pool("v4", "10.66.0.0/16")
+	c.node("a")
+	_, err := kubevirt.Install(c.ctx, server.Config)
+	c.must(err)
+	patch := func(operations string) {
+		_, err := c.blocks.Patch(c.ctx, name(cidr), types.JSONPatchType, []byte(operations), metav1.PatchOptions{})
+		c.must(err)
+	}
+	c.persistentBlock(cidr, "a", "lone,a", "owned,a")
+	patch(`[{"op": "add", "path": "/spec/attributes/0/secondary/vmi-uid", "value": "1"},
+	  {"op": "add", "path": "/spec/attributes/1/secondary/vmi-uid", "value": "2"}, {"op": "add", "path": "/spec/attributes/1/secondary/vm-uid", "value": "3"}]`)
+	r := c.replica()
+	c.until(c.hasSlots(cidr, "a: lone,a owned,a"))
+	patch(`[{"op": "remove", "path": "/spec/attributes/0/secondary"}, {"op": "remove", "path": "/spec/attributes/1/secondary"}]`)
+	c.until(c.hasSlots(cidr, "a: owned"))
+	c.awaitVacant(r, "expiring", 1)
+}
+
 // ownerReads counts the requests for virtual machines and StatefulSets.
 type ownerReads struct {
 	next http.RoundTripper

@@ -12,8 +12,10 @@ import (
 
 // withOwner verifies a pod's claim of persistent addresses.
 func (s *Source) withOwner(ctx context.Context, namespace, name string, pod kube.Workload) (model.PodMetadata, error) {
-	if calicoFrees(s.cfg.Clients.CalicoMinor, pod.Claim.Kind) {
-		s.cfg.Log.Warn("the pod's addresses are not persistent, because the takeover of Calico is not finished", "pod", namespace+"/"+name)
+	const takeover = "the takeover of Calico is not finished"
+	declined := calicoFrees(s.cfg.Clients.CalicoMinor, pod.Claim.Kind)
+	if declined && pod.Claim.MigrationUID == "" {
+		pod.Declined = takeover
 		return pod.PodMetadata, nil
 	}
 	snap := s.latest.Load()
@@ -24,8 +26,11 @@ func (s *Source) withOwner(ctx context.Context, namespace, name string, pod kube
 	if err != nil {
 		return model.PodMetadata{}, fmt.Errorf("persistent addresses of pod %s/%s: %w", namespace, name, err)
 	}
-	pod.Owner = verified.Owner
-	pod.MigrationTarget = verified.MigrationTarget
+	pod.Persistence = verified
+	if declined && pod.Owner.Kind != "" {
+		pod.Owner = model.AddressOwner{}
+		pod.Declined = takeover
+	}
 	return pod.PodMetadata, nil
 }
 
