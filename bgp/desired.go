@@ -34,7 +34,7 @@ type Input struct {
 	Workloads []model.Workload
 	// Egress are the egress addresses for which this node translates.
 	Egress []model.EgressHold
-	// Migrating are the addresses of migrating virtual machines that this node advertises.
+	// Migrating are the persistent addresses that this node advertises.
 	Migrating map[netip.Addr]model.Preference
 }
 

@@ -13,8 +13,11 @@ const GracefulShutdown = "65535:0"
 // demotedLocalPref is the lowest LOCAL_PREF that GoBGP can set.
 const demotedLocalPref = 1
 
-// addMigrating adds or replaces the host routes of migrating virtual machines. Every router must prefer the target's
-// route to the source's, without a route policy.
+// lowPadding is the padding of model.PreferenceLow. It must be shorter than that of a demoted route.
+const lowPadding = rankPadding - 1
+
+// addMigrating adds or replaces the host routes of persistent addresses. Every router must prefer a migration's target
+// to its source, without a route policy.
 func (b *builder) addMigrating(s *Speaker) {
 	for i := range b.Snapshot.Blocks {
 		for _, shared := range b.Snapshot.Blocks[i].Shared {
@@ -30,6 +33,12 @@ func (b *builder) addMigrating(s *Speaker) {
 		}
 		a := b.described(Advert{Prefix: prefix})
 		switch preference {
+		case model.PreferenceLow:
+			covers := func(block Advert) bool { return !block.Prefix.IsSingleIP() && block.Prefix.Contains(addr) }
+			if !slices.ContainsFunc(s.Adverts, covers) {
+				continue
+			}
+			a.Padding = lowPadding
 		case model.PreferenceDemoted:
 			// Some routers ignore the community, and some remove private AS numbers.
 			a = a.with(GracefulShutdown)

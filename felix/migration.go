@@ -2,6 +2,7 @@ package felix
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
@@ -99,16 +100,30 @@ func (w *workloads) hostRoutes(ep model.Endpoint) []netip.Addr {
 	return dataplane.Outside(w.advertised, ep)
 }
 
+// preference returns that of a pod's host routes, or "" for an ordinary pod or one without such routes. mu is held.
+func (w *workloads) preference(ep model.Endpoint) model.Preference {
+	r := w.migrating[ep.Key]
+	routed := ep.Wired() && !ep.Standby && !r.Withdrawn
+	if r.Preference == "" && ep.Owner.Kind != "" && routed {
+		return model.PreferenceLow
+	}
+	return r.Preference
+}
+
 // publishPreferences is called with mu held.
 func (w *workloads) publishPreferences() {
 	all := map[netip.Addr]model.Preference{}
-	for key, r := range w.migrating {
-		if r.Preference == "" {
+	for _, ep := range w.endpoints {
+		preference := w.preference(ep)
+		if preference == "" {
 			continue
 		}
-		for _, addr := range w.endpoints[key].Addresses {
-			all[addr] = r.Preference
+		for _, addr := range ep.Addresses {
+			all[addr] = preference
 		}
 	}
-	w.cfg.Preferences(all)
+	if !maps.Equal(all, w.preferences) {
+		w.preferences = all
+		w.cfg.Preferences(all)
+	}
 }

@@ -54,7 +54,7 @@ type workloadsConfig struct {
 	// Outside is called when the set of pod addresses outside this node's advertised blocks changes. BGP advertises
 	// each of them as a host route.
 	Outside func([]netip.Addr)
-	// Preferences is called when the host routes of migrating virtual machines may have changed.
+	// Preferences is called when the preferences of the host routes to persistent addresses change.
 	Preferences func(map[netip.Addr]model.Preference)
 	// NAT is called with the outgoing NAT of the first snapshot, and whenever that changes.
 	NAT func(v4, v6 model.OutgoingNAT)
@@ -64,15 +64,16 @@ type workloadsConfig struct {
 type workloads struct {
 	cfg workloadsConfig
 
-	mu         sync.Mutex     // guards the fields below; Routes, Outside and NAT are called under it to keep the order of changes
-	own        []netip.Prefix // the node's blocks
-	podCIDRs   []netip.Prefix // those that have a blackhole route
-	advertised []netip.Prefix // the blocks that are advertised as a whole
-	endpoints  map[model.AttachmentKey]model.Endpoint
-	migrating  map[model.AttachmentKey]migration.Route
-	lost       map[model.AttachmentKey]bool // endpoints that wait for Recovered
-	outside    []netip.Addr                 // sorted
-	nat        *[2]model.OutgoingNAT        // nil before the first snapshot
+	mu          sync.Mutex     // guards the fields below; Routes, Outside and NAT are called under it to keep the order of changes
+	own         []netip.Prefix // the node's blocks
+	podCIDRs    []netip.Prefix // those that have a blackhole route
+	advertised  []netip.Prefix // the blocks that are advertised as a whole
+	endpoints   map[model.AttachmentKey]model.Endpoint
+	migrating   map[model.AttachmentKey]migration.Route
+	preferences map[netip.Addr]model.Preference // the last argument of Preferences
+	lost        map[model.AttachmentKey]bool    // endpoints that wait for Recovered
+	outside     []netip.Addr                    // sorted
+	nat         *[2]model.OutgoingNAT           // nil before the first snapshot
 }
 
 // newWorkloads restores the pods that a previous agent attached. restored are the pods in the journal. lost are running
@@ -119,6 +120,7 @@ func (w *workloads) Recovered(eps []model.Endpoint) {
 	w.cfg.Policy.Recovering(false)
 	if w.nat != nil { // there is a snapshot
 		w.findOutside()
+		w.publishPreferences()
 	}
 }
 
@@ -147,6 +149,7 @@ func (w *workloads) Set(snap *model.Snapshot) {
 	w.cfg.Routes.InSync(model.OwnerBlock)
 	w.cfg.Policy.SetBlocks(w.own, lent)
 	w.findOutside()
+	w.publishPreferences()
 	nat := [2]model.OutgoingNAT{dataplane.OutgoingNAT(snap, false), dataplane.OutgoingNAT(snap, true)}
 	if w.nat == nil || !nat[0].Equal(w.nat[0]) || !nat[1].Equal(w.nat[1]) {
 		w.nat = &nat
@@ -181,6 +184,9 @@ func (w *workloads) Attach(ctx context.Context, ep model.Endpoint) error {
 		}
 	}
 	w.setOutside(outside)
+	if ep.Owner.Kind != "" {
+		w.publishPreferences()
+	}
 	w.mu.Unlock()
 	return w.cfg.Routes.Wait(ctx, dataplane.Prefixes(routes)...)
 }
@@ -199,7 +205,7 @@ func (w *workloads) Detach(_ context.Context, ep model.Endpoint) error {
 	delete(w.lost, ep.Key)
 	w.cfg.Routes.Update(model.OwnerWorkload, model.RouteUpdate{Delete: dataplane.Prefixes(dataplane.WorkloadRoutes(known))})
 	w.setOutside(slices.DeleteFunc(slices.Clone(w.outside), func(a netip.Addr) bool { return slices.Contains(known.Addresses, a) }))
-	if _, ok := w.migrating[ep.Key]; ok {
+	if _, ok := w.migrating[ep.Key]; ok || known.Owner.Kind != "" {
 		delete(w.migrating, ep.Key)
 		w.publishPreferences()
 	}

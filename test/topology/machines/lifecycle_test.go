@@ -1,6 +1,10 @@
 package machines
 
 import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,7 +35,30 @@ func rebootAndEviction(t *testing.T, m *machine) {
 	restart("n2", 3*grace)
 	must(t, m.objects.DeletePod(m.ctx(), m.objects.Pod)) // an eviction ends the pod before the instance
 	restart("n1", 0)
-	m.awaitNoTraces(t, m.addresses, "n1")
+	m.awaitNoTraces(t, m.addresses, routingNodes...)
+}
+
+// routerRestarts returns the machine to its blocks' node while FRR is down. zebra keeps the kernel's route to the
+// previous node for its -K time, unless a route with the same prefix replaces it.
+func routerRestarts(t *testing.T, m *machine) {
+	m.migrate(t, "n2")
+	tor := m.Node("tor1")
+	must(t, tor.Kill(m.ctx(), syscall.SIGKILL))
+	m.halt()
+	must(t, m.objects.Stop(m.ctx()))
+	m.boot(t, "n1")
+	must(t, tor.Start(m.ctx()))
+	for _, address := range m.addresses {
+		eventually(t, "tor1 routes to n1", func() error {
+			routes := strings.Fields(m.shell(t, "tor1", "ip route get "+address.String()))
+			if !slices.Contains(routes, m.Hosts()[0].Addresses[address.BitLen()/128].String()) {
+				return fmt.Errorf("%v", routes)
+			}
+			return nil
+		})
+	}
+	m.openIdle(t)
+	m.awaitAll(t, "after the restart of FRR")
 }
 
 // deletedMidway leaves the machine with two pods for the deletion that ends each case.

@@ -55,6 +55,7 @@ var cases = []struct {
 	{"commands", commands, nil},
 	{"nat-outgoing", natOutgoing, nil},
 	{"egress-address", egressAddress, nil},
+	{"router-restarts", withMachine(routerRestarts), nil},
 }
 
 func withMachine(run func(*testing.T, *machine)) func(*testing.T, *bed) {

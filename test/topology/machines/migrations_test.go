@@ -65,7 +65,7 @@ func failedAfterRARP(t *testing.T, m *machine) {
 	eventually(t, "the target yields", func() error { return g.noLocalRoute(t, g.target) })
 	g.finish(t)
 	m.awaitAll(t, "without the target")
-	m.awaitNoTraces(t, m.addresses, "n1")
+	m.awaitNoTraces(t, m.addresses, routingNodes...)
 }
 
 // backToBack removes each source at once, and has the next migration queued by then.
@@ -118,7 +118,7 @@ func lateConnections(t *testing.T, m *machine) {
 }
 
 // convergenceTime lets the timer of one migration expire during the next (calico#13161). The end of the elevated
-// priority must cost no packet, and leaves no host route when the machine is on its blocks' owner.
+// priority must cost no packet, also when the machine is on its blocks' owner.
 func convergenceTime(t *testing.T, m *machine) {
 	m.set(t, "felixconfigurations", "default", "liveMigrationRouteConvergenceTime", `"3s"`)
 	m.migrate(t, "n3")
@@ -134,7 +134,7 @@ func convergenceTime(t *testing.T, m *machine) {
 	m.noLoss(t, start)
 	m.migrate(t, "n1")
 	start = time.Now()
-	m.awaitNoTraces(t, m.addresses, "n1")
+	m.awaitNoTraces(t, m.addresses, routingNodes...)
 	m.noLoss(t, start)
 }
 
