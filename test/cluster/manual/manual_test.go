@@ -15,12 +15,15 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/test/cluster"
+	docspage "github.com/causeway-net/causeway/test/docs/page"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 const (
 	root     = "../../.."
 	tutorial = "get-started/tutorial.md"
+	// machinesGuide needs KubeVirt. TestLongGuide in test/topology/virtcontroller runs it.
+	machinesGuide = "guides/virtual-machines.md"
 	// typingTime lets a change reach the nodes before the next command, whose connection may be made only once.
 	typingTime = time.Second
 )
@@ -30,7 +33,8 @@ var wait = flag.Duration("wait", time.Minute, "time until a command must have th
 // pages follow the tutorial in this order. The preview needs the flow records, and GitOps a cluster without Causeway.
 var pages = []string{
 	"guides/metallb.md",
-	"guides/services.md", "guides/ip-pools.md", "guides/network-policy.md", "guides/tiers.md", "guides/host-endpoints.md",
+	"guides/services.md", "guides/ip-pools.md", "guides/statefulsets.md",
+	"guides/network-policy.md", "guides/tiers.md", "guides/host-endpoints.md",
 	"guides/dns-policy.md", "troubleshooting/README.md", "troubleshooting/connections.md", "guides/flows.md",
 	"guides/policy-preview.md", "guides/monitoring.md", "guides/egress.md", "guides/backup.md", "guides/upgrade.md",
 	"guides/maintenance.md", "guides/encryption.md", "guides/bgp.md", "guides/uninstall.md", "guides/gitops.md",
@@ -60,8 +64,8 @@ func TestEveryPageRuns(t *testing.T) {
 	must(t, err)
 	for _, page := range all {
 		page = strings.TrimPrefix(page, root+"/docs/")
-		listed := page == tutorial || slices.Contains(pages, page)
-		if path.Dir(page) != "reference" && listed != consoleBlock.MatchString(readPage(t, page)) {
+		listed := page == tutorial || page == machinesGuide || slices.Contains(pages, page)
+		if path.Dir(page) != "reference" && listed != (len(docspage.Steps(readPage(t, page))) > 0) {
 			t.Errorf("%s: a page must have console blocks exactly if TestManual lists it", page)
 		}
 	}
@@ -84,33 +88,33 @@ func TestManual(t *testing.T) {
 }
 
 func (s *site) follow(t *testing.T, page string) {
-	for _, step := range steps(readPage(t, page)) {
-		if strings.Contains(step.command, "tutorial/shop.yaml") {
+	for _, step := range docspage.Steps(readPage(t, page)) {
+		if strings.Contains(step.Command, "tutorial/shop.yaml") {
 			s.startDNS(t)
 		}
 		output, err := s.perform(t.Context(), step)
-		t.Logf("%s$ %s\n%s", step.machine, step.command, output)
+		t.Logf("%s$ %s\n%s", step.Machine, step.Command, output)
 		if err != nil {
-			t.Errorf("%s: %s: %v", page, step.command, err)
+			t.Errorf("%s: %s: %v", page, step.Command, err)
 		}
 	}
 }
 
 // perform runs a step. If the page shows its output, it repeats the command until that matches, as a reader would.
 // The exit code of such a command does not count.
-func (s *site) perform(ctx context.Context, st step) (output string, err error) {
+func (s *site) perform(ctx context.Context, st docspage.Step) (output string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
-	if len(st.output) == 0 {
+	if len(st.Output) == 0 {
 		defer time.Sleep(typingTime)
 		return s.run(ctx, st)
 	}
 	matched := sandbox.Wait{Timeout: *wait, Interval: time.Second}.Reached(func() bool {
 		output, err = s.run(ctx, st)
-		return st.matches(output)
+		return st.Matches(output)
 	})
 	if !matched {
-		return output, errors.Join(fmt.Errorf("the page has another output:\n%s", strings.Join(st.output, "\n")), err)
+		return output, errors.Join(fmt.Errorf("the page has another output:\n%s", strings.Join(st.Output, "\n")), err)
 	}
 	return output, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-net/causeway/test/cluster"
 	"github.com/causeway-net/causeway/test/cluster/apiserver"
+	docspage "github.com/causeway-net/causeway/test/docs/page"
 )
 
 // site has the tutorial's machines.
@@ -87,20 +88,20 @@ func (s *site) removeRouterPassword(t *testing.T) {
 }
 
 // run returns the standard output and error of a step.
-func (s *site) run(ctx context.Context, st step) (string, error) {
-	script := "exec 2>&1; " + st.command
+func (s *site) run(ctx context.Context, st docspage.Step) (string, error) {
+	script := "exec 2>&1; " + st.Command
 	switch {
-	case st.machine == "":
+	case st.Machine == "":
 		return s.runAsOperator(ctx, script)
-	case st.command == "sudo reboot":
-		node := s.Node(st.machine)
+	case st.Command == "sudo reboot":
+		node := s.Node(st.Machine)
 		return "", errors.Join(node.PowerOff(ctx), node.PowerOn(ctx))
-	case st.machine == "outside":
+	case st.Machine == "outside":
 		return s.Outside().Exec(ctx, "sh", "-c", script)
-	case st.machine == "tor1":
+	case st.Machine == "tor1":
 		return s.ToR(1).Exec(ctx, "sh", "-c", script)
 	}
-	return "", fmt.Errorf("the test has no machine %s", st.machine)
+	return "", fmt.Errorf("the test has no machine %s", st.Machine)
 }
 
 func (s *site) runAsOperator(ctx context.Context, script string) (string, error) {

@@ -1,9 +1,9 @@
-package manual
+// Package page reads the commands of a page of the manual, and compares their output with the page's.
+package page
 
 import (
 	"regexp"
 	"strings"
-	"testing"
 )
 
 var (
@@ -13,23 +13,24 @@ var (
 	varying = regexp.MustCompile(`[0-9a-f]*(:[0-9a-f]*){2,}|\b(\d+(ms|[hms]))+\b|\d+`)
 )
 
-// step is a command of a page, with the output that the page shows.
-type step struct {
-	machine string // empty for the operator's
-	command string
-	output  []string
+// Step is a command of a page, with the output that the page shows.
+type Step struct {
+	Machine string // empty for the operator's
+	Command string
+	Output  []string
 }
 
-func steps(page string) (all []step) {
+// Steps returns the commands of a page's console blocks.
+func Steps(page string) (all []Step) {
 	for _, block := range consoleBlock.FindAllStringSubmatch(page, -1) {
 		for line := range strings.Lines(block[1]) {
 			line = strings.TrimSuffix(line, "\n")
 			if m := prompt.FindStringSubmatch(line); m != nil {
-				all = append(all, step{machine: m[1], command: m[2]})
+				all = append(all, Step{Machine: m[1], Command: m[2]})
 				continue
 			}
 			last := &all[len(all)-1]
-			last.output = append(last.output, line)
+			last.Output = append(last.Output, line)
 		}
 	}
 	return all
@@ -52,10 +53,10 @@ func linePattern(line string) string {
 	return literal(fixed) + strings.Join(parts, `[0-9a-f:hms]+`)
 }
 
-// matches reports whether a command's output is that of the page. A line with only … matches any lines.
-func (s step) matches(output string) bool {
+// Matches reports whether a command's output is that of the page. A line with only … matches any lines.
+func (s Step) Matches(output string) bool {
 	var pattern strings.Builder
-	for _, line := range s.output {
+	for _, line := range s.Output {
 		if line == "…" {
 			pattern.WriteString(`(.*\n)*`)
 		} else {
@@ -63,24 +64,4 @@ func (s step) matches(output string) bool {
 		}
 	}
 	return regexp.MustCompile(`^` + pattern.String() + `$`).MatchString(strings.TrimRight(output, "\n") + "\n")
-}
-
-func TestMatches(t *testing.T) {
-	for _, c := range []struct {
-		page, output string
-		want         bool
-	}{
-		{"node4  Established  7s", "node2 Established 1m3s", true},
-		{"node4  Established  7s", "node2 Active 1m3s", false},
-		{"…\nb …", "a\nb c\n", true},
-		{"b", "a\nb\n", false},
-		{"200", "404", false},
-		{"10.245.…", "10.244.0.1", false},
-		{"203.0.113.1:20417", "172.30.1.11:20417", false},
-		{"Flows: 0 newly denied", "Flows: 2 newly denied", false},
-	} {
-		if got := (step{output: strings.Split(c.page, "\n")}).matches(c.output); got != c.want {
-			t.Errorf("%q against %q: got %t", c.page, c.output, got)
-		}
-	}
 }
