@@ -18,7 +18,7 @@ PACKAGES := gcc libc6-dev file help2man iproute2 iptables nftables ipset conntra
 VM_PACKAGES := qemu-system-x86 kmod
 
 .PHONY: test-vm test-containerlab image-lab campaign test-upgrade test-takeover test-tunnels test-egress test-encryption test-flows test-dns
-.PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address test-machines test-metallb
+.PHONY: test-links test-leaving test-balancer test-steering test-verdicts test-calico test-ipvs test-api-address test-machines test-kubevirt test-metallb
 .PHONY: kubernetes kubernetes-api kubernetes-nodes cluster-up cluster-down test-api test-api-large test-smoke test-cluster test-manual bench-cluster bench-calico conformance tier tiers
 .PHONY: test-slow test-timing test-random test-fuzz test-vm-self
 .PHONY: all build plugins deps prepare-test test race bench demo lint clean generate manifests image deb
@@ -189,6 +189,13 @@ test-machines: deps build kubernetes-api
 	$(GO) run ./test/vm/cmd/vm -- true # downloads the kernel, because the test has no network
 	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/topology/machines -run '^TestLong' $(ARGS)
 
+## test-kubevirt: run 500 random operations and the guide with the virt-controller in CAUSEWAY_KUBEVIRT_PREBUILT
+## (test/topology/virtcontroller/README.md); needs the full git history
+test-kubevirt:
+	@[ -x "$$CAUSEWAY_KUBEVIRT_PREBUILT/virt-controller" ] || { echo "test-kubevirt: set CAUSEWAY_KUBEVIRT_PREBUILT to a directory with virt-controller and kubevirt.yaml (test/topology/virtcontroller/README.md)" >&2; exit 1; }
+	@$(MAKE) --no-print-directory deps build kubernetes-api .cache/0.5.0/causeway .cache/0.6.0/causeway
+	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/topology/virtcontroller $(ARGS)
+
 ## test-links: prove link probes with 100 random lossy links and routers, with leaving, and in unusual surroundings;
 ## needs the full git history; ARGS='-run Random -faults 20 -seed 7' for a part
 test-links: deps build plugins .cache/0.5.0/causeway
@@ -202,8 +209,10 @@ test-leaving: deps build plugins
 test-steering: deps build plugins kubernetes-api
 	$(GO) test -count=1 -vet=off -timeout 20m ./test/topology/steering ./test/topology/gateways -run '^TestLong' $(ARGS)
 
-.cache/0.5.0/causeway:
-	set -eo pipefail; source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive 19303019 | tar -x -C "$$source"; \
+.cache/0.5.0/causeway: RELEASE := 19303019
+.cache/0.6.0/causeway: RELEASE := 13187ef6
+.cache/0.5.0/causeway .cache/0.6.0/causeway:
+	set -eo pipefail; source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive $(RELEASE) | tar -x -C "$$source"; \
 	  $(GO) -C "$$source" build -buildvcs=false -ldflags '-s -w' -o $(CURDIR)/$@ ./cmd/causeway
 
 ## test-takeover: take over the Calico in CAUSEWAY_CALICO_PREBUILT, revert and finish, under traffic (test/cluster/README.md)

@@ -4,7 +4,8 @@
 //   - Bind sets up the bridge binding in a pod.
 //   - Guest is a network namespace that stands in for QEMU and its guest.
 //
-// Nothing reconciles in the background: the test takes each step.
+// Nothing reconciles in the background: the test takes each step. TestLongStandIn in test/topology/virtcontroller compares
+// the writes with those of the real virt-controller.
 package kubevirt
 
 import (
@@ -86,6 +87,17 @@ func Install(ctx context.Context, admin *rest.Config) (c *Controller, err error)
 	if _, err := apiserver.ApplyYAML(ctx, admin, slices.Concat(crds, []byte("\n---\n"), rbac)); err != nil {
 		return nil, err
 	}
+	if c, err = Connect(admin); err != nil {
+		return nil, err
+	}
+	return c, sandbox.Wait{Timeout: time.Minute}.Poll(ctx, func() error {
+		_, err := c.Dynamic.Resource(Migrations).List(ctx, metav1.ListOptions{})
+		return err
+	})
+}
+
+// Connect returns a Controller for an API server that has the CRDs and virt-controller's role.
+func Connect(admin *rest.Config) (c *Controller, err error) {
 	config := rest.CopyConfig(admin)
 	config.Impersonate.UserName = User
 	config.QPS = -1
@@ -93,13 +105,8 @@ func Install(ctx context.Context, admin *rest.Config) (c *Controller, err error)
 	if c.Core, err = typedcorev1.NewForConfig(config); err != nil {
 		return nil, err
 	}
-	if c.Dynamic, err = dynamic.NewForConfig(config); err != nil {
-		return nil, err
-	}
-	return c, sandbox.Wait{Timeout: time.Minute}.Poll(ctx, func() error {
-		_, err := c.Dynamic.Resource(Migrations).List(ctx, metav1.ListOptions{})
-		return err
-	})
+	c.Dynamic, err = dynamic.NewForConfig(config)
+	return c, err
 }
 
 type fields = map[string]any
