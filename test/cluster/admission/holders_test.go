@@ -157,6 +157,56 @@ func TestHoldersOfAgents(t *testing.T) {
 	must(t, admin.Delete(t.Context(), expect("", "")))
 }
 
+// TestBlockChangesOwner passes a block with a vacant address between two Allocators that have their nodes' tokens.
+func TestBlockChangesOwner(t *testing.T) {
+	c, ctx := setUp(t), t.Context()
+	log := slog.New(slog.DiscardHandler)
+	cidr := netip.MustParsePrefix("10.94.0.0/28")
+	newAgent := func(node string) *ipam.Allocator {
+		store, err := kube.New(kube.Config{Clients: agentClients(t, c.admin, node), Node: node, Log: log})
+		must(t, err)
+		a, err := ipam.New(ipam.Config{Node: node, Store: store, JournalDir: t.TempDir(), Log: log})
+		must(t, err)
+		t.Cleanup(func() { must(t, a.Close()) })
+		return a
+	}
+	snapshot := func(disabled bool) *model.Snapshot {
+		return &model.Snapshot{
+			Nodes: []model.Node{{Name: own}, {Name: other}}, IPAM: model.IPAMConfig{AutoAllocateBlocks: true, StrictAffinity: true, MaxBlocksPerHost: 1000},
+			Pools: []model.Pool{{Name: "p", CIDR: cidr, BlockSize: 28, Disabled: disabled, AllowedUses: []model.Use{model.UseWorkload}}},
+		}
+	}
+	admin, err := kube.New(kube.Config{Clients: c.admin, Log: log})
+	must(t, err)
+	expect := func(owner string) *ipam.Block {
+		t.Helper()
+		list, err := ipam.Collect(admin.List(ctx, ipam.Query{VacantIn: "stopped"}))
+		if err != nil || len(list) != 1 || list[0].Node() != owner {
+			t.Fatalf("got %v, %v; want one block with the owner %q", list, err, owner)
+		}
+		return list[0]
+	}
+	req := model.AddressRequest{Key: model.AttachmentKey{ContainerID: "c", IfName: "eth0"}, Network: "net", Namespace: "stopped", Pod: "pod"}
+
+	first := newAgent(own)
+	first.Set(snapshot(false))
+	machine := req
+	machine.Owner = model.AddressOwner{Kind: model.KindVirtualMachine, Name: "vm", UID: "1"}
+	_, err = first.Assign(ctx, machine)
+	must(t, err)
+	_, err = first.Release(ctx, "c", "")
+	must(t, err)
+	first.Set(snapshot(true))
+	must(t, first.Flush(ctx, false))
+	expect("")
+
+	second := newAgent(other)
+	second.Set(snapshot(false))
+	_, err = second.Assign(ctx, req)
+	must(t, err)
+	must(t, admin.Delete(ctx, expect(other)))
+}
+
 // TestLongHoldersInLargestBlock removes 512 holders from 4096 persistent addresses in one write, within CEL's budget.
 func TestLongHoldersInLargestBlock(t *testing.T) {
 	c := setUp(t)
