@@ -165,7 +165,7 @@ func TestAgents(t *testing.T) {
 
 	step("the API server is away", func(t *testing.T) {
 		known := n1.newPod("known", nil)
-		known.add() // its sandbox dies with the API server away, and comes back
+		known.add()                                                 // its sandbox dies with the API server away, and comes back
 		c.eventually("the agent has saved the pod", func() string { // it does so in the background
 			if saved, err := os.ReadFile(n1.path("run/pods.json")); !strings.Contains(string(saved), "default/known") {
 				return fmt.Sprintf("%s %v", saved, err)
