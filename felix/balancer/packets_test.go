@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -129,7 +129,7 @@ func TestManyEndpoints_Slow(t *testing.T) {
 // tunnelPacket returns the VXLAN payload of a UDP packet to the Service.
 func tunnelPacket(cookie [5]byte, source netip.Addr) []byte {
 	ip := slices.Concat([]byte{0x45, 0, 0, 28, 0, 0, 0, 0, byte(phaseFinal), model.ProtocolUDP, 0, 0}, source.AsSlice(), serviceAddr[ipv4].AsSlice())
-	binary.BigEndian.PutUint16(ip[10:], external.Checksum(ip))
+	binary.BigEndian.PutUint16(ip[10:], checksum.Internet(ip))
 	return slices.Concat(receiverMAC(cookie), senderMAC("n0"), []byte{8, 0}, ip, []byte{4, 0, 0, servicePort, 0, 8, 0, 0})
 }
 
@@ -188,7 +188,7 @@ func TestFlood_Slow(t *testing.T) {
 	const packets = 3000
 	for port := range packets {
 		ack := append(binary.BigEndian.AppendUint16(nil, uint16(1+port)), 0, servicePort, 0, 0, 0, 1, 0, 0, 0, 1, 0x50, 0x10, 1, 0, 0, 0, 0, 0)
-		binary.BigEndian.PutUint16(ack[16:], external.Checksum(slices.Concat(from, to, []byte{0, model.ProtocolTCP, 0, 20}, ack)))
+		binary.BigEndian.PutUint16(ack[16:], checksum.Internet(slices.Concat(from, to, []byte{0, model.ProtocolTCP, 0, 20}, ack)))
 		_, err := raw.Write(ack)
 		must(t, err)
 		if port%20 == 0 { // it also keeps the queues from overflowing

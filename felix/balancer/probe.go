@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -81,7 +81,7 @@ func newProber(f family, changed func(), sent func() uint64) *prober {
 	request = binary.BigEndian.AppendUint32(request, probeMagic)
 	request = append(request, rand.Text()[:16]...)
 	if f == ipv4 { // the kernel computes the checksum of ICMPv6
-		binary.BigEndian.PutUint16(request[2:], external.Checksum(request))
+		binary.BigEndian.PutUint16(request[2:], checksum.Internet(request))
 	}
 	return &prober{family: f, changed: changed, request: request, isolation: isolation{sent: sent}}
 }

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -196,7 +196,7 @@ func encapsulate(egress netip.Addr, from, to netip.AddrPort) []byte {
 	inner, f := refreshPacket(unix.IPPROTO_UDP, from, to), familyOf(egress)
 	inner[pick(f, 8, 7)] = 64 // the TTL
 	if f == ipv4 {
-		binary.BigEndian.PutUint16(inner[10:], external.Checksum(inner[:20]))
+		binary.BigEndian.PutUint16(inner[10:], checksum.Internet(inner[:20]))
 	}
 	mac, _ := net.ParseMAC(requestMAC(egress))
 	return slices.Concat([]byte{8, 0, 0, 0, 0, 0x10, 0x01, 0}, mac, []byte{2, 0, 0, 0, 0, 1}, pick(f, []byte{0x08, 0}, []byte{0x86, 0xdd}), inner)

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -22,7 +22,7 @@ func refreshPacket(protocol uint8, from, to netip.AddrPort) []byte {
 	} else {
 		l4 = append(l4, 0, 8, 0, 0)
 	}
-	sum := external.Checksum(slices.Concat(pseudoHeader(protocol, from.Addr(), to.Addr(), l4), l4))
+	sum := checksum.Internet(slices.Concat(pseudoHeader(protocol, from.Addr(), to.Addr(), l4), l4))
 	if sum == 0 { // RFC 768
 		sum = 0xffff
 	}

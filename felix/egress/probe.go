@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -184,7 +184,7 @@ func (p *prober) message(to netip.Addr, nonce [8]byte, sequence uint32) []byte {
 	b = append(binary.BigEndian.AppendUint32(b, probeMagic), nonce[:]...)
 	b = append(binary.BigEndian.AppendUint32(b, sequence), to.AsSlice()...)
 	if p.family == ipv4 { // the kernel computes the checksum of ICMPv6
-		binary.BigEndian.PutUint16(b[2:], external.Checksum(b))
+		binary.BigEndian.PutUint16(b[2:], checksum.Internet(b))
 	}
 	return b
 }

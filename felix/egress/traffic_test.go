@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -157,7 +157,7 @@ func ping(t *testing.T, from string, to netip.Addr, size int) {
 	f := familyOf(to)
 	c := in(t, from, func() (net.PacketConn, error) { return net.ListenPacket(pick(f, "ip4:1", "ip6:58"), "") })
 	request := append([]byte{pick[byte](f, 8, 128), 0, 0, 0, probeID >> 8, probeID & 0xff, 0, 1}, make([]byte, size)...)
-	binary.BigEndian.PutUint16(request[2:], external.Checksum(request))
+	binary.BigEndian.PutUint16(request[2:], checksum.Internet(request))
 	buf := make([]byte, 2*len(request))
 	wait.Until(t, "an echo reply from "+to.String(), func() bool {
 		_, _ = c.WriteTo(request, &net.IPAddr{IP: to.AsSlice()})

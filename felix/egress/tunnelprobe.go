@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -23,7 +23,7 @@ func (p *prober) probeTunnel(addr, from netip.Addr, s slot) (replied bool, err e
 	to := model.EgressAliases[p.family].Addr() // no range has this alias, and no pool contains it
 	message, protocol := p.message(addr, p.tunnelNonce, 0), pick[uint8](p.family, unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6)
 	if p.family == ipv6 {
-		binary.BigEndian.PutUint16(message[2:], external.Checksum(slices.Concat(pseudoHeader(protocol, from, to, message), message)))
+		binary.BigEndian.PutUint16(message[2:], checksum.Internet(slices.Concat(pseudoHeader(protocol, from, to, message), message)))
 	}
 	return replied, sendThrough(familySlot{p.family, s}, []packet{{to, ipPacket(protocol, ttl, from, to, message)}})
 }

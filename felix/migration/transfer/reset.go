@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 )
 
 // A masqueraded connection cannot continue from another node, and a guest that only reads would never notice. The
@@ -156,24 +157,14 @@ func segment(ethernet []byte, c ends, seq uint32, flags byte) []byte {
 	binary.BigEndian.PutUint32(tcp[4:], seq)
 	tcp[12] = size / 4 << 4
 	tcp[13] = flags
-	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(addrs, []byte{0, unix.IPPROTO_TCP, 0, size}, tcp)))
+	binary.BigEndian.PutUint16(tcp[16:], checksum.Internet(slices.Concat(addrs, []byte{0, unix.IPPROTO_TCP, 0, size}, tcp)))
 
 	etherType := uint16(unix.ETH_P_IPV6)
 	ip := append([]byte{0x60, 0, 0, 0, 0, size, unix.IPPROTO_TCP, hopLimit}, addrs...)
 	if c.guest.Addr().Is4() {
 		etherType = unix.ETH_P_IP
 		ip = append([]byte{0x45, 0, 0, 20 + size, 0, 0, 0, 0, hopLimit, unix.IPPROTO_TCP, 0, 0}, addrs...)
-		binary.BigEndian.PutUint16(ip[10:], checksum(ip))
+		binary.BigEndian.PutUint16(ip[10:], checksum.Internet(ip))
 	}
 	return slices.Concat(make([]byte, ethernetOffset), ethernet, binary.BigEndian.AppendUint16(nil, etherType), ip, tcp)
-}
-
-// checksum returns the Internet checksum (RFC 1071) of an even number of bytes.
-func checksum(b []byte) uint16 {
-	var sum uint32
-	for word := range slices.Chunk(b, 2) {
-		sum += uint32(binary.BigEndian.Uint16(word))
-	}
-	sum = sum>>16 + sum&0xffff
-	return ^uint16(sum + sum>>16)
 }
