@@ -17,6 +17,7 @@ import (
 func (d *Dataplane) AddHandlers(to *status.Config) {
 	d.diag.AddHandlers(to)
 	to.ProbeLinks = d.prober.Test
+	to.DrainUplink = d.prober.Drain
 	if routes := to.Service; routes != nil {
 		to.Service = func(id model.ServiceID) []model.ServiceRoute { return d.addBalancing(id, routes(id)) }
 	}

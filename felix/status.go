@@ -145,6 +145,7 @@ func (d *Dataplane) AddStatus(st *status.Status, detailed bool) {
 	d.egress.AddStatus(st, detailed)
 	st.Migrations = d.migrations.Status()
 	st.Links = d.prober.Status()
+	st.DrainedUplink = d.prober.Drained()
 	st.Balancer = d.balancer.Status(detailed)
 	if !detailed {
 		return

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/linkprobe/host"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -206,7 +207,10 @@ func TestUnknownConfiguration(t *testing.T) {
 }
 
 func TestRisenCounters(t *testing.T) {
-	samples := []map[string]uint64{{"rx_crc_errors": 5, "rx_errors": 9, "tx_errors": 1}, nil, {"rx_crc_errors": 12, "rx_errors": 0, "tx_errors": 2}}
+	samples := []host.Counters{
+		{Errors: map[string]uint64{"rx_crc_errors": 5, "rx_errors": 9, "tx_errors": 1}}, {},
+		{Errors: map[string]uint64{"rx_crc_errors": 12, "rx_errors": 0, "tx_errors": 2}},
+	}
 	for direction, want := range map[string]string{"in": "map[rx_crc_errors:7]", "out": "map[tx_errors:1]", "both": "map[rx_crc_errors:7 tx_errors:1]"} {
 		if got := fmt.Sprint(risenCounters(samples, direction)); got != want {
 			t.Errorf("%s: got %s, want %s", direction, got, want)

@@ -30,8 +30,10 @@ const (
 	maxTest = time.Hour
 	// keyWait is the time in which a starting agent reads its key.
 	keyWait    = 10 * time.Second
-	retryDelay = 5 * time.Second
+	retryDelay = 2 * time.Second
 )
+
+var errNoNode = errors.New("the agent has not read its Node yet")
 
 var errNoKey = fmt.Errorf("the Secret %s needs the entry %q with %d bytes or more; in Kubernetes check the controller, and in a directory add the Secret",
 	announce.SecretName, announce.SecretKey, announce.MinKey)
@@ -73,6 +75,8 @@ type Prober struct {
 	leaver  leaver
 	err     error
 	probed  time.Time // the last step without an error
+	// drainChecked is the last time at which the routes of a drained uplink were read.
+	drainChecked time.Time
 }
 
 type input struct {
@@ -145,7 +149,7 @@ func (p *Prober) keepLeaving(snap *model.Snapshot) *model.Snapshot {
 func (p *Prober) restore() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.leaver.left() {
+	if p.leaver.avoided() != "" {
 		p.cfg.Leave(p.leaver.Sessions)
 		return true
 	}
@@ -170,7 +174,7 @@ func (p *Prober) Test(d time.Duration) error {
 	case d < 0 || d > maxTest:
 		return fmt.Errorf("duration %s: want at most %s", d, maxTest)
 	case p.in.snap == nil:
-		return errors.New("the agent has not read its Node yet")
+		return errNoNode
 	}
 	p.in.testEnds = time.Now().Add(d)
 	p.task.Start()
@@ -210,12 +214,14 @@ func (p *Prober) step(ctx context.Context, in input) time.Duration {
 	now := time.Now()
 	p.nat.Repair()
 	if in.config.MaxLeft == 0 {
-		p.leaver.giveUp("leaving is disabled")
+		p.leaver.giveUp("leaving was disabled", now)
+		p.leaver.Retry = time.Time{}
 	}
+	p.followDrain(in.snap, now)
 	if !in.enabled(now) {
 		p.endSession()
 		p.err = p.table.Sync(ctx, nil, false)
-		if p.err == nil && p.nat.Err() == nil {
+		if p.err == nil && p.nat.Err() == nil && p.leaver.Drained == nil {
 			return 0
 		}
 		return retryDelay
@@ -224,7 +230,7 @@ func (p *Prober) step(ctx context.Context, in input) time.Duration {
 	if p.err != nil {
 		p.endSession()
 		if now.Sub(cmp.Or(p.probed, p.created)) > maxUnprobed {
-			p.leaver.giveUp("the probes do not run")
+			p.leaver.giveUp("the probes did not run", now.Add(p.leaver.backOff()))
 		}
 		return retryDelay
 	}
@@ -292,13 +298,16 @@ func (p *Prober) Warnings() (out []string) {
 	if err := p.nat.Err(); err != nil {
 		out = append(out, "link probes: source NAT: "+err.Error())
 	}
+	if d := p.Drained(); d != nil {
+		out = append(out, d.String())
+	}
 	st := p.Status()
 	if st == nil || !st.Continuous {
 		return out
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, text := range slices.Concat([]string{st.Error, p.leaver.warning}, st.DeadPaths) {
+	for _, text := range slices.Concat([]string{st.Error, p.session.silence(), p.leaver.warning}, st.DeadPaths) {
 		if text != "" {
 			out = append(out, "link probes: "+text)
 		}

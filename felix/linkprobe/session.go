@@ -14,8 +14,12 @@ import (
 )
 
 const (
-	// refreshInterval is the time between two reads of the routes, neighbours and error counters.
+	// refreshInterval is the time between two reads of the routes, neighbours and counters. While the node
+	// investigates, each diagnosis reads the routes.
 	refreshInterval = 10 * time.Second
+	queueInterval   = 250 * time.Millisecond
+	// silenceLimit is the time without any peer after which the node warns.
+	silenceLimit = time.Minute
 	// errorSamples covers the window of a diagnosis.
 	errorSamples = 5
 	// An overload is reported if it has no pause of overloadGap for overloadLimit.
@@ -31,13 +35,15 @@ type session struct {
 	host    *host.Host
 	node    *exchange.Node
 
-	snap   *model.Snapshot
-	peers  []*model.Node // in snap
-	exits  host.Exits
-	errors map[string][]map[string]uint64 // samples of each link's counters, the oldest first
-	drops  map[string]uint64              // nil unless the node investigates
+	snap     *model.Snapshot
+	peers    []*model.Node // in snap
+	exits    host.Exits
+	counters map[string][]host.Counters // samples of each link, the oldest first
+	rates    map[string]host.Counters   // between the last two samples
+	drops    map[string]uint64          // nil while checkQueues reads none
 
-	nextTick, nextRefresh, nextDiagnosis time.Time
+	nextTick, nextRefresh, nextDiagnosis, nextQueueCheck time.Time
+	sampled, hadPeers                                    time.Time
 
 	overload                    error
 	overloadBegan, overloadSeen time.Time
@@ -49,7 +55,7 @@ func newSession(cfg *Config, key []byte, now time.Time) (*session, error) {
 		return nil, err
 	}
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	return &session{cfg: cfg, key: key, started: now, host: h, node: exchange.New(cfg.Node, key, now, random)}, nil
+	return &session{cfg: cfg, key: key, started: now, hadPeers: now, host: h, node: exchange.New(cfg.Node, key, now, random)}, nil
 }
 
 // tick does the work that is due, and returns the time until the next.
@@ -59,48 +65,63 @@ func (s *session) tick(in *input, l *leaver) time.Duration {
 		return s.nextTick.Sub(now)
 	}
 	if !now.Before(s.nextRefresh) {
-		s.refresh(in.snap, l.leftInterface(), now)
+		s.nextRefresh = now.Add(min(now.Sub(s.started), refreshInterval)) // at first, neighbours and sessions are coming up
+		s.readExits(in.snap, l.avoided())
+		s.readCounters(now)
 	}
 	s.node.Testing = now.Before(in.testEnds)
 	s.noteOverload(s.host.Receive(s.node, now))
-	s.noteOverload(s.checkQueues())
+	s.noteOverload(s.checkQueues(now, l.left()))
 	if err := s.host.Send(s.node.Tick(time.Now())); err != nil {
 		s.noteOverload(err)
-		s.readExits(l.leftInterface()) // the link may be down, or have a new MTU
+		s.nextRefresh = s.sampled.Add(time.Second) // the link may be down, or have a new MTU
 	}
 	if !now.Before(s.nextDiagnosis) {
 		s.nextDiagnosis = now.Add(exchange.DiagnosisInterval)
-		s.diagnose()
+		s.diagnose(now)
 		if in.config.MaxLeft > 0 {
-			s.findNATUplinks(in.snap.Node(s.cfg.Node), l.nat)
+			s.considerLeaving(now, in, l)
 		}
-		if in.config.MaxLeft > 0 && (l.Fault != nil || len(s.node.Faults()) > 0) {
-			l.update(now, s.status(), s.node, in.config.MaxLeft)
+		if s.node.Investigating() {
+			s.readExits(in.snap, l.avoided())
 		}
 	}
 	s.nextTick = now.Add(s.node.Interval())
 	return max(time.Until(s.nextTick), time.Millisecond)
 }
 
-func (s *session) refresh(snap *model.Snapshot, left string, now time.Time) {
-	// At first, neighbours and sessions are still coming up.
-	s.nextRefresh = now.Add(min(now.Sub(s.started), refreshInterval))
-	if snap != s.snap {
-		s.snap = snap
-		s.peers = exchange.SelectPeers(snap.Nodes, snap.Node(s.cfg.Node))
+func (s *session) considerLeaving(now time.Time, in *input, l *leaver) {
+	s.findNATUplinks(in.snap.Node(s.cfg.Node), l.nat)
+	l.sample(now, s.node)
+	if l.Fault != nil || len(s.node.Faults()) > 0 {
+		l.update(now, &view{Links: s.status(), node: s.cfg.Node, rates: s.rates}, s.node, in.config.MaxLeft)
 	}
-	s.readExits(left)
-	samples := map[string][]map[string]uint64{}
-	for _, link := range s.exits.Links {
-		all := append(s.errors[link.Name], s.host.Errors(link))
-		samples[link.Name] = all[max(0, len(all)-errorSamples):]
-	}
-	s.errors = samples
 }
 
-func (s *session) readExits(left string) {
-	s.exits = s.host.Exits(host.Query{Self: s.snap.Node(s.cfg.Node), Peers: s.peers, Routers: s.cfg.Routers(), MTU: s.cfg.MTU(), Loop: left})
-	s.node.SetPeers(s.exits.Peers, s.snap.Nodes)
+func (s *session) readExits(snap *model.Snapshot, avoided string) {
+	self := snap.Node(s.cfg.Node)
+	if snap != s.snap {
+		s.snap = snap
+		s.peers = exchange.SelectPeers(snap.Nodes, self)
+	}
+	s.exits = host.ReadExits(host.Query{Self: self, Peers: s.peers, Routers: s.cfg.Routers(), MTU: s.cfg.MTU(), Left: avoided})
+	s.node.SetPeers(s.exits.Peers, self, snap.Nodes)
+}
+
+func (s *session) readCounters(now time.Time) {
+	seconds := now.Sub(s.sampled).Seconds()
+	s.sampled = now
+	s.rates = map[string]host.Counters{}
+	counters := map[string][]host.Counters{}
+	for _, link := range s.exits.Links {
+		earlier, current := s.counters[link.Name], host.ReadCounters(link)
+		if len(earlier) > 0 {
+			last := earlier[len(earlier)-1]
+			s.rates[link.Name] = host.Counters{In: (current.In - last.In) / seconds, Out: (current.Out - last.Out) / seconds, Speed: current.Speed}
+		}
+		counters[link.Name] = append(earlier[max(0, len(earlier)+1-errorSamples):], current)
+	}
+	s.counters = counters
 }
 
 // findNATUplinks skips an address that is on an uplink, because it fails with that link.
@@ -121,13 +142,18 @@ func (s *session) findNATUplinks(self *model.Node, nat sourceNAT) {
 	}
 }
 
-// checkQueues returns an error if a queue of this node has dropped packets. It reads them only during an investigation,
-// because the few losses before that make no diagnosis.
-func (s *session) checkQueues() error {
+// checkQueues returns an error if a queue of this node has dropped packets. It reads them during an investigation,
+// because the few losses before that make no diagnosis. It also reads them while an uplink is left, because fair
+// queueing would spare the probes.
+func (s *session) checkQueues(now time.Time, left bool) error {
+	if now.Before(s.nextQueueCheck) {
+		return nil
+	}
+	s.nextQueueCheck = now.Add(queueInterval)
 	before := s.drops
 	s.drops = nil
-	if s.node.Investigating() {
-		s.drops = s.host.QueueDrops(s.exits.Links)
+	if left || s.node.Investigating() {
+		s.drops = host.QueueDrops(s.exits.Links)
 	}
 	for queue, drops := range s.drops {
 		if earlier, known := before[queue]; known && drops != earlier {
@@ -151,7 +177,10 @@ func (s *session) noteOverload(err error) {
 }
 
 // diagnose logs the beginning and the end of each fault.
-func (s *session) diagnose() {
+func (s *session) diagnose(now time.Time) {
+	if !s.node.Alone() {
+		s.hadPeers = now
+	}
 	before := s.node.Faults()
 	s.node.Diagnose()
 	after := s.node.Faults()
@@ -167,6 +196,14 @@ func (s *session) diagnose() {
 	}
 }
 
+// silence returns a warning if no peer replies, or "".
+func (s *session) silence() string {
+	if s == nil || time.Since(s.hadPeers) < silenceLimit {
+		return ""
+	}
+	return "no other node replies, so no loss is detected; the network must pass UDP port 7181"
+}
+
 func samePlace(f *status.LinkFault) func(status.LinkFault) bool {
 	return func(o status.LinkFault) bool { return o.Kind == f.Kind && o.Place == f.Place }
 }
@@ -178,7 +215,7 @@ func (s *session) status() *status.Links {
 	}
 	for i := range out.Faults {
 		f := &out.Faults[i]
-		f.Counters = risenCounters(s.errors[f.Interface], f.Direction)
+		f.Counters = risenCounters(s.counters[f.Interface], f.Direction)
 	}
 	if time.Since(s.overloadSeen) < overloadGap && time.Since(s.overloadBegan) > overloadLimit {
 		out.Error = "this node's links are not measured while " + s.overload.Error()
@@ -187,14 +224,14 @@ func (s *session) status() *status.Links {
 }
 
 // risenCounters returns the increase of the error counters of a direction.
-func risenCounters(samples []map[string]uint64, direction string) map[string]uint64 {
+func risenCounters(samples []host.Counters, direction string) map[string]uint64 {
 	if len(samples) == 0 {
 		return nil
 	}
 	prefix := map[string]string{status.DirectionIn: "rx_", status.DirectionOut: "tx_"}[direction]
 	out := map[string]uint64{}
-	for name, first := range samples[0] {
-		if last := samples[len(samples)-1][name]; last > first && strings.HasPrefix(name, prefix) {
+	for name, first := range samples[0].Errors {
+		if last := samples[len(samples)-1].Errors[name]; last > first && strings.HasPrefix(name, prefix) {
 			out[name] = last - first
 		}
 	}

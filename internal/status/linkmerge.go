@@ -19,8 +19,8 @@ func (st *Status) LinkFaults() []LinkFault {
 // Causes returns the fault's cause and its alternatives.
 func (f LinkFault) Causes() []LinkCause { return append([]LinkCause{f.LinkCause}, f.Alternatives...) }
 
-// id is equal on all nodes. It omits the kind of a cause beyond the ToRs: a spine is a path until a node has traced it.
-func (c LinkCause) id() string {
+// ID is equal on all nodes. It omits the kind of a cause beyond the ToRs: a spine is a path until a node has traced it.
+func (c LinkCause) ID() string {
 	if c.Place == "fabric" && c.Kind != CauseNode {
 		return "the fabric"
 	}
@@ -47,8 +47,8 @@ func MergeLinkFaults(byNode map[string][]LinkFault) []ClusterLinkFault {
 	groups := map[string][]ClusterLinkFault{}
 	for _, r := range reports {
 		causes := r.Causes()
-		known := slices.IndexFunc(causes, func(c LinkCause) bool { return groups[c.id()] != nil })
-		id := causes[max(known, 0)].id()
+		known := slices.IndexFunc(causes, func(c LinkCause) bool { return groups[c.ID()] != nil })
+		id := causes[max(known, 0)].ID()
 		groups[id] = append(groups[id], r)
 	}
 	var out []ClusterLinkFault
@@ -56,7 +56,7 @@ func MergeLinkFaults(byNode map[string][]LinkFault) []ClusterLinkFault {
 		out = append(out, combine(group))
 	}
 	slices.SortFunc(out, func(a, b ClusterLinkFault) int {
-		return cmp.Or(cmp.Compare(b.Loss, a.Loss), cmp.Compare(a.id(), b.id()))
+		return cmp.Or(cmp.Compare(b.Loss, a.Loss), cmp.Compare(a.ID(), b.ID()))
 	})
 	return out
 }
@@ -67,7 +67,7 @@ func combine(reports []ClusterLinkFault) ClusterLinkFault {
 	var losses []float64
 	for _, r := range reports {
 		out.ReportedBy = append(out.ReportedBy, r.ReportedBy...)
-		if r.id() == out.id() && len(r.Alternatives) == len(out.Alternatives) {
+		if r.ID() == out.ID() && len(r.Alternatives) == len(out.Alternatives) {
 			out.widen(r.LinkFault)
 			losses = append(losses, r.Loss)
 		}
@@ -86,6 +86,8 @@ func (f *ClusterLinkFault) widen(other LinkFault) {
 	f.ToRacks = union(f.ToRacks, other.ToRacks, strings.Compare)
 	f.MinSize = min(f.MinSize, other.MinSize)
 	f.LargeOnly = f.LargeOnly && other.LargeOnly
+	f.Left = f.Left && other.Left
+	f.NotLeft = cmp.Or(f.NotLeft, other.NotLeft)
 	if other.Kind == CauseRouter {
 		f.Kind = CauseRouter
 	}

@@ -65,7 +65,7 @@ func faultSeries(faults []LinkFault) map[[3]string]float64 {
 	for _, f := range faults {
 		var causes []string
 		for _, c := range f.Causes() {
-			causes = append(causes, validLabel(c.id()))
+			causes = append(causes, validLabel(c.ID()))
 		}
 		slices.Sort(causes)
 		causes = slices.Compact(causes)

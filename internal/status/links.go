@@ -15,9 +15,13 @@ type Links struct {
 	// Investigating is set while the node probes at the higher rate: after a loss nearby, and during a test.
 	Investigating bool `json:"investigating,omitempty"`
 	// Peers are the nodes that exchange probes with this node. Silent are the selected nodes that do not.
-	Peers   []string `json:"peers,omitempty"`
-	Silent  []string `json:"silent,omitempty"`
-	Uplinks []Uplink `json:"uplinks,omitempty"`
+	Peers  []string `json:"peers,omitempty"`
+	Silent []string `json:"silent,omitempty"`
+	// OlderPeers is set if a peer runs release 0.6.0, and so does not count the probes that are lost in outages.
+	OlderPeers bool     `json:"olderPeers,omitempty"`
+	Uplinks    []Uplink `json:"uplinks,omitempty"`
+	// SinglePaths is set if the traced flows between two addresses all take one path, whatever their ports.
+	SinglePaths bool `json:"singlePaths,omitempty"`
 	// Faults concern this node, its routers, or the fabric behind them. Several nodes can report one Place.
 	Faults []LinkFault `json:"faults,omitempty"`
 	// DeadPaths describes routed flows that deliver no probe, although other flows reach the same node. In continuous
@@ -40,6 +44,8 @@ type Uplink struct {
 	In       ProbeCount   `json:"in"`
 	// RoundTrip is the median round-trip time to the other nodes, or 0.
 	RoundTrip time.Duration `json:"roundTrip,omitempty"`
+	// QueueDelay is the added delay of the incoming probes next to lost ones. It indicates a full queue.
+	QueueDelay time.Duration `json:"queueDelay,omitempty"`
 	// Left is the time at which the node moved its traffic to other uplinks.
 	Left time.Time `json:"left,omitzero"`
 }
@@ -48,6 +54,12 @@ type Uplink struct {
 type ProbeCount struct {
 	Probes int `json:"probes"`
 	Lost   int `json:"lost"`
+}
+
+// Add adds probes, and the lost ones among them.
+func (c *ProbeCount) Add(probes, lost int) {
+	c.Probes += probes
+	c.Lost += lost
 }
 
 // The values of LinkCause.Kind.

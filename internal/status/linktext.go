@@ -46,7 +46,7 @@ func (c LinkCause) uplinkName() string {
 func (c LinkCause) describe() string {
 	var details []string
 	if len(c.Hops) > 0 {
-		details = append(details, "hop "+addressList(c.Hops))
+		details = append(details, "a router that replies from "+addressList(c.Hops))
 	}
 	if len(c.FromRacks) > 0 && len(c.ToRacks) > 0 {
 		details = append(details, "from "+plural.List(c.FromRacks, maxLinkNames)+" to "+plural.List(c.ToRacks, maxLinkNames))
@@ -79,10 +79,20 @@ func (f LinkFault) Headline() string { return "packet loss at " + f.Name() + f.a
 
 // alternatives continues a sentence that ends with the first cause.
 func (f LinkFault) alternatives() (text string) {
-	for _, c := range f.Alternatives {
-		text += ", or " + c.Name()
+	for _, name := range f.names()[1:] {
+		text += ", or " + name
 	}
 	return text
+}
+
+// names returns the names of the causes, each once. Two causes can differ only in their direction.
+func (f LinkFault) names() (out []string) {
+	for _, c := range f.Causes() {
+		if !slices.Contains(out, c.Name()) {
+			out = append(out, c.Name())
+		}
+	}
+	return out
 }
 
 // String describes the fault in one line.
@@ -93,7 +103,7 @@ func (f LinkFault) String() string {
 	}
 	subject := f.describe()
 	if len(f.Alternatives) > 0 {
-		subject = fmt.Sprintf("one of %d places", len(f.Causes()))
+		subject = fmt.Sprintf("one of %d places", len(f.names()))
 	}
 	parts := []string{
 		fmt.Sprintf("%s loses %s of %s%s since %s", subject, Percent(f.Loss), packets, f.direction(), f.Since.UTC().Format(time.RFC3339)),

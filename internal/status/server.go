@@ -54,6 +54,8 @@ type Config struct {
 	Flows http.Handler
 	// Drain begins and ends a drain of this node; optional.
 	Drain func(on bool) error
+	// DrainUplink begins and ends a drain of one uplink. Optional.
+	DrainUplink func(name string, on bool) error
 	// ProbeLinks runs the link probes for a duration from now on, or ends such a run with 0. Optional.
 	ProbeLinks func(time.Duration) error
 	// RotateKeys replaces the node's private WireGuard keys; optional.
@@ -188,6 +190,10 @@ func (s *Server) handler() http.Handler {
 	if s.cfg.Drain != nil {
 		mux.HandleFunc("PUT /drain", s.drain)
 		mux.HandleFunc("DELETE /drain", s.drain)
+	}
+	if s.cfg.DrainUplink != nil {
+		mux.HandleFunc("PUT /drain-uplink", s.drainUplink)
+		mux.HandleFunc("DELETE /drain-uplink", s.drainUplink)
 	}
 	if s.cfg.ProbeLinks != nil {
 		mux.HandleFunc("PUT /link-probes", s.probeLinks)

@@ -38,6 +38,7 @@ type Status struct {
 	Endpoints     []model.Endpoint `json:"endpoints,omitempty"`
 	Speaker       Speaker          `json:"speaker"`
 	Drain         *Drain           `json:"drain,omitempty"` // nil: the node is in service
+	DrainedUplink *DrainedUplink   `json:"drainedUplink,omitempty"`
 	Peers         []Peer           `json:"peers,omitempty"`
 	Adverts       []netip.Prefix   `json:"adverts,omitempty"`
 	ServiceRoutes int              `json:"serviceRoutes,omitempty"` // of Adverts, those to Services

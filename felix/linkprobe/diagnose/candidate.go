@@ -62,7 +62,8 @@ type vantage struct {
 type groupKey struct {
 	vantage vantage
 	hop     netip.Addr
-	flow    int // makes each untraced flow a group of its own
+	pair    [2]NodeID // a ToR with a damaged table loses the packets of some address pairs
+	flow    int       // makes each untraced flow a group of its own
 }
 
 type group struct {
@@ -137,7 +138,8 @@ func candidatesOf(flows []Flow) []*candidate {
 				cs.addDirected(Place{Kind: Node, Node: end.Node}, d, 0, groupKey{}, i)
 			}
 			if end.Router.IsValid() && (d == Out || end.Router != other.Router) {
-				cs.add(candidateKey{Cause: Cause{Place{Kind: Router, Router: end.Router}, Both}}, groupKey{}, i)
+				pair := groupKey{pair: [2]NodeID{f.From.Node, f.To.Node}, vantage: vantage{v6: f.V6}}
+				cs.add(candidateKey{Cause: Cause{Place{Kind: Router, Router: end.Router}, Both}}, pair, i)
 			}
 		}
 		addEnd(f.From, f.To, Out)
@@ -203,10 +205,13 @@ func (cs *candidates) addPaths(f *Flow, i int) {
 	positions := max(f.middleHops(), 1)
 	for position := range positions {
 		cs.add(candidateKey{fabric, position}, groupAt(position), i)
-		if from == to || !from.IsValid() || !to.IsValid() {
+		if from == to || !from.IsValid() {
 			continue
 		}
 		cs.addDirected(Place{Kind: Path, Router: from}, Out, position, groupAt(position), i)
+		if !to.IsValid() {
+			continue
+		}
 		cs.addDirected(Place{Kind: Path, Router: to}, In, position, groupAt(positions-1-position), i)
 		cs.add(candidateKey{Cause{Place{Kind: Path, Router: from, Far: to}, Out}, position}, groupAt(position), i)
 	}

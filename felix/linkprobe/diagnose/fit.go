@@ -10,7 +10,8 @@ type fit struct {
 	*candidate
 	selected []bool  // by group; nil selects all
 	gain     float64 // in log-likelihood, less the costs
-	lost     int
+	// probes and lost are those of the selected groups.
+	probes, lost int
 }
 
 // fit evaluates the candidate on the flows that are not explained yet. scale is the weight of one probe.
@@ -31,7 +32,7 @@ func (c *candidate) fit(flows []Flow, explained []bool, scale float64) fit {
 			lossyProbes += g.probes
 		}
 	}
-	whole := fit{candidate: c, gain: c.gain(probes, lost, scale), lost: lost}
+	whole := fit{candidate: c, gain: c.gain(probes, lost, scale), probes: probes, lost: lost}
 	if lost == 0 || len(c.groups) == 1 {
 		return whole
 	}
@@ -64,7 +65,7 @@ func (c *candidate) fitGroups(minRate, scale float64) fit {
 		}
 	}
 	out := fit{candidate: c, selected: make([]bool, len(c.groups))}
-	var probes, chosen, available int
+	var chosen, available int
 	for i := range c.groups {
 		g := &c.groups[i]
 		if g.probes == 0 {
@@ -75,23 +76,28 @@ func (c *candidate) fitGroups(minRate, scale float64) fit {
 		if g == lossiest[g.vantage] || ratio(g.lost, g.probes) >= minRate {
 			out.selected[i] = true
 			out.lost += g.lost
-			probes += g.probes
+			out.probes += g.probes
 			chosen++
 		}
 	}
 	// A free choice of groups fits any loss, so it costs the logarithm of the number of choices. That cost shrinks
 	// more slowly than the gain, so that it still decides between causes that fit many losses equally well.
-	out.gain = c.gain(probes, out.lost, scale) - math.Sqrt(scale)*(logBinomial(available, chosen)+missCost)
+	out.gain = c.gain(out.probes, out.lost, scale) - math.Sqrt(scale)*(logBinomial(available, chosen)+missCost)
+	if c.Kind == Router {
+		out.gain -= 2*causeCost + margin // some pairs of a ToR would also fit any one or two of its links
+	}
 	return out
 }
 
-// gain returns the log-likelihood ratio of Poisson losses at their own rate against backgroundLoss, less causeCost.
+// gain returns the log-likelihood ratio of independent losses at their own rate against backgroundLoss, less causeCost.
 func (c *candidate) gain(probes, lost int, scale float64) float64 {
 	if lost == 0 {
 		return -causeCost
 	}
 	tieBreak := 0.1*float64(c.Kind) + 0.01*float64(c.Direction)
-	return scale*float64(lost)*(math.Log(ratio(lost, probes)/backgroundLoss)-1) - causeCost - tieBreak
+	rate := min(ratio(lost, probes), 1-backgroundLoss)
+	likelihood := float64(lost)*math.Log(rate/backgroundLoss) + float64(probes-lost)*math.Log(1-rate)
+	return scale*likelihood - causeCost - tieBreak
 }
 
 func logBinomial(n, k int) float64 {

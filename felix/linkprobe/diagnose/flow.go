@@ -27,7 +27,7 @@ type NodeID uint64
 // End is the uplink at one end of a flow.
 type End struct {
 	Node   NodeID
-	Link   string
+	Link   string     // empty if no probe of the flow has arrived
 	Bond   bool       // the link has several members, of which one can be lossy
 	Router netip.Addr // zero if the nodes share a subnet, or if the router is unknown
 }
@@ -45,13 +45,15 @@ type Flow struct {
 // middleHops returns the number of traceable routers between the two ToRs.
 func (f *Flow) middleHops() int { return min(max(f.Routers-2, 0), MaxHops) }
 
-// Counts covers the trains of which at least one probe arrived. The other trains were lost in outages.
+// Counts covers the probes of one window.
 type Counts struct {
 	Probes, Lost             int
 	RecentProbes, RecentLost int
 	LostSmall, LostFull      int
 	MinLost                  int    // the smallest lost size above SmallSize, or 0
 	Seconds                  uint32 // bit n is set if a probe was lost n seconds ago
+	// Dead is set if a flow has delivered nothing for several seconds. Add ignores it.
+	Dead bool
 }
 
 // Add adds other counts.

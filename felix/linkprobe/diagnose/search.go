@@ -19,6 +19,8 @@ const (
 	rateTolerance = 3
 	// strayShare is the share of losses that may be unrelated to a fault's family or packet size.
 	strayShare = 1.0 / 40
+	// heavyLoss is the rate from which short outages make some flows look dead.
+	heavyLoss = 0.1
 
 	maxCauses  = 4
 	maxStarts  = 24
@@ -60,11 +62,39 @@ func Diagnose(flows []Flow) []Finding {
 	if !total.lasting() || total.RecentLost == 0 {
 		return nil
 	}
-	s := search{flows: flows, explained: make([]bool, len(flows))}
-	var found []member
+	dead := make([]bool, len(flows))
+	for i := range flows {
+		dead[i] = flows[i].Dead
+	}
+	found := causes(flows, dead, minLost/2)
+	return findings(flows, append(found, deadCauses(flows, found)...))
+}
+
+// deadCauses explains the dead flows that pass no heavy loss. All probes of a dead flow have one fate, so each flow
+// counts as one probe.
+func deadCauses(flows []Flow, found []member) []member {
+	units := slices.Clone(flows)
+	for i := range units {
+		units[i].Counts = Counts{Probes: 1}
+		if flows[i].Dead {
+			units[i].Lost = 1
+		}
+	}
+	explained := make([]bool, len(flows))
+	for _, m := range found {
+		for flow := range m.flows {
+			explained[flow] = explained[flow] || ratio(m.lost, m.probes) > heavyLoss
+		}
+	}
+	return causes(units, explained, 1)
+}
+
+// causes explains the flows that are not explained yet, until they have fewer lost probes than minLost.
+func causes(flows []Flow, explained []bool, minLost int) (found []member) {
+	s := search{flows: flows, explained: explained}
 	// A small loss is visible only after the flows of the larger ones are set aside.
 	for range maxCauses {
-		m, ok := s.largestCause()
+		m, ok := s.largestCause(minLost)
 		if !ok {
 			break
 		}
@@ -75,7 +105,7 @@ func Diagnose(flows []Flow) []Finding {
 			s.explained[flow] = true
 		}
 	}
-	return findings(flows, found)
+	return found
 }
 
 type search struct {
@@ -85,11 +115,8 @@ type search struct {
 	scale      float64
 }
 
-// includes reports whether a path is only a remainder of an earlier cause, whose flows another cause had taken at first.
-func (s *search) includes(earlier, path *member) bool {
-	if path.Kind != Path {
-		return false
-	}
+// includes reports whether a cause is only a remainder of an earlier cause, whose flows another cause had taken at first.
+func (s *search) includes(earlier, later *member) bool {
 	passes := make([]bool, len(s.flows))
 	for flow := range earlier.flows {
 		passes[flow] = true
@@ -98,19 +125,19 @@ func (s *search) includes(earlier, path *member) bool {
 	for _, flow := range earlier.assigned {
 		own.Add(s.flows[flow].Counts)
 	}
-	for _, flow := range path.assigned {
+	for _, flow := range later.assigned {
 		if passes[flow] {
 			shared.Add(s.flows[flow].Counts)
 		}
 	}
 	factor := ratio(shared.Lost, shared.Probes) / ratio(own.Lost, own.Probes)
-	return ratio(shared.Lost, path.lost) > 0.9 && factor > 0.5 && factor < 2
+	return ratio(shared.Lost, later.lost) > 0.9 && factor > 0.5 && factor < 2
 }
 
 // largestCause returns the cause with the most losses in the best explanation of the remaining flows.
-func (s *search) largestCause() (member, bool) {
+func (s *search) largestCause(minLost int) (member, bool) {
 	excluded, lost := s.remaining()
-	if lost < minLost/2 {
+	if lost < minLost {
 		return member{}, false
 	}
 	if s.candidates == nil {

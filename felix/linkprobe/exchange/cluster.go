@@ -47,26 +47,26 @@ func rackName(n *model.Node) string {
 	return cmp.Or(rackLabel(n), n.Name)
 }
 
-// position is a node's place on a ring.
-type position struct {
+// seat is a node's place on a ring.
+type seat struct {
 	random uint64
 	rack   string
 	addr   netip.Addr
 	node   *model.Node
 }
 
-func (a position) before(b position) bool {
+func compareSeats(a, b seat) int {
 	if a.random != b.random {
-		return a.random < b.random
+		return cmp.Compare(a.random, b.random)
 	}
-	return cmp.Or(cmp.Compare(a.rack, b.rack), a.addr.Compare(b.addr), cmp.Compare(a.node.Name, b.node.Name)) < 0
+	return cmp.Or(cmp.Compare(a.rack, b.rack), a.addr.Compare(b.addr), cmp.Compare(a.node.Name, b.node.Name))
 }
 
-func positionOn(ring uint64, n *model.Node) position {
+func seatOn(ring uint64, n *model.Node) seat {
 	if ring == 0 {
-		return position{rack: rackLabel(n), addr: cmp.Or(n.IPv4, n.IPv6).Addr(), node: n}
+		return seat{rack: rackLabel(n), addr: cmp.Or(n.IPv4, n.IPv6).Addr(), node: n}
 	}
-	return position{random: shuffled(nodeID(n.Name), ring), node: n}
+	return seat{random: shuffled(nodeID(n.Name), ring), node: n}
 }
 
 // SelectPeers returns the neighbours of self on three rings. The first ring is ordered by rack and address, so that
@@ -83,26 +83,14 @@ func SelectPeers(nodes []model.Node, self *model.Node) []*model.Node {
 		return others
 	}
 	var out []*model.Node
+	seats := make([]seat, len(others))
 	for ring := range uint64(MaxPeers / 2) {
-		own := positionOn(ring, self)
-		// sooner reports whether a walk around the ring from self reaches a before b.
-		sooner := func(a, b position) bool {
-			if own.before(a) != own.before(b) {
-				return own.before(a)
-			}
-			return a.before(b)
+		for i, n := range others {
+			seats[i] = seatOn(ring, n)
 		}
-		next := positionOn(ring, others[0])
-		previous := next
-		for _, n := range others[1:] {
-			switch p := positionOn(ring, n); {
-			case sooner(p, next):
-				next = p
-			case sooner(previous, p):
-				previous = p
-			}
-		}
-		out = append(out, next.node, previous.node)
+		slices.SortFunc(seats, compareSeats)
+		next, _ := slices.BinarySearchFunc(seats, seatOn(ring, self), compareSeats)
+		out = append(out, seats[next%len(seats)].node, seats[(next+len(seats)-1)%len(seats)].node)
 	}
 	slices.SortFunc(out, func(a, b *model.Node) int { return cmp.Compare(a.Name, b.Name) })
 	return slices.Compact(out)

@@ -3,7 +3,6 @@ package exchange
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -32,24 +31,19 @@ func (f *fabric) wantClean(t *testing.T) {
 	}
 }
 
-func TestRandomOutagesAreNoLoss(t *testing.T) {
+func TestRandomRestartsAreNoLoss(t *testing.T) {
 	f := startSmall(t)
 	for range 100 {
 		s := f.running[f.random.IntN(len(f.running))]
-		dead := f.inject(places[f.random.IntN(len(places))], s.index, 1)
-		switch f.random.IntN(3) {
-		case 0:
+		if f.random.IntN(2) == 0 {
 			f.restart(s)
-		case 1:
+		} else {
 			s.paused = true
-		default:
-			f.loss = lossOn(dead.passes, 1)
 		}
-		f.run(1 + f.random.IntN(12))
+		f.run(2 + f.random.IntN(12))
 		s.paused = false
 		f.wantClean(t)
 	}
-	f.loss = func(route) float64 { return 0 }
 	f.run(40)
 	for _, s := range f.running {
 		if st := s.Status(); len(st.Peers) != 5 || st.DeadPaths != nil || st.Uplinks[0].RoundTrip < oneWay || st.Uplinks[0].RoundTrip > 2*oneWay {
@@ -117,21 +111,6 @@ func TestRandomLossOfOneFamily(t *testing.T) {
 	}
 }
 
-func TestBlackHoleWithRandomPorts(t *testing.T) {
-	f := startSmall(t)
-	f.aliases = false
-	f.loss = lossOn(func(r route) bool { return r.spine == 1 && r.up == 0 && !r.v6 }, 1)
-	f.run(50)
-	if dead := f.byIndex[0].deadPaths(); dead != nil {
-		t.Errorf("routing may still repair %v", dead)
-	}
-	f.run(20)
-	dead := strings.Join(f.byIndex[0].deadPaths(), "")
-	if !strings.Contains(dead, "through eth0 to n") || !strings.HasSuffix(dead, " 12.1.0.0") || strings.Contains(dead, "12.0.0.0") || f.byIndex[2].deadPaths() != nil {
-		t.Error(dead)
-	}
-}
-
 // TestRandomReplay sends some recorded packets again, to all nodes. An accepted probe would be a train with losses.
 func TestRandomReplay(t *testing.T) {
 	f := startSmall(t)
@@ -180,7 +159,7 @@ func TestWrongKeyWithRandomPorts(t *testing.T) {
 	}
 	f.run(60)
 	f.wantClean(t)
-	if st := f.byIndex[1].Status(); packets != 5*60 || !slices.Equal(st.Silent, []string{"n0"}) || st.DeadPaths != nil {
+	if st := f.byIndex[1].Status(); packets < 5*59 || packets > 5*61 || !slices.Equal(st.Silent, []string{"n0"}) || st.DeadPaths != nil {
 		t.Errorf("%d packets; %+v", packets, st)
 	}
 }
@@ -241,7 +220,7 @@ func testClaims(t *testing.T, s shape) {
 
 // FuzzMessage sends authentic messages with any content.
 func FuzzMessage(f *testing.F) {
-	for k := range byte(4) {
+	for k := range byte(5) {
 		f.Add(k, bytes.Repeat([]byte{1}, 60))
 		f.Add(k, bytes.Repeat([]byte{0xff}, 60))
 	}

@@ -23,6 +23,8 @@ type shape struct {
 	aliases bool
 	noICMP  bool
 	bonds   bool
+	// addressHash makes the routers ignore ports, as Linux does by default.
+	addressHash bool
 }
 
 var small = shape{racks: 3, perRack: 2, spines: 2, aliases: true}
@@ -33,6 +35,8 @@ type route struct {
 	size                      int
 	v6                        bool
 	member                    int // of a bond
+	probe                     bool
+	port                      int // 0 if the routers ignore it
 }
 
 // fabric runs the real protocol on a simulated network with a simulated clock.
@@ -45,6 +49,8 @@ type fabric struct {
 	byIndex map[int]*simulated
 	// loss returns the probability that a packet is dropped.
 	loss func(route) float64
+	// queue returns the time that a packet waits. Optional.
+	queue func(route) time.Duration
 	// tap receives each delivered packet. Optional.
 	tap func(to *simulated, a Arrival)
 	// icmp limits each spine's errors to a sender as Linux does: one per second, with a burst of six.
@@ -134,13 +140,14 @@ func (f *fabric) connect(s *simulated) {
 		}
 		peers = append(peers, p)
 	}
-	s.SetPeers(peers, f.cluster)
+	s.SetPeers(peers, &f.cluster[s.index], f.cluster)
 }
 
 // second advances the clock by one second.
 func (f *fabric) second() {
-	for range 20 {
-		f.now = f.now.Add(50 * time.Millisecond)
+	const step = 5 * time.Millisecond
+	for range time.Second / step {
+		f.now = f.now.Add(step)
 		for _, s := range f.running {
 			if s.paused || f.now.Before(s.tickAt) {
 				continue
@@ -148,7 +155,7 @@ func (f *fabric) second() {
 			for _, p := range s.Tick(f.now.Add(s.skew)) {
 				f.forward(s, p)
 			}
-			s.tickAt = f.now.Add(s.Interval())
+			s.tickAt = f.now.Add(s.Interval() - step/2)
 			if f.now.Sub(s.diagnosed) >= DiagnosisInterval && f.complete(s) {
 				s.diagnosed = f.now
 				s.Diagnose()
@@ -179,7 +186,11 @@ func (f *fabric) forward(s *simulated, p Packet) {
 	}
 	r := route{from: s.index, up: s.index/f.perRack*2 + p.Exit.Link.Index, spine: -1, size: max(p.Size, len(p.Payload)+48), v6: p.Exit.Dst.Is6()}
 	r.to, _ = numbers(p.Exit.Dst)
-	hash := int(shuffled(diagnose.NodeID(r.from<<32|r.to<<16|int(p.Port)), 7) >> 1)
+	if !f.addressHash {
+		r.port = int(p.Port)
+	}
+	hash := int(shuffled(diagnose.NodeID(r.from<<32|r.to<<16|r.port), 7) >> 1)
+	r.probe = p.Size > 0
 	r.down = r.up
 	r.member = hash >> 2 & 1
 	routers := 1
@@ -193,6 +204,9 @@ func (f *fabric) forward(s *simulated, p Packet) {
 		f.expire(s, p, r, hash>>1&1)
 	case p.TTL > routers && to != nil && !to.paused && f.random.Float64() >= f.loss(r):
 		a := Arrival{Time: f.now.Add(to.skew + oneWay), Link: r.down % 2, V6: r.v6, TTL: p.TTL - routers, Payload: p.Payload}
+		if f.queue != nil {
+			a.Time = a.Time.Add(f.queue(r))
+		}
 		to.Receive(a, a.Time)
 		if f.tap != nil {
 			f.tap(to, a)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/linkprobe/diagnose"
+	"github.com/causeway-net/causeway/internal/status"
 )
 
 // A datagram has the cookie (4 bytes), the length of the message (2), the message, its HMAC-SHA256 (16), and padding.
@@ -27,6 +28,7 @@ const (
 	kindHello kind = iota + 1
 	kindProbe
 	kindReport
+	kindSummary
 )
 
 // stamp is a time of one node's clock, in nanoseconds since 1970. It is never compared with another node's clock.
@@ -39,9 +41,10 @@ type message struct {
 	echo     stamp  // the newest time of the receiver that the sender has seen; it prevents a replay
 	epoch    uint16 // changes when the sender may have dropped probes itself
 
-	hello  hello
-	probe  probe
-	report []diagnose.Flow // flows that the sender receives
+	hello   hello
+	probe   probe
+	report  []diagnose.Flow // flows that the sender receives
+	summary []label         // flows that the sender sends; it reveals the trains of a flow that delivers nothing
 }
 
 // hello is sent to each peer every second.
@@ -52,6 +55,8 @@ type hello struct {
 	investigating bool
 	receipts      []receipt
 	claims        []claim
+	sequenced     bool              // unset by release 0.6.0, which has no sequence numbers
+	routed        status.ProbeCount // all probes so far that followed the receiver's routes to the sender
 }
 
 // receipt confirms a flow to its sender.
@@ -62,14 +67,22 @@ type receipt struct {
 	probes, lost int
 }
 
+// label describes a flow as its sender knows it.
+type label struct {
+	port   uint16
+	from   diagnose.End
+	hops   [diagnose.MaxHops]netip.Addr
+	v6     bool
+	routed bool // the sender's route to the receiver has this exit
+	// sequence numbers the trains that must arrive, from 1. It is 0 in the probes of other trains.
+	sequence int
+}
+
 // probe describes its whole train, so that the receiver can count the missing probes.
 type probe struct {
-	port         uint16
-	from         diagnose.End
-	hops         [diagnose.MaxHops]netip.Addr
-	index        int  // in sizes
-	random, full int  // sizes in bytes
-	routed       bool // the sender's route to the receiver has this exit
+	label
+	index        int // in sizes
+	random, full int // sizes in bytes
 }
 
 func sizes(random, full int) [diagnose.TrainLength]int {
@@ -106,6 +119,9 @@ func list[T any](c *codec, items *[]T, code func(*codec, *T)) {
 		code(c, &(*items)[i])
 	}
 }
+
+// more reports whether further fields follow. The messages of release 0.6.0 end before them.
+func (c *codec) more() bool { return !c.reading || len(c.buf) > 0 }
 
 func (c *codec) flag(v *bool) {
 	n := 0
@@ -153,23 +169,53 @@ func (c *codec) message(m *message) {
 	number(c, &m.epoch)
 	switch m.kind {
 	case kindHello:
-		number(c, &m.hello.held)
-		number(c, &m.hello.mtu)
-		number(c, &m.hello.lost)
-		c.flag(&m.hello.investigating)
-		list(c, &m.hello.receipts, (*codec).receipt)
-		list(c, &m.hello.claims, (*codec).claim)
+		c.hello(&m.hello)
 	case kindProbe:
-		number(c, &m.probe.port)
-		c.end(&m.probe.from)
-		c.hops(&m.probe.hops)
-		number(c, &m.probe.index)
-		number(c, &m.probe.random)
-		number(c, &m.probe.full)
-		c.flag(&m.probe.routed)
+		c.probe(&m.probe)
 	case kindReport:
 		list(c, &m.report, (*codec).flow)
+		for i := 0; i < len(m.report) && c.more(); i++ {
+			c.flag(&m.report[i].Dead)
+		}
+	case kindSummary:
+		list(c, &m.summary, (*codec).label)
 	}
+}
+
+func (c *codec) hello(h *hello) {
+	number(c, &h.held)
+	number(c, &h.mtu)
+	number(c, &h.lost)
+	c.flag(&h.investigating)
+	list(c, &h.receipts, (*codec).receipt)
+	list(c, &h.claims, (*codec).claim)
+	if c.more() {
+		c.flag(&h.sequenced)
+		number(c, &h.routed.Probes)
+		number(c, &h.routed.Lost)
+	}
+}
+
+func (c *codec) probe(p *probe) {
+	number(c, &p.port)
+	c.end(&p.from)
+	c.hops(&p.hops)
+	number(c, &p.index)
+	number(c, &p.random)
+	number(c, &p.full)
+	c.flag(&p.routed)
+	if c.more() {
+		number(c, &p.sequence)
+	}
+}
+
+func (c *codec) label(l *label) {
+	number(c, &l.port)
+	c.end(&l.from)
+	c.hops(&l.hops)
+	c.flag(&l.v6)
+	c.flag(&l.routed)
+	number(c, &l.sequence)
 }
 
 func (c *codec) receipt(r *receipt) {

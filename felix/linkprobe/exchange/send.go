@@ -13,17 +13,17 @@ const (
 	firstPort = 49152
 	// portLifetime is the mean time after which a healthy flow gets another source port, and so another path.
 	portLifetime = 5 * time.Minute
-	// flowsPerReport keeps a report small, so that it passes a link that drops large packets.
-	flowsPerReport = 6
+	// flowsPerMessage keeps reports and summaries small, so that they pass a link that drops large packets.
+	flowsPerMessage = 6
 )
 
 // flow is a source port through one exit.
 type flow struct {
-	exit      Exit
-	port      uint16
-	expires   time.Time
-	delivered time.Time // the last confirmed probe, or the flow's creation
-	receipt   receipt
+	exit     Exit
+	port     uint16
+	expires  time.Time
+	sequence int // of the last train that must arrive
+	receipt  receipt
 
 	hops   [diagnose.MaxHops]netip.Addr
 	traced time.Time // the last attempt
@@ -39,10 +39,9 @@ func (n *Node) setFlows(p *peer, exits []Exit) {
 	for _, e := range exits {
 		missing := max(2, flowsPerFamily/perFamily[e.Dst.Is6()])
 		for _, f := range p.flows {
-			if missing > 0 && f.exit.samePath(&e) && !n.expired(p, f) {
-				if !f.exit.Routed {
-					f.delivered = n.now // a flow without a route need not deliver
-				}
+			// A flow that may be evidence keeps its port.
+			expired := n.now.After(f.expires) && f.receipt.lost == 0
+			if missing > 0 && f.exit.samePath(&e) && !expired {
 				f.exit = e
 				next = append(next, f)
 				missing--
@@ -50,7 +49,7 @@ func (n *Node) setFlows(p *peer, exits []Exit) {
 		}
 		for range missing {
 			lifetime := time.Duration((0.5 + n.random.Float64()) * float64(portLifetime))
-			next = append(next, &flow{exit: e, port: n.freePort(p.flows, next), delivered: n.now, expires: n.now.Add(lifetime)})
+			next = append(next, &flow{exit: e, port: n.freePort(p.flows, next), expires: n.now.Add(lifetime)})
 		}
 	}
 	slices.SortFunc(next, func(a, b *flow) int { return int(a.port) - int(b.port) }) // mixes the exits
@@ -59,19 +58,6 @@ func (n *Node) setFlows(p *peer, exits []Exit) {
 
 func (e *Exit) samePath(o *Exit) bool {
 	return e.Link == o.Link && e.MAC == o.MAC && e.Src == o.Src && e.Dst == o.Dst
-}
-
-// expired reports whether a flow should get another port. A flow that may be evidence keeps its port.
-func (n *Node) expired(p *peer, f *flow) bool {
-	return n.now.After(f.expires) && f.receipt.lost == 0 && n.undelivered(p, f) < peerTimeout
-}
-
-// undelivered returns for how long a routed flow to a live peer has had no receipt.
-func (n *Node) undelivered(p *peer, f *flow) time.Duration {
-	if !f.exit.Routed || !p.live(n.now) {
-		return 0
-	}
-	return min(p.seen.Sub(f.delivered), p.seen.Sub(p.liveSince))
 }
 
 func (n *Node) freePort(old, next []*flow) uint16 {
@@ -95,14 +81,16 @@ func (n *Node) send(p *peer, f *flow, m *message, size int) {
 	n.packets = append(n.packets, Packet{Exit: &f.exit, Port: f.port, TTL: TTL, Size: size, Payload: n.payloads[start:]})
 }
 
-// sendControl sends a hello or a report on a random flow, preferably on one that is known to deliver.
+// sendControl sends a message other than a probe. Of a few random flows it takes the one that has delivered last.
 func (n *Node) sendControl(p *peer, m *message) {
 	if len(p.flows) == 0 {
 		return
 	}
 	f := p.flows[n.random.IntN(len(p.flows))]
-	for tries := 0; tries < 3 && f.receipt.probes == 0; tries++ {
-		f = p.flows[n.random.IntN(len(p.flows))]
+	for range 3 {
+		if other := p.flows[n.random.IntN(len(p.flows))]; other.receipt.silence < f.receipt.silence {
+			f = other
+		}
 	}
 	m.time = n.stamp(n.now)
 	n.send(p, f, m, 0)
@@ -127,7 +115,7 @@ func (n *Node) sendHellos() {
 	}
 	n.investigating = n.Testing || own+nearby >= investigateAt
 	for i, p := range n.peers {
-		h := hello{lost: own, investigating: n.investigating, receipts: receipts[i], claims: n.claims}
+		h := hello{lost: own, investigating: n.investigating, receipts: receipts[i], claims: n.claims, sequenced: true, routed: p.total}
 		h.held = max(0, n.now.Sub(p.echoedAt))
 		for _, f := range p.flows {
 			if h.mtu == 0 || f.exit.MTU < h.mtu {
@@ -138,19 +126,42 @@ func (n *Node) sendHellos() {
 	}
 }
 
-// sendTrains sends the peer's share of the node's rate. A late tick sends no more than a punctual one.
-func (n *Node) sendTrains(p *peer, seconds float64) {
-	if !p.live(n.now) || len(p.flows) == 0 {
-		return
+// sendSummaries precedes the trains of its tick, so that it does not overtake them.
+func (n *Node) sendSummaries() {
+	for _, p := range n.peers {
+		if !p.live(n.now) {
+			continue
+		}
+		for flows := range slices.Chunk(p.flows, flowsPerMessage) {
+			m := message{kind: kindSummary}
+			for _, f := range flows {
+				m.summary = append(m.summary, f.label(n.id))
+			}
+			n.sendControl(p, &m)
+		}
 	}
-	rate := float64(idleRate)
-	if n.investigates(p) {
-		rate = investigatingRate
+}
+
+// sendTrains sends one train to each live peer. While the ticks are fast, a peer without an investigation skips some.
+func (n *Node) sendTrains() {
+	fast := n.Investigating()
+	for _, p := range n.peers {
+		if !p.live(n.now) || len(p.flows) == 0 {
+			continue
+		}
+		p.ticks++
+		if !fast || n.investigates(p) || p.ticks%(investigatingRate/idleRate) == 0 {
+			p.next = (p.next + 1) % len(p.flows)
+			n.sendTrain(p, p.flows[p.next])
+		}
 	}
-	for p.credit += seconds * rate / float64(len(n.peers)); p.credit >= 1; p.credit-- {
-		p.next = (p.next + 1) % len(p.flows)
-		n.sendTrain(p, p.flows[p.next])
-	}
+}
+
+// mustArrive reports whether a train that is lost whole counts. A router that the routes do not use may have no path to
+// the peer. The router of a left uplink has one, if the peer has counted probes through it.
+func (p *peer) mustArrive(f *flow) bool {
+	counted := func(o *flow) bool { return o.exit.samePath(&f.exit) && o.receipt.probes > 0 }
+	return f.exit.Routed || f.exit.Left && slices.ContainsFunc(p.flows, counted)
 }
 
 func (n *Node) sendTrain(p *peer, f *flow) {
@@ -159,7 +170,12 @@ func (n *Node) sendTrain(p *peer, f *flow) {
 	m := message{
 		kind:  kindProbe,
 		time:  n.stamp(n.now) + stamp(len(n.packets)), // identifies the train
-		probe: probe{port: f.port, from: f.exit.end(n.id), hops: f.hops, random: random, full: full, routed: f.exit.Routed},
+		probe: probe{label: f.label(n.id), random: random, full: full},
+	}
+	m.probe.sequence = 0
+	if p.mustArrive(f) {
+		f.sequence++
+		m.probe.sequence = f.sequence
 	}
 	// A full queue drops the last probes of a train, so the sizes have no fixed positions.
 	first := n.random.IntN(diagnose.TrainLength)
@@ -167,6 +183,10 @@ func (n *Node) sendTrain(p *peer, f *flow) {
 		m.probe.index = (first + i) % diagnose.TrainLength
 		n.send(p, f, &m, sizes(random, full)[m.probe.index])
 	}
+}
+
+func (f *flow) label(node diagnose.NodeID) label {
+	return label{port: f.port, from: f.exit.end(node), hops: f.hops, v6: f.exit.Dst.Is6(), routed: f.exit.Routed, sequence: f.sequence}
 }
 
 func (e *Exit) end(node diagnose.NodeID) diagnose.End {
@@ -183,7 +203,10 @@ func (n *Node) sendReports() {
 		if !n.investigates(p) || !p.hello.investigating {
 			continue
 		}
-		for part := range slices.Chunk(flows, flowsPerReport) {
+		for part := range slices.Chunk(flows, flowsPerMessage) {
+			if !p.hello.sequenced { // release 0.6.0 would diagnose dead flows wrongly
+				part = slices.DeleteFunc(slices.Clone(part), func(f diagnose.Flow) bool { return f.Dead })
+			}
 			n.sendControl(p, &message{kind: kindReport, report: part})
 		}
 	}

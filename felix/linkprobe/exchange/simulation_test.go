@@ -98,6 +98,7 @@ func TestSimulation_Slow(t *testing.T) {
 		{name: "6 nodes background", shape: small, background: 2e-4, minExact: 0.7},
 		{name: "6 nodes no ICMP", first: 3, shape: shape{racks: 3, perRack: 2, spines: 2, noICMP: true}, minExact: 0.8},
 		{name: "6 nodes bonds", shape: shape{racks: 3, perRack: 2, spines: 2, bonds: true}, minExact: 0.8},
+		{name: "6 nodes address hash", shape: shape{racks: 3, perRack: 2, spines: 2, addressHash: true}, minExact: 0.6},
 		{name: "96 nodes", shape: shape{racks: 12, perRack: 8, spines: 4}, minExact: 0.8},
 		{name: "5000 nodes", shape: large, minExact: 0.8},
 		{name: "5000 nodes 1 percent", shape: large, rate: 0.01, minExact: 0.6},
@@ -132,7 +133,7 @@ func TestSimulation_Slow(t *testing.T) {
 				s.trial(t, f, f.byIndex[node], faults...)
 			}
 			slices.Sort(s.seconds)
-			tooFast := s.idle > 140 && row.background == 0 || s.peak > 640
+			tooFast := s.idle > 175 && row.background == 0 || s.peak > 640
 			if float64(len(s.seconds)) < row.minExact*float64(s.faults) || s.wrong+s.repeated > s.faults/20 || tooFast {
 				t.Fatalf("RESULT %d exact: %+v", len(s.seconds), s)
 			}

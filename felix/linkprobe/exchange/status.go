@@ -2,33 +2,29 @@ package exchange
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/causeway-net/causeway/felix/linkprobe/diagnose"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
-// A flow is dead after this time without a probe. Routing repairs shorter outages.
-const (
-	deadAfter        = time.Minute
-	deadAfterTesting = 20 * time.Second
-)
+// deadPathAfter is the silence after which a routed flow is reported, in seconds. Routing repairs shorter outages.
+const deadPathAfter = 20
 
 // Status returns the results. It leaves out the fields that come from BGP or the kernel.
 func (n *Node) Status() *status.Links {
 	out := &status.Links{
 		Started: n.started, Investigating: n.Investigating(), Sent: n.sent, Discarded: n.discarded,
-		Uplinks: n.uplinks(), Faults: n.Faults(), DeadPaths: n.deadPaths(),
+		Uplinks: n.uplinks(), Faults: n.Faults(), DeadPaths: n.deadPaths(), SinglePaths: n.singlePaths(),
 	}
 	for _, p := range n.peers {
 		switch {
 		case p.id == n.id:
 		case p.live(n.now):
 			out.Peers = append(out.Peers, p.name)
+			out.OlderPeers = out.OlderPeers || !p.hello.sequenced
 		default:
 			out.Silent = append(out.Silent, p.name)
 		}
@@ -51,20 +47,21 @@ func (n *Node) uplinks() (out []status.Uplink) {
 	for _, p := range n.peers {
 		for _, f := range p.flows {
 			if u := links[f.exit.Link.Name]; p.live(n.now) && p.id != n.id {
-				u.Out.Probes += f.receipt.probes
-				u.Out.Lost += f.receipt.lost
+				u.Out.Add(f.receipt.probes, f.receipt.lost)
 			}
 		}
 	}
 	for _, f := range n.inboundFlows() {
 		if u := links[f.To.Link]; u != nil {
-			u.In.Probes += f.Probes
-			u.In.Lost += f.Lost
+			u.In.Add(f.Probes, f.Lost)
 		}
 	}
 	for name, u := range links {
-		if samples := slices.Sorted(slices.Values(n.roundTrips[name])); len(samples) > 0 && u.In.Probes > 0 {
-			u.RoundTrip = max(0, samples[len(samples)/2])
+		if u.In.Probes > 0 {
+			u.RoundTrip = max(0, median(n.roundTrips[name]))
+		}
+		if u.In.Lost > 0 {
+			u.QueueDelay = n.queueDelay(name)
 		}
 		slices.SortFunc(u.Routers, netip.Addr.Compare)
 		out = append(out, *u)
@@ -77,46 +74,45 @@ func (n *Node) uplinks() (out []status.Uplink) {
 func (n *Node) Looped() (c status.ProbeCount) {
 	if self := n.peer(n.id); self != nil {
 		for _, r := range n.receipts(self) {
-			c.Probes += r.probes
-			c.Lost += r.lost
+			c.Add(r.probes, r.lost)
 		}
 	}
 	return c
 }
 
-// deadPaths describes the dead flows of all peers together.
+// deadPaths lists the peers to which a routed flow delivers nothing. One such flow is too little for a diagnosis.
 func (n *Node) deadPaths() []string {
-	limit := deadAfter
-	if n.Testing {
-		limit = deadAfterTesting
-	}
-	var dead, all int
-	targets, links, hops := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	var paths []string
 	for _, p := range n.peers {
-		all += len(p.flows)
 		for _, f := range p.flows {
-			if n.undelivered(p, f) < limit {
-				continue
-			}
-			dead++
-			targets[fmt.Sprintf("%s (%s)", p.name, f.exit.Dst)] = true
-			links[f.exit.Link.Name] = true
-			last := f.exit.Router
-			for _, hop := range f.hops {
-				last = cmp.Or(hop, last)
-			}
-			if last.IsValid() {
-				hops[last.String()] = true
+			dead := f.receipt.silence >= deadPathAfter && f.receipt.lost >= deadTrains*diagnose.TrainLength
+			if dead && f.exit.Routed && p.live(n.now) {
+				paths = append(paths, "through "+f.exit.Link.Name+" to "+p.name)
 			}
 		}
 	}
-	if dead == 0 {
+	if paths == nil {
 		return nil
 	}
-	join := func(set map[string]bool) string { return strings.Join(slices.Sorted(maps.Keys(set)), ", ") }
-	text := fmt.Sprintf("%d of %d probe flows deliver no packet: through %s to %s", dead, all, join(links), join(targets))
-	if len(hops) > 0 {
-		text += "; their last known routers are " + join(hops)
+	slices.Sort(paths)
+	return []string{"some probe flows deliver no packet: " + strings.Join(slices.Compact(paths), ", ")}
+}
+
+// singlePaths reports whether several flows are traced, and all flows of one exit have the same hops.
+func (n *Node) singlePaths() bool {
+	const enough = 8 // of two paths, so many flows rarely all take one
+	equal := 0
+	for _, p := range n.peers {
+		for i, f := range p.flows {
+			at := slices.IndexFunc(p.flows[:i], func(o *flow) bool { return o.exit.samePath(&f.exit) && o.hops[0].IsValid() })
+			switch {
+			case at < 0 || !f.hops[0].IsValid():
+			case f.hops[0] != p.flows[at].hops[0]:
+				return false
+			default:
+				equal++
+			}
+		}
 	}
-	return []string{text}
+	return equal >= enough
 }

@@ -11,6 +11,7 @@ import (
 const (
 	// firstTracedTTL skips the node's own router.
 	firstTracedTTL = 2
+	traceInterval  = 250 * time.Millisecond
 	traceTimeout   = 2 * time.Second
 	// traceLifetime limits the time for which a rerouted flow has wrong hops.
 	traceLifetime = time.Minute
@@ -27,6 +28,10 @@ type Expiry struct {
 // sendTraces traces one flow of each family, the one with the oldest attempt. Routers limit their ICMP errors: Linux
 // sends one per second to each node. A healthy fabric gets no traces.
 func (n *Node) sendTraces() {
+	if n.now.Sub(n.traced) < traceInterval {
+		return
+	}
+	n.traced = n.now
 	for _, v6 := range []bool{false, true} {
 		var oldest *flow
 		hops := 0
@@ -60,13 +65,10 @@ func (f *flow) tracedBefore(o *flow) bool {
 }
 
 func (n *Node) hopsToTrace(p *peer, f *flow) int {
-	switch {
-	case f.exit.Router.IsValid() && n.undelivered(p, f) > peerTimeout:
-		return diagnose.MaxHops
-	case n.investigates(p):
-		return min(max(f.receipt.routers-2, 0), diagnose.MaxHops)
+	if !n.investigates(p) {
+		return 0
 	}
-	return 0
+	return min(max(f.receipt.routers-2, 0), diagnose.MaxHops)
 }
 
 func (n *Node) traceDue(f *flow, hops int) bool {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"encoding/binary"
 	"os"
 	"slices"
 	"strconv"
@@ -11,51 +12,60 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
+	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
-// Errors returns the counters of a link that indicate a bad cable, optic or MTU, by their names in sysfs.
-func (h *Host) Errors(link exchange.Link) map[string]uint64 {
-	l := h.link(link.Index, "")
+// Counters is a sample of a link's counters.
+type Counters struct {
+	// Errors indicate a bad cable, optic or MTU. They have their names in sysfs.
+	Errors map[string]uint64
+	// In and Out are in bytes, and Speed in bytes per second. Speed is 0 if the driver reports none.
+	In, Out, Speed float64
+}
+
+// ReadCounters returns zero Counters for a missing link.
+func ReadCounters(link exchange.Link) Counters {
+	l := readLink(link.Index)
 	if l == nil || l.Attrs().Statistics == nil {
-		return nil
+		return Counters{}
 	}
 	s := l.Attrs().Statistics
-	return map[string]uint64{
+	return Counters{In: float64(s.RxBytes), Out: float64(s.TxBytes), Speed: float64(ethtool.Speed(link.Name)) * 1e6 / 8, Errors: map[string]uint64{
 		"rx_errors": s.RxErrors, "rx_crc_errors": s.RxCrcErrors, "rx_frame_errors": s.RxFrameErrors, "rx_length_errors": s.RxLengthErrors,
 		"tx_errors": s.TxErrors, "tx_carrier_errors": s.TxCarrierErrors,
-	}
+	}}
 }
 
 // QueueDrops returns the numbers of packets that the node's own queues have dropped, by the queue's description.
-func (h *Host) QueueDrops(links []exchange.Link) map[string]uint64 {
+func QueueDrops(links []exchange.Link) map[string]uint64 {
 	out := map[string]uint64{"the kernel's backlog queue": backlogDrops()}
 	devices := map[int]*netlink.LinkAttrs{}
 	for _, link := range links {
-		h.addDevices(devices, h.link(link.Index, ""))
+		addDevices(devices, readLink(link.Index))
 	}
 	for _, device := range devices {
 		if s := device.Statistics; s != nil {
 			out["the receive queue of "+device.Name] = s.RxMissedErrors + s.RxFifoErrors + s.RxOverErrors
 		}
 	}
-	h.request(unix.RTM_GETQDISC, unix.NLM_F_DUMP, new(nl.TcMsg).Serialize(), 0, nil, func(body []byte) {
+	for _, body := range request(unix.RTM_GETQDISC, unix.NLM_F_DUMP, new(nl.TcMsg)) {
 		if device := devices[int(nl.DeserializeTcMsg(body).Ifindex)]; device != nil {
 			out["the qdisc of "+device.Name] += qdiscDrops(body[nl.SizeofTcMsg:])
 		}
-	})
+	}
 	return out
 }
 
 // addDevices adds a link and the devices below it, which have the queues of a VLAN, bond or bridge.
-func (h *Host) addDevices(devices map[int]*netlink.LinkAttrs, link netlink.Link) {
+func addDevices(devices map[int]*netlink.LinkAttrs, link netlink.Link) {
 	if link == nil || devices[link.Attrs().Index] != nil {
 		return
 	}
 	devices[link.Attrs().Index] = link.Attrs()
-	h.addDevices(devices, h.parent(link))
-	for _, member := range h.members(link) {
-		h.addDevices(devices, member)
+	addDevices(devices, parent(link))
+	for _, member := range members(link) {
+		addDevices(devices, member)
 	}
 }
 
@@ -66,7 +76,7 @@ func qdiscDrops(attributes []byte) (drops uint64) {
 		case typ == nl.TCA_KIND && slices.Contains([]string{"netem", "ingress", "clsact"}, unix.ByteSliceToString(value)):
 			return 0
 		case typ == nl.TCA_STATS && len(value) >= 16:
-			drops = uint64(native.Uint32(value[12:])) // struct tc_stats
+			drops = uint64(binary.NativeEndian.Uint32(value[12:])) // struct tc_stats
 		}
 	}
 	return drops

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
@@ -18,8 +19,8 @@ type Query struct {
 	Peers   []*model.Node
 	Routers []model.Router
 	MTU     int // the largest packet that pods can cause; 0 if unknown
-	// Loop is an uplink to which the fabric no longer routes. Its routers get probes for the link's own address. Optional.
-	Loop string
+	// Left is an uplink that the node avoids. Its routers get probes for the link's own address. Optional.
+	Left string
 }
 
 // Exits is the result of a Query.
@@ -32,7 +33,6 @@ type Exits struct {
 
 // survey caches the kernel's objects for one Query.
 type survey struct {
-	*Host
 	Query
 	links    map[int]netlink.Link
 	macs     map[nextHop][6]byte
@@ -47,9 +47,9 @@ type station struct {
 	mac  [6]byte
 }
 
-// Exits reads the next hops to each peer: those of the kernel's route, and the BGP peers on other links.
-func (h *Host) Exits(q Query) Exits {
-	s := survey{Host: h, Query: q, links: map[int]netlink.Link{}, macs: map[nextHop][6]byte{}, routers: map[station]netip.Addr{}}
+// ReadExits reads the next hops to each peer: those of the kernel's route, and the BGP peers on other links.
+func ReadExits(q Query) Exits {
+	s := survey{Query: q, links: map[int]netlink.Link{}, macs: map[nextHop][6]byte{}, routers: map[station]netip.Addr{}}
 	s.out.Sessions = map[string][]netip.Addr{}
 	for _, r := range q.Routers {
 		s.addSession(r)
@@ -67,10 +67,10 @@ func (h *Host) Exits(q Query) Exits {
 func (s *survey) addSession(r model.Router) {
 	hop := nextHop{gateway: r.Addr.WithZone("")}
 	if r.Addr.Zone() == "" {
-		if hops, _ := s.nextHops(r.Addr); len(hops) == 1 && !hops[0].gateway.IsValid() {
+		if hops, _ := nextHops(r.Addr); len(hops) == 1 && !hops[0].gateway.IsValid() {
 			hop.link = hops[0].link
 		}
-	} else if link := s.link(0, r.Addr.Zone()); link != nil {
+	} else if link := readLink(0, nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(r.Addr.Zone()))); link != nil {
 		hop.link = link.Attrs().Index
 	}
 	link := s.uplink(hop.link)
@@ -87,7 +87,7 @@ func (s *survey) addSession(r model.Router) {
 func (s *survey) uplink(index int) netlink.Link {
 	link, cached := s.links[index]
 	if !cached && index != 0 {
-		link = s.link(index, "")
+		link = readLink(index)
 		s.links[index] = link
 	}
 	if link == nil || link.Attrs().EncapType != "ether" || link.Attrs().RawFlags&unix.IFF_LOWER_UP == 0 {
@@ -99,7 +99,7 @@ func (s *survey) uplink(index int) netlink.Link {
 func (s *survey) mac(hop nextHop) [6]byte {
 	mac, cached := s.macs[hop]
 	if !cached {
-		mac = s.neighbour(hop.link, hop.gateway)
+		mac = neighbour(hop)
 		s.macs[hop] = mac
 	}
 	return mac
@@ -110,7 +110,7 @@ func (s *survey) toPeer(n *model.Node, v6 bool) (out []exchange.Exit) {
 	if !src.IsValid() || !dst.IsValid() {
 		return nil
 	}
-	routed, mtu := s.nextHops(dst)
+	routed, mtu := nextHops(dst)
 	for _, hop := range routed {
 		out = s.appendExit(out, hop, exchange.Exit{Src: src, Dst: dst, MTU: mtu, Routed: true})
 	}
@@ -125,10 +125,11 @@ func (s *survey) toPeer(n *model.Node, v6 bool) (out []exchange.Exit) {
 
 func (s *survey) loops() (out []exchange.Exit) {
 	for _, hop := range s.sessions {
-		if s.uplink(hop.link).Attrs().Name != s.Loop {
+		if s.uplink(hop.link).Attrs().Name != s.Left {
 			continue
 		}
-		if own := s.source(hop); own.IsValid() {
+		source := lookUp(hop.gateway, netlink.RouteGetOptions{OifIndex: hop.link}).Src
+		if own, ok := netip.AddrFromSlice(source); ok {
 			out = s.appendExit(out, hop, exchange.Exit{Src: cmp.Or(s.Self.Address(own.Is6()), own), Dst: own})
 		}
 	}
@@ -142,6 +143,7 @@ func (s *survey) appendExit(out []exchange.Exit, hop nextHop, e exchange.Exit) [
 		return out
 	}
 	e.Link = s.describe(link)
+	e.Left = e.Link.Name == s.Left
 	e.MAC = s.mac(nextHop{hop.link, cmp.Or(hop.gateway, e.Dst)})
 	e.MTU = min(link.Attrs().MTU, cmp.Or(e.MTU, MaxMTU), cmp.Or(s.MTU, MaxMTU), MaxMTU)
 	duplicate := func(o exchange.Exit) bool { return o.Link == e.Link && o.MAC == e.MAC && o.Dst == e.Dst }
@@ -162,7 +164,7 @@ func (s *survey) describe(link netlink.Link) exchange.Link {
 			return known
 		}
 	}
-	out := exchange.Link{Index: link.Attrs().Index, Name: link.Attrs().Name, Bond: isMaster(cmp.Or(s.parent(link), link))}
+	out := exchange.Link{Index: link.Attrs().Index, Name: link.Attrs().Name, Bond: isMaster(cmp.Or(parent(link), link))}
 	s.out.Links = append(s.out.Links, out)
 	return out
 }

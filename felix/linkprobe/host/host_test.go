@@ -17,23 +17,36 @@ func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
 func TestLowerQueues(t *testing.T) {
 	sandbox.Run(t, "sh", "-ec", `ip link add br0 up type bridge; ip link add port up master br0 type veth peer name unrelated
 		ip link set unrelated up; tc qdisc add dev port root pfifo limit 0; ip address add 10.9.0.1/24 dev br0`)
-	h, err := Open()
+	bridge, err := net.InterfaceByName("br0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer h.Close()
 	conn, err := net.Dial("udp", "10.9.0.255:9")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	links := []exchange.Link{{Index: h.link(0, "br0").Attrs().Index, Name: "br0"}}
+	links := []exchange.Link{{Index: bridge.Index, Name: "br0"}}
 	sandbox.Until(t, "the port's qdisc has drops", func() bool {
 		_, _ = conn.Write([]byte{0})
-		return h.QueueDrops(links)["the qdisc of port"] > 0
+		return QueueDrops(links)["the qdisc of port"] > 0
 	})
-	if queues := strings.Join(slices.Sorted(maps.Keys(h.QueueDrops(links))), ", "); strings.Contains(queues, "unrelated") {
+	if queues := strings.Join(slices.Sorted(maps.Keys(QueueDrops(links))), ", "); strings.Contains(queues, "unrelated") {
 		t.Errorf("the uplink's queues are %s", queues)
+	}
+}
+
+// TestSpeed uses the constant of drivers/net/veth.c, and a bridge without ports.
+func TestSpeed(t *testing.T) {
+	sandbox.Run(t, "sh", "-ec", "ip link add empty up type bridge; ip link add fast up type veth peer name other")
+	for name, want := range map[string]float64{"fast": 10e9 / 8, "empty": 0} {
+		link, err := net.InterfaceByName(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := ReadCounters(exchange.Link{Index: link.Index, Name: name}); got.Speed != want || got.Errors == nil {
+			t.Errorf("%s: %+v, want the speed %.0f", name, got, want)
+		}
 	}
 }
 

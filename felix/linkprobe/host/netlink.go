@@ -1,67 +1,43 @@
 package host
 
 import (
-	"encoding/binary"
+	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
-
-	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
-// These requests read single objects through one socket. A dump would grow with the cluster (I8), and package netlink
-// allocates 64 KiB for each request.
+// These requests read single objects, because a dump would grow with the cluster (I8). All callers treat an error like
+// a missing object.
 
-var native = binary.NativeEndian
-
-// request sends a header with an optional attribute, and calls each for the bodies of the response. All callers treat
-// an error like a missing object.
-func (h *Host) request(typ, flags uint16, header []byte, attr uint16, value []byte, each func(body []byte)) {
-	var e nlmsg.Encoder
-	at := e.Begin(typ, flags, 0)
-	e.Buf = append(e.Buf, header...)
-	if value != nil {
-		e.Bytes(attr, value...)
-	}
-	e.End(at)
-	_ = h.route.Request(e.Buf, func(m nlmsg.Message) {
-		if len(m.Body) >= len(header) {
-			each(m.Body)
-		}
-	})
+// request returns the bodies of the response to a request that package netlink does not offer.
+func request(typ, flags int, parts ...nl.NetlinkRequestData) [][]byte {
+	r := nl.NewNetlinkRequest(typ, flags)
+	r.Data = parts
+	bodies, _ := r.Execute(unix.NETLINK_ROUTE, 0)
+	return bodies
 }
 
-func family(a netip.Addr) uint8 {
-	if a.Is4() {
-		return unix.AF_INET
-	}
-	return unix.AF_INET6
-}
-
-// link returns the link with an index, or with a name if the index is 0. It returns nil for a missing link.
-func (h *Host) link(index int, name string) (link netlink.Link) {
+// readLink returns nil for a missing link. Package netlink would also query all virtual functions of the NIC.
+func readLink(index int, attributes ...nl.NetlinkRequestData) (link netlink.Link) {
 	header := nl.NewIfInfomsg(unix.AF_UNSPEC)
 	header.Index = int32(index)
-	var value []byte
-	if index == 0 {
-		value = nl.ZeroTerminated(name)
+	for _, body := range request(unix.RTM_GETLINK, unix.NLM_F_ACK, slices.Insert(attributes, 0, nl.NetlinkRequestData(header))...) {
+		link, _ = netlink.LinkDeserialize(nil, body)
 	}
-	h.request(unix.RTM_GETLINK, unix.NLM_F_ACK, header.Serialize(), unix.IFLA_IFNAME, value, func(body []byte) {
-		link, _ = netlink.LinkDeserialize(nil, slices.Clone(body))
-	})
 	return link
 }
 
 // parent returns the device below a VLAN or a similar link, or nil.
-func (h *Host) parent(link netlink.Link) netlink.Link {
+func parent(link netlink.Link) netlink.Link {
 	elsewhere := link.Attrs().NetNsID >= 0
 	if elsewhere || !slices.Contains([]string{"vlan", "macvlan", "ipvlan"}, link.Type()) {
 		return nil
 	}
-	return h.link(link.Attrs().ParentIndex, "")
+	return readLink(link.Attrs().ParentIndex)
 }
 
 // isMaster reports whether a link can spread its flows over several cables.
@@ -70,16 +46,16 @@ func isMaster(link netlink.Link) bool {
 }
 
 // members returns the ports of a bond or bridge. The kernel filters the dump.
-func (h *Host) members(link netlink.Link) (out []netlink.Link) {
+func members(link netlink.Link) (out []netlink.Link) {
 	if !isMaster(link) {
 		return nil
 	}
-	master := nl.Uint32Attr(uint32(link.Attrs().Index))
-	h.request(unix.RTM_GETLINK, unix.NLM_F_DUMP, nl.NewIfInfomsg(unix.AF_UNSPEC).Serialize(), unix.IFLA_MASTER, master, func(body []byte) {
-		if member, err := netlink.LinkDeserialize(nil, slices.Clone(body)); err == nil {
+	master := nl.NewRtAttr(unix.IFLA_MASTER, nl.Uint32Attr(uint32(link.Attrs().Index)))
+	for _, body := range request(unix.RTM_GETLINK, unix.NLM_F_DUMP, nl.NewIfInfomsg(unix.AF_UNSPEC), master) {
+		if member, err := netlink.LinkDeserialize(nil, body); err == nil {
 			out = append(out, member)
 		}
-	})
+	}
 	return out
 }
 
@@ -89,86 +65,52 @@ type nextHop struct {
 	gateway netip.Addr
 }
 
+func newNextHop(link int, gateway net.IP, via netlink.Destination) nextHop {
+	if other, ok := via.(*netlink.Via); ok { // an IPv6 gateway of an IPv4 route
+		gateway = other.Addr
+	}
+	addr, _ := netip.AddrFromSlice(gateway)
+	return nextHop{link, addr}
+}
+
+func lookUp(to netip.Addr, options netlink.RouteGetOptions) netlink.Route {
+	routes, _ := netlink.RouteGetWithOptions(to.AsSlice(), &options)
+	return append(routes, netlink.Route{})[0]
+}
+
 // nextHops returns all live next hops of the route to an address, and the route's MTU or 0.
-func (h *Host) nextHops(to netip.Addr) (out []nextHop, mtu int) {
-	header := nl.RtMsg{RtMsg: unix.RtMsg{Family: family(to), Dst_len: uint8(to.BitLen()), Flags: unix.RTM_F_FIB_MATCH}}
-	h.request(unix.RTM_GETROUTE, unix.NLM_F_ACK, header.Serialize(), unix.RTA_DST, to.AsSlice(), func(body []byte) {
-		if nl.DeserializeRtMsg(body).Type != unix.RTN_UNICAST {
-			return
-		}
-		attributes := body[unix.SizeofRtMsg:]
-		for typ, value := range nlmsg.Attributes(attributes) {
-			switch typ {
-			case unix.RTA_OIF:
-				out = append(out, nextHop{int(native.Uint32(value)), gatewayOf(attributes)})
-			case unix.RTA_MULTIPATH:
-				out = parseMultipath(value)
-			case unix.RTA_METRICS:
-				for metric, value := range nlmsg.Attributes(value) {
-					if metric == unix.RTAX_MTU {
-						mtu = int(native.Uint32(value))
-					}
-				}
-			}
-		}
-	})
-	return out, mtu
-}
-
-// parseMultipath parses a list of struct rtnexthop.
-func parseMultipath(b []byte) (out []nextHop) {
-	for len(b) >= unix.SizeofRtNexthop {
-		length := min(max(int(native.Uint16(b)), unix.SizeofRtNexthop), len(b))
-		if b[2]&unix.RTNH_F_DEAD == 0 {
-			out = append(out, nextHop{int(native.Uint32(b[4:])), gatewayOf(b[unix.SizeofRtNexthop:length])})
-		}
-		b = b[length:]
+func nextHops(to netip.Addr) (out []nextHop, mtu int) {
+	route := lookUp(to, netlink.RouteGetOptions{FIBMatch: true})
+	if route.Type != unix.RTN_UNICAST {
+		return nil, 0
 	}
-	return out
-}
-
-func gatewayOf(attributes []byte) (gateway netip.Addr) {
-	for typ, value := range nlmsg.Attributes(attributes) {
-		switch typ {
-		case unix.RTA_GATEWAY:
-			gateway, _ = netip.AddrFromSlice(value)
-		case unix.RTA_VIA:
-			gateway, _ = netip.AddrFromSlice(value[2:])
+	if len(route.MultiPath) == 0 {
+		out = append(out, newNextHop(route.LinkIndex, route.Gw, route.Via))
+	}
+	for _, hop := range route.MultiPath {
+		if hop.Flags&unix.RTNH_F_DEAD == 0 {
+			out = append(out, newNextHop(hop.LinkIndex, hop.Gw, hop.Via))
 		}
 	}
-	return gateway
+	return out, route.MTU
 }
 
 // neighbour returns the MAC address of a neighbour, or zeros. A packet socket does not use the neighbour table, so this
 // also starts the resolution of a missing or stale entry.
-func (h *Host) neighbour(link int, addr netip.Addr) (mac [6]byte) {
-	header := netlink.Ndmsg{Family: family(addr), Index: uint32(link)}
+func neighbour(hop nextHop) (mac [6]byte) {
+	addr := hop.gateway.AsSlice()
+	header := netlink.Ndmsg{Family: uint8(nl.GetIPFamily(addr)), Index: uint32(hop.link)}
 	resolve := true
-	h.request(unix.RTM_GETNEIGH, unix.NLM_F_ACK, header.Serialize(), unix.NDA_DST, addr.AsSlice(), func(body []byte) {
+	for _, body := range request(unix.RTM_GETNEIGH, unix.NLM_F_ACK, &header, nl.NewRtAttr(unix.NDA_DST, addr)) {
 		if n, err := netlink.NeighDeserialize(body); err == nil {
 			copy(mac[:], n.HardwareAddr)
 			foreign := n.Flags&unix.NTF_EXT_LEARNED != 0 || n.FlagsExt != 0 // an update would clear these flags
 			resolve = !foreign && n.State&^(unix.NUD_STALE|unix.NUD_FAILED) == 0
 		}
-	})
+	}
 	if resolve {
 		header.Flags = unix.NTF_USE
-		h.request(unix.RTM_NEWNEIGH, unix.NLM_F_ACK|unix.NLM_F_CREATE, header.Serialize(), unix.NDA_DST, addr.AsSlice(), func([]byte) {})
+		request(unix.RTM_NEWNEIGH, unix.NLM_F_ACK|unix.NLM_F_CREATE, &header, nl.NewRtAttr(unix.NDA_DST, addr))
 	}
 	return mac
-}
-
-// source returns the address from which the kernel would send to a neighbour.
-func (h *Host) source(hop nextHop) (src netip.Addr) {
-	header := nl.RtMsg{RtMsg: unix.RtMsg{Family: family(hop.gateway), Dst_len: uint8(hop.gateway.BitLen())}}
-	request := nlmsg.Encoder{Buf: slices.Clone(header.Serialize())}
-	request.Uint32(unix.RTA_OIF, uint32(hop.link))
-	h.request(unix.RTM_GETROUTE, unix.NLM_F_ACK, request.Buf, unix.RTA_DST, hop.gateway.AsSlice(), func(body []byte) {
-		for typ, value := range nlmsg.Attributes(body[unix.SizeofRtMsg:]) {
-			if typ == unix.RTA_PREFSRC {
-				src, _ = netip.AddrFromSlice(value)
-			}
-		}
-	})
-	return src
 }

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -22,13 +23,13 @@ const dontFragment = 0x4000
 
 var be = binary.BigEndian
 
-// appendPacket appends an IP packet without its padding, and returns the number of zeros that must follow.
-func appendPacket(b []byte, p *exchange.Packet) (_ []byte, padding int) {
+// appendPacket appends an IP packet.
+func appendPacket(b []byte, p *exchange.Packet) []byte {
 	start, header := len(b), ipv4Header
 	if p.Exit.Dst.Is6() {
 		header = ipv6Header
 	}
-	padding = max(0, p.Size-header-udpHeader-len(p.Payload))
+	padding := max(0, p.Size-header-udpHeader-len(p.Payload))
 	length := udpHeader + len(p.Payload) + padding
 	if header == ipv6Header {
 		b = be.AppendUint32(b, 6<<28|uint32(p.Port)) // some routers hash the flow label instead of the ports (RFC 6438)
@@ -44,33 +45,19 @@ func appendPacket(b []byte, p *exchange.Packet) (_ []byte, padding int) {
 	b = append(b, p.Exit.Src.AsSlice()...)
 	b = append(b, p.Exit.Dst.AsSlice()...)
 	if header == ipv4Header {
-		be.PutUint16(b[start+10:], checksum(b[start:], 0))
+		be.PutUint16(b[start+10:], checksum.Internet(b[start:]))
 	}
 	b = be.AppendUint16(b, p.Port)
 	b = be.AppendUint16(b, model.LinkProbePort)
 	b = be.AppendUint16(b, uint16(length))
 	b = append(b, 0, 0)
 	b = append(b, p.Payload...)
-	sum := checksum(b[addresses:], unix.IPPROTO_UDP+uint32(length))
+	sum := checksum.Internet([]byte{0, unix.IPPROTO_UDP, byte(length >> 8), byte(length)}, b[addresses:])
 	if sum == 0 {
 		sum = 0xffff // 0 means no checksum (RFC 768)
 	}
 	be.PutUint16(b[start+header+6:], sum)
-	return b, padding
-}
-
-// checksum continues the Internet checksum (RFC 1071).
-func checksum(b []byte, sum uint32) uint16 {
-	for ; len(b) > 1; b = b[2:] {
-		sum += uint32(be.Uint16(b))
-	}
-	if len(b) == 1 {
-		sum += uint32(b[0]) << 8
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
+	return append(b, make([]byte, padding)...)
 }
 
 // ipPacket is a possibly truncated packet. Its payload has at least 8 bytes.

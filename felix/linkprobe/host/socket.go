@@ -1,5 +1,5 @@
 // Package host connects the link probes with the kernel: sockets, rules, next hops and counters. It works in the
-// network namespace of the thread that calls Open.
+// network namespace of the calling thread.
 //
 // Probes leave through a packet socket, because no other socket can select a next hop that the routes do not use. They
 // arrive through NFLOG, before conntrack. So they meet no policy, firewall, routing rule or rp_filter of the host.
@@ -9,9 +9,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -65,26 +63,9 @@ func Rules(cookie []byte) []owned.Object {
 type Host struct {
 	sender int
 	log    *nlmsg.Socket
-	route  *nlmsg.Socket
 	// timestamps is set if sender has SO_TIMESTAMP.
 	timestamps bool
-
-	buf      []byte
-	zeros    [MaxMTU]byte
-	slots    []slot
-	messages []mmsghdr
-}
-
-// slot has the arguments of one packet.
-type slot struct {
-	to    unix.RawSockaddrLinklayer
-	parts [2]unix.Iovec
-}
-
-// mmsghdr is the struct of sendmmsg(2).
-type mmsghdr struct {
-	unix.Msghdr
-	_ uint32
+	buf        []byte
 }
 
 // Open opens the sockets.
@@ -96,11 +77,7 @@ func Open() (_ *Host, err error) {
 		return nil, fmt.Errorf("open a packet socket: %w", err)
 	}
 	_ = unix.SetsockoptInt(h.sender, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, socketBuffer) // Send reports a full buffer
-	h.route, err = nlmsg.Open(nlmsg.Config{Protocol: unix.NETLINK_ROUTE, Send: logBatch, Receive: socketBuffer, Read: 40 << 10})
-	if err == nil {
-		err = h.bindLog()
-	}
-	if err != nil {
+	if err := h.bindLog(); err != nil {
 		h.Close()
 		return nil, err
 	}
@@ -122,47 +99,24 @@ func (h *Host) bindLog() (err error) {
 func (h *Host) Close() {
 	unix.Close(h.sender)
 	h.log.Close()
-	h.route.Close()
 }
 
 // Send sends all packets that the kernel accepts. It returns an error if the kernel has dropped one.
 func (h *Host) Send(packets []exchange.Packet) (err error) {
-	h.buf = h.buf[:0]
-	h.slots = slices.Grow(h.slots[:0], len(packets))[:len(packets)]
-	h.messages = slices.Grow(h.messages[:0], len(packets))[:len(packets)]
 	for i := range packets {
-		h.prepare(&packets[i], &h.slots[i], &h.messages[i])
-	}
-	const batch = 256 // below UIO_MAXIOV
-	for next := 0; next < len(packets); {
-		count := min(len(packets)-next, batch)
-		n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(h.sender), uintptr(unsafe.Pointer(&h.messages[next])), uintptr(count), 0, 0, 0)
-		if errno != 0 {
-			n = 0
+		exit := packets[i].Exit
+		protocol := []byte{0x08, 0x00}
+		if exit.Dst.Is6() {
+			protocol = []byte{0x86, 0xdd}
 		}
-		next += int(n)
-		if int(n) < count {
-			err = fmt.Errorf("%s drops outgoing packets", packets[next].Exit.Link.Name)
-			next++
+		to := unix.SockaddrLinklayer{Protocol: binary.NativeEndian.Uint16(protocol), Ifindex: exit.Link.Index, Halen: 6}
+		copy(to.Addr[:], exit.MAC[:])
+		h.buf = appendPacket(h.buf[:0], &packets[i])
+		if unix.Sendto(h.sender, h.buf, 0, &to) != nil {
+			err = fmt.Errorf("%s drops outgoing packets", exit.Link.Name)
 		}
 	}
 	return err
-}
-
-func (h *Host) prepare(p *exchange.Packet, s *slot, m *mmsghdr) {
-	protocol := [2]byte{0x08, 0x00}
-	if p.Exit.Dst.Is6() {
-		protocol = [2]byte{0x86, 0xdd}
-	}
-	s.to = unix.RawSockaddrLinklayer{Family: unix.AF_PACKET, Protocol: binary.NativeEndian.Uint16(protocol[:]), Ifindex: int32(p.Exit.Link.Index), Halen: 6}
-	copy(s.to.Addr[:], p.Exit.MAC[:])
-	start, padding := len(h.buf), 0
-	h.buf, padding = appendPacket(h.buf, p)
-	s.parts[0].Base = &h.buf[start]
-	s.parts[0].SetLen(len(h.buf) - start)
-	s.parts[1].Base = &h.zeros[0]
-	s.parts[1].SetLen(len(h.zeros[:padding]))
-	m.Msghdr = unix.Msghdr{Name: (*byte)(unsafe.Pointer(&s.to)), Namelen: unix.SizeofSockaddrLinklayer, Iov: &s.parts[0], Iovlen: 2}
 }
 
 // Receiver consumes packets.

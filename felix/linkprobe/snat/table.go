@@ -2,11 +2,9 @@ package snat
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 	"sync"
 
@@ -32,8 +30,7 @@ type Table struct {
 // New reads the previous agent's uplinks from file. It calls changed when Repair is due.
 func New(log *slog.Logger, file string, changed func()) *Table {
 	t := &Table{log: log, file: file, table: owned.New(owned.LinksNAT, log, changed)}
-	data, err := os.ReadFile(file)
-	if err != nil || json.Unmarshal(data, &t.uplinks) != nil || t.uplinks == nil {
+	if rundir.LoadJSON(file, &t.uplinks) != nil || t.uplinks == nil {
 		t.uplinks = map[netip.Addr][]string{}
 	}
 	return t
@@ -87,11 +84,7 @@ func (t *Table) Repair() {
 func (t *Table) sync() { t.err = t.table.Sync(context.Background(), objects(t.snap, t.uplinks), false) }
 
 func (t *Table) save() {
-	data, err := json.Marshal(t.uplinks)
-	if err == nil {
-		err = rundir.Save(t.file, data)
-	}
-	if err != nil {
+	if err := rundir.SaveJSON(t.file, t.uplinks); err != nil {
 		t.log.Warn("cannot save the uplinks; the next agent masquerades until it has probed them", "error", err)
 	}
 }

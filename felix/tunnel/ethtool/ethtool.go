@@ -1,4 +1,4 @@
-// Package ethtool reads a link's driver and offloads, and sets its transmit checksum offload, with the SIOCETHTOOL ioctl
+// Package ethtool reads a link's driver, speed and offloads, and sets its transmit checksum offload, with the SIOCETHTOOL ioctl
 // (include/uapi/linux/ethtool.h).
 package ethtool
 
@@ -69,6 +69,21 @@ func (s Socket) Driver(link string) (string, error) {
 		return "", err
 	}
 	return unix.ByteSliceToString(info.Driver[:]), nil
+}
+
+// Speed returns a link's speed in Mbit/s, or 0 if its driver reports none.
+func Speed(link string) int {
+	s, err := Open()
+	if err != nil {
+		return 0
+	}
+	defer s.Close()
+	cmd, err := s.ioctl(link, 40, unix.ETHTOOL_GSET) // struct ethtool_cmd
+	if err != nil {
+		return 0
+	}
+	low, high := binary.NativeEndian.Uint16(cmd[12:]), binary.NativeEndian.Uint16(cmd[28:])
+	return max(0, int(int32(high)<<16|int32(low))) // SPEED_UNKNOWN is -1
 }
 
 // Features returns whether each feature is active, by its name in netdev_features_strings (net/ethtool/common.c).

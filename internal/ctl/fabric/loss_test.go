@@ -68,7 +68,7 @@ func TestPacketLoss_Slow(t *testing.T) {
 		b.await("document.querySelector('.mark.lossy').textContent === '3.1 %' && " + wiresAttached)
 		b.awaitText("#summary", fmt.Sprintf("%d of %[1]d sessions up", 2*len(w.Nodes)))
 		b.click(".hub.beyond")
-		b.awaitText("#node", "hop 10.9.0.1; from rack3 to rack1, rack2")
+		b.awaitText("#node", "a router that replies from 10.9.0.1; from rack3 to rack1, rack2")
 		b.click(".router.loses")
 		b.awaitText("#node", "tor2a", "router 10.255.1.1 loses 3.1 %", "round trip 0.2 ms")
 		b.click("#n-n2.s2")

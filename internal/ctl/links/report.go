@@ -36,6 +36,7 @@ type Report struct {
 
 	testedNodes, testedUplinks int
 	received                   status.ProbeCount
+	singlePaths                bool
 }
 
 // Finding is a text with the nodes to which it applies.
@@ -106,6 +107,7 @@ func (s sample) whyUntested() string {
 func (r *Report) addNode(node string, l *status.Links, untested map[string]string) {
 	r.Nodes[node] = l
 	r.testedNodes++
+	r.singlePaths = r.singlePaths || l.SinglePaths
 	for _, text := range l.DeadPaths {
 		r.DeadPaths.add(node, text)
 	}
@@ -115,8 +117,7 @@ func (r *Report) addNode(node string, l *status.Links, untested map[string]strin
 		}
 	}
 	for _, u := range l.Uplinks {
-		r.received.Probes += u.In.Probes
-		r.received.Lost += u.In.Lost
+		r.received.Add(u.In.Probes, u.In.Lost)
 		out := r.checkCoverage(node, u.Interface+" outgoing", u.Out)
 		in := r.checkCoverage(node, u.Interface+" incoming", u.In)
 		if out && in {
@@ -180,6 +181,9 @@ func (r *Report) Print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "Tested %s on %d of %s. %d of %d incoming probes were lost.\n", plural.Count(r.testedUplinks, "uplink", "uplinks"),
 		r.testedNodes, plural.Count(len(r.Nodes), "node", "nodes"), r.received.Lost, r.received.Probes)
+	if r.singlePaths {
+		fmt.Fprintln(w, "Not tested: other paths between the racks, if any. All probes between two nodes took one path. Make the routers hash ports.")
+	}
 	if r.Passed {
 		fmt.Fprintln(w, "The test passed.")
 	}

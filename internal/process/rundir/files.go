@@ -1,6 +1,7 @@
 package rundir
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -98,4 +99,22 @@ func LoadList[T any](path string, parse func(string) (T, error)) []T {
 		}
 	}
 	return values
+}
+
+// SaveJSON saves a state file in JSON.
+func SaveJSON(path string, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return Save(path, data)
+}
+
+// LoadJSON reads a file written by SaveJSON.
+func LoadJSON(path string, value any) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(data, value)
 }
