@@ -24,6 +24,8 @@ const (
 	tutorial = "get-started/tutorial.md"
 	// machinesGuide needs KubeVirt. TestLongGuide in test/topology/virtcontroller runs it.
 	machinesGuide = "guides/virtual-machines.md"
+	// linksGuide needs two uplinks. TestLongGuide in test/topology/lossy runs it.
+	linksGuide = "guides/lossy-links.md"
 	// typingTime lets a change reach the nodes before the next command, whose connection may be made only once.
 	typingTime = time.Second
 )
@@ -64,7 +66,7 @@ func TestEveryPageRuns(t *testing.T) {
 	must(t, err)
 	for _, page := range all {
 		page = strings.TrimPrefix(page, root+"/docs/")
-		listed := page == tutorial || page == machinesGuide || slices.Contains(pages, page)
+		listed := page == tutorial || page == machinesGuide || page == linksGuide || slices.Contains(pages, page)
 		if path.Dir(page) != "reference" && listed != (len(docspage.Steps(readPage(t, page))) > 0) {
 			t.Errorf("%s: a page must have console blocks exactly if TestManual lists it", page)
 		}

@@ -86,6 +86,8 @@ func address(format string, args ...any) netip.Addr {
 type Options struct {
 	Mode       string // of the annotation link-probes; empty: no continuous probes
 	Unnumbered bool   // the links have only link-local addresses
+	// DefaultHash makes the routers hash only addresses, as Linux does by default.
+	DefaultHash bool
 	// HashSeed varies the routers' ECMP hashes. It has no effect before Linux 6.11.
 	HashSeed uint16
 }

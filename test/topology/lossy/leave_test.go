@@ -126,6 +126,19 @@ func TestLongLastUplink(t *testing.T) {
 	})
 }
 
+// TestLongOutagesStayLeft has an uplink that works four fifths of the time, and a peer's agent that restarts.
+func TestLongOutagesStayLeft(t *testing.T) {
+	t.Parallel()
+	b := up(t, Options{Mode: "leave"})
+	b.awaitIdle()
+	defer b.outages(Nodes[0].Ports[0].Peer, 40*time.Millisecond, 160*time.Millisecond)()
+	left := func() error { return leftAre("n1/eth1")(b.statuses()) }
+	eachSecond.Succeeds(t, left)
+	b.restart("n3", syscall.SIGKILL)
+	b.manifests.Edit(t, "n1.yaml", "rack: rack1", "rack: rack1, repair: due")
+	eachSecond.Consistently(t, cleanTime+20*time.Second, left)
+}
+
 func TestLongLimit(t *testing.T) {
 	t.Parallel()
 	b := up(t, Options{Mode: "leave"})

@@ -16,7 +16,10 @@ import (
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
 
-var oldAgent = flag.String("old-agent", "", "path of the binary causeway of release 0.5.0")
+var (
+	oldAgent      = flag.String("old-agent", "", "path of the binary causeway of release 0.5.0")
+	previousAgent = flag.String("previous-agent", "", "path of the binary causeway of release 0.6.0")
+)
 
 const (
 	window       = 35 * time.Second // exceeds the age of the probes in a diagnosis
@@ -33,6 +36,8 @@ func TestLongSurroundings(t *testing.T) {
 		"host-policy":      (*bed).denyOnHosts,
 		"wireguard":        (*bed).requireWireGuard,
 		"old-agent":        (*bed).downgradeNode,
+		"previous-agent":   (*bed).mixReleases,
+		"blocked-port":     (*bed).blockPort,
 		"starved-agent":    (*bed).starveAgent,
 		"saturated-uplink": (*bed).saturateUplink,
 		"strict-rp-filter": (*bed).filterReversePaths,
@@ -83,18 +88,43 @@ func (b *bed) requireWireGuard() {
 }
 
 func (b *bed) downgradeNode() {
-	if *oldAgent == "" {
-		b.t.Skip("needs -old-agent, which `make test-links` sets")
-	}
 	b.absent = "n6"
-	n := b.Node(b.absent)
-	kerneltest.Must(b.t, n.Daemon("agent").Stop(b.t.Context()))
-	kerneltest.Must(b.t, n.NewDaemon("old-agent", *oldAgent, "agent").Start(b.t.Context()))
-	b.WaitEstablished(b.t, time.Minute)
+	b.replaceAgent(b.absent, *oldAgent)
 	b.quiet(deadPathTime - window)
 	if s := b.statuses(); !slices.Equal(s["n1"].Silent, []string{b.absent}) {
 		b.t.Errorf("n1 does not list the old agent as silent:%s", s)
 	}
+}
+
+func (b *bed) replaceAgent(node, binary string) {
+	if binary == "" {
+		b.t.Skip("needs the binary of an older release, which `make test-links` provides")
+	}
+	kerneltest.Must(b.t, b.Node(node).Daemon("agent").Stop(b.t.Context()))
+	kerneltest.Must(b.t, b.Node(node).NewDaemon("old-agent", binary, "agent").Start(b.t.Context()))
+	b.WaitEstablished(b.t, time.Minute)
+}
+
+// mixReleases runs release 0.6.0 on half of the nodes. One of them must name its own uplink.
+func (b *bed) mixReleases() {
+	for _, node := range []string{"n2", "n4", "n6"} {
+		b.replaceAgent(node, *previousAgent)
+	}
+	b.awaitIdle()
+	tr := b.begin(Fault{Kind: Uplink, Device: Nodes[1], Direction: both, Percent: 5})
+	b.awaitNamed(tr)
+	b.end(tr)
+}
+
+func (b *bed) blockPort() {
+	var stops []func()
+	for _, tor := range ToRs[:2] {
+		stops = append(stops, dropping("", "", tor, "udp dport 7181").start(b))
+	}
+	eachSecond.Until(b.t, "n1 names the port", func() bool {
+		return strings.Contains(fmt.Sprint(operator.Status(b.t, b.Node("n1")).Warnings), "UDP port 7181")
+	})
+	inTurn(stops...)()
 }
 
 // starveAgent lets an agent run for 1 ms in each 100 ms, as a CPU limit does, and then pauses it twice. The caller
@@ -248,7 +278,7 @@ func (b *bed) loseIPv6() {
 
 // loseAllInSpine makes a spine forward nothing, while its sessions stay up.
 func (b *bed) loseAllInSpine() {
-	b.inject(Fault{Kind: Spine, Device: Spines[0], Direction: both, Percent: 100})
+	b.awaitNamed(b.begin(Fault{Kind: Spine, Device: Spines[0], Direction: both, Percent: 100}))
 	eachSecond.Until(b.t, "n1 reports dead paths", func() bool { return len(b.statuses()["n1"].DeadPaths) > 0 })
 	b.t.Log(b.statuses()["n1"].DeadPaths)
 }

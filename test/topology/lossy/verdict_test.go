@@ -122,7 +122,8 @@ func (tr *trial) observe(s statuses) {
 				tr.fail(fmt.Sprint(node, " reports ", report.Kind, " ", report.Place, " ", report.Direction), s)
 			}
 		}
-		if len(l.DeadPaths) > 0 {
+		dead := func(r *result) bool { return r.Percent == 100 && r.Above == 0 }
+		if len(l.DeadPaths) > 0 && !slices.ContainsFunc(tr.results, dead) {
 			tr.fail(node+" reports dead paths", s)
 		}
 	}
