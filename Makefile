@@ -199,7 +199,7 @@ test-kubevirt:
 ## test-links: prove link probes with 100 random lossy links and routers, with leaving, and in unusual surroundings;
 ## needs the full git history; ARGS='-run Random -faults 20 -seed 7' for a part
 test-links: deps build plugins .cache/0.5.0/causeway .cache/0.6.0/causeway
-	$(GO) test -count=1 -vet=off -timeout 80m -parallel 6 -v ./test/topology/lossy -run '^TestLong' -skip Kernel \
+	$(GO) test -count=1 -vet=off -timeout 60m -parallel 9 -v ./test/topology/lossy -run '^TestLong' -skip Kernel \
 		-old-agent $(CURDIR)/.cache/0.5.0/causeway -previous-agent $(CURDIR)/.cache/0.6.0/causeway $(ARGS)
 
 ## test-leaving: leave a lossy uplink under traffic with NAT and tunnels, with FRR and BIRD

@@ -32,6 +32,7 @@ func TestUplink_Timing(t *testing.T) {
 }
 
 func TestLongRandomFaults(t *testing.T) {
+	t.Parallel()
 	selected := regexp.MustCompile(*only)
 	plan := drawPlan(rand.New(rand.NewPCG(*seed, 0)), *faultCount)
 	trials := make([]*trial, len(plan))

@@ -38,6 +38,12 @@ type Port struct {
 	Peer       *Port
 }
 
+// MAC is fixed, because FRR orders the next hops of an IPv6 route by their link-local addresses.
+func (p *Port) MAC() string {
+	b := p.IPv4.As4()
+	return fmt.Sprintf("02:00:00:00:%02x:%02x", b[2], b[3])
+}
+
 // Uplinks returns the two ports of a node or ToR that lead to the next tier.
 func (d *Device) Uplinks() []*Port { return d.Ports[:2] }
 
@@ -86,7 +92,7 @@ func address(format string, args ...any) netip.Addr {
 type Options struct {
 	Mode       string // of the annotation link-probes; empty: no continuous probes
 	Unnumbered bool   // the links have only link-local addresses
-	// DefaultHash makes the routers hash only addresses, as Linux does by default.
+	// DefaultHash makes the routers and nodes hash only addresses, as Linux does by default.
 	DefaultHash bool
 	// HashSeed varies the routers' ECMP hashes. It has no effect before Linux 6.11.
 	HashSeed uint16

@@ -56,6 +56,7 @@ func drawTrial(random *rand.Rand, number int) pairedTrial {
 
 // TestLongRandomNeverWorse runs each trial in two equal fabrics at the same time, and compares the pods' loss (I10).
 func TestLongRandomNeverWorse(t *testing.T) {
+	t.Parallel()
 	random := rand.New(rand.NewPCG(*seed, 1))
 	shares := map[int][]pairedTrial{}
 	for i := range *pairedTrials {
@@ -100,6 +101,11 @@ func (w *twin) connect() {
 	}
 	w.prober.Tick = 50 * time.Millisecond
 	local, remote := w.splitPods()
+	// Random flow labels would give the IPv6 flows of the two fabrics different paths.
+	for _, p := range slices.Concat(local, remote) {
+		_, err := p.Exec(t.Context(), "sysctl", "-w", "net.ipv6.auto_flowlabels=0")
+		kerneltest.Must(t, err)
+	}
 	for _, to := range remote {
 		kerneltest.Must(t, w.prober.ServeUDP(t.Context(), traffic.Server{At: to, Port: podPort}))
 		for _, from := range local {
