@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"
-	"github.com/causeway-net/causeway/test/topology/operator"
 )
 
 const (
@@ -101,12 +100,9 @@ func TestLongLastUplink(t *testing.T) {
 		b.await(b.begin(first), leftAre("n1/eth1"))
 		kerneltest.Must(t, b.Node("n1").LinkDown("eth2"))
 		pods.takeLosses(t)
-		eachSecond.Until(t, "n1 warns that it uses the lossy uplink", func() bool {
-			return strings.Contains(fmt.Sprint(operator.Status(t, b.Node("n1")).Warnings), "still sends through it")
+		eachSecond.Until(t, "n1 has returned, and reports the fault with a reason", func() bool {
+			return slices.ContainsFunc(b.statuses()["n1"].Faults, func(f status.LinkFault) bool { return strings.Contains(f.NotLeft, "no other uplink") })
 		})
-		if s := b.statuses(); len(s["n1"].Faults) == 0 {
-			t.Errorf("n1 reports no fault:%s", s)
-		}
 	})
 	t.Run("other-loses", func(t *testing.T) {
 		t.Parallel()

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -64,18 +65,22 @@ func TestLongRandomNeverWorse(t *testing.T) {
 			shares[i%pairsOfLabs] = append(shares[i%pairsOfLabs], trial)
 		}
 	}
+	// These subtests take longest, so they do not wait for the limit of -parallel.
+	var running sync.WaitGroup
 	for number, share := range shares {
-		t.Run(fmt.Sprint("labs", number), func(t *testing.T) {
-			t.Parallel()
-			var twins [2]*twin
-			for i, mode := range []string{"report", "leave"} {
-				twins[i] = &twin{bed: up(t, Options{DefaultHash: true, HashSeed: uint16(number)}), mode: mode}
-				twins[i].connect()
-			}
-			for _, trial := range share {
-				trial.run(t, twins)
-			}
-		})
+		running.Go(func() { t.Run(fmt.Sprint("labs", number), func(t *testing.T) { runTrials(t, number, share) }) })
+	}
+	running.Wait()
+}
+
+func runTrials(t *testing.T, number int, trials []pairedTrial) {
+	var twins [2]*twin
+	for i, mode := range []string{"report", "leave"} {
+		twins[i] = &twin{bed: up(t, Options{DefaultHash: true, HashSeed: uint16(number)}), mode: mode}
+		twins[i].connect()
+	}
+	for _, trial := range trials {
+		trial.run(t, twins)
 	}
 }
 
