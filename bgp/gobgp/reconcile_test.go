@@ -248,6 +248,7 @@ func testDrift(t *testing.T, l *lab) {
 	defer conn.Close()
 	c := api.NewGobgpApiClient(conn)
 	resync := func() {
+		time.Sleep(100 * time.Millisecond) // the speaker sends its events to the agent in batches
 		l.node.mu.Lock()
 		defer l.node.mu.Unlock()
 		l.node.life.loop.PokeResync()
