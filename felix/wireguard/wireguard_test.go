@@ -45,9 +45,9 @@ func provideDevice(t testing.TB) {
 		t.Fatalf("%v; install the package wireguard-go", err)
 	}
 	t.Cleanup(func() { _, _, _ = cmd.Process.Kill(), cmd.Wait(), unix.Unmount("/run/wireguard", unix.MNT_DETACH) })
-	sandbox.Until(t, "wireguard-go has its socket", func() bool {
-		_, err := os.Stat("/run/wireguard/" + deviceName + ".sock")
-		return err == nil
+	sandbox.Until(t, "wireguard-go accepts connections", func() bool {
+		conn, err := net.Dial("unix", "/run/wireguard/"+deviceName+".sock")
+		return err == nil && conn.Close() == nil
 	})
 }
 
