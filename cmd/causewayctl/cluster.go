@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/causeway-net/causeway/flows/query"
+	"github.com/causeway-net/causeway/internal/ctl/drain"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/pending"
 	"github.com/causeway-net/causeway/internal/model"
@@ -128,7 +129,7 @@ func (c *cluster) run(cmd *cobra.Command, args []string) error {
 func commandTimeout(command string) time.Duration {
 	switch command {
 	case "drain":
-		return drainTimeout
+		return drain.Timeout
 	case "routes":
 		return routesTimeout
 	}

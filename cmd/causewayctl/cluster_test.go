@@ -193,6 +193,7 @@ func TestOneNodeOfACluster(t *testing.T) {
 		"peers":                              "a ran peers",
 		"trace --from x/y --to 10.0.0.1":     "a ran trace --from=x/y --to=10.0.0.1",
 		"routes --peer 192.0.2.1 10.0.0.0/8": "a ran routes --peer=192.0.2.1 10.0.0.0/8",
+		"drain --uplink eth1":                "a ran drain --uplink=eth1",
 		"drain --undo":                       "a ran drain --undo=true",
 	} {
 		out, err := run(append(strings.Fields(args), "--node", "a", "--kubeconfig", kubeconfig, "--timeout", "5m")...)

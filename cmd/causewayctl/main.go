@@ -26,6 +26,7 @@ import (
 	"github.com/causeway-net/causeway/flows/policycmd"
 	"github.com/causeway-net/causeway/flows/query"
 	"github.com/causeway-net/causeway/internal/ctl/dns"
+	"github.com/causeway-net/causeway/internal/ctl/drain"
 	"github.com/causeway-net/causeway/internal/ctl/helmhook"
 	"github.com/causeway-net/causeway/internal/ctl/links"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
@@ -88,7 +89,7 @@ func command(plugin bool) *cobra.Command {
 	policy, endpoint, trace := policyCommands(&socket, &asJSON)
 	root.AddCommand(policy, endpoint, trace)
 	root.AddCommand(serviceCommand(&socket, &asJSON), deniedCommand(&socket, &asJSON), routesCommand(&socket, &asJSON))
-	root.AddCommand(drainCommand(&socket, &asJSON), rotateKeyCommand(&socket, &asJSON), nodesCommand())
+	root.AddCommand(drain.Command(&socket, &asJSON), rotateKeyCommand(&socket, &asJSON), nodesCommand())
 	fleet := &cluster{socket: &socket, json: &asJSON, plugin: plugin}
 	fleet.Persistent = ipamcmd.Places
 	fleet.flags(root.PersistentFlags())
