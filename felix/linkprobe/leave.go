@@ -205,11 +205,20 @@ func (l *leaver) giveUp(reason string, retry time.Time) {
 	l.refusals = nil
 	l.warning = ""
 	if left {
-		l.cfg.Log.Info("returning to an uplink", "interface", name, "reason", reason, "retry", retry)
+		l.cfg.Log.Info("returning to an uplink", "interface", name, "reason", reason, "hold", max(time.Until(retry), 0).Round(time.Second))
 		l.Retry = retry
 		l.Returned = reason
 		l.losses = nil
 		l.apply(nil)
+	}
+}
+
+// disable returns to a left uplink, and ends the back-off.
+func (l *leaver) disable() {
+	l.giveUp("leaving was disabled", time.Time{})
+	if !l.Retry.IsZero() {
+		l.Retry = time.Time{}
+		l.apply(l.Sessions)
 	}
 }
 

@@ -248,6 +248,15 @@ func TestFailedAttempts(t *testing.T) {
 	}
 }
 
+func TestReportEndsTheBackOff(t *testing.T) {
+	r := newLeaveRig(t)
+	r.lossAfter = repeating(0.4)
+	r.after(time.Minute, false)
+	r.leaver.disable()
+	r.leaver = loadLeaver(r.leaver.cfg, r)
+	r.after(exchange.ClaimDelay+exchange.DiagnosisInterval, true)
+}
+
 func TestPeerReboots(t *testing.T) {
 	r := newLeaveRig(t)
 	r.after(time.Minute, true)
@@ -287,6 +296,6 @@ func TestDrain(t *testing.T) {
 	}
 	r.links.Faults = nil
 	r.leaver = loadLeaver(r.leaver.cfg, r)
-	r.leaver.giveUp("leaving was disabled", r.now)
+	r.leaver.disable()
 	r.after(time.Hour, true)
 }

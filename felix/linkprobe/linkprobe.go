@@ -214,8 +214,7 @@ func (p *Prober) step(ctx context.Context, in input) time.Duration {
 	now := time.Now()
 	p.nat.Repair()
 	if in.config.MaxLeft == 0 {
-		p.leaver.giveUp("leaving was disabled", now)
-		p.leaver.Retry = time.Time{}
+		p.leaver.disable()
 	}
 	p.followDrain(in.snap, now)
 	if !in.enabled(now) {

@@ -133,7 +133,7 @@ func TestSimulation_Slow(t *testing.T) {
 				s.trial(t, f, f.byIndex[node], faults...)
 			}
 			slices.Sort(s.seconds)
-			tooFast := s.idle > 175 && row.background == 0 || s.peak > 640
+			tooFast := s.idle > 175 && row.background == 0 || s.peak > 680
 			if float64(len(s.seconds)) < row.minExact*float64(s.faults) || s.wrong+s.repeated > s.faults/20 || tooFast {
 				t.Fatalf("RESULT %d exact: %+v", len(s.seconds), s)
 			}

@@ -58,6 +58,10 @@ func TestLongGuide(t *testing.T) {
 	}
 	// The probes must find a fault again after the link was down.
 	b.await(b.begin(fault), leftAre("n1/eth1"))
+	if output := b.sh("n1", "causewayctl drain --undo --uplink eth1"); !strings.Contains(output, "is in service") {
+		t.Errorf("--undo of a left uplink: %s", output)
+	}
+	kerneltest.Must(t, leftAre()(b.statuses()))
 }
 
 // replaceOptic takes the carrier of n1/eth1 for some seconds, and ends the fault.
