@@ -36,7 +36,7 @@ const (
 
 // Kinds returns the names of all kinds of fault.
 func Kinds() (names []string) {
-	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, drainFaults, podStreamFaults, flowFaults, dnsFaults, balancerFaults, persistentFaults) {
+	for _, k := range slices.Concat(faultKinds, wireGuardFaults, egressFaults, drainFaults, podStreamFaults, flowFaults, dnsFaults, balancerFaults, persistentFaults, linkFaults) {
 		names = append(names, k.name)
 	}
 	return names
@@ -53,7 +53,7 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 	kinds := slices.Concat(faultKinds, choose(cfg.WireGuard, wireGuardFaults, nil), choose(cfg.Egress, egressFaults, nil),
 		choose(cfg.Egress || cfg.Balancer, drainFaults, nil), choose(cfg.PodStream, podStreamFaults, nil),
 		choose(cfg.Flows, flowFaults, nil), choose(cfg.DNS, dnsFaults, nil), choose(cfg.Balancer, balancerFaults, nil),
-		choose(cfg.Persistent, persistentFaults, nil))
+		choose(cfg.Persistent, persistentFaults, nil), choose(cfg.Links, linkFaults, nil))
 	kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return len(cfg.Kinds) > 0 && !slices.Contains(cfg.Kinds, k.name) })
 	if len(kinds) < len(cfg.Kinds) {
 		return totals, fmt.Errorf("kinds %q: choose from %q", cfg.Kinds, Kinds())

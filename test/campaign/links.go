@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-net/causeway/internal/status"
@@ -13,6 +14,30 @@ import (
 
 // linkKey authenticates the link probes, and the sessions of live migrations.
 var linkKey = object{"Secret", "causeway-announce", "namespace: kube-system}, stringData: {key: the-key-of-the-campaign-0123456789}"}
+
+// linkFaults need Setup.Links.
+var linkFaults = []faultKind{{"uplink-drain", false, drainUplink}}
+
+// drainUplink drains an uplink and restores it. It has no excuse. The commands are repeated while the agent is down.
+func drainUplink(ctx context.Context, f *fault) error {
+	f.host.linkMu.Lock()
+	defer f.host.linkMu.Unlock()
+	command := fmt.Sprint("causewayctl drain --uplink eth", f.variant%2+1)
+	defer f.begin(ctx, f.host, "%s", command)()
+	if err := await(ctx, "drain of an uplink", func() error { return allow(f.run(ctx, command), "strict rp_filter") }); err != nil {
+		return err
+	}
+	sleep(ctx, f.length(2*time.Second))
+	return await(ctx, "end of an uplink's drain", func() error { return allow(f.run(ctx, command+" --undo"), "is not drained") })
+}
+
+// allow returns nil for an error that contains the text.
+func allow(err error, text string) error {
+	if err != nil && strings.Contains(err.Error(), text) {
+		return nil
+	}
+	return err
+}
 
 // linkHistory summarizes the link statuses of one node.
 type linkHistory struct {
