@@ -56,8 +56,8 @@ func drawTrial(random *rand.Rand, number int) pairedTrial {
 }
 
 // TestLongRandomNeverWorse runs each trial in two equal fabrics at the same time, and compares the pods' loss (I10).
+// It runs alone. On a busy machine the streams catch up in bursts, which overflow the queues of the two fabrics unequally.
 func TestLongRandomNeverWorse(t *testing.T) {
-	t.Parallel()
 	random := rand.New(rand.NewPCG(*seed, 1))
 	shares := map[int][]pairedTrial{}
 	for i := range *pairedTrials {
