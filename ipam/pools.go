@@ -96,6 +96,8 @@ func fits(p *model.Pool, block netip.Prefix) bool {
 // closed says why a pool gives this node no new addresses for such a use, or nil.
 func closed(p *model.Pool, use model.Use, left choice, node *model.Node, private bool) error {
 	switch {
+	case p.Deletion != "":
+		return fmt.Errorf("pool %s: it was deleted, and only keeps the addresses in use; `causewayctl problems` has the remedy", p.Name)
 	case p.Disabled:
 		return fmt.Errorf("pool %s: .spec.disabled is true", p.Name)
 	case p.Gateway != "":

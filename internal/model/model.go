@@ -255,6 +255,8 @@ type Pool struct {
 	// MaxVacant and ExternalHostRoutes are AnnotationMaxVacant and AnnotationExternalHostRoutes.
 	MaxVacant          *int `json:"MaxVacant,omitempty"`
 	ExternalHostRoutes bool `json:"ExternalHostRoutes,omitzero"`
+	// Deletion is set for a deleted pool that still has blocks. Such a pool is also Disabled.
+	Deletion PoolDeletion `json:"Deletion,omitzero"`
 }
 
 // InPool reports whether the block is one that a pool in force has: within it, and of its

@@ -91,7 +91,7 @@ func (l *Loop) Setup(shared *controller.Term) error {
 			return c.Core.CoreV1().Services(metav1.NamespaceAll).Watch(ctx, o)
 		}))
 	t.blocks = t.Informer("ipamblocks", &v3.IPAMBlock{}, controller.DropManagedFields, t.blockClient.res.Source(nil))
-	t.pools = t.Informer("ippools", &v3.IPPool{}, controller.DropManagedFields,
+	t.pools = t.Informer("ippools", &v3.IPPool{}, nil, // isSynced reads the field managers
 		kubeapi.NewResource[v3.IPPool, v3.IPPoolList](c.V3, "ippools", "").Source(nil))
 	t.configs = t.Informer("ipamconfigurations", &v3.IPAMConfiguration{}, controller.DropManagedFields,
 		kubeapi.NewResource[v3.IPAMConfiguration, v3.IPAMConfigurationList](c.V3, "ipamconfigurations", "").Source(nil))
@@ -143,7 +143,7 @@ func (t *term) addHandlers() error {
 // poolEdited reports whether an update of a pool changes the view.
 func poolEdited(old, now *v3.IPPool) bool {
 	return old.UID != now.UID || old.Generation != now.Generation ||
-		old.DeletionTimestamp.IsZero() != now.DeletionTimestamp.IsZero() ||
+		old.DeletionTimestamp.IsZero() != now.DeletionTimestamp.IsZero() || isPlaceholder(old) != isPlaceholder(now) ||
 		old.Annotations[serviceaddr.AnnotationPoolGroup] != now.Annotations[serviceaddr.AnnotationPoolGroup]
 }
 

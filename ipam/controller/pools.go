@@ -146,7 +146,15 @@ func (r *poolReporter) reconcile(ctx context.Context, name string) (time.Duratio
 	if !ok {
 		return 0, nil // the view is stale; its refresh queues the pool again
 	}
-	u, rep, _ := r.usageOf(name)
+	u, rep, counted := r.usageOf(name)
+	if !counted && s.reason != reasonInvalid {
+		return 0, nil // poolChanged counts its blocks, and queues it again
+	}
+	if isDeleted(p) {
+		if wait, done, err := r.advanceDeletion(ctx, p, s, u.blocks); done {
+			return wait, err
+		}
+	}
 	if fin, changed := finalizers(p, s, u.blocks); changed {
 		if err := r.patchFinalizers(ctx, p, fin); err != nil {
 			return 0, err
@@ -189,7 +197,7 @@ func (r *poolReporter) patchFinalizers(ctx context.Context, p *v3.IPPool, finali
 		"metadata": map[string]any{"resourceVersion": p.ResourceVersion, "uid": p.UID, "finalizers": finalizers},
 	})
 	if err == nil && p.DeletionTimestamp != nil {
-		r.log.Info("removed the finalizer of a deleted pool that has no blocks left", "pool", p.Name)
+		r.log.Info("removed the finalizer of a deleted pool that no block needs", "pool", p.Name)
 	}
 	return err
 }

@@ -73,7 +73,7 @@ func (v *view) stateOf(p *v3.IPPool, valid bool) poolState {
 	switch {
 	case !valid:
 		s.reason, s.message = reasonInvalid, v.problem(p.Name)
-	case p.DeletionTimestamp != nil:
+	case isDeleted(p):
 		s.reason, s.message = reasonTerminating, "The pool is being deleted; deletion completes when its last block is released."
 	case !s.active:
 		s.reason, s.message = reasonOverlap, v.problem(p.Name)

@@ -22,7 +22,7 @@ import (
 )
 
 // Name is that of the copier's Deployment, ServiceAccount and Lease.
-const Name = "causeway-controller-v1"
+const Name = takeover.CopierName
 
 // The annotations of a copy. Admission guards an object that has the first.
 const (

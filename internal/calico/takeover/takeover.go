@@ -108,6 +108,9 @@ func (c Calico) AtLeast(minor int) bool {
 // CopyManager is the field manager with which `takeover finish` writes its copies of Calico's objects.
 const CopyManager = "causeway-takeover"
 
+// CopierName is the name and the field manager of the copier of crd.projectcalico.org/v1.
+const CopierName = "causeway-controller-v1"
+
 const (
 	// CopyRecordAnnotation links an object of projectcalico.org/v3 to its original in crd.projectcalico.org/v1.
 	CopyRecordAnnotation = "causeway-net.github.io/calico-v1-record"

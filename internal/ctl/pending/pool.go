@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 // loadBalancerAffinity marks the blocks from which Services get addresses automatically.
@@ -29,7 +30,7 @@ func allocatable(p v3.IPPool) bool { return obstacle(p) == "" }
 // obstacle returns why a pool assigns no addresses, or "".
 func obstacle(p v3.IPPool) string {
 	switch {
-	case p.DeletionTimestamp != nil:
+	case p.DeletionTimestamp != nil, p.Annotations[model.AnnotationDeletedPool] != "":
 		return "it is being deleted"
 	case p.Spec.Disabled:
 		return ".spec.disabled is true"

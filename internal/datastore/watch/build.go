@@ -221,7 +221,8 @@ func (b *builder) pools() {
 		}
 		return cmp.Compare(cidr(x).Bits(), cidr(y).Bits())
 	})
-	b.poolObjects = b.withoutWidened(b.poolObjects)
+	slices.SortStableFunc(b.poolObjects, placeholdersFirst)
+	b.poolObjects = b.withoutWidened(withoutSucceeded(b.poolObjects))
 	var inForce []int // indexes of b.s.Pools, of which none overlaps another, by CIDR
 	for _, o := range b.poolObjects {
 		p := o.value.(model.Pool)
@@ -234,6 +235,7 @@ func (b *builder) pools() {
 		}
 		inForce = slices.Insert(inForce, at, len(b.s.Pools))
 		b.s.Pools = append(b.s.Pools, p)
+		b.reportDeleted(o)
 	}
 }
 

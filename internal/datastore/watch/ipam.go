@@ -83,10 +83,11 @@ func (c *checker) pool(p *v3.IPPool) model.Pool {
 	out := model.Pool{
 		Name: p.Name, CIDR: c.cidr(".spec.cidr", s.CIDR), BlockSize: s.BlockSize,
 		NATOutgoing: s.NATOutgoing, DisableBGPExport: s.DisableBGPExport,
-		Manual: s.AssignmentMode == v3.AssignmentManual,
-		// One that is being deleted stays until its addresses are free, and gives no more.
-		Disabled: s.Disabled || p.DeletionTimestamp != nil,
+		Manual:   s.AssignmentMode == v3.AssignmentManual,
+		Deletion: deletionOf(p),
 	}
+	// A deleted pool stays until its addresses are free, and gives no more.
+	out.Disabled = s.Disabled || out.Deletion != ""
 	ipip := enum(c, ".spec.ipipMode", s.IPIPMode, v3.EncapNever, v3.EncapAlways, v3.EncapCrossSubnet)
 	vxlan := enum(c, ".spec.vxlanMode", s.VXLANMode, v3.EncapNever, v3.EncapAlways, v3.EncapCrossSubnet)
 	out.IPIPMode = model.EncapMode(cmp.Or(ipip, v3.EncapNever))
@@ -103,7 +104,7 @@ func (c *checker) pool(p *v3.IPPool) model.Pool {
 		out.NamespaceSelector = ns
 	}
 	out.AllowedUses = c.allowedUses(s.AllowedUses)
-	if p.DeletionTimestamp != nil {
+	if out.Deletion != "" {
 		// Pods end some day. Tunnels do not: their addresses would keep the pool for ever.
 		out.AllowedUses = slices.DeleteFunc(out.AllowedUses, func(u model.Use) bool { return u == model.UseTunnel })
 	}
