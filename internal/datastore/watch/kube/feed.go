@@ -73,6 +73,8 @@ type feed struct {
 	version      uint64 // the resourceVersion of the last change or list; only with podSource
 	ended        bool   // nobody reads it any more
 	refusal      error  // what List answers after a Watch that was refused
+
+	deleted map[string]metav1.Object // the synced objects that wait for their removal, by rowKey
 }
 
 // refused reports whether the API server has answered, and will answer the same until
@@ -424,8 +426,12 @@ func (f *feed) Update(obj any) error { return f.put(obj) }
 func (f *feed) put(obj any) error {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
-	f.reached(obj.(metav1.Object).GetResourceVersion())
-	if !f.ended && f.contents.set(obj.(metav1.Object)) {
+	o := obj.(metav1.Object)
+	f.reached(o.GetResourceVersion())
+	if len(f.deleted) > 0 {
+		delete(f.deleted, rowKey(o.GetNamespace(), o.GetName()))
+	}
+	if !f.ended && f.contents.set(o) {
 		f.onChange()
 	}
 	return nil
@@ -435,9 +441,12 @@ func (f *feed) put(obj any) error {
 func (f *feed) Delete(obj any) error {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
-	f.reached(obj.(metav1.Object).GetResourceVersion())
-	if !f.ended && f.contents.remove(obj.(metav1.Object)) {
-		f.onChange()
+	o := obj.(metav1.Object)
+	f.reached(o.GetResourceVersion())
+	if isSynced(o) {
+		f.removeLater(o)
+	} else {
+		f.remove(o)
 	}
 	return nil
 }
@@ -451,6 +460,7 @@ func (f *feed) Replace(objs []any, version string) error {
 		return nil
 	}
 	f.reached(version)
+	f.deleted = nil
 	changed := f.contents.replace(objs)
 	if f.gap.open {
 		f.gap.open, changed = false, true
