@@ -3,6 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +21,7 @@ type checked struct {
 	Problems  []model.Problem  `json:"problems"`
 	Converted []file.Converted `json:"converted,omitempty"`
 	Changed   []model.Problem  `json:"changedMeaning,omitempty"`
+	Skipped   map[string]int   `json:"skipped,omitempty"` // by kind
 }
 
 type checkedObject struct {
@@ -32,9 +36,12 @@ func checkCommand(asJSON *bool) *cobra.Command {
 		withContent bool
 	)
 	c := &cobra.Command{
-		Use: "check FILE|DIRECTORY...", Short: "Validate manifests without an agent or a cluster",
-		Long: `Read manifests as an agent with --datastore file:///DIRECTORY would, and list the objects that would be applied
-and all problems. All files and directories are read as one set.
+		Use: "check FILE|DIRECTORY|-...", Short: "Validate manifests without an agent or a cluster",
+		Long: `Read manifests, and list the objects that would be applied and all problems. All arguments are read as one set, with their
+subdirectories. "-" reads the output of helm template or kustomize build. Objects of other programs, Helm charts and
+Kustomize's patches are skipped, and counted in one line.
+
+A file or directory with a Node is read as an agent with --datastore file:///DIRECTORY would: subdirectories and other kinds are errors.
 
 It also lists the policy fields that release 0.4.0 and earlier ones enforced differently. Read these before an upgrade.
 
@@ -43,11 +50,11 @@ For an Installation of Calico's operator, the equivalent objects, flags and Helm
 For MetalLB's objects, the equivalent objects are printed, and each setting without an equivalent is listed.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := file.Check(args, watch.Options{Node: node, Policy: true})
+			r, err := file.CheckRepository(args, cmd.InOrStdin(), watch.Options{Node: node, Policy: true})
 			if err != nil {
 				return err
 			}
-			out := checked{InForce: []checkedObject{}, Problems: append([]model.Problem{}, r.Problems...), Converted: r.Converted, Changed: r.Changed}
+			out := checked{InForce: []checkedObject{}, Problems: append([]model.Problem{}, r.Problems...), Converted: r.Converted, Changed: r.Changed, Skipped: r.Skipped}
 			for _, o := range r.Accepted {
 				object := checkedObject{Object: o.Key, Source: o.Source}
 				if withContent {
@@ -81,7 +88,10 @@ func writeChecked(cmd *cobra.Command, c checked, asJSON, withContent bool) error
 		if err := printManifests(stdout, c); err != nil {
 			return err
 		}
-		return show(cmd.ErrOrStderr(), false, nil, func(w io.Writer) { printProblems(w, status.Status{Problems: c.Problems}) })
+		return show(cmd.ErrOrStderr(), false, nil, func(w io.Writer) {
+			printProblems(w, status.Status{Problems: c.Problems})
+			printSkipped(w, c.Skipped)
+		})
 	}
 	if err := show(stdout, asJSON, c, func(w io.Writer) { printChecked(w, c) }); err != nil || asJSON {
 		return err
@@ -103,5 +113,16 @@ func printChecked(w io.Writer, c checked) {
 	printProblems(w, status.Status{Problems: c.Problems})
 	for _, p := range c.Changed {
 		fmt.Fprintf(w, "Changed after 0.4.0\t%s\n", p)
+	}
+	printSkipped(w, c.Skipped)
+}
+
+func printSkipped(w io.Writer, skipped map[string]int) {
+	var counts []string
+	for _, kind := range slices.Sorted(maps.Keys(skipped)) {
+		counts = append(counts, fmt.Sprintf("%s (%d)", kind, skipped[kind]))
+	}
+	if len(counts) > 0 {
+		fmt.Fprintf(w, "Skipped\t%s\n", oneCell(strings.Join(counts, ", ")))
 	}
 }

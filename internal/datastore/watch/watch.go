@@ -59,6 +59,10 @@ type Options struct {
 	Policy bool
 	// KeepContent makes a source of manifests keep each object as it was read, for `causewayctl check`.
 	KeepContent bool
+	// Repository makes a source of manifests skip the objects of other programs. Objects without a namespace get
+	// RepositoryNamespace, if that is set.
+	Repository          bool
+	RepositoryNamespace string
 	// Interface says which interface the host will have for a pod of this node, so that its rules can be made before it
 	// is attached; nil: that is not known.
 	Interface func(namespace, pod string) string

@@ -24,54 +24,81 @@ type Result struct {
 	Converted []Converted
 	// Changed are the fields of Accepted that earlier releases enforced differently. They are no faults.
 	Changed []model.Problem
+	// Skipped counts the objects and files that CheckRepository has skipped, by kind.
+	Skipped map[string]int
 }
 
 // Check reads files and directories as one datastore. It returns the objects that would be applied on the node
 // opt.Node, or on any node if that is empty. Unlike a Source, it rejects objects that exceed a limit of their CRD or
 // have an ambiguous number, and it converts Installations and MetalLB's objects.
 func Check(paths []string, opt watch.Options) (Result, error) {
-	opt.KeepContent = true
-	d := newFolder(opt)
-	now := time.Now()
-	var left []model.Problem
-	read := func(path string) {
-		data, sum, err := readFile(path)
-		if err != nil {
-			d.unreadable(path, err, now)
-			return
-		}
-		if blank(data) {
-			left = append(left, model.Problem{
-				Object: model.Object{Kind: model.KindFile, Name: path}, Source: path, Message: "is empty; if it should not be, save it again", Ignored: true,
-			})
-		}
-		d.observe(path, data, sum, now, settleTime) // treat the file as completely written
-	}
+	c := newChecker(opt)
 	for _, path := range paths {
-		path = filepath.Clean(path)
-		if !isDir(path) {
-			if _, err := os.Stat(path); err != nil {
-				return Result{}, err
-			}
-			read(path)
-			continue
-		}
-		names, others, _, err := list(path)
-		if err != nil {
+		if err := c.readDatastore(filepath.Clean(path)); err != nil {
 			return Result{}, err
 		}
-		others = withoutIPAM(others)
-		if len(names) == 0 && len(others) == 0 {
-			return Result{}, fmt.Errorf("%s: %w", path, errEmpty)
-		}
-		left = append(left, notRead(path, path+"/", others)...)
-		for _, name := range names {
-			read(filepath.Join(path, name))
-		}
 	}
+	return c.result(), nil
+}
+
+// checker collects the files of one check.
+type checker struct {
+	*folder
+	unread []model.Problem // of files that have no objects
+}
+
+func newChecker(opt watch.Options) *checker {
+	opt.KeepContent = true
+	return &checker{folder: newFolder(opt)}
+}
+
+func (c *checker) readFile(path string) {
+	data, _, err := readFile(path)
+	if err != nil {
+		c.unreadable(path, err, time.Now())
+		return
+	}
+	c.add(path, data)
+}
+
+func (c *checker) add(name, data string) {
+	if blank(data) {
+		c.unread = append(c.unread, model.Problem{
+			Object: model.Object{Kind: model.KindFile, Name: name}, Source: name, Message: "is empty; if it should not be, save it again", Ignored: true,
+		})
+	}
+	c.observe(name, data, fingerprint{}, time.Now(), settleTime) // treat the file as completely written
+}
+
+// readDatastore reads a file, or a directory as an agent does.
+func (c *checker) readDatastore(path string) error {
+	if !isDir(path) {
+		_, err := os.Stat(path)
+		if err == nil {
+			c.readFile(path)
+		}
+		return err
+	}
+	names, others, _, err := list(path)
+	if err != nil {
+		return err
+	}
+	others = withoutIPAM(others)
+	if len(names) == 0 && len(others) == 0 {
+		return fmt.Errorf("%s: %w", path, errEmpty)
+	}
+	c.unread = append(c.unread, notRead(path, path+"/", others)...)
+	for _, name := range names {
+		c.readFile(filepath.Join(path, name))
+	}
+	return nil
+}
+
+func (c *checker) result() Result {
+	d, opt := c.folder, c.opt
 	in := d.joined.input()
 	reviewed := newReview(d)
-	in.Problems = slices.Concat(in.Problems, reviewed.problems, left)
+	in.Problems = slices.Concat(in.Problems, reviewed.problems, c.unread)
 	out := Result{Problems: watch.Build(in, opt).Problems, Content: map[model.Object]map[string]any{}, Converted: reviewed.converted}
 	type version struct {
 		object model.Object
@@ -94,7 +121,7 @@ func Check(paths []string, opt watch.Options) (Result, error) {
 	}
 	out.Problems = truncateList(out.Problems)
 	truncateTexts(out.Problems)
-	return out, nil
+	return out
 }
 
 // changes returns the result of meaning.Changes for an accepted object.

@@ -124,6 +124,8 @@ type document struct {
 	problems []model.Problem // of the document as a whole; without Object and Source
 	// ambiguous is the result of ambiguousNumbers.
 	ambiguous map[string][]model.Problem
+	// skipped has the kind of each object of another program, with Options.Repository.
+	skipped []string
 }
 
 // version is one object in a document.
@@ -316,6 +318,9 @@ func (d *document) read(m map[string]any, prefix, item string, listOf typeMeta, 
 			d.list(m, prefix, item, typeMeta{elem, apiVersion}, opt)
 			return
 		}
+	}
+	if opt.Repository && d.skip(m, opt) {
+		return
 	}
 	var stored map[string]any
 	if apiVersion == apiStored && kind != v3.KindIPAMBlock {
