@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/controller/announcekey"
 	"github.com/causeway-net/causeway/internal/controller/autodetection"
+	"github.com/causeway-net/causeway/internal/controller/crdcheck"
 	"github.com/causeway-net/causeway/internal/controller/defaultconfig"
 	"github.com/causeway-net/causeway/internal/controller/defaulttiers"
 	"github.com/causeway-net/causeway/internal/controller/hostendpoints"
@@ -130,6 +131,7 @@ func controllerLoops(ipamLoop, configurations controller.Loop) []controller.Loop
 		announcekey.Loop,
 		autodetection.Loop,
 		configurations,
+		crdcheck.Loop{},
 		defaulttiers.Loop,
 		hostendpoints.Loop,
 		nodeshards.Loop{},

@@ -33,7 +33,7 @@
 //	  networking.k8s.io    networkpolicies                    list, watch
 //	  policy.networking.k8s.io  clusternetworkpolicies         list
 //	  policy.networking.k8s.io  clusternetworkpolicies/status  patch
-//	  projectcalico.org    ippools                            list, watch, create, patch
+//	  projectcalico.org    ippools                            list, watch, create, patch, delete
 //	  projectcalico.org    ippools/status                     patch
 //	  projectcalico.org    ipamblocks                         list, watch, create, update, delete
 //	  projectcalico.org    bfdconfigurations                  list, watch
