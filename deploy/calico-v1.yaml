@@ -501,6 +501,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-calico-v1-tiered-policies
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   paramKind: {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole}
@@ -617,6 +618,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-calico-v1-tiered-policies
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-calico-v1-tiered-policies
   paramRef:

@@ -6,6 +6,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: egressgateways.causeway-net.github.io
 spec:
   group: causeway-net.github.io
@@ -665,6 +667,9 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: nodeshards.causeway-net.github.io
 spec:
   group: causeway-net.github.io
@@ -767,6 +772,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: bfdconfigurations.projectcalico.org
 spec:
   group: projectcalico.org
@@ -884,6 +891,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: bgpconfigurations.projectcalico.org
 spec:
   group: projectcalico.org
@@ -1170,6 +1179,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: bgpfilters.projectcalico.org
 spec:
   group: projectcalico.org
@@ -1895,6 +1906,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: bgppeers.projectcalico.org
 spec:
   group: projectcalico.org
@@ -2159,6 +2172,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: blockaffinities.projectcalico.org
 spec:
   group: projectcalico.org
@@ -2252,6 +2267,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: caliconodestatuses.projectcalico.org
 spec:
   group: projectcalico.org
@@ -2536,6 +2553,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: clusterinformations.projectcalico.org
 spec:
   group: projectcalico.org
@@ -2618,6 +2637,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: egressgatewaypolicies.projectcalico.org
 spec:
   group: projectcalico.org
@@ -2739,6 +2760,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: felixconfigurations.projectcalico.org
 spec:
   group: projectcalico.org
@@ -3764,6 +3787,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: globalnetworkpolicies.projectcalico.org
 spec:
   group: projectcalico.org
@@ -4598,6 +4623,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: globalnetworksets.projectcalico.org
 spec:
   group: projectcalico.org
@@ -4676,6 +4703,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: hostendpoints.projectcalico.org
 spec:
   group: projectcalico.org
@@ -4797,6 +4826,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: ipamblocks.projectcalico.org
 spec:
   group: projectcalico.org
@@ -4946,6 +4977,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: ipamconfigurations.projectcalico.org
 spec:
   group: projectcalico.org
@@ -5043,6 +5076,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: ipamhandles.projectcalico.org
 spec:
   group: projectcalico.org
@@ -5110,6 +5145,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: ippools.projectcalico.org
 spec:
   group: projectcalico.org
@@ -5348,6 +5385,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: ipreservations.projectcalico.org
 spec:
   group: projectcalico.org
@@ -5417,6 +5456,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: kubecontrollersconfigurations.projectcalico.org
 spec:
   group: projectcalico.org
@@ -5795,6 +5836,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: networkpolicies.projectcalico.org
 spec:
   group: projectcalico.org
@@ -6597,6 +6640,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: networksets.projectcalico.org
 spec:
   group: projectcalico.org
@@ -6672,6 +6717,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: stagedglobalnetworkpolicies.projectcalico.org
 spec:
   group: projectcalico.org
@@ -7520,6 +7567,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: stagedkubernetesnetworkpolicies.projectcalico.org
 spec:
   group: projectcalico.org
@@ -8019,6 +8068,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: stagednetworkpolicies.projectcalico.org
 spec:
   group: projectcalico.org
@@ -8836,6 +8887,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: tiers.projectcalico.org
 spec:
   group: projectcalico.org
@@ -8999,6 +9052,7 @@ metadata:
   name: causeway-agent
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -9006,6 +9060,7 @@ metadata:
   name: causeway-controller
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 ---
 # Exactly the rights that are used: test/cluster/rights compares them with an audit log.
 # What an agent's token may write is narrowed to its own node by the admission policies.
@@ -9014,6 +9069,7 @@ kind: ClusterRole
 metadata:
   name: causeway-agent
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # get: --cleanup
   - {apiGroups: [""], resources: [nodes/status], verbs: [patch]}
@@ -9056,6 +9112,7 @@ kind: ClusterRole
 metadata:
   name: causeway-controller
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - {apiGroups: [""], resources: [namespaces], verbs: [get]} # the namespaceSelector of LoadBalancer pools
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # patch: the autodetection methods
@@ -9070,7 +9127,7 @@ rules:
   - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch, create, update, delete]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [servicecidrs], verbs: [list]}
-  - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch]}
+  - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch, delete]} # delete: placeholders
   - {apiGroups: [projectcalico.org], resources: [ippools/status], verbs: [patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [list, watch, create, update, delete]}
   - apiGroups: [projectcalico.org]
@@ -9106,6 +9163,7 @@ kind: ClusterRoleBinding
 metadata:
   name: causeway-agent
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: causeway-agent}
 subjects:
   - {kind: ServiceAccount, name: causeway-agent, namespace: kube-system}
@@ -9115,6 +9173,7 @@ kind: ClusterRoleBinding
 metadata:
   name: causeway-controller
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: causeway-controller}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: kube-system}
@@ -9126,6 +9185,7 @@ metadata:
   name: causeway-agent
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -9140,6 +9200,7 @@ metadata:
   name: causeway-controller
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [causeway-controller], verbs: [get, list, watch, update]}
@@ -9154,6 +9215,7 @@ metadata:
   name: causeway-controller-cluster-settings
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [kubeadm-config, kube-proxy], verbs: [get]}
 ---
@@ -9163,6 +9225,7 @@ metadata:
   name: causeway-agent
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-agent}
 subjects:
   - {kind: ServiceAccount, name: causeway-agent, namespace: kube-system}
@@ -9173,6 +9236,7 @@ metadata:
   name: causeway-controller
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-controller}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: kube-system}
@@ -9183,6 +9247,7 @@ metadata:
   name: causeway-controller-cluster-settings
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-controller-cluster-settings}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: kube-system}
@@ -9193,6 +9258,7 @@ metadata:
   name: causeway-agent
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
@@ -9295,6 +9361,9 @@ metadata:
   name: causeway-controller
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   replicas: 2
   selector:
@@ -9400,7 +9469,8 @@ spec:
         - kind: ServiceAccount
           serviceAccount: {name: causeway-agent, namespace: kube-system}
       resourceRules:
-        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
+        # The API server returns null for missing namespaces, which Argo CD counts as a difference.
+        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true, namespaces: ["*"]}
         - {verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]} # the watches list all namespaces at once
         - {verbs: [list, watch], apiGroups: [kubevirt.io], resources: ["*"], namespaces: ["*"]} # a live migration waits for these
 ---
@@ -9433,6 +9503,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9509,6 +9580,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-addresses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9549,6 +9621,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-ipamblocks
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9753,6 +9826,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-caliconodestatuses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9778,6 +9852,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-events
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9814,6 +9889,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-namespace
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9839,6 +9915,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-services
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9875,6 +9952,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9906,6 +9984,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-configurations
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9931,6 +10010,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-nodeshards
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9952,6 +10032,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-egressgateways
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9973,6 +10054,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-ipamblocks-restore
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -9999,6 +10081,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-address-owners
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -10062,6 +10145,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-tiered-policies
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   paramKind: {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole}
@@ -10134,6 +10218,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-builtin-tiers
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -10821,6 +10906,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-nodes
   validationActions: [Deny]
@@ -10830,6 +10916,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-addresses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-addresses
   validationActions: [Deny]
@@ -10839,6 +10926,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-ipamblocks
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-ipamblocks
   validationActions: [Deny]
@@ -10848,6 +10936,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-caliconodestatuses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-caliconodestatuses
   validationActions: [Deny]
@@ -10857,6 +10946,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-events
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-events
   validationActions: [Deny]
@@ -10866,6 +10956,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-namespace
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-namespace
   validationActions: [Deny]
@@ -10875,6 +10966,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-services
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-services
   validationActions: [Deny]
@@ -10884,6 +10976,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-nodes
   validationActions: [Deny]
@@ -10893,6 +10986,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-configurations
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-configurations
   validationActions: [Deny]
@@ -10902,6 +10996,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-nodeshards
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-nodeshards
   validationActions: [Deny]
@@ -10911,6 +11006,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-egressgateways
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-egressgateways
   validationActions: [Deny]
@@ -10920,6 +11016,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-ipamblocks-restore
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-ipamblocks-restore
   validationActions: [Deny]
@@ -10929,6 +11026,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-address-owners
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-address-owners
   validationActions: [Deny]
@@ -10938,6 +11036,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-tiered-policies
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-tiered-policies
   paramRef:
@@ -10950,6 +11049,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-builtin-tiers
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-builtin-tiers
   validationActions: [Deny]

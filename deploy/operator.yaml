@@ -46,6 +46,9 @@ rules:
     resources: [validatingadmissionpolicybindings] # causewayctl problems, after a takeover
     resourceNames: [causeway-calico-removed, causeway-calico-own-crds]
     verbs: [get]
+  # causewayctl problems, for outdated CRDs and a pruned installation
+  - {apiGroups: [projectcalico.org], resources: [clusterinformations], verbs: [get]}
+  - {apiGroups: [apps], resources: [daemonsets], resourceNames: [causeway-agent], verbs: [get]}
   # causewayctl flows, the service map, and policy preview, suggest and unused
   - apiGroups: [""]
     resources: [namespaces, pods, serviceaccounts, services]

@@ -6,6 +6,8 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     controller-gen.kubebuilder.io/version: v0.23.0
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: egressgateways.causeway-net.github.io
 spec:
   group: causeway-net.github.io
@@ -665,6 +667,9 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   name: nodeshards.causeway-net.github.io
 spec:
   group: causeway-net.github.io
@@ -859,7 +864,7 @@ rules:
   - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch, create, update, delete]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [servicecidrs], verbs: [list]}
-  - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch]}
+  - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch, delete]} # delete: placeholders
   - {apiGroups: [projectcalico.org], resources: [ippools/status], verbs: [patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [list, watch, create, update, delete]}
   - apiGroups: [projectcalico.org]
@@ -1297,7 +1302,8 @@ spec:
         - kind: ServiceAccount
           serviceAccount: {name: causeway-agent, namespace: kube-system}
       resourceRules:
-        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
+        # The API server returns null for missing namespaces, which Argo CD counts as a difference.
+        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true, namespaces: ["*"]}
         - {verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]} # the watches list all namespaces at once
         - {verbs: [list, watch], apiGroups: [kubevirt.io], resources: ["*"], namespaces: ["*"]} # a live migration waits for these
 ---
@@ -1365,6 +1371,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1442,6 +1449,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-addresses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1482,6 +1490,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-ipamblocks
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1686,6 +1695,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-caliconodestatuses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1711,6 +1721,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-events
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1747,6 +1758,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-namespace
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1772,6 +1784,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-services
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1808,6 +1821,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1839,6 +1853,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-configurations
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1864,6 +1879,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-nodeshards
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1885,6 +1901,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-egressgateways
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1906,6 +1923,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-ipamblocks-restore
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1934,6 +1952,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-address-owners
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1989,6 +2008,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-takeover-ipamblocks
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2231,6 +2251,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-nodes
   validationActions: [Deny]
@@ -2240,6 +2261,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-addresses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-addresses
   validationActions: [Deny]
@@ -2249,6 +2271,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-ipamblocks
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-ipamblocks
   validationActions: [Deny]
@@ -2258,6 +2281,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-caliconodestatuses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-caliconodestatuses
   validationActions: [Deny]
@@ -2267,6 +2291,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-events
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-events
   validationActions: [Deny]
@@ -2276,6 +2301,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-namespace
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-namespace
   validationActions: [Deny]
@@ -2285,6 +2311,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-services
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-services
   validationActions: [Deny]
@@ -2294,6 +2321,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-nodes
   validationActions: [Deny]
@@ -2303,6 +2331,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-configurations
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-configurations
   validationActions: [Deny]
@@ -2312,6 +2341,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-nodeshards
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-nodeshards
   validationActions: [Deny]
@@ -2321,6 +2351,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-egressgateways
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-egressgateways
   validationActions: [Deny]
@@ -2330,6 +2361,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-ipamblocks-restore
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-ipamblocks-restore
   validationActions: [Deny]
@@ -2339,6 +2371,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-address-owners
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-address-owners
   validationActions: [Deny]
@@ -2348,6 +2381,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-takeover-ipamblocks
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-takeover-ipamblocks
   validationActions: [Deny]

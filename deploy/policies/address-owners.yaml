@@ -8,6 +8,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-address-owners
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -58,6 +59,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-address-owners
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-address-owners
   validationActions: [Deny]

@@ -8,6 +8,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-namespace
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -31,6 +32,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-namespace
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-namespace
   validationActions: [Deny]
@@ -42,6 +44,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-services
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -77,6 +80,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-services
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-services
   validationActions: [Deny]
@@ -87,6 +91,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -117,6 +122,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-nodes
   validationActions: [Deny]
@@ -127,6 +133,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-controller-configurations
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -150,6 +157,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-controller-configurations
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-controller-configurations
   validationActions: [Deny]
@@ -161,6 +169,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-nodeshards
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -180,6 +189,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-nodeshards
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-nodeshards
   validationActions: [Deny]
@@ -191,6 +201,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-egressgateways
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -210,6 +221,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-egressgateways
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-egressgateways
   validationActions: [Deny]
@@ -221,6 +233,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-ipamblocks-restore
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -242,6 +255,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-ipamblocks-restore
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-ipamblocks-restore
   validationActions: [Deny]

@@ -9,6 +9,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -78,6 +79,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-nodes
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-nodes
   validationActions: [Deny]
@@ -94,6 +96,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-addresses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -129,6 +132,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-addresses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-addresses
   validationActions: [Deny]
@@ -143,6 +147,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-ipamblocks
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -346,6 +351,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-ipamblocks
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-ipamblocks
   validationActions: [Deny]
@@ -356,6 +362,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-caliconodestatuses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -380,6 +387,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-caliconodestatuses
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-caliconodestatuses
   validationActions: [Deny]
@@ -390,6 +398,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-agent-events
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -421,6 +430,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-agent-events
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-agent-events
   validationActions: [Deny]

@@ -16,6 +16,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-tiered-policies
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   paramKind: {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole}
@@ -86,6 +87,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-tiered-policies
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-tiered-policies
   paramRef:
@@ -100,6 +102,7 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: causeway-builtin-tiers
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -114,6 +117,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: causeway-builtin-tiers
   labels: {app.kubernetes.io/name: causeway}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: Delete=false}
 spec:
   policyName: causeway-builtin-tiers
   validationActions: [Deny]

@@ -94,6 +94,10 @@ func finish(path string) error {
 	if err := addColumns(root); err != nil {
 		return err
 	}
+	// Deleting a CRD deletes its objects, so Flux and Argo CD must never prune one.
+	annotations := at(root, "metadata", "annotations")
+	set(annotations, "argocd.argoproj.io/sync-options", "Prune=false,Delete=false")
+	set(annotations, "kustomize.toolkit.fluxcd.io/prune", "disabled")
 	var out bytes.Buffer
 	out.WriteString("---\n")
 	enc := yaml.NewEncoder(&out)

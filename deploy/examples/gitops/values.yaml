@@ -8,3 +8,5 @@ bgpPeers:
   tor: {peerDefaultGateway: DualStack}
 felixConfiguration:
   flowLogsLocalReporter: Enabled
+controller: # Git defines all objects, so the controller creates none
+  skipDefaults: [IPPool, BGPConfiguration, FelixConfiguration, IPAMConfiguration, KubeControllersConfiguration]

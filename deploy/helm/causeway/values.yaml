@@ -15,7 +15,7 @@ kubernetesService:
   port: ""
 
 # IPPools and BGPPeers, each a map from the name to the spec (docs/guides/gitops.md). If a pool is for pods, the controller
-# creates no default pools. Helm never deletes a pool: drain it, and use kubectl.
+# creates no default pools. The addresses of a removed pool work until their pods end.
 ipPools: {}
 bgpPeers: {}
 # The specs of the objects named "default". Empty: the controller creates the object, and Helm leaves it alone.
@@ -64,7 +64,7 @@ bfd:
       memory: 16Mi
 
 controller:
-  replicas: 2
+  replicas: 2 # each needs a node of its own: set 1 in a cluster of one node
   logLevel: info
   healthAddress: 127.0.0.1:9098
   metricsAddress: ""
@@ -82,7 +82,7 @@ controller:
   defaultPools:
     ipv4: {}
     ipv6: {}
-  # The kinds whose default objects another chart creates, so that the controller must not: IPPool, BGPConfiguration,
+  # The kinds whose default objects the controller must not create, because Git or another chart does: IPPool, BGPConfiguration,
   # FelixConfiguration, IPAMConfiguration, KubeControllersConfiguration.
   skipDefaults: []
   nodeSelector: {}

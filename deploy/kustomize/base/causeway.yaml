@@ -17,6 +17,7 @@ metadata:
   name: causeway-agent
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -24,6 +25,7 @@ metadata:
   name: causeway-controller
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 ---
 # Exactly the rights that are used: test/cluster/rights compares them with an audit log.
 # What an agent's token may write is narrowed to its own node by the admission policies.
@@ -32,6 +34,7 @@ kind: ClusterRole
 metadata:
   name: causeway-agent
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # get: --cleanup
   - {apiGroups: [""], resources: [nodes/status], verbs: [patch]}
@@ -74,6 +77,7 @@ kind: ClusterRole
 metadata:
   name: causeway-controller
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - {apiGroups: [""], resources: [namespaces], verbs: [get]} # the namespaceSelector of LoadBalancer pools
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # patch: the autodetection methods
@@ -88,7 +92,7 @@ rules:
   - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch, create, update, delete]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [servicecidrs], verbs: [list]}
-  - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch]}
+  - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch, delete]} # delete: placeholders
   - {apiGroups: [projectcalico.org], resources: [ippools/status], verbs: [patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [list, watch, create, update, delete]}
   - apiGroups: [projectcalico.org]
@@ -124,6 +128,7 @@ kind: ClusterRoleBinding
 metadata:
   name: causeway-agent
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: causeway-agent}
 subjects:
   - {kind: ServiceAccount, name: causeway-agent, namespace: kube-system}
@@ -133,6 +138,7 @@ kind: ClusterRoleBinding
 metadata:
   name: causeway-controller
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: causeway-controller}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: kube-system}
@@ -144,6 +150,7 @@ metadata:
   name: causeway-agent
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -158,6 +165,7 @@ metadata:
   name: causeway-controller
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [causeway-controller], verbs: [get, list, watch, update]}
@@ -172,6 +180,7 @@ metadata:
   name: causeway-controller-cluster-settings
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [kubeadm-config, kube-proxy], verbs: [get]}
 ---
@@ -181,6 +190,7 @@ metadata:
   name: causeway-agent
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-agent}
 subjects:
   - {kind: ServiceAccount, name: causeway-agent, namespace: kube-system}
@@ -191,6 +201,7 @@ metadata:
   name: causeway-controller
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-controller}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: kube-system}
@@ -201,6 +212,7 @@ metadata:
   name: causeway-controller-cluster-settings
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-controller-cluster-settings}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: kube-system}
@@ -211,6 +223,7 @@ metadata:
   name: causeway-agent
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
@@ -313,6 +326,9 @@ metadata:
   name: causeway-controller
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   replicas: 2
   selector:
@@ -413,7 +429,8 @@ spec:
         - kind: ServiceAccount
           serviceAccount: {name: causeway-agent, namespace: kube-system}
       resourceRules:
-        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
+        # The API server returns null for missing namespaces, which Argo CD counts as a difference.
+        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true, namespaces: ["*"]}
         - {verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]} # the watches list all namespaces at once
         - {verbs: [list, watch], apiGroups: [kubevirt.io], resources: ["*"], namespaces: ["*"]} # a live migration waits for these
 ---

@@ -104,8 +104,8 @@ func objects(t *testing.T, data []byte) map[string]map[string]any {
 	}
 }
 
-// TestChartElsewhere: what `helm package` makes of the chart installs all that the chart does. A copy that has lost the
-// symbolic links, as checkouts on Windows do, or one file, says so.
+// TestChartElsewhere: what `helm package` makes of the chart installs all that the chart does. A copy that has lost a
+// directory or one file says so.
 func TestChartElsewhere(t *testing.T) {
 	helm, chart := filepath.Join(root, "deploy/scripts/helm"), filepath.Join(root, "deploy/helm/causeway")
 	want, err := template(t, "--include-crds")
@@ -126,7 +126,6 @@ func TestChartElsewhere(t *testing.T) {
 		lost := filepath.Join(t.TempDir(), "causeway")
 		must(t, exec.Command("cp", "-rL", chart, lost).Run())
 		must(t, os.RemoveAll(filepath.Join(lost, link)))
-		must(t, os.WriteFile(filepath.Join(lost, link), []byte("../../"+link), 0o644)) // as git leaves a link there
 		if _, err := run(t, helm, "template", "causeway", lost, "--kube-version", "1.34.0"); err == nil || !strings.Contains(err.Error(), "lacks the files of "+link) {
 			t.Errorf("without %s: %v", link, err)
 		}
@@ -206,6 +205,14 @@ func TestUpToDate(t *testing.T) {
 		if !bytes.Equal(got, want) {
 			t.Errorf("deploy/%s is not what deploy/scripts/manifests makes; run `make manifests`", file)
 		}
+	}
+	for _, copied := range []string{"helm/causeway/crds", "helm/causeway/files/policies"} {
+		if out, err := exec.Command("diff", "-rq", filepath.Join(root, "deploy", copied), filepath.Join(dir, copied)).CombinedOutput(); err != nil {
+			t.Errorf("deploy/%s is outdated; run `make manifests`: %s", copied, out)
+		}
+	}
+	if links, err := run(t, "find", filepath.Join(root, "deploy/helm"), "-type", "l"); err != nil || len(links) > 0 {
+		t.Errorf("Flux drops the chart's symbolic links: %s, %v", links, err)
 	}
 }
 

@@ -19,7 +19,7 @@ func TestObjects(t *testing.T) {
 		"the guide": {
 			[]string{"-f", filepath.Join(root, "deploy/examples/gitops/values.yaml")},
 			[]string{"IPPool /pods-ipv6", "BGPPeer /tor", "BGPConfiguration /default", "FelixConfiguration /default"},
-			"--no-default-pools --no-default-configurations=BGPConfiguration,FelixConfiguration",
+			"--no-default-pools --no-default-configurations=BGPConfiguration,FelixConfiguration,IPAMConfiguration,KubeControllersConfiguration",
 		},
 		"no pool for pods": {
 			[]string{"--set", "ipPools.lb.cidr=192.0.2.0/24,ipPools.lb.allowedUses={LoadBalancer},ipamConfiguration.strictAffinity=true,kubeControllersConfiguration.healthChecks=Enabled"},

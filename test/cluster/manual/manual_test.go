@@ -26,6 +26,8 @@ const (
 	machinesGuide = "guides/virtual-machines.md"
 	// linksGuide needs two uplinks. TestLongGuide in test/topology/lossy runs it.
 	linksGuide = "guides/lossy-links.md"
+	// gitHeading begins the part of the GitOps guide that needs Flux or Argo CD. test/cluster/gitops runs it.
+	gitHeading = "## Commit the files"
 	// typingTime lets a change reach the nodes before the next command, whose connection may be made only once.
 	typingTime = time.Second
 )
@@ -90,7 +92,8 @@ func TestManual(t *testing.T) {
 }
 
 func (s *site) follow(t *testing.T, page string) {
-	for _, step := range docspage.Steps(readPage(t, page)) {
+	text, _, _ := strings.Cut(readPage(t, page), gitHeading)
+	for _, step := range docspage.Steps(text) {
 		if strings.Contains(step.Command, "tutorial/shop.yaml") {
 			s.startDNS(t)
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,14 +70,20 @@ func testChartObjects(t *testing.T, program string) {
 		}
 		return out
 	}
-	upgrade := func(values string) string {
-		t.Helper()
-		return helm("upgrade", "--install", "net", root+"/deploy/helm/causeway", "--set", "policies.warnings=false,policies.nodeBinding=false", "--set", values)
+	upgradeArgs := func(values string, flags ...string) []string {
+		args := []string{"upgrade", "--install", "net", root + "/deploy/helm/causeway", "--set", "policies.warnings=false,policies.nodeBinding=false"}
+		return slices.Concat(args, []string{"--set", values}, flags)
 	}
+	upgrade := func(values string, flags ...string) {
+		t.Helper()
+		helm(upgradeArgs(values, flags...)...)
+	}
+	helm3 := strings.HasPrefix(run(t, program, "version", "--short"), "v3.")
 	expect := func(want string) {
 		t.Helper()
-		const fields = "{.items[*].spec.natOutgoing} {.items[*].spec.peerIP} {.items[*].spec.logSeverityScreen} {.items[*].spec.vxlanPort}"
-		if got := kubectl(t, "get", "ippools,bgppeers,felixconfigurations", "-o", "jsonpath="+fields); got != want {
+		const fields = "{.items[*].spec.natOutgoing} {.items[*].spec.peerIP} {.items[*].spec.logSeverityScreen} {.items[*].spec.vxlanPort} {.items[*].spec.ipv6Support}"
+		got := kubectl(t, "get", "ippools,bgppeers,felixconfigurations", "-o", "jsonpath="+fields)
+		if strings.Join(strings.Fields(got), " ") != want {
 			t.Fatalf("the objects have %q, want %q", got, want)
 		}
 	}
@@ -85,21 +92,43 @@ func testChartObjects(t *testing.T, program string) {
 	upgrade(pool + "true,bgpPeers.tor.peerIP=192.0.2.1,bgpPeers.tor.asNumber=4200000001")
 	expect("true 192.0.2.1")
 
-	t.Log("An object of the controller, with a user's field, gets the values. A pool outlives its value.")
-	apply(t, `{apiVersion: projectcalico.org/v3, kind: FelixConfiguration, metadata: {name: default}, spec: {logSeverityScreen: Info, vxlanPort: 8472}}`)
-	contains(t, upgrade("felixConfiguration.logSeverityScreen=Debug"), "now have the chart's values: FelixConfiguration/default")
-	expect("true  Debug 8472")
+	t.Log("helm uninstall keeps the pool, and the next installation has it again.")
+	uid := kubectl(t, "get", "ippool/pods", "-o", "jsonpath={.metadata.uid}")
+	helm("uninstall", "net", "--no-hooks")
+	expect("true")
+	upgrade(pool + "true")
+	contains(t, kubectl(t, "get", "ippool/pods", "-o", "jsonpath={.metadata.uid}"), uid)
 
-	t.Log("Both objects enter the manifest, with other values.")
+	t.Log("An existing object is refused. After the remedy it has the values, and keeps a user's field. The pool ends with its value.")
+	apply(t, `{apiVersion: projectcalico.org/v3, kind: FelixConfiguration, metadata: {name: default},
+spec: {logSeverityScreen: Info, vxlanPort: 8472, ipv6Support: true}}`)
+	const felix = "felixConfiguration.ipv6Support=false,felixConfiguration.logSeverityScreen="
+	out, err := try(upgradeArgs(felix + "Debug")...)
+	if err == nil {
+		t.Fatal("the upgrade has ignored an existing object")
+	}
+	if helm3 {
+		_, command, _ := strings.Cut(out, "kubectl patch ")
+		object, patch, _ := strings.Cut(command, " -p '")
+		patch, _, _ = strings.Cut(patch, "'")
+		kubectl(t, slices.Concat([]string{"patch", "-p", patch}, strings.Fields(object))...)
+		upgrade(felix + "Debug")
+	} else {
+		contains(t, out, "invalid ownership metadata")
+		upgrade(felix+"Debug", "--take-ownership", "--force-conflicts")
+	}
+	expect("Debug 8472 false")
+
+	t.Log("The object follows the values from then on.")
 	upgrade(pool + "false,felixConfiguration.logSeverityScreen=Warning")
-	expect("false  Warning 8472")
+	expect("false Warning 8472")
 
 	t.Log("helm uninstall refuses while a pod uses Causeway.")
 	c.setNode(t, "n1", corev1.ConditionTrue)
 	apply(t, `{apiVersion: projectcalico.org/v3, kind: IPAMBlock, metadata: {name: 10-244-0-0-32},
 spec: {cidr: 10.244.0.0/32, strictAffinity: false, unallocated: [], allocations: [0], attributes: [{handle_id: pods}]}}`)
 	c.addPod(t, metav1.ObjectMeta{Namespace: "default", Name: "user"}, "n1", "10.244.0.0")
-	out, err := try("uninstall", "net")
+	out, err = try("uninstall", "net")
 	if err == nil {
 		t.Fatal("helm uninstall succeeded")
 	}
@@ -108,9 +137,14 @@ spec: {cidr: 10.244.0.0/32, strictAffinity: false, unallocated: [], allocations:
 	contains(t, out, "use-kubectl-causeway-uninstall")
 	contains(t, fmt.Sprint(c.hookError.Load()), "1 pod uses", "default/user", "kubectl causeway uninstall", "helm rollback net 3 --namespace kube-system")
 
-	t.Log("A rollback ends the refused uninstall. It keeps the object that the older manifest lacks.")
-	helm("rollback", "net", "2")
-	expect("false  Debug 8472")
+	t.Log("The advised rollback ends the refused uninstall.")
+	if helm3 {
+		helm("rollback", "net", "3")
+	} else {
+		helm("rollback", "net", "3", "--server-side=false")
+	}
+	upgrade(pool + "false,felixConfiguration.logSeverityScreen=Error")
+	expect("false Error 8472")
 
 	t.Run("backup", checkBackup)
 

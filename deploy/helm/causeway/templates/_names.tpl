@@ -42,7 +42,7 @@ httpGet: {host: "{{ .address | trimSuffix (printf ":%s" $port) | trimAll "[]" }}
 {{- if include "causeway.takeover" . }}{{ regexReplaceAll ":9098$" .Values.controller.healthAddress ":9096" }}{{ else }}{{ .Values.controller.healthAddress }}{{ end -}}
 {{- end }}
 
-{{- /* The nodes of the controller and of the hooks. */ -}}
+{{- /* The nodes of the controller and of the hook. */ -}}
 {{- define "causeway.controllerPlacement" -}}
 nodeSelector:
   kubernetes.io/os: linux
@@ -59,4 +59,11 @@ tolerations:
   {{- with .Values.controller.tolerations }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+{{- end }}
+
+{{- /* Flux and Argo CD must not delete the objects that pods depend on. `takeover abort` must be able to. */ -}}
+{{- define "causeway.neverPruned" -}}
+{{- if not (include "causeway.takeover" .) }}
+  annotations: {kustomize.toolkit.fluxcd.io/prune: disabled, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
+{{- end }}
 {{- end }}

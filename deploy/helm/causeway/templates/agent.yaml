@@ -4,6 +4,7 @@ metadata:
   name: causeway-agent
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  {{- include "causeway.neverPruned" . }}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -11,6 +12,7 @@ metadata:
   name: causeway-agent
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  {{- include "causeway.neverPruned" . }}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}

@@ -9,6 +9,7 @@ metadata:
   name: causeway-bfd
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: bfd}
+  annotations: {argocd.argoproj.io/sync-options: Delete=false}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: bfd}

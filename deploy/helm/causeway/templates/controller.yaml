@@ -4,6 +4,7 @@ metadata:
   name: causeway-controller
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  {{- include "causeway.neverPruned" . }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -11,9 +12,12 @@ metadata:
   name: causeway-controller
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
-  {{- with (include "causeway.objectPlan" . | fromJson).manifest }}
+  {{- $objects := include "causeway.objects" . | fromJson | keys | sortAlpha | join "," }}
+  {{- $annotations := (include "causeway.neverPruned" . | fromYaml).annotations | default dict }}
+  {{- with $objects }}{{ $_ := set $annotations "causeway-net.github.io/chart-objects" . }}{{ end }}
+  {{- with $annotations }}
   annotations:
-    causeway-net.github.io/chart-objects: {{ keys . | sortAlpha | join "," | quote }}
+    {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
   replicas: {{ .Values.controller.replicas }}

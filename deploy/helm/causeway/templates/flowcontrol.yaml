@@ -46,7 +46,8 @@ spec:
         - kind: ServiceAccount
           serviceAccount: {name: causeway-agent, namespace: {{ .Release.Namespace }}}
       resourceRules:
-        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true}
+        # The API server returns null for missing namespaces, which Argo CD counts as a difference.
+        - {verbs: [list], apiGroups: [projectcalico.org, crd.projectcalico.org], resources: [ipamblocks], clusterScope: true, namespaces: ["*"]}
         - {verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]} # the watches list all namespaces at once
         - {verbs: [list, watch], apiGroups: [kubevirt.io], resources: ["*"], namespaces: ["*"]} # a live migration waits for these
 {{- end }}

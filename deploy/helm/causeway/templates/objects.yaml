@@ -1,4 +1,4 @@
-{{- range (include "causeway.objectPlan" . | fromJson).manifest }}
+{{- range include "causeway.objects" . | fromJson }}
 ---
 {{ toYaml . }}
 {{- end }}

@@ -5,6 +5,7 @@ kind: ClusterRole
 metadata:
   name: causeway-agent
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  {{- include "causeway.neverPruned" . }}
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # get: --cleanup
   - {apiGroups: [""], resources: [nodes/status], verbs: [patch]}
@@ -46,6 +47,7 @@ kind: ClusterRoleBinding
 metadata:
   name: causeway-agent
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  {{- include "causeway.neverPruned" . }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: causeway-agent}
 subjects:
   - {kind: ServiceAccount, name: causeway-agent, namespace: {{ .Release.Namespace }}}
@@ -57,6 +59,7 @@ metadata:
   name: causeway-agent
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  {{- include "causeway.neverPruned" . }}
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -73,6 +76,7 @@ metadata:
   name: causeway-agent
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: agent}
+  {{- include "causeway.neverPruned" . }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-agent}
 subjects:
   - {kind: ServiceAccount, name: causeway-agent, namespace: {{ .Release.Namespace }}}
@@ -83,6 +87,7 @@ kind: ClusterRole
 metadata:
   name: causeway-controller
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  {{- include "causeway.neverPruned" . }}
 rules:
   - {apiGroups: [""], resources: [namespaces], verbs: [get]} # the namespaceSelector of LoadBalancer pools
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch]} # patch: the autodetection methods
@@ -97,7 +102,7 @@ rules:
   - {apiGroups: [causeway-net.github.io], resources: [nodeshards], verbs: [list, watch, create, update, delete]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
   - {apiGroups: [networking.k8s.io], resources: [servicecidrs], verbs: [list]}
-  - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch]}
+  - {apiGroups: [projectcalico.org], resources: [ippools], verbs: [list, watch, create, patch, delete]} # delete: placeholders
   - {apiGroups: [projectcalico.org], resources: [ippools/status], verbs: [patch]}
   - {apiGroups: [projectcalico.org], resources: [ipamblocks], verbs: [list, watch, create, update, delete]}
   - apiGroups: [projectcalico.org]
@@ -133,6 +138,7 @@ kind: ClusterRoleBinding
 metadata:
   name: causeway-controller
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  {{- include "causeway.neverPruned" . }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: causeway-controller}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: {{ .Release.Namespace }}}
@@ -143,6 +149,7 @@ metadata:
   name: causeway-controller
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  {{- include "causeway.neverPruned" . }}
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [causeway-controller], verbs: [get, list, watch, update]}
@@ -156,6 +163,7 @@ metadata:
   name: causeway-controller
   namespace: {{ .Release.Namespace }}
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  {{- include "causeway.neverPruned" . }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-controller}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: {{ .Release.Namespace }}}
@@ -167,6 +175,7 @@ metadata:
   name: causeway-controller-cluster-settings
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  {{- include "causeway.neverPruned" . }}
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [kubeadm-config, kube-proxy], verbs: [get]}
 ---
@@ -176,6 +185,7 @@ metadata:
   name: causeway-controller-cluster-settings
   namespace: kube-system
   labels: {app.kubernetes.io/name: causeway, app.kubernetes.io/component: controller}
+  {{- include "causeway.neverPruned" . }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: causeway-controller-cluster-settings}
 subjects:
   - {kind: ServiceAccount, name: causeway-controller, namespace: {{ .Release.Namespace }}}
