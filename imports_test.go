@@ -63,7 +63,7 @@ var exact = []rule{
 // soleImporters names, for an outside module, the only packages that may import it.
 var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
-	"k8s.io/client-go":              {"internal/datastore/kubeapi", "internal/ctl/fleet", "internal/ctl/helmhook", "internal/ctl/uninstall", "internal/datastore/watch/kube", "ipam/kube", "internal/datastore/node", "ipam/controller", "internal/controller", "takeover", "flows/query", "flows/policycmd", "cmd/causeway", "cmd/causewayctl", "test"},
+	"k8s.io/client-go":              {"internal/datastore/kubeapi", "internal/ctl/fleet", "internal/ctl/helmhook", "internal/ctl/installed", "internal/ctl/uninstall", "internal/datastore/watch/kube", "ipam/kube", "internal/datastore/node", "ipam/controller", "internal/controller", "takeover", "flows/query", "flows/policycmd", "cmd/causeway", "cmd/causewayctl", "test"},
 	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/handover", "test"},
 	"github.com/google/nftables":    {"felix/nftables", "test"},
 	"github.com/coreos/go-iptables": {"felix/iptables", "test"},

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
+	"github.com/causeway-net/causeway/internal/ctl/installed"
 	"github.com/causeway-net/causeway/internal/ctl/reach"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
@@ -256,7 +257,9 @@ func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*cluste
 	for _, x := range out.LinkFaults {
 		out.rows = append(out.rows, row{severity: 4, text: "Packet loss\t" + nodesPlaceholder + "\t" + oneCell(x.String()), nodes: x.ReportedBy})
 	}
-	out.Problems = append(rollout.Problems(cmd.Context(), f.RESTConfig(), f.Namespace(cmd.Context())), old.Problems(cmd.Context(), f.RESTConfig())...)
+	ctx, api := cmd.Context(), f.RESTConfig()
+	namespace := f.Namespace(ctx)
+	out.Problems = slices.Concat(rollout.Problems(ctx, api, namespace), installed.Problems(ctx, api, namespace), old.Problems(ctx, api))
 	for _, p := range out.Problems {
 		severity, effect := effectOf(p)
 		out.rows = append(out.rows, row{severity: severity, text: effect + "\t-\t" + oneCell(p.String())})
