@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/causeway-net/causeway/api/egress"
+	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/calico/autohep"
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
@@ -59,7 +60,7 @@ func ReadBackup(ctx context.Context, api *rest.Config) (*Backup, error) {
 	switch {
 	case len(p.foreignCRDs) > 0:
 		return nil, fmt.Errorf("these CRDs are not Causeway's: %s; for Calico's objects, use `kubectl causeway export`", abbreviate(p.foreignCRDs))
-	case p.shared || !slices.ContainsFunc(p.crds, func(c crd) bool { return c.resource.Group != ownGroup.Group }):
+	case p.shared || !slices.ContainsFunc(p.crds, func(c crd) bool { return c.resource.Group == v3.GroupName }):
 		return nil, errors.New("the cluster does not have Causeway's CRDs; for Calico's objects, use `kubectl causeway export`")
 	}
 	config, _ := p.sortObjects()
@@ -79,7 +80,7 @@ func (p *Plan) sortObjects() (config, state []any) {
 			switch {
 			case c.resource.Resource == egress.Resource:
 				config = append(config, withFixedAddresses(&o))
-			case c.resource.Group == ownGroup.Group || slices.Contains(stateResources, c.resource.Resource):
+			case c.resource.Group != v3.GroupName || slices.Contains(stateResources, c.resource.Resource):
 				state = append(state, o.Object)
 			case c.resource.Resource == "hostendpoints" && autohep.Automatic(o.GetName(), o.GetLabels()):
 				state = append(state, o.Object)

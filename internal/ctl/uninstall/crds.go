@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/calico/takeover"
+	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
@@ -54,6 +56,17 @@ func isOwnCRD(o *unstructured.Unstructured) bool {
 	description, _, _ := unstructured.NestedString(version, "schema", "openAPIV3Schema", "description")
 	sum := sha256.Sum256([]byte(description))
 	return slices.Contains(strings.Fields(earlierDescriptions), hex.EncodeToString(sum[:6]))
+}
+
+// isCopiersCRD reports whether the copier has created a CRD of crd.projectcalico.org, and no file of Calico has replaced it.
+func isCopiersCRD(o metav1.Object) bool {
+	var writers []string
+	for _, m := range o.GetManagedFields() {
+		if m.FieldsV1 != nil && strings.Contains(m.FieldsV1.String(), `"f:spec"`) {
+			writers = append(writers, m.Manager)
+		}
+	}
+	return slices.Equal(writers, []string{takeover.CopierName})
 }
 
 // findCalico finds the nodes that run Calico. Its chains and Node annotations have the same names as Causeway's, so a
@@ -102,10 +115,15 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 	}
 	for _, meta := range all.Items {
 		resource, group, _ := strings.Cut(meta.Name, ".")
-		version := v3.SchemeGroupVersion
-		if group == ownGroup.Group {
+		var version schema.GroupVersion
+		switch {
+		case group == ownGroup.Group:
 			version = ownGroup
-		} else if group != version.Group || p.shared {
+		case group == v3.GroupName && !p.shared:
+			version = v3.SchemeGroupVersion
+		case group == convert.Stored.Group && len(p.calico) == 0 && isCopiersCRD(&meta):
+			version = convert.Stored
+		default:
 			continue
 		}
 		o, err := p.client.Dynamic.Resource(crdResource).Get(ctx, meta.Name, metav1.GetOptions{})
@@ -114,7 +132,7 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 			continue
 		case err != nil:
 			return err
-		case version != ownGroup && !isOwnCRD(o):
+		case version == v3.SchemeGroupVersion && !isOwnCRD(o):
 			p.foreignCRDs = append(p.foreignCRDs, meta.Name)
 			continue
 		}
@@ -122,7 +140,7 @@ func (p *Plan) findCRDs(ctx context.Context) error {
 		if c.items, err = p.list(ctx, c.resource); err != nil {
 			return err
 		}
-		if resource == "hostendpoints" && len(c.items) > 0 {
+		if c.resource == v3.SchemeGroupVersion.WithResource("hostendpoints") && len(c.items) > 0 {
 			p.notef("The policies of HostEndpoints will no longer protect the nodes.")
 		}
 		p.crds = append(p.crds, c)
@@ -145,7 +163,7 @@ func (p *Plan) list(ctx context.Context, resource schema.GroupVersionResource) (
 // listOwn returns the current objects of a resource of projectcalico.org, or none if its CRD is not Causeway's.
 func (p *Plan) listOwn(ctx context.Context, resource string) ([]unstructured.Unstructured, error) {
 	for _, c := range p.crds {
-		if c.resource.Resource == resource {
+		if c.resource == v3.SchemeGroupVersion.WithResource(resource) {
 			return p.list(ctx, c.resource)
 		}
 	}

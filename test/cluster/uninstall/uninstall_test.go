@@ -109,6 +109,11 @@ allocations: [0, 0, 0, 1], attributes: [{handle_id: pods}, {handle_id: lb-1, sec
 scope: Cluster, names: {kind: IPPool, plural: ippools}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`)
 	apply(t, `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: samples.causeway-net.github.io}, spec: {group: causeway-net.github.io,
 scope: Cluster, names: {kind: Sample, plural: samples}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`)
+	copierCRD := filepath.Join(t.TempDir(), "crd.yaml")
+	must(t, os.WriteFile(copierCRD, []byte(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: bgppeers.crd.projectcalico.org},
+spec: {group: crd.projectcalico.org, scope: Cluster, names: {kind: BGPPeer, plural: bgppeers},
+versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`), 0o600))
+	kubectl(t, "create", "--field-manager=causeway-controller-v1", "-f", copierCRD)
 	kubectl(t, "patch", "egressgateway", "red", "--as=system:serviceaccount:net:causeway-controller", "--as-group=system:masters", "--subresource=status", "--type=merge", "-p",
 		`{"status":{"addresses":[{"address":"198.51.100.7"}],"conditions":[{"type":"Ready","status":"True","reason":"Assigned","message":"",
 "observedGeneration":1,"lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`)
