@@ -121,6 +121,10 @@ test-cluster: deps build plugins kubernetes image
 test-manual: deps build plugins kubernetes image
 	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/cluster/manual $(ARGS)
 
+## test-gitops: run the GitOps guide and random commits with the real Flux and Argo CD (test/cluster/README.md); ARGS='-run Flux' for one
+test-gitops: deps build plugins kubernetes image
+	$(GO) test -count=1 -vet=off -timeout 90m -v ./test/cluster/gitops $(ARGS)
+
 ## test-api-address: prove the API server's address with kubeadm, three API servers and a power cut
 test-api-address: deps build plugins kubernetes image
 	$(GO) test -count=1 -vet=off -timeout 40m -v ./test/cluster/apiaddress $(ARGS)

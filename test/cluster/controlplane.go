@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -297,6 +298,15 @@ func (c *Cluster) KubectlCommand(ctx context.Context, args ...string) *exec.Cmd 
 // StartKubectl starts any command in the control plane's network namespace, where the
 // API server's address answers; the caller waits for it.
 func (c *Cluster) StartKubectl(cmd *exec.Cmd) error { return c.cp.StartNet(cmd) }
+
+// Listen listens on a TCP address in the control plane's network namespace.
+func (c *Cluster) Listen(address string) (l net.Listener, err error) {
+	err = c.cp.Do(func() error {
+		l, err = net.Listen("tcp", address)
+		return err
+	})
+	return l, err
+}
 
 // Apply is `kubectl apply` of manifests. It retries if an object appears between kubectl's GET and its POST, as the
 // controller's default objects can.
