@@ -92,6 +92,8 @@ func TestExamples(t *testing.T) {
 		if !strings.Contains(manual.String(), strings.TrimPrefix(path, "../")) {
 			t.Errorf("no page uses %s", path)
 		}
+	}
+	for _, path := range append(glob(t, "../deploy/examples/*/*.*"), glob(t, "../deploy/examples/*/*/*")...) {
 		if !strings.Contains(readText(t, path), "apiVersion: projectcalico.org/v3") {
 			continue
 		}
