@@ -247,7 +247,8 @@ func TestCooldown(t *testing.T) {
 	// The controller checks the block again after three real seconds.
 	clock.advance(1900 * time.Millisecond)
 	c.remain(3*time.Second+grace, map[string]string{"10.244.0.0/29": ":"})
-	clock.advance(2 * time.Second)
+	// The block stores the time of the release rounded up, so the cooldown ends up to one second later.
+	clock.advance(3 * time.Second)
 	c.become(map[string]string{"10.244.0.0/29": ""})
 }
 
