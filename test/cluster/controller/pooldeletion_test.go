@@ -78,6 +78,29 @@ func TestRevertedPool(t *testing.T) {
 	c.until(c.poolsAre())
 }
 
+// TestInterruptedPoolDeletion starts a controller after another one has created the placeholder, but has written nothing else.
+func TestInterruptedPoolDeletion(t *testing.T) {
+	c := newCluster(t)
+	c.node("a")
+	create := func(meta metav1.ObjectMeta, disabled bool) *v3.IPPool {
+		p := &v3.IPPool{ObjectMeta: meta, Spec: v3.IPPoolSpec{CIDR: "10.1.0.0/24", BlockSize: 29, Disabled: disabled}}
+		p.SetGroupVersionKind(v3.SchemeGroupVersion.WithKind(v3.KindIPPool))
+		p.Finalizers = []string{finalizer}
+		p, err := c.pools.Create(c.ctx, p, metav1.CreateOptions{})
+		c.must(err)
+		return p
+	}
+	pool := create(metav1.ObjectMeta{Name: "pods", Annotations: map[string]string{"meta.helm.sh/release-name": "net"}}, false)
+	c.block("10.1.0.0/29", "a", slot{node: "a", pod: "web"})
+	c.must(c.pools.Delete(c.ctx, "pods", metav1.DeleteOptions{}))
+	placeholder := fmt.Sprintf("pods-deleted-%.5s", pool.UID)
+	create(metav1.ObjectMeta{Name: placeholder, Annotations: map[string]string{model.AnnotationDeletedPool: "pods"}}, true)
+
+	c.replica()
+	c.until(c.poolsAre("placeholder of pods"))
+	c.remain(300*time.Millisecond, map[string]string{"10.1.0.0/29": "a: 0=web"})
+}
+
 // TestTerminatingPoolRemedy follows the remedy for a pool in use that kubectl has deleted.
 func TestTerminatingPoolRemedy(t *testing.T) {
 	c := newCluster(t)
