@@ -3,9 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"maps"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +18,7 @@ type checked struct {
 	Problems  []model.Problem  `json:"problems"`
 	Converted []file.Converted `json:"converted,omitempty"`
 	Changed   []model.Problem  `json:"changedMeaning,omitempty"`
-	Skipped   map[string]int   `json:"skipped,omitempty"` // by kind
+	Skipped   file.KindCounts  `json:"skipped,omitempty"`
 }
 
 type checkedObject struct {
@@ -117,12 +114,8 @@ func printChecked(w io.Writer, c checked) {
 	printSkipped(w, c.Skipped)
 }
 
-func printSkipped(w io.Writer, skipped map[string]int) {
-	var counts []string
-	for _, kind := range slices.Sorted(maps.Keys(skipped)) {
-		counts = append(counts, fmt.Sprintf("%s (%d)", kind, skipped[kind]))
-	}
-	if len(counts) > 0 {
-		fmt.Fprintf(w, "Skipped\t%s\n", oneCell(strings.Join(counts, ", ")))
+func printSkipped(w io.Writer, skipped file.KindCounts) {
+	if len(skipped) > 0 {
+		fmt.Fprintf(w, "Skipped\t%s\n", oneCell(skipped.String()))
 	}
 }

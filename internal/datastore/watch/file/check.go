@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,7 +26,19 @@ type Result struct {
 	// Changed are the fields of Accepted that earlier releases enforced differently. They are no faults.
 	Changed []model.Problem
 	// Skipped counts the objects and files that CheckRepository has skipped, by kind.
-	Skipped map[string]int
+	Skipped KindCounts
+}
+
+// KindCounts has a number of objects for each kind.
+type KindCounts map[string]int
+
+// String returns the counts as "ConfigMap (2), Service (1)".
+func (c KindCounts) String() string {
+	var counts []string
+	for _, kind := range slices.Sorted(maps.Keys(c)) {
+		counts = append(counts, fmt.Sprintf("%s (%d)", kind, c[kind]))
+	}
+	return strings.Join(counts, ", ")
 }
 
 // Check reads files and directories as one datastore. It returns the objects that would be applied on the node

@@ -90,7 +90,7 @@ func TestCheckRepository(t *testing.T) {
 			for _, o := range result.Accepted {
 				fmt.Fprintf(&got, "%s; ", o.Key)
 			}
-			fmt.Fprint(&got, result.Skipped)
+			fmt.Fprint(&got, map[string]int(result.Skipped))
 			if got.String() != c.want || err != nil || len(result.Problems) > 0 {
 				t.Errorf("got %q, want %q; %v, %v", &got, c.want, result.Problems, err)
 			}
