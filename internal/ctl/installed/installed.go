@@ -1,5 +1,5 @@
-// Package installed finds the problems of the installation itself, which no agent can observe: outdated CRDs, and an
-// installation that Git no longer defines.
+// Package installed finds the problems that no agent reports: outdated CRDs, an installation that Git no longer defines,
+// and tiers whose deletion waits.
 package installed
 
 import (
@@ -31,6 +31,7 @@ func Problems(ctx context.Context, api *rest.Config, namespace string) []model.P
 		out = append(out, r.prunedByFlux(ctx, agents)...)
 		out = append(out, r.prunedByArgo(ctx, agents)...)
 	}
+	out = append(out, r.terminatingTiers(ctx)...)
 	if r.err != nil {
 		out = append(out, model.Problem{Object: model.Object{Kind: "Namespace", Name: namespace}, Message: "cannot check the installation: " + r.err.Error()})
 	}

@@ -24,8 +24,10 @@ func TestProblems(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		marks, status, want string
-		code                int // of the requests for the tools' objects
+		tier                string // more metadata
+		code                int    // of the requests for the tools' objects
 	}{
+		"a terminating tier":      {tier: `deletionTimestamp: "2027-01-01T00:00:00Z"`, want: "Tier security: is being deleted"},
 		"no tool":                 {},
 		"a release in Git":        {marks: byRelease, status: listed},
 		"before the first apply":  {marks: byRelease},
@@ -45,6 +47,7 @@ func TestProblems(t *testing.T) {
 				"default":        "apiVersion: projectcalico.org/v3, kind: ClusterInformation",
 				"net":            "apiVersion: helm.toolkit.fluxcd.io/v2, " + release,
 				"root":           "apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, metadata: {name: root, namespace: flux-system}" + status,
+				"tiers":          "apiVersion: projectcalico.org/v3, kind: TierList, items: [{metadata: {name: security, " + c.tier + "}}]",
 				"applications":   "apiVersion: argoproj.io/v1alpha1, kind: ApplicationList, items: [{metadata: {name: net, namespace: argocd}" + status + "}]",
 			}
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -132,7 +132,7 @@ func TestFlux(t *testing.T) {
 	r := newRun(t, s, flux{s})
 	steps(t,
 		step{"pool", r.prunedPool}, step{"values", r.wrongValue}, step{"existing", r.existingObject}, step{"upgrade", r.upgrade},
-		step{"options", r.options}, step{"moves", r.moves},
+		step{"options", r.options}, step{"moves", r.moves}, step{"tier", r.prunedTier},
 		step{"release", r.prunedHelmRelease}, step{"second", r.secondRelease}, step{"random", r.randomCommits},
 		step{"removal", func(t *testing.T) { r.removal(t, "Remove it under Flux") }})
 }
@@ -142,7 +142,7 @@ func TestArgoCD(t *testing.T) {
 	r := newRun(t, s, argo{s})
 	steps(t,
 		step{"pool", r.prunedPool}, step{"values", r.wrongValue}, step{"existing", r.existingObject}, step{"upgrade", r.upgrade},
-		step{"options", r.options}, step{"moves", r.moves},
+		step{"options", r.options}, step{"moves", r.moves}, step{"tier", r.prunedTier},
 		step{"application", r.deletedApplication}, step{"random", r.randomCommits},
 		step{"removal", func(t *testing.T) { r.removal(t, "Remove it under Argo CD") }})
 }

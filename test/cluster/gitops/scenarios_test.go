@@ -22,6 +22,29 @@ func (r *run) prunedPool(t *testing.T) {
 	}
 }
 
+// prunedTier loses the file of a tier that has a policy, and follows the remedy. It then removes both in one commit.
+func (r *run) prunedTier(t *testing.T) {
+	tier := func(name string) object { return object{"Tier", name, "order: 100, defaultAction: Pass"} }
+	policy := func(tier string) object {
+		return object{"GlobalNetworkPolicy", "audit", "tier: " + tier + `, selector: "has(audit)", types: [Ingress]`}
+	}
+	r.write(t, v3API, tier("security"))
+	r.write(t, v3API, policy("security"))
+	r.commit(t, "add a tier")
+	r.await(t, "tier-controller", "kubectl get tiers.projectcalico.org security -o 'jsonpath={.metadata.finalizers}'")
+
+	r.toggleFile(t, v3API, tier("security"))
+	r.push(t, "lose the tier")
+	r.await(t, "Tier security: is being deleted", "kubectl causeway problems")
+
+	r.write(t, v3API, tier("security-2"))
+	r.write(t, v3API, policy("security-2"))
+	r.commit(t, "move the policy to a new tier")
+	r.toggleFile(t, v3API, tier("security-2"))
+	r.toggleFile(t, v3API, policy("security-2"))
+	r.commit(t, "remove the tier and its policy")
+}
+
 // wrongValue commits a value that the API server refuses, together with a valid one. The revert removes both.
 func (r *run) wrongValue(t *testing.T) {
 	for _, wrong := range [][2]string{{"verbose", "{logSeverityScreen: verbose}"}, {"logSeverty", "{logSeverty: Info}"}} {
