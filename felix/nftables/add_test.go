@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -329,9 +330,88 @@ type gated struct {
 }
 
 func (k *gated) Run(ctx context.Context, tx *knftables.Transaction) error {
-	k.came <- struct{}{}
-	<-k.let
+	select {
+	case k.came <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case <-k.let:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	return k.written.Run(ctx, tx)
+}
+
+// mustNotWait fails if the rules of an interface wait for a write that the test holds.
+func mustNotWait(t *testing.T, r *rig, iface string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := r.Wait(ctx, iface); err != nil {
+		t.Fatalf("%s waits for the chains of another pod: %v", iface, err)
+	}
+}
+
+// resyncing is a kernel that starts no resync by itself. Once held is set, it holds each read and each write of chains.
+type resyncing struct {
+	gated
+	held    atomic.Bool
+	resync  chan func()
+	reading chan struct{} // receives at the start of a read, and again at its end
+}
+
+func (k *resyncing) Watch(ctx context.Context, lost func(), _ func(nftables.Change)) error {
+	k.resync <- lost
+	<-ctx.Done()
+	return nil
+}
+
+func (k *resyncing) Read(ctx context.Context) (nftables.State, error) {
+	if k.held.Load() {
+		<-k.reading
+		<-k.reading
+	}
+	return k.written.Read(ctx)
+}
+
+func (k *resyncing) Run(ctx context.Context, tx *knftables.Transaction) error {
+	if k.held.Load() {
+		return k.gated.Run(ctx, tx)
+	}
+	return k.written.Run(ctx, tx)
+}
+
+// TestAheadInResync adds a pod and another pod's policy while a resync reads the table. The new pod is written first.
+func TestAheadInResync(t *testing.T) {
+	n := kerneltest.NewNode(t)
+	k := &resyncing{
+		gated:   gated{&written{Host: nftables.NewHost().Within(n.Lab.Within)}, make(chan struct{}), make(chan struct{})},
+		resync:  make(chan func(), 1),
+		reading: make(chan struct{}),
+	}
+	r := startOn(t, k, nil)
+	n.Backend = r
+	kerneltest.Must(t, n.Engine.SetEndpoint(kerneltest.Pod(2, "app=c")))
+	r.Apply(n.Engine.Flush())
+	r.InSync()
+	kerneltest.Must(t, r.Wait(t.Context()))
+
+	k.held.Store(true)
+	startResync := <-k.resync
+	startResync()
+	k.reading <- struct{}{}
+	kerneltest.Must(t, n.Engine.SetPolicy(kerneltest.Global("one", "app == 'c'", policy.Ingress, kerneltest.Port(model.RuleAllow, 6, 1))))
+	r.Apply(n.Engine.Flush())
+	kerneltest.Must(t, n.Engine.SetEndpoint(kerneltest.Pod(0, "app=b")))
+	r.Apply(n.Engine.Flush())
+	k.reading <- struct{}{}
+
+	<-k.came
+	mustNotWait(t, r, "cali0")
+	k.let <- struct{}{}
+	kerneltest.Must(t, r.Wait(t.Context()))
+	n.Expect("after the resync", "pod0 > outside:1 yes", "outside > pod2:1 yes", "outside > pod2:2 no")
 }
 
 // TestAhead adds a pod while nft writes others' chains, and more are waiting: it waits for
@@ -374,7 +454,7 @@ func TestAhead(t *testing.T) {
 	k.let <- struct{}{}
 	<-k.came // for two
 	for _, iface := range []string{"cali0", "cali1"} {
-		kerneltest.Must(t, r.Wait(t.Context(), iface))
+		mustNotWait(t, r, iface)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()

@@ -172,16 +172,8 @@ func (p *Policy) Run(ctx context.Context) error {
 
 // apply is one round. Light steps come first, and those that wait for them learn of it at once.
 func (p *Policy) apply(ctx context.Context, resync bool) error {
-	p.mu.Lock()
-	seen := slices.Clone(p.pending)
-	var light []*step
-	if p.begun {
-		light = p.rules.ahead(seen)
-	}
-	p.mu.Unlock()
-	if len(light) > 0 {
-		_ = p.bring(ctx, light) // what is wrong is wrong below, too
-	}
+	seen := p.pendingSteps()
+	_ = p.bringLight(ctx) // the last write of the round returns the same error
 	if again := p.retry(); resync || again || p.unread || !p.begun {
 		verified := p.verifySets(ctx)
 		p.unread = true
@@ -189,17 +181,35 @@ func (p *Policy) apply(ctx context.Context, resync bool) error {
 			p.ended(ctx, nil, err, seen...)
 			return err
 		}
+		_ = p.bringLight(ctx) // the steps that were added during the read
 	}
-	p.mu.Lock()
-	rest := slices.Clone(p.pending)
-	p.mu.Unlock()
-	err := p.bring(ctx, rest)
+	err := p.bring(ctx, p.pendingSteps())
 	if ctx.Err() != nil {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return errors.Join(err, p.table.refusals(nil))
+}
+
+func (p *Policy) pendingSteps() []*step {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.pending)
+}
+
+// bringLight writes the pending light steps, so that a CNI ADD does not wait for the chains of other pods.
+func (p *Policy) bringLight(ctx context.Context) error {
+	p.mu.Lock()
+	var light []*step
+	if p.begun {
+		light = p.rules.ahead(p.pending)
+	}
+	p.mu.Unlock()
+	if len(light) == 0 {
+		return nil
+	}
+	return p.bring(ctx, light)
 }
 
 // bring takes in steps, all at once, and brings the kernel there.

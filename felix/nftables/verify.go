@@ -59,13 +59,13 @@ func (p *Policy) trustsTable() bool {
 
 // writePending writes the pending steps if the table is trusted, and reports whether it did.
 func (p *Policy) writePending(ctx context.Context) bool {
-	p.mu.Lock()
-	steps := slices.Clone(p.pending)
-	p.mu.Unlock()
-	if len(steps) == 0 || !p.trustsTable() {
+	if len(p.pendingSteps()) == 0 || !p.trustsTable() {
 		return false
 	}
-	return p.bring(ctx, steps) == nil // p.err has the error
+	if p.bringLight(ctx) != nil { // p.err has the error
+		return false
+	}
+	return p.bring(ctx, p.pendingSteps()) == nil
 }
 
 // verifySet reports whether a set has its last known members.
