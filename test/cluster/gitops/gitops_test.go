@@ -93,7 +93,8 @@ func (r *run) converge(t *testing.T, step string) {
 	t.Logf("%4.1f s  %s", time.Since(began).Seconds(), step)
 }
 
-// checkProblems returns an error unless `problems` has exactly the deleted pools.
+// checkProblems returns an error unless `problems` has exactly the deleted pools. Without both automatic pools, it must
+// also report that new pods get no address.
 func (r *run) checkProblems(t *testing.T, deleted []string) error {
 	out, err := r.try(t.Context(), "kubectl causeway problems")
 	if err != nil {
@@ -105,6 +106,13 @@ func (r *run) checkProblems(t *testing.T, deleted []string) error {
 		if !strings.Contains(row, "clusterCIDR") && !strings.Contains(row, "selects no node") {
 			rows = append(rows, row)
 		}
+	}
+	const noAddress = "new pods get no address: no usable pool"
+	if slices.Contains(deleted, inUse["pods-ipv4"]) && slices.Contains(deleted, inUse["pods-ipv6"]) {
+		if !strings.Contains(out, noAddress) {
+			return fmt.Errorf("want the warning %q:\n%s", noAddress, out)
+		}
+		rows = slices.DeleteFunc(rows, func(row string) bool { return strings.Contains(row, noAddress) })
 	}
 	missing := slices.ContainsFunc(deleted, func(cidr string) bool { return !strings.Contains(out, cidr+" of a deleted pool") })
 	if missing || len(rows) != len(deleted) {
