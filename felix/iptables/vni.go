@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
 
@@ -12,17 +13,15 @@ import (
 
 // sameVNI matches VXLAN packets that have the VNI.
 func sameVNI(family Family, vni int) []string {
-	return vniMatch(family, unix.SockFilter{Code: jumpIfEqual, K: uint32(vni), Jf: 1})
+	return vniMatch(family, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: uint32(vni), SkipTrue: 1})
 }
 
 // otherVNI matches VXLAN packets that have another VNI.
 func otherVNI(family Family, vni int) []string {
-	return vniMatch(family, unix.SockFilter{Code: jumpIfEqual, K: uint32(vni), Jt: 1})
+	return vniMatch(family, bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(vni), SkipTrue: 1})
 }
 
 const (
-	jumpIfEqual = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
-
 	offsetNextHeader = 6 // in the IPv6 header
 	sizeofIPv6Header = 40
 	// offsetVNI is relative to the UDP header. The VNI is the upper 24 bits of that word (RFC 7348, section 5).
@@ -30,28 +29,24 @@ const (
 )
 
 // vniMatch returns a program that loads the VNI and runs test. The packet matches unless test skips an instruction.
-func vniMatch(family Family, test unix.SockFilter) []string {
-	program := []unix.SockFilter{
-		{Code: unix.BPF_LDX | unix.BPF_B | unix.BPF_MSH}, // the length of the IPv4 header
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_IND, K: offsetVNI},
+func vniMatch(family Family, test bpf.JumpIf) []string {
+	program := []bpf.Instruction{
+		bpf.LoadMemShift{}, // the length of the IPv4 header
+		bpf.LoadIndirect{Off: offsetVNI, Size: 4},
 	}
 	if family == IPv6 {
-		program = []unix.SockFilter{
-			{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: offsetNextHeader},
-			{Code: jumpIfEqual, K: unix.IPPROTO_UDP, Jf: 4}, // to the last instruction
-			{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: sizeofIPv6Header + offsetVNI},
+		program = []bpf.Instruction{
+			bpf.LoadAbsolute{Off: offsetNextHeader, Size: 1},
+			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_UDP, SkipTrue: 4}, // to the last instruction
+			bpf.LoadAbsolute{Off: sizeofIPv6Header + offsetVNI, Size: 4},
 		}
 	}
-	program = append(program,
-		unix.SockFilter{Code: unix.BPF_ALU | unix.BPF_RSH | unix.BPF_K, K: 8},
-		test,
-		unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: 1},
-		unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: 0},
-	)
+	program = append(program, bpf.ALUOpConstant{Op: bpf.ALUOpShiftRight, Val: 8}, test, bpf.RetConstant{Val: 1}, bpf.RetConstant{})
+	raw, _ := bpf.Assemble(program) // these instructions are valid with any VNI
 	// The text equals that of iptables-save, so a restarted agent recognises the rule.
-	text := strconv.Itoa(len(program))
-	for _, i := range program {
-		text += fmt.Sprintf(",%d %d %d %d", i.Code, i.Jt, i.Jf, i.K)
+	text := strconv.Itoa(len(raw))
+	for _, i := range raw {
+		text += fmt.Sprintf(",%d %d %d %d", i.Op, i.Jt, i.Jf, i.K)
 	}
 	return []string{"-p", "udp", "-m", "bpf", "--bytecode", text}
 }

@@ -10,8 +10,10 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -39,13 +41,7 @@ const (
 )
 
 // arpFilter passes ARP and RARP.
-var arpFilter = []unix.SockFilter{
-	{Code: unix.BPF_LD | unix.BPF_H | unix.BPF_ABS, K: etherTypeOffset},
-	{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.ETH_P_RARP, Jt: 1},
-	{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.ETH_P_ARP, Jf: 1},
-	{Code: unix.BPF_RET | unix.BPF_K, K: arpFrameSize},
-	{Code: unix.BPF_RET | unix.BPF_K, K: 0},
-}
+var arpFilter = sockfilter.Equal(bpf.LoadAbsolute{Off: etherTypeOffset, Size: 2}, unix.ETH_P_RARP, unix.ETH_P_ARP)
 
 // isAnnouncement reports whether a frame that passed arpFilter is QEMU's RARP, or a gratuitous ARP for one of addrs.
 func isAnnouncement(frame []byte, addrs []netip.Addr) bool {
@@ -92,7 +88,7 @@ func openARPSocket(name string) (*os.File, error) {
 	}
 	allProtocols := binary.NativeEndian.Uint16([]byte{0, unix.ETH_P_ALL})
 	err = errors.Join(
-		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(arpFilter)), Filter: &arpFilter[0]}),
+		sockfilter.Attach(fd, arpFilter...),
 		unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: allProtocols, Ifindex: link.Attrs().Index}),
 	)
 	if err != nil {

@@ -9,7 +9,10 @@ import (
 	"os"
 	"sync"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 )
 
 // A probe is an IP packet from one node's address to another's that is sent through the tunnel. Its payload is one
@@ -46,15 +49,10 @@ func openProbes(family, index int, arrived, failed func()) (*probes, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the probe socket: %w", err)
 	}
-	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: [2]uint32{9, 6}[family]},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: probeProtocol, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: 64},
-		{Code: unix.BPF_RET | unix.BPF_K},
-	}
+	protocol := bpf.LoadAbsolute{Off: [2]uint32{9, 6}[family], Size: 1} // in the IP header
 	// A socket for all protocols gets a packet before the IP stack, which then need not clone it.
 	if err := errors.Join(
-		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}),
+		sockfilter.Attach(fd, sockfilter.Equal(protocol, probeProtocol)...),
 		unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1),
 		unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: networkOrder(unix.ETH_P_ALL), Ifindex: index}),
 	); err != nil {

@@ -10,9 +10,11 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/bgp/bfd/control"
+	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 )
 
 // The UDP destination ports (RFC 5881, section 4; RFC 5883, section 5) and the start of the source port range.
@@ -111,20 +113,14 @@ func openReceiver(p listenPort, routed bool, deliver func(datagram)) (*receiver,
 }
 
 // attachTTLFilter makes the kernel drop packets whose TTL is not 255. Otherwise a remote host could keep this real-time
-// process busy. The filter is classic BPF (linux/filter.h).
+// process busy.
 func attachTTLFilter(fd int, v6 bool) error {
 	const networkHeader = 0xfff00000 // SKF_NET_OFF
 	at := uint32(networkHeader + 8)  // the TTL (RFC 791, section 3.1)
 	if v6 {
 		at = networkHeader + 7 // the hop limit (RFC 8200, section 3)
 	}
-	program := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: at},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: ttl, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: 0xffff},
-		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
-	}
-	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
+	return sockfilter.Attach(fd, sockfilter.Equal(bpf.LoadAbsolute{Off: at, Size: 1}, ttl)...)
 }
 
 // allowRouted removes or attaches the TTL filter.

@@ -10,7 +10,10 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 )
 
 const (
@@ -20,8 +23,6 @@ const (
 
 	// queueBytes is the size of the socket's buffers. The kernel drops the packets that exceed it.
 	queueBytes = 4 << 20
-
-	packetTypeOffset = 0xfffff000 + 4 // SKF_AD_OFF + SKF_AD_PKTTYPE
 )
 
 // link is a packet socket on the host's end of the pod's link.
@@ -69,16 +70,11 @@ func (l *link) write(frame []byte) {
 
 // capture starts to queue the frames of a packet type.
 func (l *link) capture(packetType uint32) error {
-	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: packetTypeOffset},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: packetType, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: maxMessage},
-		{Code: unix.BPF_RET | unix.BPF_K},
-	}
+	filter := sockfilter.Equal(bpf.LoadExtension{Num: bpf.ExtType}, packetType)
 	var err error
 	_ = l.raw.Control(func(fd uintptr) { // Read reports a closed socket
 		err = errors.Join(
-			unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}),
+			sockfilter.Attach(int(fd), filter...),
 			unix.Bind(int(fd), &unix.SockaddrLinklayer{Ifindex: l.index, Protocol: binary.NativeEndian.Uint16([]byte{0, unix.ETH_P_ALL})}),
 		)
 	})

@@ -5,11 +5,12 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"math"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 )
 
 // Notification is a message of the group NFNLGRP_NFTABLES. The kernel sends one for each object that a transaction
@@ -67,12 +68,7 @@ func Subscribe(bufferBytes int) (*Subscription, error) {
 // only the first notification of a datagram, so it can hide a small change in a transaction on several tables.
 func (s *Subscription) OnlyTables(prefix [4]byte) error {
 	const offsetName = nlmsg.HeaderLen + HeaderLen + unix.SizeofNlAttr
-	return s.watcher.Filter([]unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offsetName},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: binary.BigEndian.Uint32(prefix[:]), Jt: 1},
-		{Code: unix.BPF_RET | unix.BPF_K},
-		{Code: unix.BPF_RET | unix.BPF_K, K: math.MaxUint32},
-	})
+	return s.watcher.Filter(sockfilter.Equal(bpf.LoadAbsolute{Off: offsetName, Size: 4}, binary.BigEndian.Uint32(prefix[:])))
 }
 
 // Run calls each for every notification, also for those of the caller's own transactions. It calls lost after the kernel

@@ -6,25 +6,18 @@ import (
 	"net/netip"
 	"os"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // bufferSize is the size of socket buffers, in bytes. It holds one probe for each of 5,000 nodes.
 const bufferSize = 4 << 20
 
-var (
-	// acceptIPIPProbes is a socket filter that accepts packets whose IP payload starts with magic.
-	acceptIPIPProbes = []unix.SockFilter{
-		{Code: unix.BPF_LDX | unix.BPF_B | unix.BPF_MSH},
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_IND},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: magic, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: 128},
-		{Code: unix.BPF_RET | unix.BPF_K},
-	}
-	acceptNothing = []unix.SockFilter{{Code: unix.BPF_RET | unix.BPF_K}}
-)
+// acceptIPIPProbes is a socket filter that accepts packets whose IP payload starts with magic.
+var acceptIPIPProbes = append([]bpf.Instruction{bpf.LoadMemShift{}}, sockfilter.Equal(bpf.LoadIndirect{Size: 4}, magic)...)
 
 // open creates a non-blocking socket and calls setup on it.
 func open(family, kind, protocol int, setup func(fd int) error) (*os.File, error) {
@@ -42,15 +35,10 @@ func open(family, kind, protocol int, setup func(fd int) error) (*os.File, error
 	return os.NewFile(uintptr(fd), "probe"), nil
 }
 
-func attach(fd int, filter []unix.SockFilter) error {
-	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	return os.NewSyscallError("attach filter", unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program))
-}
-
 // openReceiver opens the socket that receives the probes of a tunnel. index is the ifindex of a VXLAN device.
 func openReceiver(t model.Tunnel, index int) (*os.File, error) {
 	if t == model.TunnelIPIP {
-		return open(unix.AF_INET, unix.SOCK_RAW, unix.IPPROTO_IPIP, func(fd int) error { return attach(fd, acceptIPIPProbes) })
+		return open(unix.AF_INET, unix.SOCK_RAW, unix.IPPROTO_IPIP, func(fd int) error { return sockfilter.Attach(fd, acceptIPIPProbes...) })
 	}
 	// With protocol 0 the socket receives nothing until it is bound, so it never queues a frame from a pod's link.
 	return open(unix.AF_PACKET, unix.SOCK_DGRAM, 0, func(fd int) error {
@@ -74,7 +62,7 @@ func openSender(from Endpoint) (sender, error) {
 		family, level, option = unix.AF_INET6, unix.SOL_IPV6, unix.IPV6_RECVERR
 	}
 	socket, err := open(family, kind, protocol, func(fd int) error {
-		return errors.Join(attach(fd, acceptNothing),
+		return errors.Join(sockfilter.Attach(fd, sockfilter.Drop),
 			os.NewSyscallError("setsockopt", unix.SetsockoptInt(fd, level, option, 1)),
 			os.NewSyscallError("bind", unix.Bind(fd, sockaddr(from.Local, 0))))
 	})

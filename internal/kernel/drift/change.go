@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"strings"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -157,26 +159,20 @@ func (c *Change) setAttribute(typ uint16, v []byte) {
 
 // mainTableFilter returns a socket filter that drops the routes of the main table, except those whose struct rtmsg has
 // the value at the offset.
-func mainTableFilter(offset uint32, value uint8) []unix.SockFilter {
-	const (
-		loadByte   = unix.BPF_LD | unix.BPF_B | unix.BPF_ABS
-		loadShort  = unix.BPF_LD | unix.BPF_H | unix.BPF_ABS
-		equal      = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
-		ret        = unix.BPF_RET | unix.BPF_K
-		offsetType = 4 // in struct nlmsghdr
-	)
+func mainTableFilter(offset uint32, value uint8) []bpf.Instruction {
+	const offsetType = 4                // in struct nlmsghdr
 	loaded := func(typ uint16) uint32 { // BPF loads in network byte order
 		return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, typ)))
 	}
-	return []unix.SockFilter{
-		{Code: loadShort, K: offsetType},
-		{Code: equal, K: loaded(unix.RTM_NEWROUTE), Jt: 1},
-		{Code: equal, K: loaded(unix.RTM_DELROUTE), Jf: 5},
-		{Code: loadByte, K: nlmsg.HeaderLen + offsetTable},
-		{Code: equal, K: unix.RT_TABLE_MAIN, Jf: 3},
-		{Code: loadByte, K: nlmsg.HeaderLen + offset},
-		{Code: equal, K: uint32(value), Jt: 1},
-		{Code: ret},
-		{Code: ret, K: 1<<32 - 1},
+	return []bpf.Instruction{
+		bpf.LoadAbsolute{Off: offsetType, Size: 2},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: loaded(unix.RTM_NEWROUTE), SkipTrue: 1},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: loaded(unix.RTM_DELROUTE), SkipTrue: 5},
+		bpf.LoadAbsolute{Off: nlmsg.HeaderLen + offsetTable, Size: 1},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.RT_TABLE_MAIN, SkipTrue: 3},
+		bpf.LoadAbsolute{Off: nlmsg.HeaderLen + offset, Size: 1},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(value), SkipTrue: 1},
+		sockfilter.Drop,
+		sockfilter.Accept,
 	}
 }

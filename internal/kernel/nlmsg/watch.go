@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"os"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 )
 
 // Watcher receives the notifications of multicast groups.
@@ -75,10 +78,8 @@ func (w *Watcher) discard() error {
 func (w *Watcher) Close() error { return w.socket.Close() }
 
 // Filter makes the kernel drop the notifications for which a classic BPF program returns 0.
-func (w *Watcher) Filter(program []unix.SockFilter) error {
-	return w.control(func(fd int) error {
-		return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
-	})
+func (w *Watcher) Filter(program []bpf.Instruction) error {
+	return w.control(func(fd int) error { return sockfilter.Attach(fd, program...) })
 }
 
 // LinkName returns the name of a link in the socket's network namespace, or "" if no link has the index.
