@@ -64,8 +64,6 @@ var exact = []rule{
 var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
 	"k8s.io/client-go":              {"internal/datastore/kubeapi", "internal/ctl/fleet", "internal/ctl/helmhook", "internal/ctl/installed", "internal/ctl/uninstall", "internal/datastore/watch/kube", "ipam/kube", "internal/datastore/node", "ipam/controller", "internal/controller", "takeover", "flows/query", "flows/policycmd", "cmd/causeway", "cmd/causewayctl", "test"},
-	"sigs.k8s.io/knftables":         {"felix/nftables", "felix/handover", "test"},
-	"github.com/google/nftables":    {"felix/nftables", "test"},
 	"github.com/coreos/go-iptables": {"felix/iptables", "test"},
 	"golang.zx2c4.com/wireguard":    {"felix/wireguard", "test"},
 }
@@ -193,7 +191,7 @@ func TestImportRulesBite(t *testing.T) {
 		"takeover/check":           module + "bgp",
 		"takeover/controller":      module + "bgp/bfd/server",
 		"takeover/detect":          module + "test/sandbox",
-		"takeover/removal":         "sigs.k8s.io/knftables",
+		"takeover/removal":         "github.com/coreos/go-iptables/iptables",
 	} {
 		if len(violations(pkg, imp)) == 0 {
 			t.Errorf("%s may import %s", pkg, imp)

@@ -19,7 +19,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/knftables"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/ipset"
@@ -51,9 +50,9 @@ type byNFT struct {
 	*programs
 }
 
-func (k byNFT) Run(ctx context.Context, tx *knftables.Transaction) error {
+func (k byNFT) Run(ctx context.Context, script string) error {
 	k.ran.Add(1)
-	return k.Host.Run(ctx, tx)
+	return k.Host.Run(ctx, script)
 }
 
 // counted counts the looks for connections of single addresses.

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/knftables"
-
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
@@ -132,18 +130,18 @@ func removeTable(ctx context.Context, t nft.Table) error {
 	if exists, err := t.Exists(); !exists {
 		return err
 	}
-	tx := t.NewTransaction()
+	var flush strings.Builder
 	err := nft.With(func(c *nft.Conn) error {
 		all, err := c.Chains(t.Family)
 		for _, chain := range all {
 			if chain.Table == t && chain.Hook != "" {
-				tx.Flush(&knftables.Chain{Name: chain.Name})
+				flush.WriteString(t.Command("flush chain", chain.Name))
 			}
 		}
 		return err
 	})
 	if err == nil {
-		err = nft.Run(ctx, tx.String())
+		err = nft.Run(ctx, flush.String())
 	}
 	if err != nil {
 		return fmt.Errorf("flush %s: %w", t, err)

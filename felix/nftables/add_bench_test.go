@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"sigs.k8s.io/knftables"
-
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/internal/model"
@@ -24,13 +22,13 @@ type clumsy struct {
 	lab *kerneltest.Lab
 }
 
-func (k clumsy) Run(ctx context.Context, tx *knftables.Transaction) error {
+func (k clumsy) Run(ctx context.Context, script string) error {
 	k.mu.Lock()
-	k.scripts = append(k.scripts, tx.String())
+	k.scripts = append(k.scripts, script)
 	k.mu.Unlock()
 	return k.lab.Within(func() error {
 		cmd := exec.CommandContext(ctx, "nft", "-f", "-")
-		cmd.Stdin = strings.NewReader(tx.String())
+		cmd.Stdin = strings.NewReader(script)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}

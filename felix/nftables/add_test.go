@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"sigs.k8s.io/knftables"
-
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/policy"
@@ -329,7 +327,7 @@ type gated struct {
 	let  chan struct{}
 }
 
-func (k *gated) Run(ctx context.Context, tx *knftables.Transaction) error {
+func (k *gated) Run(ctx context.Context, script string) error {
 	select {
 	case k.came <- struct{}{}:
 	case <-ctx.Done():
@@ -340,7 +338,7 @@ func (k *gated) Run(ctx context.Context, tx *knftables.Transaction) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return k.written.Run(ctx, tx)
+	return k.written.Run(ctx, script)
 }
 
 // mustNotWait fails if the rules of an interface wait for a write that the test holds.
@@ -375,11 +373,11 @@ func (k *resyncing) Read(ctx context.Context) (nftables.State, error) {
 	return k.written.Read(ctx)
 }
 
-func (k *resyncing) Run(ctx context.Context, tx *knftables.Transaction) error {
+func (k *resyncing) Run(ctx context.Context, script string) error {
 	if k.held.Load() {
-		return k.gated.Run(ctx, tx)
+		return k.gated.Run(ctx, script)
 	}
-	return k.written.Run(ctx, tx)
+	return k.written.Run(ctx, script)
 }
 
 // TestAheadInResync adds a pod and another pod's policy while a resync reads the table. The new pod is written first.

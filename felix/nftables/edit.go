@@ -2,18 +2,11 @@ package nftables
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"time"
 
-	netfilter "github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
-
-// buffer is how much of a transaction, and of the kernel's answers to it, the socket of an Edit
-// holds: some 50,000 members. What is more the kernel refuses.
-const buffer = 8 << 20
 
 // Edit has members come and go over netlink, in one transaction.
 //
@@ -26,97 +19,46 @@ func (h *Host) Edit(ctx context.Context, members []Member) error {
 	h.edit.Lock()
 	defer h.edit.Unlock()
 	if h.conn == nil {
-		conn := &editor{}
-		if err := h.within(conn.open); err != nil {
-			return fmt.Errorf("nf_tables: %w", err)
+		if err := h.within(func() (err error) { h.conn, err = nft.Open(); return err }); err != nil {
+			return err
 		}
-		h.conn = conn
-		conn.stop = context.AfterFunc(ctx, func() {
-			h.edit.Lock()
-			defer h.edit.Unlock()
-			if h.conn == conn {
-				h.disconnect()
-			}
-		})
+		context.AfterFunc(ctx, h.disconnect)
 	}
-	if err := h.conn.write(members); err != nil {
-		h.disconnect() // there may be answers left that would be taken for the next transaction's
-		return fmt.Errorf("nf_tables: %w", err)
-	}
-	return nil
+	return h.conn.ChangeElements(policyTable, elementChanges(members))
 }
 
 func (h *Host) disconnect() {
-	h.conn.stop()
-	_ = h.conn.CloseLasting()
+	h.edit.Lock()
+	defer h.edit.Unlock()
+	h.conn.Close()
 	h.conn = nil
 }
 
-// editor is the socket of Edit.
-type editor struct {
-	*netfilter.Conn
-	sock *netlink.Conn
-	stop func() bool // ends the wait for the context
-}
-
-// open opens it in the thread's namespace.
-func (e *editor) open() (err error) {
-	e.Conn, err = netfilter.New(netfilter.AsLasting(), netfilter.WithSockOptions(func(c *netlink.Conn) error {
-		e.sock = c
-		return errors.Join(c.SetWriteBuffer(buffer), c.SetReadBuffer(buffer))
-	}))
-	return err
-}
-
-// patience is how long a transaction and the kernel's answers to it may take. They are there when it is
-// through, which takes it a second for thousands of members on a machine that is busy.
-const patience = 5 * time.Second
-
-// write brings members in, in one transaction.
-func (e *editor) write(members []Member) error {
-	if err := errors.Join(e.sock.SetReadDeadline(time.Now().Add(patience)), queue(e.Conn, members)); err != nil {
-		return err
+// elementChanges joins consecutive members of one set that are all added or all deleted.
+func elementChanges(members []Member) (out []nft.ElementChange) {
+	for _, m := range members {
+		if n := len(out); n == 0 || out[n-1].Set != m.Set || out[n-1].Delete != m.Gone {
+			out = append(out, nft.ElementChange{Set: m.Set, Delete: m.Gone})
+		}
+		last := &out[len(out)-1]
+		last.Elements = append(last.Elements, m.element())
 	}
-	return e.Flush()
-}
-
-// queue makes the messages: one for each set, and for what comes and what goes.
-func queue(conn *netfilter.Conn, members []Member) error {
-	table := &netfilter.Table{Name: TableName, Family: netfilter.TableFamilyINet}
-	for len(members) > 0 {
-		first, n := members[0], 1
-		for n < len(members) && n < together && members[n].Set == first.Set && members[n].Gone == first.Gone {
-			n++
-		}
-		elements := make([]netfilter.SetElement, n)
-		for i := range elements {
-			elements[i] = members[i].element()
-		}
-		change := conn.SetAddElements
-		if first.Gone {
-			change = conn.SetDeleteElements
-		}
-		if err := change(&netfilter.Set{Table: table, Name: first.Set}, elements); err != nil {
-			return fmt.Errorf("set %s: %w", first.Set, err)
-		}
-		members = members[n:]
-	}
-	return nil
+	return out
 }
 
 // element is the member as a message has it. All our ranges are of concatenations, which have
 // both ends in one element.
-func (m *Member) element() netfilter.SetElement {
-	e := netfilter.SetElement{Key: []byte(m.Key)}
+func (m *Member) element() nft.Element {
+	e := nft.Element{Key: []byte(m.Key)}
 	if m.Ranges {
 		e.Key, e.KeyEnd = []byte(m.Key[:len(m.Key)/2]), []byte(m.Key[len(m.Key)/2:])
 	}
 	switch {
 	case m.Gone || m.Verdict == "":
 	case m.Verdict == leave:
-		e.VerdictData = &expr.Verdict{Kind: expr.VerdictReturn}
+		e.Verdict = &nft.Verdict{Code: unix.NFT_RETURN}
 	default:
-		e.VerdictData = &expr.Verdict{Kind: expr.VerdictJump, Chain: m.Verdict}
+		e.Verdict = &nft.Verdict{Code: unix.NFT_JUMP, Chain: m.Verdict}
 	}
 	return e
 }

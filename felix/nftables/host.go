@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"sigs.k8s.io/knftables"
-
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
 
@@ -15,7 +13,7 @@ type Host struct {
 	within func(func() error) error
 
 	edit sync.Mutex
-	conn *editor // nil: there is none
+	conn *nft.Writer // nil: there is none
 }
 
 // NewHost makes the Host of the namespace that its methods are called in.
@@ -24,12 +22,9 @@ func NewHost() *Host { return &Host{within: func(f func() error) error { return 
 // Within makes a Host of another namespace: enter runs a function on a thread there.
 func (h *Host) Within(enter func(func() error) error) *Host { return &Host{within: enter} }
 
-// NewTransaction begins a transaction on the table.
-func (h *Host) NewTransaction() *knftables.Transaction { return policyTable.NewTransaction() }
-
 // Run applies a transaction.
-func (h *Host) Run(ctx context.Context, tx *knftables.Transaction) error {
-	return h.within(func() error { return nft.Run(ctx, tx.String()) })
+func (h *Host) Run(ctx context.Context, script string) error {
+	return h.within(func() error { return nft.Run(ctx, script) })
 }
 
 // Read returns what stands in the table.

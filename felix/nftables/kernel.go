@@ -2,16 +2,12 @@ package nftables
 
 import (
 	"context"
-
-	"sigs.k8s.io/knftables"
 )
 
 // Kernel is where the table stands. Host is the real one.
 type Kernel interface {
-	// NewTransaction begins a transaction on the table.
-	NewTransaction() *knftables.Transaction
 	// Run brings a transaction into the kernel, or nothing of it.
-	Run(ctx context.Context, tx *knftables.Transaction) error
+	Run(ctx context.Context, script string) error
 	// Edit has members come and go in sets and maps that are there, in this order, or none of
 	// them. It is faster than Run, but its error does not name the refused member.
 	Edit(ctx context.Context, members []Member) error

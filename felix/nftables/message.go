@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
-	"sigs.k8s.io/knftables"
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
@@ -72,7 +71,7 @@ func readOnce(conn *nft.Conn, skip map[string]bool) (State, error) {
 		if c.Drop {
 			s.odd = "policy of chain " + c.Name
 		}
-		s.chains[c.Name] = standing{base: base{knftables.BaseChainHook(c.Hook), c.Priority, c.Type == "nat"}}
+		s.chains[c.Name] = standing{base: base{c.Hook, c.Priority, c.Type == "nat"}}
 	}
 	err = eachRule(conn, "", func(in, comment string, _, _ uint64) {
 		c := s.chains[in]

@@ -5,8 +5,6 @@ import (
 	"net/netip"
 	"strings"
 
-	"sigs.k8s.io/knftables"
-
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -20,7 +18,7 @@ const (
 
 // natBase runs after the source NAT of kube-proxy and iptables (priority 100), so that their masquerading takes
 // precedence.
-var natBase = base{hook: knftables.PostroutingHook, priority: 110, nat: true}
+var natBase = base{hook: "postrouting", priority: 110, nat: true}
 
 // SetNAT sets the source NAT rules for outgoing connections, like iptables.NATOutgoing. The previous agent's rules are
 // kept until the first call.

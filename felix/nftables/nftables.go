@@ -320,7 +320,7 @@ func (p *Policy) write(ctx context.Context) error {
 func (p *Policy) writePlan(ctx context.Context) (more bool, err error) {
 	for n := range tries {
 		p.mu.Lock()
-		plan := p.table.plan(p.kernel.NewTransaction())
+		plan := p.table.plan()
 		p.mu.Unlock()
 		if plan == nil {
 			return false, nil
@@ -357,7 +357,7 @@ func (p *Policy) writePlan(ctx context.Context) (more bool, err error) {
 // transaction, because its error names the refused line.
 func (p *Policy) transact(ctx context.Context, plan *plan) error {
 	if !plan.edits() {
-		return p.kernel.Run(ctx, plan.tx)
+		return p.kernel.Run(ctx, plan.script.String())
 	}
 	err := p.kernel.Edit(ctx, plan.members)
 	if err == nil {
@@ -368,7 +368,7 @@ func (p *Policy) transact(ctx context.Context, plan *plan) error {
 		p.clumsy = s
 		p.log.Warn("cannot change members of sets; repeating the transaction to find the cause", "error", err)
 	}
-	return p.kernel.Run(ctx, plan.tx)
+	return p.kernel.Run(ctx, plan.script.String())
 }
 
 // Wait blocks until all that was applied before the call and decides on the interfaces' packets is in the

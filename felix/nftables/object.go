@@ -8,14 +8,12 @@ import (
 	"net/netip"
 	"strings"
 
-	"sigs.k8s.io/knftables"
-
 	"github.com/causeway-net/causeway/felix/policy"
 )
 
 // base is where in a packet's way a chain stands; its policy is to accept.
 type base struct {
-	hook     knftables.BaseChainHook
+	hook     string
 	priority int
 	nat      bool // the chain translates addresses; others filter
 }

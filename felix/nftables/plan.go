@@ -2,13 +2,11 @@ package nftables
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-
-	"sigs.k8s.io/knftables"
 
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 )
@@ -17,7 +15,7 @@ const tableComment = "policy of Causeway; other rules belong elsewhere"
 
 // plan is one transaction, and what stands in the kernel once it has passed.
 type plan struct {
-	tx      *knftables.Transaction
+	script  strings.Builder
 	owners  []object // of each line of the transaction
 	number  uint32
 	chains  map[string]*standing // nil: gone
@@ -31,10 +29,12 @@ type plan struct {
 // edits reports whether nothing but members of sets and maps changes.
 func (p *plan) edits() bool { return !p.rebuilt && len(p.chains) == 0 && len(p.sets) == 0 }
 
-func (p *plan) do(o object, op func(knftables.Object), what knftables.Object) {
-	op(what)
+func (p *plan) do(o object, command string, args ...string) {
+	p.script.WriteString(policyTable.Command(command, args...))
 	p.owners = append(p.owners, o)
 }
+
+func (p *plan) addTable() { p.do(object{}, "add table", fmt.Sprintf("{ comment %q ; }", tableComment)) }
 
 // usable reports whether what is there can become what is wanted.
 func (t *table) usable() bool {
@@ -65,15 +65,15 @@ func (t *table) usable() bool {
 //
 // The order holds at every line, too: what is named is there before, and what goes is no
 // longer named.
-func (t *table) plan(tx *knftables.Transaction) *plan {
-	p := &plan{tx: tx, number: t.number + 1, chains: map[string]*standing{}, sets: map[string]*content{}}
+func (t *table) plan() *plan {
+	p := &plan{number: t.number + 1, chains: map[string]*standing{}, sets: map[string]*content{}}
 	from := t.actual
 	if !t.usable() {
 		p.rebuilt = true
 		from = State{}
 		t.all()
-		p.do(object{}, tx.Add, &knftables.Table{})
-		p.do(object{}, tx.Delete, &knftables.Table{})
+		p.do(object{}, "add table")
+		p.do(object{}, "delete table")
 	} else {
 		if !from.there {
 			t.all()
@@ -83,7 +83,7 @@ func (t *table) plan(tx *knftables.Transaction) *plan {
 		}
 	}
 	if !from.there {
-		p.do(object{}, tx.Add, &knftables.Table{Comment: knftables.PtrTo(tableComment)})
+		p.addTable()
 	} else {
 		from = t.deleteCostlySets(p, from)
 	}
@@ -124,29 +124,29 @@ func (t *table) plan(tx *knftables.Transaction) *plan {
 	for _, name := range write {
 		o := object{chain: name}
 		if is, there := from.chains[name]; there && len(is.digests) > 0 {
-			p.do(o, p.tx.Flush, &knftables.Chain{Name: name})
+			p.do(o, "flush chain", name)
 		}
 		for _, r := range t.rulesOf(t.chains[name]) {
-			p.do(o, p.tx.Add, &knftables.Rule{Chain: name, Rule: r.text, Comment: knftables.PtrTo(r.remark())})
+			p.do(o, "add rule", name, r.text, "comment", strconv.Quote(r.remark()))
 		}
 	}
 	if !t.keep {
 		for _, name := range changed {
 			if _, there := from.chains[name]; there && t.chains[name] == nil {
 				dropped = append(dropped, name)
-				p.do(object{chain: name}, p.tx.Flush, &knftables.Chain{Name: name})
+				p.do(object{chain: name}, "flush chain", name)
 			}
 		}
 		for _, name := range dropped {
-			p.do(object{chain: name}, p.tx.Delete, &knftables.Chain{Name: name})
+			p.do(object{chain: name}, "delete chain", name)
 			p.chains[name] = nil
 		}
 		for _, name := range sets {
 			if is := from.sets[name]; is != nil && t.sets[name] == nil && !t.usedByAdoptedGuard(name) {
 				if is.flags&flagMap != 0 {
-					p.do(object{set: name}, p.tx.Delete, &knftables.Map{Name: name})
+					p.do(object{set: name}, "delete map", name)
 				} else {
-					p.do(object{set: name}, p.tx.Delete, &knftables.Set{Name: name})
+					p.do(object{set: name}, "delete set", name)
 				}
 				p.sets[name] = nil
 			}
@@ -166,53 +166,45 @@ func (t *table) stamp(p *plan, from State) {
 	o := object{set: numberSet}
 	if is := from.sets[numberSet]; is != nil {
 		for key := range is.members {
-			p.do(o, p.tx.Delete, &knftables.Element{Set: numberSet, Key: t.sets[numberSet].text(key)})
+			p.do(o, "delete element", numberSet, "{", t.sets[numberSet].element(key, ""), "}")
 			p.members = append(p.members, Member{Set: numberSet, Key: key, Gone: true})
 		}
 	}
 	key := numberKey(p.number)
-	p.do(o, p.tx.Add, &knftables.Element{Set: numberSet, Key: t.sets[numberSet].text(key)})
+	p.do(o, "add element", numberSet, "{", t.sets[numberSet].element(key, ""), "}")
 	p.members = append(p.members, Member{Set: numberSet, Key: key})
 }
 
 func (t *table) addSet(p *plan, s *set) {
-	var comment *string
+	command, options := "add set", "type "+s.typ()+" ;"
+	switch {
+	case s.kind == kindDispatch:
+		command = "add map"
+	case s.kind == kindRecent:
+		options += " flags dynamic,timeout ; timeout 3600s ; size 100 ;"
+	case s.kind == kindPace:
+		options += " flags dynamic,timeout ; timeout 60s ; size 1000 ;"
+	case s.ranges():
+		options += " flags interval ;"
+	}
 	if s.comment != "" {
 		c := plain(s.comment)
-		comment = knftables.PtrTo(c[:min(len(c), commentMax-1)])
+		options += fmt.Sprintf(" comment %q ;", c[:min(len(c), commentMax-1)])
 	}
-	o := object{set: s.name}
-	if s.kind == kindDispatch {
-		p.do(o, p.tx.Add, &knftables.Map{Name: s.name, Type: s.typ(), Comment: comment})
-	} else {
-		n := &knftables.Set{Name: s.name, Type: s.typ(), Comment: comment}
-		if s.ranges() {
-			n.Flags = []knftables.SetFlag{knftables.IntervalFlag}
-		}
-		if s.kind == kindRecent {
-			n.Flags = []knftables.SetFlag{knftables.DynamicFlag, knftables.TimeoutFlag}
-			n.Timeout, n.Size = knftables.PtrTo(time.Hour), knftables.PtrTo(uint64(100))
-		}
-		if s.kind == kindPace {
-			n.Flags = []knftables.SetFlag{knftables.DynamicFlag, knftables.TimeoutFlag}
-			n.Timeout, n.Size = knftables.PtrTo(time.Minute), knftables.PtrTo(uint64(1000))
-		}
-		p.do(o, p.tx.Add, n)
-	}
+	p.do(object{set: s.name}, command, s.name, "{", options, "}")
 	p.sets[s.name] = &content{keyLen: s.keyLen(), flags: s.flags(), members: map[string]string{}}
 }
 
 func (t *table) addChain(p *plan, c *chain) {
-	n := &knftables.Chain{Name: c.name}
+	args := []string{c.name}
 	if c.base != nil {
-		n.Type = knftables.PtrTo(knftables.FilterType)
+		kind := "filter"
 		if c.base.nat {
-			n.Type = knftables.PtrTo(knftables.NATType)
+			kind = "nat"
 		}
-		n.Hook = knftables.PtrTo(c.base.hook)
-		n.Priority = knftables.PtrTo(knftables.BaseChainPriority(strconv.Itoa(c.base.priority)))
+		args = append(args, fmt.Sprintf("{ type %s hook %s priority %d ; }", kind, c.base.hook, c.base.priority))
 	}
-	p.do(object{chain: c.name}, p.tx.Add, n)
+	p.do(object{chain: c.name}, "add chain", args...)
 	p.chains[c.name] = &standing{base: c.at()}
 }
 
@@ -293,9 +285,9 @@ const together = 500
 
 // change writes members that come, or that go.
 func (t *table) change(p *plan, s *set, keys []string, comes bool) {
-	op := p.tx.Delete
+	command := "delete element"
 	if comes {
-		op = p.tx.Add
+		command = "add element"
 	}
 	most := together
 	if s.kind == kindDispatch || t.single[s.name] {
@@ -303,38 +295,31 @@ func (t *table) change(p *plan, s *set, keys []string, comes bool) {
 	}
 	for some := range slices.Chunk(keys, most) {
 		o := object{set: s.name, key: some[0]}
-		e := s.element(some[0], "")
-		if comes {
-			e = s.element(some[0], s.members[some[0]])
-		}
 		if len(some) > 1 {
 			o.key = several
-			texts := make([]string, len(some))
-			for i, key := range some {
-				texts[i] = strings.Join(s.text(key), " . ")
-			}
-			e = &knftables.Element{Set: s.name, Key: []string{strings.Join(texts, ", ")}}
 		}
-		p.do(o, op, e)
+		texts := make([]string, len(some))
+		for i, key := range some {
+			value := ""
+			if comes {
+				value = s.members[key]
+			}
+			texts[i] = s.element(key, value)
+		}
+		p.do(o, command, s.name, "{", strings.Join(texts, ", "), "}")
 	}
 }
 
-// element is a member as knftables has it; value is the chain that it calls, or leave.
-func (s *set) element(key, value string) *knftables.Element {
-	e := &knftables.Element{Key: s.text(key)}
-	if s.kind != kindDispatch {
-		e.Set = s.name
-		return e
+// element returns the text of a member; value is the chain that it calls, or leave.
+func (s *set) element(key, value string) string {
+	text := strings.Join(s.text(key), " . ")
+	switch {
+	case s.kind != kindDispatch || value == "":
+		return text
+	case value == leave:
+		return text + " : return"
 	}
-	e.Map = s.name
-	switch value {
-	case "":
-	case leave:
-		e.Value = []string{"return"}
-	default:
-		e.Value = []string{"jump " + value}
-	}
-	return e
+	return text + " : jump " + value
 }
 
 // culprit returns the object of the line that a transaction failed at.

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"sigs.k8s.io/knftables"
 )
 
 // On Linux 6.1 the rules of a transaction take effect before its new members of sets of prefixes do (nft_pipapo_commit
@@ -27,7 +25,7 @@ func (t *table) prefill(p *plan) bool {
 		return false
 	}
 	if !t.actual.there {
-		p.do(object{}, p.tx.Add, &knftables.Table{Comment: knftables.PtrTo(tableComment)})
+		p.addTable()
 	}
 	if t.actual.sets[numberSet] == nil {
 		t.addSet(p, t.sets[numberSet])

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"sigs.k8s.io/knftables"
-
 	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
@@ -22,13 +20,13 @@ type frameChain struct {
 // (priority -200). preDNAT policy runs between conntrack and kube-proxy's DNAT (-100 in iptables and nftables mode).
 // All other policy runs after DNAT and before source NAT (100).
 var frameChains = [...]frameChain{
-	frame.RawPrerouting:     {name: "raw-prerouting", base: &base{hook: knftables.PreroutingHook, priority: -300}},
-	frame.ManglePrerouting:  {name: "mangle-prerouting", base: &base{hook: knftables.PreroutingHook, priority: -150}},
-	frame.Input:             {name: "filter-input", base: &base{hook: knftables.InputHook, priority: 0}},
-	frame.Forward:           {name: "filter-forward", base: &base{hook: knftables.ForwardHook, priority: 0}},
-	frame.Output:            {name: "filter-output", base: &base{hook: knftables.OutputHook, priority: 0}},
-	frame.RawOutput:         {name: "raw-output", base: &base{hook: knftables.OutputHook, priority: -300}},
-	frame.ManglePostrouting: {name: "mangle-postrouting", base: &base{hook: knftables.PostroutingHook, priority: -150}},
+	frame.RawPrerouting:     {name: "raw-prerouting", base: &base{hook: "prerouting", priority: -300}},
+	frame.ManglePrerouting:  {name: "mangle-prerouting", base: &base{hook: "prerouting", priority: -150}},
+	frame.Input:             {name: "filter-input", base: &base{hook: "input", priority: 0}},
+	frame.Forward:           {name: "filter-forward", base: &base{hook: "forward", priority: 0}},
+	frame.Output:            {name: "filter-output", base: &base{hook: "output", priority: 0}},
+	frame.RawOutput:         {name: "raw-output", base: &base{hook: "output", priority: -300}},
+	frame.ManglePostrouting: {name: "mangle-postrouting", base: &base{hook: "postrouting", priority: -150}},
 	frame.SourceCheck:       {name: "workload-source"},
 	frame.WorkloadIngress:   {name: "workload-ingress", prefix: "wi-"},
 	frame.WorkloadEgress:    {name: "workload-egress", prefix: "we-"},
@@ -44,8 +42,8 @@ var frameChains = [...]frameChain{
 	frame.HostUntrackedOut:  {name: "host-untracked-out", prefix: "huo-"},
 	frame.HostPreDNAT:       {name: "host-pre-dnat", prefix: "hpd-"},
 	frame.HostNoTrack:       {name: "host-notrack"},
-	frame.IPVSInput:         {name: "ipvs-input", base: &base{hook: knftables.InputHook, priority: 100}},  // IPVS has 99
-	frame.IPVSOutput:        {name: "ipvs-output", base: &base{hook: knftables.OutputHook, priority: -1}}, // before Felix clears marks
+	frame.IPVSInput:         {name: "ipvs-input", base: &base{hook: "input", priority: 100}},  // IPVS has 99
+	frame.IPVSOutput:        {name: "ipvs-output", base: &base{hook: "output", priority: -1}}, // before Felix clears marks
 	frame.IPVSDefer:         {name: "ipvs-defer"},
 	frame.IPVSMarkWorkload:  {name: "ipvs-mark-workload"},
 	frame.IPVSMarkHost:      {name: "ipvs-mark-host"},

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-	"sigs.k8s.io/knftables"
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/nftables"
@@ -29,9 +28,9 @@ type refusing struct {
 	bad func(line string) bool
 }
 
-func (k *refusing) line(tx *knftables.Transaction) error {
+func (k *refusing) line(script string) error {
 	n := 0
-	for l := range strings.Lines(tx.String()) {
+	for l := range strings.Lines(script) {
 		n++
 		if k.bad(l) {
 			return &nft.Error{Line: n, Text: l, Err: errors.New("refused by the test")}
@@ -40,11 +39,11 @@ func (k *refusing) line(tx *knftables.Transaction) error {
 	return nil
 }
 
-func (k *refusing) Run(ctx context.Context, tx *knftables.Transaction) error {
-	if err := k.line(tx); err != nil {
+func (k *refusing) Run(ctx context.Context, script string) error {
+	if err := k.line(script); err != nil {
 		return err
 	}
-	return k.written.Run(ctx, tx)
+	return k.written.Run(ctx, script)
 }
 
 // Edit refuses what nft would be refused, without saying what it is about.

@@ -3,8 +3,7 @@ package nftables
 import (
 	"context"
 	"fmt"
-
-	"sigs.k8s.io/knftables"
+	"strings"
 
 	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
@@ -36,17 +35,14 @@ func Remove(ctx context.Context, kernel Kernel) (gone bool, err error) {
 	}
 	// Base chains are flushed first. A packet that is in a chain during the deletion would find the maps empty, and be
 	// dropped. If the flush fails, the deletion reports the cause.
-	tx := kernel.NewTransaction()
+	var flush strings.Builder
 	for name, c := range now.chains {
 		if c.base != (base{}) {
-			tx.Flush(&knftables.Chain{Name: name})
+			flush.WriteString(policyTable.Command("flush chain", name))
 		}
 	}
-	_ = kernel.Run(ctx, tx)
-	tx = kernel.NewTransaction()
-	tx.Add(&knftables.Table{}) // so that it is no error when somebody was faster
-	tx.Delete(&knftables.Table{})
-	if err := kernel.Run(ctx, tx); err != nil {
+	_ = kernel.Run(ctx, flush.String())
+	if err := kernel.Run(ctx, policyTable.Deletion()); err != nil {
 		return true, fmt.Errorf("remove table inet %s: %w", TableName, err)
 	}
 	return true, nil

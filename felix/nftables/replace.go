@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"sigs.k8s.io/knftables"
 )
 
 // Linux searches the whole set for each range that it removes from a set of prefixes, and does not reschedule meanwhile
@@ -59,12 +57,12 @@ func (t *table) deleteCostlySets(p *plan, from State) State {
 		if c := t.chains[name]; c != nil && (c.adopt || !t.chainsDue[name] && !c.usesAny(sets)) {
 			continue
 		}
-		p.do(object{}, p.tx.Flush, &knftables.Chain{Name: name})
+		p.do(object{}, "flush chain", name)
 		empty := standing{base: from.chains[name].base}
 		from.chains[name], p.chains[name], t.chainsDue[name] = empty, &empty, true
 	}
 	for _, name := range sets {
-		p.do(object{}, p.tx.Delete, &knftables.Set{Name: name})
+		p.do(object{}, "delete set", name)
 		delete(from.sets, name)
 		t.setsDue[name] = true
 	}

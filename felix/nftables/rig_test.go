@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"sigs.k8s.io/knftables"
-
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/nftables"
 )
@@ -22,12 +20,12 @@ type written struct {
 	edits   [][]nftables.Member
 }
 
-func (w *written) Run(ctx context.Context, tx *knftables.Transaction) error {
-	err := w.Host.Run(ctx, tx)
+func (w *written) Run(ctx context.Context, script string) error {
+	err := w.Host.Run(ctx, script)
 	if err == nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.scripts = append(w.scripts, tx.String())
+		w.scripts = append(w.scripts, script)
 	}
 	return err
 }

@@ -83,8 +83,6 @@ func TestFindExtensions(t *testing.T) {
 		`field{typ: t, expr: "socket"}`:                  {kindExpression, "socket"},
 		`field{t, "rt", 0}`:                              {kindExpression, "rt"},
 		`e.Text(unix.NFTA_EXPR_NAME, "osf")`:             {kindExpression, "osf"},
-		`&expr.Numgen{}`:                                 {kindExpression, ""},
-		`knftables.New(family, name)`:                    {kindExpression, ""},
 	} {
 		file, err := parser.ParseFile(token.NewFileSet(), "", "package nft; var _ = "+source, 0)
 		if err != nil {
@@ -134,9 +132,6 @@ func findExtensions(file *ast.File, found func(ast.Node, extension)) {
 			findInList(n.Elts, add)
 			if file.Name.Name == "nft" && lastName(n.Type) == "field" && len(n.Elts) > 1 && stringValue(n.Elts[1]) != "" {
 				add(kindExpression, stringValue(n.Elts[1]))
-			}
-			if qualifier(n.Type) == "expr" && lastName(n.Type) != "Verdict" { // of github.com/google/nftables
-				add(kindExpression, "")
 			}
 		case *ast.KeyValueExpr:
 			if file.Name.Name == "nft" && lastName(n.Key) == "expr" {
@@ -210,10 +205,6 @@ func findInCall(call *ast.CallExpr, add func(kind, name string)) {
 		}
 	case "putExpr":
 		add(kindExpression, stringValue(call.Args[1]))
-	case "New":
-		if qualifier(call.Fun) == "knftables" { // it runs nft(8), which can write any expression
-			add(kindExpression, "")
-		}
 	}
 }
 

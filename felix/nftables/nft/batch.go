@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-	"sigs.k8s.io/knftables"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
@@ -24,27 +23,26 @@ type Error struct {
 func (e *Error) Error() string { return fmt.Sprintf("%v: %.300s", e.Err, e.Text) }
 func (e *Error) Unwrap() error { return e.Err }
 
-// NewTransaction starts a transaction on the table.
-func (t Table) NewTransaction() *knftables.Transaction {
-	// knftables.New would run the nft binary. A transaction only collects text, so one from the fake is equivalent.
-	return knftables.NewFake(knftables.Family(t.Family.String()), t.Name).NewTransaction()
+// Command returns a line of a script, such as "flush chain" with a chain's name as its argument.
+func (t Table) Command(command string, args ...string) string {
+	return strings.Join(append([]string{command, t.Family.String(), t.Name}, args...), " ") + "\n"
 }
+
+// Deletion returns a script that deletes the table, and that also passes if another process has deleted it.
+func (t Table) Deletion() string { return t.Command("add table") + t.Command("delete table") }
 
 // Remove deletes the table, and reports whether it existed.
 func (t Table) Remove(ctx context.Context) (bool, error) {
 	if exists, err := t.Exists(); !exists {
 		return false, err
 	}
-	tx := t.NewTransaction()
-	tx.Add(&knftables.Table{}) // another process may have deleted it meanwhile
-	tx.Delete(&knftables.Table{})
-	if err := Run(ctx, tx.String()); err != nil {
+	if err := Run(ctx, t.Deletion()); err != nil {
 		return true, fmt.Errorf("remove %s: %w", t, err)
 	}
 	return true, nil
 }
 
-// Run applies a script as one atomic transaction. The script has one command on each line, as knftables prints them.
+// Run applies a script as one atomic transaction. The script has one command of nft(8) on each line.
 // If a line is the cause of a failure, the error is an *Error. Ranges of a set with a plain key are merged within one
 // line only.
 func Run(ctx context.Context, script string) error {
@@ -63,6 +61,32 @@ func (w *Writer) Run(ctx context.Context, script string) error {
 	}
 	b.delimiter(unix.NFNL_MSG_BATCH_END)
 	return w.nameModule(w.commit(b.out.Buf, lines))
+}
+
+// ElementChange adds elements to a set, or deletes them.
+type ElementChange struct {
+	Set      string
+	Delete   bool
+	Elements []Element
+}
+
+// ChangeElements applies changes as one atomic transaction. Unlike Run, it parses no text and queries no set.
+func (w *Writer) ChangeElements(t Table, changes []ElementChange) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	b := &batch{table: t}
+	b.delimiter(unix.NFNL_MSG_BATCH_BEGIN)
+	for _, c := range changes {
+		if c.Delete {
+			b.changeElements(unix.NFT_MSG_DELSETELEM, 0, &set{name: c.Set}, c.Elements)
+		} else {
+			b.changeElements(unix.NFT_MSG_NEWSETELEM, unix.NLM_F_CREATE, &set{name: c.Set}, c.Elements)
+		}
+	}
+	b.out.RequestAck(b.last)
+	b.delimiter(unix.NFNL_MSG_BATCH_END)
+	return w.commit(b.out.Buf, nil)
 }
 
 // compile returns a batch without its end.
@@ -154,10 +178,6 @@ func (b *batch) message(msg, flags uint16, attrs func(*nlmsg.Encoder)) {
 
 // command compiles one line.
 func (b *batch) command() {
-	if reason, ok := strings.CutPrefix(b.rest, "# ERROR: "); ok { // knftables found the transaction invalid
-		b.fail("%s", reason)
-		return
-	}
 	command := b.next() + " " + b.next()
 	b.table = Table{choose(&b.scanner, families, b.next()), b.next()}
 	named := func(msg, attr uint16) {
