@@ -30,12 +30,16 @@ type Loop struct {
 	poke   chan struct{}
 	resync chan struct{}
 	every  atomic.Int64 // SetResync's, nanoseconds; 0: Resync
+
+	requests atomic.Uint64 // the calls of Request
+	last     atomic.Pointer[pass]
 }
 
 // Init readies the loop; the zero durations get their defaults. It returns l.
 func (l *Loop) Init() *Loop {
 	l.poke = make(chan struct{}, 1)
 	l.resync = make(chan struct{}, 1)
+	l.last.Store(&pass{next: make(chan struct{})})
 	if l.Resync == 0 {
 		l.Resync = 90 * time.Second
 	}
@@ -76,7 +80,7 @@ func (l *Loop) Run(ctx context.Context) error {
 	resync := time.NewTimer(l.jittered())
 	defer resync.Stop()
 	for {
-		err := l.Apply(ctx, full)
+		err := l.runPass(ctx, full)
 		full = false
 		switch {
 		case ctx.Err() != nil:
