@@ -21,6 +21,7 @@ type rule struct {
 
 var rules = []rule{
 	{"internal/model", []string{"*"}, []string{"std"}, "the vocabulary depends on nothing"},
+	{"internal/numbers", []string{"*"}, nil, "every package may import it"},
 	{"internal/match/selector", []string{"*"}, []string{"std", "internal/model"}, "pure"},
 	{"bgp/bfd", []string{"ipam", "felix", "cni-plugin"}, nil, "the top-level components are independent"},
 	{"bgp", []string{"ipam", "felix", "cni-plugin", "cmd", "test"}, nil, "the top-level components are independent"},
@@ -87,6 +88,9 @@ func isStd(pkg string) bool {
 
 func (r rule) broken(imp string) bool {
 	in, local := strings.CutPrefix(imp, module)
+	if in == "internal/numbers" { // it has only constants
+		return false
+	}
 	match := func(path string) bool {
 		switch path {
 		case "*":

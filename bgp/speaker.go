@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // Defaults of a session.
 const (
-	DefaultPort        = 179
+	DefaultPort        = numbers.BGPPort
 	DefaultHoldTime    = 90 * time.Second
 	DefaultRestartTime = 120 * time.Second
 	// DefaultMaxPrefixes is ten times what fabrics have, and a fifth of the Internet's table. The

@@ -4,7 +4,9 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/tunnel"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
@@ -29,7 +31,9 @@ func (d *Dataplane) reapply() {
 
 // apply passes the snapshot to each part. TestApplyOrder checks the order. d.applying must be held.
 func (d *Dataplane) apply() {
-	snap := d.egress.Complete(d.wireguard.Complete(d.links.Reserve(d.links.Locate(d.received, d.cfg.Node))))
+	snap := d.links.Locate(d.received, d.cfg.Node)
+	snap = d.links.Reserve(snap)
+	snap = d.features.Complete(snap)
 	d.applied.Store(snap)
 	d.links.SetMTUPattern(snap.Felix.MTULinks)
 	d.routes.SetResync(snap.Felix.RoutesResync)
@@ -37,26 +41,13 @@ func (d *Dataplane) apply() {
 	d.routes.SetSource(d.links.Sources(snap.Felix))
 	// Blocks, NAT and encryption come before the consumers, so that IPAM assigns no address of a new pool without them.
 	d.workloads.Set(snap)
-	d.migrations.Set(snap)
-	d.wireguard.Set(snap)
-	d.egress.Set(snap)
-	d.balancer.Set(snap)
+	d.features.Set(snap)
 	d.overlay.Set(snap)
-	d.dscp.Set(snap)
-	d.names.Set(snap)
-	d.prober.Set(snap)
 	for _, consume := range d.to.Snapshots {
 		consume(snap)
 	}
 	// BGP has now reported which Service addresses are in use. The routes of the ranges depend on that.
 	d.setServiceRanges(snap)
-	d.offload.SetBalanced(snap.BGP.Balancer.Ranges)
-	d.offload.SetDNSServers(snap.DNSServers)
-	if snap.FelixUnknown && !snap.Saved {
-		d.offload.SetIncomplete(snap.Felix)
-	} else {
-		d.offload.Set(snap.Felix)
-	}
 	// The first call selects the backend, which can be slow. The backend's first rules need the NAT from above.
 	d.filter.Set(snap)
 }
@@ -64,19 +55,18 @@ func (d *Dataplane) apply() {
 // setServiceRanges keeps packets for unused addresses of advertised Service ranges from looping back to the router.
 func (d *Dataplane) setServiceRanges(snap *model.Snapshot) {
 	var routes []model.Route
-	var served, reserved []netip.Prefix
+	var served []netip.Prefix
 	if d.cfg.ServiceProxy {
-		served, reserved = dataplane.ServedAggregates(snap), dataplane.Reserved(snap)
+		served = dataplane.ServedAggregates(snap)
 	} else {
 		routes = dataplane.ServiceRoutes(dataplane.Blackholed(snap))
 	}
 	if snap.Felix.ServiceLoop == model.ServiceLoopDisabled {
-		routes, reserved = nil, nil
+		routes = nil
 	}
 	d.routes.Replace(model.OwnerService, routes)
 	d.routes.InSync(model.OwnerService)
 	d.routes.Serve(served)
-	d.guard.Set(reserved, snap.Felix.ServiceLoop == model.ServiceLoopReject)
 }
 
 // Snapshot returns the last applied snapshot. Its Revision is 0 before the first.
@@ -88,6 +78,12 @@ func (d *Dataplane) SetPolicy(u *watch.PolicyUpdate) {
 	d.balancer.Changed()
 }
 
+// SetEgress applies an update of the pods' egress selections, and of the clients of this node's egress addresses.
+func (d *Dataplane) SetEgress(u *model.EgressUpdate) { d.egress.Update(u) }
+
+// Balancer returns the load balancer, which needs all Services.
+func (d *Dataplane) Balancer() *balancer.Balancer { return d.balancer }
+
 // ReferencesRead reports whether the objects that the policies select were read.
 func (d *Dataplane) ReferencesRead() bool { return d.policy.ReferencesRead() }
 
@@ -97,12 +93,10 @@ func (d *Dataplane) Attach(ctx context.Context, ep model.Endpoint) error {
 		return err
 	}
 	d.migrations.Attach(ep)
-	// A borrowed address needs a route that keeps it out of the tunnel.
-	if err := d.wireguard.Wait(ctx); err != nil {
-		return err
-	}
-	if err := d.dscp.Wait(ctx); err != nil {
-		return err
+	for _, f := range features.All[features.Awaited](d.features.List()) {
+		if err := f.Wait(ctx); err != nil {
+			return err
+		}
 	}
 	if d.to.Attached != nil {
 		d.to.Attached(ep)
@@ -157,9 +151,9 @@ func (d *Dataplane) SetTunnelAddresses(addrs [model.AddressedTunnels]netip.Addr)
 // setMTU is called when the uplinks' MTU changes.
 func (d *Dataplane) setMTU(uplink int) {
 	d.overlay.SetMTU(uplink)
-	d.wireguard.SetMTU(uplink)
-	d.egress.SetMTU(uplink)
-	d.balancer.SetMTU(uplink)
+	for _, f := range features.All[features.Tunneled](d.features.List()) {
+		f.SetMTU(uplink)
+	}
 }
 
 // RotateKeys replaces this node's private WireGuard keys.
@@ -175,10 +169,11 @@ func (d *Dataplane) setNodeAddresses(v4, v6 netip.Prefix) {
 
 // workloadsChanged is called when a local pod, its labels or its annotations may have changed.
 func (d *Dataplane) workloadsChanged() {
-	if d.to.BGP != nil { // nil while New restores the pods
-		d.to.BGP.WorkloadsChanged()
+	if d.to.BGP == nil { // New is restoring the pods
+		return
 	}
-	d.limits.Changed()
-	d.dscp.Changed()
-	d.offload.Changed()
+	d.to.BGP.WorkloadsChanged()
+	for _, f := range features.All[features.PerPod](d.features.List()) {
+		f.PodsChanged()
+	}
 }

@@ -30,6 +30,13 @@ func (*otherParts) HasPods() bool                                        { retur
 func (*otherParts) Needs(bool, func(model.ServiceID) bool) bool          { return true }
 func (*otherParts) SetInterfaces(map[string][]netip.Addr)                {}
 func (*otherParts) SetEgress([]model.EgressHold)                         {}
+func (*otherParts) UnadvertisedEgress(netip.Addr) string                 { return "" }
+func (*otherParts) SetMigrating(map[netip.Addr]model.Preference)         {}
+func (*otherParts) HasTargetRoute(context.Context, netip.Addr) bool      { return false }
+func (*otherParts) Routers() []model.Router                              { return nil }
+func (*otherParts) LeaveRouters([]netip.Addr)                            {}
+func (*otherParts) PublishKeys([2]model.WireGuardEnd) error              { return nil }
+func (*otherParts) PublishEgressPorts(string) error                      { return nil }
 func (*otherParts) WorkloadsChanged()                                    {}
 func (*otherParts) BestPeers(context.Context, netip.Prefix) []netip.Addr { return nil }
 
@@ -60,7 +67,7 @@ func newDataplane(t *testing.T, parts *otherParts) *Dataplane {
 
 func runTasks(t *testing.T, d *Dataplane) {
 	done := make(chan error)
-	go func() { done <- task.Run(t.Context(), d.cfg.Log, d.Tasks()...) }()
+	go func() { done <- task.RunStages(t.Context(), d.cfg.Log, d.FeatureTasks(), d.Tasks()) }()
 	t.Cleanup(func() {
 		if err := <-done; err != nil {
 			t.Error(err)

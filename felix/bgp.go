@@ -78,7 +78,7 @@ func (h Host) SetUnnumberedLinks(names []string) { h.d.links.SetRouted(names) }
 // SetPeeringPods sets the pods that are BGP peers (address to link), and the node's peering addresses on their links.
 func (h Host) SetPeeringPods(pods map[netip.Addr]string, local []model.LinkAddr) {
 	h.d.sources.SetPods(pods)
-	h.d.peering.Set(local)
+	h.d.peering.SetAddresses(local)
 }
 
 // RouteProtocol is the protocol number of Causeway's routes in the kernel.

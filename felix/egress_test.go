@@ -38,7 +38,7 @@ func testEgress(t *testing.T, nftables bool) {
 		})
 	}
 	t.Run("running", func(t *testing.T) {
-		d.Connect(Consumers{BGP: parts, EgressPorts: func(string) error { return nil }})
+		d.Connect(Consumers{BGP: parts, Publisher: parts})
 		runTasks(t, d)
 		rules := []model.EgressRule{{To: netip.MustParsePrefix("0.0.0.0/0"), Via: addr}}
 		d.SetEgress(&model.EgressUpdate{PodsKnown: true, ClientsKnown: true, Ranges: []model.EgressRange{{Source: netip.MustParsePrefix("10.0.0.0/24"), Rules: rules}}})

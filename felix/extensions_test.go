@@ -49,7 +49,7 @@ func TestMissingExtensions(t *testing.T) {
 			n.must(err)
 			poll.Until(t, "the pod reaches the server", func() bool { return n.source(pod) == "192.0.2.1" })
 			poll.Eventually(t, func() string {
-				warnings := strings.Join(n.d.Warnings(), "\n")
+				warnings := strings.Join(n.d.Faults().Messages(), "\n")
 				if !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {
 					return fmt.Sprintf("warnings: %q, want %q", warnings, c.warning)
 				}

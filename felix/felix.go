@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dnspolicy"
 	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/enforce"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/link"
@@ -26,12 +27,9 @@ import (
 	"github.com/causeway-net/causeway/felix/overlay"
 	"github.com/causeway-net/causeway/felix/packetfilter"
 	"github.com/causeway-net/causeway/felix/route"
-	"github.com/causeway-net/causeway/felix/serviceguard"
 	"github.com/causeway-net/causeway/felix/tunnel"
 	"github.com/causeway-net/causeway/felix/tunnel/probe"
 	"github.com/causeway-net/causeway/felix/wireguard"
-	"github.com/causeway-net/causeway/felix/workload/dscp"
-	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/felix/workload/peering"
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
@@ -96,16 +94,26 @@ type BGP interface {
 	SetHostRoutes([]netip.Addr)
 	// SetEgress sets the egress addresses for which this node is ready to translate.
 	SetEgress([]model.EgressHold)
+	// UnadvertisedEgress returns why no router receives the route of a held egress address, or "".
+	UnadvertisedEgress(netip.Addr) string
+	// SetMigrating sets the preferences of the host routes to persistent addresses.
+	SetMigrating(map[netip.Addr]model.Preference)
+	// HasTargetRoute reports whether the route of a migration's target was received.
+	HasTargetRoute(context.Context, netip.Addr) bool
+	// Routers returns the established sessions with routers.
+	Routers() []model.Router
+	// LeaveRouters gives the paths of some sessions the lowest preference, in both directions.
+	LeaveRouters([]netip.Addr)
 	// WorkloadsChanged is called when a local pod or its labels may have changed.
 	WorkloadsChanged()
 	// BestPeers returns the peers whose paths to a prefix are in use.
 	BestPeers(context.Context, netip.Prefix) []netip.Addr
 }
 
-// Services advertises the addresses of Services.
-type Services interface {
-	SetService(model.ServiceID, *model.Service)
-	ServicesInSync()
+// Publisher publishes the values of this node that the features of other nodes need.
+type Publisher interface {
+	PublishKeys([2]model.WireGuardEnd) error
+	PublishEgressPorts(claim string) error
 }
 
 // NodeAnnotations publishes this node's addresses to the other nodes.
@@ -116,24 +124,13 @@ type NodeAnnotations interface {
 
 // Consumers are the parts of the agent that receive the dataplane's output.
 type Consumers struct {
-	BGP BGP // required
-	// Services is required if the dataplane receives Services.
-	Services Services
-	// Sessions is required if link probes can be enabled.
-	Sessions Sessions
+	BGP       // required
+	Publisher // required
 	// Snapshots are called in order with each snapshot, after the dataplane has completed it with the node's detected
 	// addresses and subnets and has programmed the routes of its blocks.
 	Snapshots []func(*model.Snapshot)
 	// Node is optional.
 	Node NodeAnnotations
-	// Keys publishes this node's public WireGuard keys. It is required if WireGuard can be enabled.
-	Keys func([2]model.WireGuardEnd) error
-	// EgressPorts publishes this node's claim of source ports. It is required if egress addresses can be enabled.
-	EgressPorts func(claim string) error
-	// Unadvertised returns why no router receives the route of a held egress address, or "". Optional.
-	Unadvertised func(netip.Addr) string
-	// MachineRoutes is required with Config.Machines.
-	MachineRoutes MachineRoutes
 	// Attached is called when a pod's routes and policy are in the kernel. Optional.
 	Attached func(model.Endpoint)
 }
@@ -144,35 +141,32 @@ type Dataplane struct {
 	to        Consumers
 	started   time.Time
 	inherited bool // pods were running when the agent started
-	nflog     bool // the kernel has nfnetlink_log
 
 	routes    *route.Table
 	links     *link.Uplinks
 	tunnels   *tunnel.Devices
 	overlay   *overlay.Overlay
-	wireguard *wireguard.Encryption
-	egress    *egress.Egress
-	balancer  *balancer.Balancer
-	prober    *linkprobe.Prober
+	addresses *tunnelRequests
 	filter    *packetfilter.Filter
 	policy    *enforce.Enforcer
-	names     *dnspolicy.Learner
 	workloads *workloads
-	limits    *limits.Limits
-	dscp      *dscp.Marker
-	offload   *flowtable.Offload
-	peering   *peering.Addresses
 	sources   *peering.Sources
-	guard     *serviceguard.Guard
 	tables    *capacity.Monitor
 	diag      *diag.Diagnostics
-	firewall  hostFirewall
+
+	agent      *agent
+	features   *features.Runner
+	wireguard  *wireguard.Encryption
+	egress     *egress.Egress
+	balancer   *balancer.Balancer
+	prober     *linkprobe.Prober
+	names      *dnspolicy.Learner
+	offload    *flowtable.Offload
+	peering    *peering.Addresses
+	migrations *migration.Migrations
 
 	remotePrefixes firewall.Cache[[]netip.Prefix]
-
-	exemptions exemptions
-	migrations *migration.Migrations
-	sharedKey  atomic.Pointer[[]byte]
+	sharedKey      atomic.Pointer[[]byte]
 
 	applying sync.Mutex                     // held while a snapshot is applied; guards received
 	received *model.Snapshot                // as the datastore delivered it
@@ -182,6 +176,7 @@ type Dataplane struct {
 // New builds the dataplane and restores the pods of the previous agent. It changes nothing in the kernel.
 func New(cfg Config) (*Dataplane, error) {
 	d := &Dataplane{cfg: cfg, started: time.Now()}
+	d.agent = &agent{Consumers: &d.to, d: d, exempt: map[string]bool{}}
 	d.applied.Store(&model.Snapshot{})
 	links, err := PodLinks(route.DefaultProtocol)
 	if err != nil {
@@ -195,7 +190,11 @@ func New(cfg Config) (*Dataplane, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.tables, d.guard = capacity.New(cfg.Log, cfg.ProcSys), serviceguard.New(cfg.Log, cfg.Resync)
+	d.tables = capacity.New(cfg.Log, cfg.ProcSys)
+	env := features.Env{
+		Log: cfg.Log, Node: cfg.Node, StateDir: cfg.StateDir, RunDir: cfg.RunDir.Path(), ProcSys: cfg.ProcSys, Resync: cfg.Resync, Takeover: cfg.Takeover,
+	}
+	d.names = dnspolicy.New(env, d.agent)
 	restored, lost := cfg.IPAM.Endpoints(), cfg.IPAM.Lost()
 	if err := d.buildPolicy(slices.Concat(restored, lost)); err != nil {
 		return nil, err
@@ -203,18 +202,20 @@ func New(cfg Config) (*Dataplane, error) {
 	if err := d.buildLinks(); err != nil {
 		return nil, err
 	}
-	d.buildEgress()
-	d.buildBalancer()
-	d.buildProber()
+	var list []features.Feature
+	for _, f := range featureList {
+		list = append(list, f.build(d, env))
+	}
+	d.features = features.NewRunner(cfg.Node, list...)
 	d.workloads = newWorkloads(workloadsConfig{
 		Node: cfg.Node, Routes: d.routes, Rules: []ruleset{d.filter, d.wireguard}, Policy: podRules{d.policy, d.egress}, NAT: d.filter.SetNAT,
 		Outside: func(addrs []netip.Addr) {
 			d.wireguard.SetLocal(addrs)
 			d.to.BGP.SetHostRoutes(addrs)
 		},
-		Preferences: func(routes map[netip.Addr]model.Preference) { d.to.MachineRoutes.SetMigrating(routes) },
+		Preferences: func(routes map[netip.Addr]model.Preference) { d.to.BGP.SetMigrating(routes) },
 	}, restored, lost...)
-	d.buildMigrations(restored)
+	d.migrations.Attach(restored...)
 	return d, nil
 }
 
@@ -225,27 +226,17 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	if err != nil {
 		return err
 	}
-	d.names = dnspolicy.New(dnspolicy.Config{
-		Log: cfg.Log, StateDir: cfg.StateDir, Resync: cfg.Resync,
-		Allowed: func(a netip.Addr) { d.policy.ReconsiderCut(a) },
-		Resume:  func() { d.policy.Resume() },
-	})
 	d.policy, err = enforce.New(enforce.Config{
 		Log: cfg.Log, Marks: marks, Objects: cfg.Datastore.HasPods(), Needs: cfg.Datastore.Needs, Names: d.names,
-		Routed: d.routes.Wait, Moved: d.workloadsChanged, Unidentified: cfg.Unidentified, Marked: func() { d.offload.Flush() },
+		Routed: d.routes.Wait, Moved: d.workloadsChanged, Unidentified: cfg.Unidentified, Marked: d.agent.FlushOffload,
 	})
 	if err != nil {
 		return err
 	}
-	d.diag = diag.New(diag.Config{
-		Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: diagHost{d}, DNS: d.names, Marks: marks,
-		NATSource: func(link string, v6 bool) netip.Addr { return d.prober.NATSource(link, v6) },
-		Uplinks:   func() []string { return d.links.Names() },
-	})
-	d.nflog = d.diag.HasNFLOG()
+	d.diag = diag.New(diag.Config{Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: d.agent, DNS: d.names, Marks: marks})
 	filter := packetfilter.Config{
 		Log: cfg.Log, Policy: d.policy, Marks: marks, Resync: cfg.Resync, StateDir: cfg.StateDir,
-		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.nflog, Calico: cfg.Takeover,
+		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.diag.HasNFLOG(), Calico: cfg.Takeover,
 	}
 	for _, ep := range running {
 		filter.Known = append(filter.Known, ep.HostInterface)
@@ -253,13 +244,6 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	if d.filter, err = packetfilter.New(filter); err != nil {
 		return err
 	}
-	d.limits = limits.New(cfg.Log, cfg.Resync, d.policy.Limits)
-	d.dscp = dscp.New(cfg.Log, cfg.Resync, d.policy.DSCP)
-	d.offload = flowtable.New(flowtable.Config{
-		Log: cfg.Log, Policy: d.policy, Forbidden: marks.Forbidden, Resync: cfg.Resync, ProcSys: cfg.ProcSys,
-		Steered: egress.ClientMarks, Multipath: d.routes.MultipathLinks, Always: cfg.FlowOffload,
-	})
-	d.peering = peering.New(cfg.Log, cfg.Resync)
 	d.sources = peering.NewSources(cfg.Log, cfg.RunDir.Path("pod-routes"), d.policy.Grant)
 	return nil
 }
@@ -268,14 +252,10 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 func (d *Dataplane) buildLinks() (err error) {
 	cfg := &d.cfg
 	d.tunnels = tunnel.New(tunnel.Config{Log: cfg.Log, Resync: cfg.Resync, ProcSys: cfg.ProcSys, NATFile: cfg.RunDir.Path("vxlan-nat")})
-	addresses := &tunnelRequests{set: cfg.IPAM.SetTunnels}
-	d.wireguard = wireguard.New(wireguard.Config{
-		Log: cfg.Log, Node: cfg.Node, StateDir: cfg.StateDir, ProcSys: cfg.ProcSys, Resync: cfg.Resync, Takeover: cfg.Takeover,
-		Addresses: addresses.of(byWireGuard), Ports: d.policy.SetTunnelPorts, Publish: func(ends [2]model.WireGuardEnd) error { return d.to.Keys(ends) },
-	})
+	d.addresses = &tunnelRequests{set: cfg.IPAM.SetTunnels}
 	d.overlay, err = overlay.New(overlay.Config{
 		Log: cfg.Log, Node: cfg.Node, Routes: d.routes, Devices: d.tunnels, Probes: new(probe.Prober), Restarted: cfg.RunDir.Restarted(),
-		Addresses: addresses.of(byOverlay), Guard: d.filter.SetGuard, Guarded: d.filter.Guard.Wait,
+		Addresses: d.addresses.of(byOverlay), Guard: d.filter.SetGuard, Guarded: d.filter.Guard.Wait,
 		KernelRoutes: func() ([]model.Route, error) { return overlay.KernelRoutes(route.DefaultProtocol) },
 	})
 	if err != nil {
@@ -291,10 +271,11 @@ func (d *Dataplane) buildLinks() (err error) {
 // Connect sets the consumers. It must be called once, before the first snapshot and before the tasks run.
 func (d *Dataplane) Connect(to Consumers) { d.to = to }
 
-// DNSPolicy returns the task that holds DNS answers. It must stop before the other tasks.
-func (d *Dataplane) DNSPolicy() task.Task { return d.names }
+// FeatureTasks returns the tasks of the features. They must stop before those of Tasks, because held DNS answers wait
+// for the packet filter.
+func (d *Dataplane) FeatureTasks() []task.Task { return d.features.Tasks() }
 
 // Tasks returns the dataplane's other long-running tasks.
 func (d *Dataplane) Tasks() []task.Task {
-	return append(d.filter.Tasks(), d.routes, d.prober.Beside(d.links), d.migrations.Beside(d.peering), d.limits, d.dscp, d.offload, d.balancer.Beside(d.guard), d.egress.Beside(d.tunnels), d.wireguard.Beside(d.overlay), d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
+	return append(d.filter.Tasks(), d.routes, d.links, d.tunnels, d.overlay, d.policy, d.tables, d.diag.Listener(), d.diag.DropWatcher())
 }

@@ -1,7 +1,6 @@
 package felix
 
 import (
-	"context"
 	"maps"
 	"net/netip"
 
@@ -10,26 +9,10 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// MachineRoutes are the BGP routes of migrating virtual machines.
-type MachineRoutes interface {
-	SetMigrating(map[netip.Addr]model.Preference)
-	HasTargetRoute(context.Context, netip.Addr) bool
-}
-
-func (d *Dataplane) buildMigrations(restored []model.Endpoint) {
-	d.migrations = migration.New(migration.Config{
-		Log: d.cfg.Log, Node: d.cfg.Node, ProcSys: d.cfg.ProcSys,
-		Holders: d.cfg.Holders, Machines: d.cfg.Machines, Transfers: d.newTransfers(d.currentKey),
-		SetRoute:       d.setPodRoute,
-		HasTargetRoute: func(ctx context.Context, addr netip.Addr) bool { return d.to.MachineRoutes.HasTargetRoute(ctx, addr) },
-	})
-	d.migrations.Attach(restored...)
-}
-
 // Supersede removes the routes of a pod whose persistent addresses went to another pod while this node was fenced.
 func (d *Dataplane) Supersede(key model.AttachmentKey) {
 	d.migrations.Detach(key)
-	d.setPodRoute(key, migration.Route{Standby: true})
+	d.agent.SetPodRoute(key, migration.Route{Standby: true})
 	if err := d.cfg.Holders.SetStandby(key, true); err != nil {
 		d.cfg.Log.Warn("cannot record a superseded pod; the next agent routes to it until it has read the blocks", "error", err)
 	}
@@ -38,14 +21,15 @@ func (d *Dataplane) Supersede(key model.AttachmentKey) {
 // AdoptMachine applies the Owner and Standby that IPAM has recovered for a running pod, after a downgrade.
 func (d *Dataplane) AdoptMachine(ep model.Endpoint) {
 	if ep.Standby {
-		d.setPodRoute(ep.Key, migration.Route{Standby: true})
+		d.agent.SetPodRoute(ep.Key, migration.Route{Standby: true})
 	}
 	d.migrations.Attach(ep)
 }
 
-func (d *Dataplane) setPodRoute(key model.AttachmentKey, r migration.Route) {
-	d.workloads.SetRoute(key, r)
-	d.policy.SetStandby(key, r.Standby)
+// SetSharedKey sets the key that authenticates link probes and the transfers of live migrations.
+func (d *Dataplane) SetSharedKey(key []byte) {
+	d.sharedKey.Store(&key)
+	d.prober.SetKey(key)
 }
 
 func (d *Dataplane) currentKey() []byte {

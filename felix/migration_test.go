@@ -1,7 +1,6 @@
 package felix
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -23,10 +22,6 @@ func (j standbyJournal) SetStandby(key model.AttachmentKey, standby bool) error 
 	return nil
 }
 
-type ignoredPreferences struct{ MachineRoutes }
-
-func (ignoredPreferences) SetMigrating(map[netip.Addr]model.Preference) {}
-
 // A superseded pod and a recovered standby lose their routes, and a repeated ADD does not restore them (I1).
 func TestInactivePodsHaveNoRoute(t *testing.T) {
 	if !sandbox.ReexecTest(t) {
@@ -36,7 +31,7 @@ func TestInactivePodsHaveNoRoute(t *testing.T) {
 	d := newDataplane(t, parts)
 	journal := standbyJournal{standby: map[model.AttachmentKey]bool{}}
 	d.cfg.Holders = journal
-	d.Connect(Consumers{BGP: parts, MachineRoutes: ignoredPreferences{}, Attached: func(model.Endpoint) {}})
+	d.Connect(Consumers{BGP: parts, Attached: func(model.Endpoint) {}})
 	runTasks(t, d)
 	d.Set(testSnapshot())
 	d.SetPolicy(&watch.PolicyUpdate{})

@@ -154,7 +154,7 @@ func newModuleNode(t *testing.T, c moduleCase, snap *model.Snapshot) *moduleNode
 	t.Cleanup(dir.Close)
 	n.d, err = New(Config{Log: log, Node: "a", RunDir: dir, StateDir: t.TempDir(), IPAM: n, Datastore: n, ServiceProxy: true})
 	n.must(err)
-	n.d.Connect(Consumers{BGP: n, Keys: func([2]model.WireGuardEnd) error { return nil }, EgressPorts: func(string) error { return nil }})
+	n.d.Connect(Consumers{BGP: n, Publisher: n})
 	runTasks(t, n.d)
 
 	n.d.SetEgress(&model.EgressUpdate{PodsKnown: true, ClientsKnown: true})
@@ -231,7 +231,7 @@ func (n *moduleNode) check() {
 	_, err = n.addPod(2, map[string]string{qos + "ingressBandwidth": "1M", qos + "egressBandwidth": "1M", qos + "ingressPacketRate": "77", qos + "ingressMaxConnections": "7"})
 	n.must(err)
 	poll.Eventually(t, func() string {
-		warnings := strings.Join(n.d.Warnings(), "\n")
+		warnings := strings.Join(n.d.Faults().Messages(), "\n")
 		for name, works := range n.features(plain) {
 			if works == slices.Contains(n.lost, name) {
 				return fmt.Sprintf("%s works: %t; warnings:\n%s", name, works, warnings)

@@ -1,7 +1,6 @@
 package felix
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -10,21 +9,23 @@ import (
 
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// poolWarnings returns the settings of pools and tunnels that cut pods off.
-func (d *Dataplane) poolWarnings() []string {
+// poolFaults returns the settings of pools and tunnels that cut pods off.
+func (d *Dataplane) poolFaults() (out fault.List) {
 	snap := d.Snapshot()
-	out := dataplane.Unrouted(snap, d.cfg.Node, func(p *model.Pool) bool {
+	hasRoute := func(p *model.Pool) bool {
 		return slices.ContainsFunc(d.remotePrefixes.Get(readRemotePrefixes), p.CIDR.Overlaps)
-	})
+	}
+	out.Add(faultUnrouted, fault.ThisNode, dataplane.Unrouted(snap, d.cfg.Node, hasRoute)...)
 	if addr := dataplane.ForeignNATAddress(snap, MayHaveAddress); addr.IsValid() {
-		out = append(out, fmt.Sprintf("FelixConfiguration: natOutgoingAddress is %s, but no interface of this node has that address, so pods may get no replies; %s",
-			addr, dataplane.RemedyNATAddress))
+		out.Addf(faultNATAddress, "FelixConfiguration", "FelixConfiguration: natOutgoingAddress is %s, but no interface of this node has that address, so pods may get no replies; %s",
+			addr, dataplane.RemedyNATAddress)
 	}
 	if len(d.links.Names()) > 0 { // otherwise the MTU is a guess
-		out = append(out, dataplane.OversizedMTUs(snap, d.links.MTU())...)
+		out.Add(faultTunnelMTU, "FelixConfiguration", dataplane.OversizedMTUs(snap, d.links.MTU())...)
 	}
 	return out
 }

@@ -4,11 +4,10 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/enforce"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
@@ -16,21 +15,9 @@ import (
 // AddHandlers sets the status server's handlers of the dataplane's diagnostic queries, and extends that of /service.
 func (d *Dataplane) AddHandlers(to *status.Config) {
 	d.diag.AddHandlers(to)
-	to.ProbeLinks = d.prober.Test
-	to.DrainUplink = d.prober.Drain
-	if routes := to.Service; routes != nil {
-		to.Service = func(id model.ServiceID) []model.ServiceRoute { return d.addBalancing(id, routes(id)) }
+	for _, f := range features.All[features.Commanded](d.features.List()) {
+		f.AddHandlers(to)
 	}
-}
-
-// addBalancing adds the balancer's state to this node's rows.
-func (d *Dataplane) addBalancing(id model.ServiceID, routes []model.ServiceRoute) []model.ServiceRoute {
-	for i, r := range routes {
-		if !r.Expected {
-			routes[i].Balancing = d.balancer.ExplainService(id, r.Address)
-		}
-	}
-	return routes
 }
 
 // FlowSources returns the applied policy and the denied packets, for flow records.
@@ -49,24 +36,6 @@ func (d *Dataplane) ExplainRoute(p netip.Prefix) *model.KernelRoute { return d.r
 
 // ListRoutes returns at most limit routes, and the number of omitted routes.
 func (d *Dataplane) ListRoutes(limit int) ([]model.TableRoute, int) { return d.routes.List(limit) }
-
-// diagHost implements diag.Host.
-type diagHost struct{ *Dataplane }
-
-func (h diagHost) Endpoints() []model.Endpoint { return h.cfg.IPAM.Endpoints() }
-func (h diagHost) Guards() [2]model.EncapGuard { return h.filter.Guards() }
-
-func (h diagHost) ExplainOffload(ctx context.Context, p trace.Packet) string {
-	return h.offload.Explain(ctx, p)
-}
-
-func (h diagHost) ExplainBalancer(client netip.Addr, protocol uint8, to netip.AddrPort) balancer.Path {
-	return h.balancer.Explain(client, protocol, to)
-}
-
-func (h diagHost) BestPeers(ctx context.Context, p netip.Prefix) []netip.Addr {
-	return h.to.BGP.BestPeers(ctx, p)
-}
 
 // HasKubeProxyRules reports whether the kernel has kube-proxy's rules of one family.
 func HasKubeProxyRules(ctx context.Context, v6 bool) (bool, error) {

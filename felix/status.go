@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
-	"github.com/causeway-net/causeway/felix/diag/denied"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/overlay"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/felix/tunnel"
-	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
@@ -68,46 +68,27 @@ func (d *Dataplane) PolicyErr() error {
 	return nil
 }
 
-// Warnings returns the faults of the dataplane that need an operator.
-func (d *Dataplane) Warnings() []string {
-	named := func(part fmt.Stringer, err error) error {
-		if err == nil {
-			return nil
-		}
-		return reconcile.Named(part, err)
+// Faults returns the faults of the dataplane that need an operator.
+func (d *Dataplane) Faults() (out fault.List) {
+	out.AddErr(faultUplinks, "", d.links.Trouble())
+	out.Add(faultSource, "FelixConfiguration", d.links.SourceWarnings(d.Snapshot().Felix)...)
+	policy := d.policy.Status()
+	if policy.Err != nil {
+		out.AddErr(faultPolicy, "", d.PolicyErr())
+	} else {
+		out.AddErr(faultPolicyWaits, "", d.PolicyErr())
 	}
-	var overlayErr error
+	if policy.Flows.Unsupported {
+		out.AddErr(faultConntrack, "", conntrack.ErrUnsupported)
+	}
 	if text := d.overlay.Status().Error; text != "" {
-		overlayErr = errors.New(text)
+		out.AddErr(faultTunnels, d.overlay.String()+": ", errors.New(text))
 	}
-	var nflogErr error
-	if !d.nflog {
-		nflogErr = denied.ErrUnsupported
+	out = slices.Concat(out, d.tables.Faults(), d.filter.Faults(), d.diag.Faults())
+	for _, f := range d.features.List() {
+		out = append(out, f.Faults()...)
 	}
-	return slices.Concat(
-		status.Messages(d.links.Trouble()), d.tables.Warnings(), d.links.SourceWarnings(d.Snapshot().Felix), d.filter.Warnings(),
-		status.Messages(d.PolicyErr(), d.connectionsErr(), nflogErr, named(d.guard, d.guard.Err()), named(d.limits, d.limits.Err()), named(d.offload, d.offload.Err())),
-		union(d.diag.Warnings(), d.firewall.warnings(d.Snapshot(), d.cfg.Node, d.links.Names(), d.filter.Guards())),
-		status.Messages(named(d.overlay, overlayErr), named(d.wireguard, d.wireguard.Err()), named(d.egress, d.egress.Err())),
-		d.egress.Warnings(), d.balancerWarnings(), d.names.Warnings(), d.prober.Warnings(), d.migrations.Warnings(), status.Messages(named(d.dscp, d.dscp.Err()), d.serviceLoopErr()),
-		d.poolWarnings(),
-	)
-}
-
-// serviceLoopErr returns an error if the node drops packets that it is configured to reject.
-func (d *Dataplane) serviceLoopErr() error {
-	if d.cfg.ServiceProxy || d.Snapshot().Felix.ServiceLoop != model.ServiceLoopReject {
-		return nil
-	}
-	return errors.New("FelixConfiguration: serviceLoopPrevention is Reject, but a host without a service proxy drops the packets by a blackhole route: set it to Drop")
-}
-
-// connectionsErr returns an error if the kernel cannot list its connections. No pod can be attached then.
-func (d *Dataplane) connectionsErr() error {
-	if d.policy.Status().Flows.Unsupported {
-		return conntrack.ErrUnsupported
-	}
-	return nil
+	return append(out, d.poolFaults()...)
 }
 
 // Probes returns a liveness probe for each part.
@@ -115,10 +96,12 @@ func (d *Dataplane) Probes() []task.Probe {
 	probes := []task.Probe{
 		task.Responds("routes", d.routes.Status), task.Responds("links", d.links.Names), task.Responds("tunnels", d.tunnels.Status),
 		task.Responds("overlay", d.overlay.Status), task.Responds("ipset", d.filter.Sets.Status), task.Responds("policy", d.policy.Status),
-		task.Responds(d.names.String(), d.names.Status),
 	}
 	for _, r := range d.filter.Rules {
 		probes = append(probes, task.Responds(r.String(), r.Status))
+	}
+	for _, f := range d.features.List() {
+		probes = append(probes, task.Responds(f.String(), f.Faults))
 	}
 	return probes
 }
@@ -140,20 +123,15 @@ func (d *Dataplane) AddStatus(st *status.Status, detailed bool) {
 	st.Routes = routeStatus(d.routes.Status())
 	st.Encapsulation = encapStatus(d.overlay.Status(), d.tunnels.Status())
 	st.Policy = d.policyStatus()
-	st.FlowOffload, st.DNSPolicy = d.offload.Status(), d.names.Status()
-	d.wireguard.AddStatus(st, detailed)
-	d.egress.AddStatus(st, detailed)
-	st.Migrations = d.migrations.Status()
-	st.Links = d.prober.Status()
-	st.DrainedUplink = d.prober.Drained()
-	st.Balancer = d.balancer.Status(detailed)
+	for _, f := range features.All[features.Reporter](d.features.List()) {
+		f.AddStatus(st, detailed)
+	}
 	if !detailed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	st.Encapsulation.Dropped, st.Encapsulation.Strangers = d.filter.Guard.Dropped(ctx)
-	st.FlowOffload = d.offload.ReadStatus(ctx)
 	for _, t := range d.tables.Tables() {
 		st.KernelTables = append(st.KernelTables, status.KernelTable{Name: t.Name, Entries: t.Entries, Limit: t.Limit, Full: t.Full})
 	}
@@ -169,9 +147,6 @@ func (d *Dataplane) policyStatus() status.Policy {
 			Rounds: st.Flows.Rounds, Failures: st.Flows.Failures, Cut: st.Flows.Cut, Restored: st.Flows.Cleared, Held: st.Flows.Marked, Delay: st.Flows.LastDelay.Seconds(),
 		},
 	}
-	sets, members := d.names.Sets()
-	out.Sets += sets
-	out.Members += members
 	if st.Waiting {
 		out.Missing = st.Missing
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/internal/process/rundir"
 )
 
@@ -60,5 +61,5 @@ func chooseMarks(cfg *Config) (policy.Marks, error) {
 	if _, err := os.Stat(path); err == nil {
 		return handover.Marks, nil
 	}
-	return policy.NewMarks(policy.DefaultMarkMask)
+	return policy.NewMarks(numbers.PolicyMarks)
 }

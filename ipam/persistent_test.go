@@ -451,7 +451,7 @@ func TestPersistentFullPool(t *testing.T) {
 	n1.leave("a")
 	const text = "keep 1 of its addresses, such as [10.0.0.0]"
 	n2.refuses(req("c"), ipam.ErrExhausted, text)
-	if w := n2.Warnings(); len(w) != 1 || !strings.Contains(w[0], text) {
+	if w := n2.Faults().Messages(); len(w) != 1 || !strings.Contains(w[0], text) {
 		t.Errorf("warnings %v", w)
 	}
 	n2.gets(machine("d"), []string{"10.0.0.0"})

@@ -51,8 +51,8 @@ func TestPodCIDRFills(t *testing.T) {
 				t.Fatalf("/%d: got %v, want %v", blockSize, got, want)
 			}
 		}
-		if _, err := b.Assign(ctx, req("last")); !errors.Is(err, ipam.ErrExhausted) || !strings.Contains(fmt.Sprint(b.Warnings()), "the podCIDR 10.0.1.0/27 is full") {
-			t.Errorf("/%d: %v; warnings: %v", blockSize, err, b.Warnings())
+		if _, err := b.Assign(ctx, req("last")); !errors.Is(err, ipam.ErrExhausted) || !strings.Contains(fmt.Sprint(b.Faults().Messages()), "the podCIDR 10.0.1.0/27 is full") {
+			t.Errorf("/%d: %v; warnings: %v", blockSize, err, b.Faults().Messages())
 		}
 		if got := b.Tunnels()[model.TunnelIPIP].String(); got != "10.0.1.1" {
 			t.Errorf("/%d: the tunnel has %s", blockSize, got)

@@ -88,8 +88,8 @@ func TestFullPoolIsReported(t *testing.T) {
 	b := open(t, "n1", ipamtest.NewStore(), nil, func(c *ipam.Config) {
 		c.PodEvent = func(_, name, _, _, reason, _ string) { events = append(events, name+" "+reason) }
 	})
-	if err := b.Operational(); !errors.Is(err, ipam.ErrNotReady) || len(b.Warnings()) > 0 {
-		t.Errorf("before the first snapshot: error %v, warnings %q", err, b.Warnings())
+	if err := b.Operational(); !errors.Is(err, ipam.ErrNotReady) || len(b.Faults().Messages()) > 0 {
+		t.Errorf("before the first snapshot: error %v, warnings %q", err, b.Faults().Messages())
 	}
 	b.Set(snapshot(pool(t, "a", "10.0.0.0/32", 32)))
 	if _, err := b.Assign(ctx, req("first")); err != nil {
@@ -101,7 +101,7 @@ func TestFullPoolIsReported(t *testing.T) {
 	if !slices.Equal(events, []string{"pod-second FailedAddress"}) {
 		t.Errorf("events %q", events)
 	}
-	if err := b.Operational(); err != nil || len(b.Warnings()) != 1 {
-		t.Errorf("in a full pool: error %v, warnings %q", err, b.Warnings())
+	if err := b.Operational(); err != nil || len(b.Faults().Messages()) != 1 {
+		t.Errorf("in a full pool: error %v, warnings %q", err, b.Faults().Messages())
 	}
 }

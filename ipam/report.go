@@ -2,9 +2,9 @@ package ipam
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
@@ -23,12 +23,13 @@ func (a *Allocator) AddStatus(st *status.Status, _ bool) {
 	st.AddProblems(a.Problems())
 }
 
-// Warnings reports that no address is available for a new pod.
-func (a *Allocator) Warnings() []string {
+// Faults reports that no address is available for a new pod, and that the node's blocks were not read.
+func (a *Allocator) Faults() (out fault.List) {
 	if err := a.Ready(); err != nil && !errors.Is(err, ErrNotReady) {
-		return []string{fmt.Sprintf("new pods get no address: %v. Add an IPPool, or raise the limit if one is named", err)}
+		out.Addf(faultNoAddress, fault.ThisNode, "new pods get no address: %v. Add an IPPool, or raise the limit if one is named", err)
 	}
-	return nil
+	out.AddErr(faultBlocksUnread, "this node's IPAMBlocks were not read yet: ", a.Trouble())
+	return out
 }
 
 // podErrors are the errors that a pod's request or its pools cause. Other errors are faults of the agent.

@@ -63,6 +63,14 @@ type Host interface {
 	SetPeeringPods(pods map[netip.Addr]string, local []model.LinkAddr)
 }
 
+// Balancer is the node's load balancer.
+type Balancer interface {
+	// WhenReady calls ready when the node may advertise Services. All Services must have been read.
+	WhenReady(ready func())
+	// Failed reports whether the routers should avoid this node for the balanced addresses.
+	Failed() bool
+}
+
 // Config holds the control plane's settings and dependencies. A field is required unless it is marked optional.
 type Config struct {
 	Log    *slog.Logger
@@ -80,8 +88,7 @@ type Config struct {
 	ProxyHealth string
 	// HasProxyRules reports whether the kernel has kube-proxy's rules of one family. Optional.
 	HasProxyRules func(ctx context.Context, v6 bool) (bool, error)
-	// BalancerFailed reports whether the routers should avoid this node for the balanced addresses. Optional.
-	BalancerFailed func() bool
+	Balancer      Balancer // optional
 	// Leaves is called when the speaker is about to stop. If it returns true, the routes are withdrawn first. Otherwise
 	// the peers keep them for the next agent. Optional.
 	Leaves func(context.Context) bool
@@ -111,8 +118,8 @@ type ControlPlane struct {
 
 	hostAddresses *hostaddr.Monitor
 	cutOff        cutOff
-	cutOffTask    task.OnDemand
-	demoted       atomic.Bool // the last result of Config.BalancerFailed
+	cutOffTask    *task.OnDemand
+	demoted       atomic.Bool // the last result of Balancer.Failed
 
 	snap     atomic.Pointer[model.Snapshot]
 	bfdPeers atomic.Pointer[map[netip.Addr]bool] // the peers that have BFD enabled
@@ -124,7 +131,7 @@ func New(cfg Config) (*ControlPlane, error) {
 	c.snap.Store(&model.Snapshot{})
 	c.bfdPeers.Store(&map[netip.Addr]bool{})
 	c.plan = newPlan(cfg.Log, cfg.Node, cfg.RunDir, cfg.Host, planParts{c})
-	c.cutOffTask.Run = c.watchCutOff
+	c.cutOffTask = task.NewOnDemand(task.Func("cut-off", c.watchCutOff))
 	c.plan.cold = !cfg.RunDir.Restarted()
 	c.routers = unnumbered.New(cfg.Log, c.plan.recompute)
 	c.gateways = gateway.New(gateway.Config{Log: cfg.Log, File: cfg.RunDir.Path("gateways.json"), Protocol: cfg.RouteProtocol, Changed: c.plan.recompute})
@@ -174,7 +181,13 @@ func (c *ControlPlane) snapshot() *model.Snapshot { return c.snap.Load() }
 func (c *ControlPlane) SetService(id model.ServiceID, svc *model.Service) { c.services.Set(id, svc) }
 
 // ServicesInSync is called when all Services were read.
-func (c *ControlPlane) ServicesInSync() { c.services.InSync() }
+func (c *ControlPlane) ServicesInSync() {
+	if c.cfg.Balancer == nil {
+		c.services.InSync()
+	} else {
+		c.cfg.Balancer.WhenReady(c.services.InSync)
+	}
+}
 
 // SetHostRoutes sets the pod addresses that lie outside this node's advertised blocks.
 func (c *ControlPlane) SetHostRoutes(addrs []netip.Addr) { c.plan.setHostRoutes(addrs) }
@@ -191,7 +204,7 @@ func (c *ControlPlane) Speaker() task.Task { return task.Func(c.speaker.String()
 // Tasks returns the control plane's other tasks.
 func (c *ControlPlane) Tasks() []task.Task {
 	return []task.Task{
-		c.routers, c.gateways, c.cutOffTask.Beside(c.services), c.watchdog, task.Func("labels", c.expireLabelsWait),
+		c.routers, c.gateways, c.cutOffTask, c.services, c.watchdog, task.Func("labels", c.expireLabelsWait),
 		task.Func("sessions", func(ctx context.Context) error { return c.plan.watchSessions(ctx, c.speaker.Established) }),
 		c.hostAddresses,
 	}

@@ -70,11 +70,11 @@ func (c *ControlPlane) serviceAdverts() []bgp.Advert {
 
 // watchCutOff polls the sessions, the routes and the balancer until ctx is cancelled. It starts when the balancer is
 // first enabled.
-func (c *ControlPlane) watchCutOff(ctx context.Context) {
+func (c *ControlPlane) watchCutOff(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return
+			return nil
 		case <-time.After(sessionPoll):
 		}
 		c.pollBalancer()

@@ -11,7 +11,7 @@ import (
 // pollBalancer demotes the balanced routes while the node's balancer has failed, because the node then drops their
 // connections. A withdrawal would cause an outage if the balancers of all nodes have failed.
 func (c *ControlPlane) pollBalancer() {
-	failed := c.cfg.BalancerFailed != nil && c.cfg.BalancerFailed()
+	failed := c.cfg.Balancer != nil && c.cfg.Balancer.Failed()
 	if c.demoted.Swap(failed) != failed {
 		c.cfg.Log.Info("the preference of the balanced routes changed", "demoted", failed)
 		c.plan.servicesChanged()

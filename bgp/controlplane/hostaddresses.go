@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/hostaddr"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -89,18 +90,19 @@ func (p *plan) rejectingNodes(prefix netip.Prefix) map[netip.Addr]bool {
 	return nodes
 }
 
-func (c *ControlPlane) hostAddressWarnings() []string {
+func (c *ControlPlane) hostAddressWarnings() (out fault.List) {
 	if _, err := c.hostAddresses.Reports(); err != nil {
-		return []string{"host addresses are not advertised: " + err.Error()}
+		out.AddErr(faultHostAddress, "host addresses are not advertised: ", err)
+		return out
 	}
-	var out []string
 	for _, st := range c.hostAddressStatus() {
+		object := fmt.Sprint("host address ", st.Address)
 		connecting := st.Healthy && time.Since(c.started) < addressesTimeout
 		if st.Error != "" && !connecting {
-			out = append(out, fmt.Sprintf("host address %s is not advertised: %s", st.Address, st.Error))
+			out.Addf(faultHostAddress, object, "%s is not advertised: %s", object, st.Error)
 		}
 		for _, conflict := range hostaddr.Conflicts(st.Address, c.snapshot(), c.cfg.Host.Addresses()) {
-			out = append(out, fmt.Sprintf("host address %s %s", st.Address, conflict))
+			out.Addf(faultHostAddressConflict, object, "%s %s", object, conflict)
 		}
 	}
 	return out

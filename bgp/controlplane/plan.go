@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/rundir"
 )
@@ -52,7 +53,7 @@ type plan struct {
 	left       []netip.Addr       // the routers on lossy uplinks, sorted
 	wasLeft    []netip.Addr       // follows left after detourDelay
 	problems   []model.Problem
-	warnings   []string
+	warnings   fault.List
 	speaker    *bgp.Speaker // the desired state without Service routes; nil if the snapshot lacks this node
 	adverts    []bgp.Advert // the applied routes, with Service routes
 	applied    bool         // parts.apply was called
@@ -175,9 +176,12 @@ func (p *plan) apply() {
 	if s.GracefulShutdown || p.cold || p.isolated() {
 		s.DemoteEgress()
 	}
-	s.Adverts, p.warnings = bgp.WithoutOversized(bgp.WithServices(p.snap, s.Adverts, p.parts.serviceRoutes()))
+	var oversized []string
+	s.Adverts, oversized = bgp.WithoutOversized(bgp.WithServices(p.snap, s.Adverts, p.parts.serviceRoutes()))
+	p.warnings = nil
+	p.warnings.Add(faultOversized, fault.ThisNode, oversized...)
 	s.Adverts = bgp.WithSessionsDown(s.Adverts, p.down.routers)
-	p.warnings = append(p.warnings, s.LeaveRouters(p.left, p.wasLeft)...)
+	p.warnings.Add(faultSameAddress, fault.ThisNode, s.LeaveRouters(p.left, p.wasLeft)...)
 	p.adverts = s.Adverts
 	p.parts.apply(&s, p.snap)
 }
@@ -200,7 +204,7 @@ func (p *plan) reachesRouter() bool {
 
 type planStatus struct {
 	problems []model.Problem
-	warnings []string
+	warnings fault.List
 	adverts  []netip.Prefix
 	egress   []netip.Prefix // the adverts that are egress addresses
 	withheld []netip.Prefix // the Service routes that are not advertised because of their size

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/gobgp"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
@@ -32,7 +33,7 @@ var peerGroups = []peerGroup{
 func isRouter(p gobgp.PeerStatus) bool { return !p.Mesh && p.Node == "" && p.Workload == "" }
 
 // warning returns a warning if the group has peers, and all have been down for groupDelay.
-func (g peerGroup) warning(peers []gobgp.PeerStatus, now time.Time) []string {
+func (g peerGroup) warning(peers []gobgp.PeerStatus, now time.Time) string {
 	var down []string
 	cause := "`causewayctl peers` has the causes"
 	for _, p := range peers {
@@ -40,7 +41,7 @@ func (g peerGroup) warning(peers []gobgp.PeerStatus, now time.Time) []string {
 			continue
 		}
 		if p.DownSince.IsZero() || now.Sub(p.DownSince) < groupDelay {
-			return nil
+			return ""
 		}
 		if len(down) == 0 && p.Why != "" {
 			cause = p.Addr.String() + ": " + p.Why
@@ -48,16 +49,16 @@ func (g peerGroup) warning(peers []gobgp.PeerStatus, now time.Time) []string {
 		down = append(down, p.Addr.String())
 	}
 	if len(down) == 0 {
-		return nil
+		return ""
 	}
-	return []string{fmt.Sprintf("no BGP session with %s is established; peers: %s; %s", g.name, plural.List(down, maxNamedPeers), cause)}
+	return fmt.Sprintf("no BGP session with %s is established; peers: %s; %s", g.name, plural.List(down, maxNamedPeers), cause)
 }
 
 // maxNamedPeers bounds the peers that one warning names.
 const maxNamedPeers = 5
 
 // sessionWarnings reports a node without any session or without a peerGroup, peers that are held back, and malformed or unsendable routes.
-func sessionWarnings(st gobgp.Status, now time.Time) (out []string) {
+func sessionWarnings(st gobgp.Status, now time.Time) (out fault.List) {
 	var down []string
 	connected := false
 	for _, p := range st.Peers {
@@ -68,22 +69,23 @@ func sessionWarnings(st gobgp.Status, now time.Time) (out []string) {
 		default:
 			down = append(down, p.Addr.String())
 		}
+		peer := "BGP peer " + p.Addr.String()
 		if !p.HeldBack.IsZero() {
-			out = append(out, fmt.Sprintf("BGP peer %s is held back, and its routes are missing: %s", p.Addr, p.HeldReason))
+			out.Addf(faultHeldBack, peer, "BGP peer %s is held back, and its routes are missing: %s", p.Addr, p.HeldReason)
 		}
 		if p.Unsendable != "" {
-			out = append(out, fmt.Sprintf("BGP peer %s lacks routes whose attributes do not fit an UPDATE of 4,096 bytes: %s; shorten their AS paths or communities, or reject them in a BGPFilter", p.Addr, p.Unsendable))
+			out.Addf(faultUnsendable, peer, "BGP peer %s lacks routes whose attributes do not fit an UPDATE of 4,096 bytes: %s; shorten their AS paths or communities, or reject them in a BGPFilter", p.Addr, p.Unsendable)
 		}
 		if p.Malformed != "" {
-			out = append(out, fmt.Sprintf("BGP peer %s advertises malformed routes, which are treated as withdrawn (RFC 7606): %s; correct them at their origin", p.Addr, p.Malformed))
+			out.Addf(faultMalformed, peer, "BGP peer %s advertises malformed routes, which are treated as withdrawn (RFC 7606): %s; correct them at their origin", p.Addr, p.Malformed)
 		}
 	}
 	if connected {
 		for _, g := range peerGroups {
-			out = append(out, g.warning(st.Peers, now)...)
+			out.Add(faultGroupDown, fault.ThisNode, g.warning(st.Peers, now))
 		}
 	} else if len(down) > 0 && now.Sub(st.LastSession) >= isolationDelay {
-		out = append(out, fmt.Sprintf("no BGP session is established; peers: %s; `causewayctl peers` has the causes", strings.Join(down[:min(len(down), maxNamedPeers)], ", ")))
+		out.Addf(faultNoSession, fault.ThisNode, "no BGP session is established; peers: %s; `causewayctl peers` has the causes", strings.Join(down[:min(len(down), maxNamedPeers)], ", "))
 	}
 	return out
 }

@@ -41,7 +41,7 @@ func TestSessionWarnings(t *testing.T) {
 		"unsendable routes":     {peers{{Addr: addr, State: "Established", Unsendable: "10.0.0.0/8"}}, 0, "192.0.2.1 lacks routes whose attributes do not fit an UPDATE of 4,096 bytes: 10.0.0.0/8"},
 		"malformed routes":      {peers{{Addr: addr, State: "Established", Malformed: "10.0.0.0/8"}}, 0, "(RFC 7606): 10.0.0.0/8"},
 	} {
-		got := strings.Join(sessionWarnings(gobgp.Status{Peers: c.peers, LastSession: now.Add(-c.ago)}, now), "\n")
+		got := strings.Join(sessionWarnings(gobgp.Status{Peers: c.peers, LastSession: now.Add(-c.ago)}, now).Messages(), "\n")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}

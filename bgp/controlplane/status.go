@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-net/causeway/bgp/gobgp"
 	"github.com/causeway-net/causeway/internal/drain"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
@@ -26,7 +27,7 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 	speaker, plan := read(), c.plan.status()
 	st.AddProblems(plan.problems)
 	st.Problems = append(st.Problems, rejectedPeers(speaker)...)
-	st.Warnings = slices.Concat(st.Warnings, plan.warnings, sessionWarnings(speaker, time.Now()))
+	st.AddFaults(slices.Concat(plan.warnings, sessionWarnings(speaker, time.Now())))
 	services := c.services.Status()
 	st.Adverts, st.ServiceRoutes = plan.adverts, max(0, services.Routes-len(plan.withheld))
 	st.WeightedRoutes, st.SelectedRoutes = services.Weighted, services.Selected
@@ -41,19 +42,22 @@ func (c *ControlPlane) AddStatus(st *status.Status, detailed bool) {
 	}
 }
 
-// Warnings returns the faults of Service advertisement and of BFD, and the families that no session carries.
-func (c *ControlPlane) Warnings() []string {
-	out := slices.Concat(c.services.Status().Warnings, status.Messages(c.watchdog.Err()), status.Messages(c.gateways.Err()))
-	out = append(out, c.hostAddressWarnings()...)
+// Faults returns the faults of Service advertisement and of BFD, and the families that no session carries.
+func (c *ControlPlane) Faults() (out fault.List) {
 	if time.Since(c.started) > addressesTimeout {
-		out = append(c.plan.uncarried(), out...)
+		out.Add(faultUncarried, fault.ThisNode, c.plan.uncarried()...)
 	}
-	if !c.plan.reachesRouter() && c.services.Status().Selected > 0 {
-		out = append(out, "advertise-from selects this node, but it has no session with a router, and other nodes re-advertise those routes "+
+	services := c.services.Status()
+	out = append(out, services.Faults...)
+	out.AddErr(faultBFD, "", c.watchdog.Err())
+	out.AddErr(faultGateways, "", c.gateways.Err())
+	out = append(out, c.hostAddressWarnings()...)
+	if !c.plan.reachesRouter() && services.Selected > 0 {
+		out.Add(faultNoRouter, fault.ThisNode, "advertise-from selects this node, but it has no session with a router, and other nodes re-advertise those routes "+
 			"only with an unchanged next hop; add a BGPPeer for this node, or select other nodes")
 	}
 	if c.watchdog.NoRealtime() {
-		out = append(out, "`causeway bfd` has no real-time priority, so BFD sessions may go down while all CPUs are busy; its log has the cause")
+		out.Add(faultNoRealtime, fault.ThisNode, "`causeway bfd` has no real-time priority, so BFD sessions may go down while all CPUs are busy; its log has the cause")
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/bgp"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -15,8 +16,8 @@ type Status struct {
 	Routes   int // number of advertised ranges and host routes
 	Weighted int // those with a weight
 	Selected int // those that only selected nodes advertise
-	// Warnings describe the addresses that this node should advertise and does not, and those that lose connections.
-	Warnings []string
+	// Faults describe the addresses that this node should advertise and does not, and those that lose connections.
+	Faults fault.List
 }
 
 const markedForDeletion = "kube-proxy reports that the node is marked for deletion"
@@ -25,7 +26,9 @@ const markedForDeletion = "kube-proxy reports that the node is marked for deleti
 func (a *Announcer) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	st := Status{Routes: len(a.adverts), Warnings: append(a.conflicts(), a.guests()...)}
+	st := Status{Routes: len(a.adverts)}
+	st.Faults.Add(faultSharedLocal, fault.ThisNode, a.conflicts()...)
+	st.Faults.Add(faultForeignAddress, fault.ThisNode, a.guests()...)
 	for _, x := range a.adverts {
 		if x.Weight.Endpoints > 0 {
 			st.Weighted++
@@ -38,7 +41,7 @@ func (a *Announcer) Status() Status {
 		return st
 	}
 	if !a.synced {
-		st.Warnings = append(st.Warnings, "no Service is advertised: the Services have not been read yet")
+		st.Faults.Add(faultUnread, fault.ThisNode, "no Service is advertised: the Services have not been read yet")
 		return st
 	}
 	serves := a.proxy.serves()
@@ -49,12 +52,12 @@ func (a *Announcer) Status() Status {
 		}
 		switch {
 		case needed && serves[i] == servesNothing:
-			st.Warnings = append(st.Warnings, which+" is advertised: "+a.proxy.problem(i))
+			st.Faults.Add(faultProxy, fault.ThisNode, which+" is advertised: "+a.proxy.problem(i))
 		case needed && serves[i] == servesLocal:
-			st.Warnings = append(st.Warnings, "only Services with traffic policy Local are advertised: "+markedForDeletion)
+			st.Faults.Add(faultDeletion, fault.ThisNode, "only Services with traffic policy Local are advertised: "+markedForDeletion)
 		}
 	}
-	st.Warnings = slices.Compact(st.Warnings)
+	st.Faults = slices.CompactFunc(st.Faults, func(a, b fault.Fault) bool { return a.Message == b.Message })
 	return st
 }
 

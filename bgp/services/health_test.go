@@ -101,7 +101,7 @@ func TestMarkedForDeletion(t *testing.T) {
 	n.awaitAdverts("10.96.0.0/12", "192.0.2.0/24", "192.0.2.7/32")
 	body.Store(healthBody(false, familyBody("IPv4", 1, true)))
 	n.awaitAdverts("192.0.2.7/32")
-	if w := n.Status().Warnings; len(w) != 1 || !strings.Contains(w[0], "marked for deletion") {
+	if w := n.Status().Faults.Messages(); len(w) != 1 || !strings.Contains(w[0], "marked for deletion") {
 		t.Errorf("warnings %q", w)
 	}
 }

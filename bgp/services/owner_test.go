@@ -44,9 +44,9 @@ func TestGuestOfAnAddress(t *testing.T) {
 			route = fmt.Sprint(n.Adverts()[i].Communities, n.Adverts()[i].LocalPref)
 		}
 		why := n.Explain(c.guest.ID)[0].Why
-		warned := strings.Contains(fmt.Sprint(n.Status().Warnings), "Service other/guest has 192.0.2.7 in .spec.externalIPs")
+		warned := strings.Contains(fmt.Sprint(n.Status().Faults.Messages()), "Service other/guest has 192.0.2.7 in .spec.externalIPs")
 		if route != c.route || !strings.Contains(why, c.why) || warned != strings.HasPrefix(c.name, "it ") {
-			t.Errorf("%s: the route is %q, want %q; explained as %q; warnings %q", c.name, route, c.route, why, n.Status().Warnings)
+			t.Errorf("%s: the route is %q, want %q; explained as %q; warnings %q", c.name, route, c.route, why, n.Status().Faults.Messages())
 		}
 	}
 }

@@ -47,7 +47,7 @@ func TestSharedAddress(t *testing.T) {
 		n := settled(t, snap, c.web, c.mail)
 		_, advertised := bgp.FindAdvert(n.Adverts(), netip.MustParsePrefix("192.0.2.7/32"))
 		r := n.Explain(c.mail.ID)[0]
-		if w := n.Status().Warnings; advertised != c.advertised || r.Announced != c.advertised || !strings.Contains(r.Why, c.why) || len(w) != c.warnings {
+		if w := n.Status().Faults.Messages(); advertised != c.advertised || r.Announced != c.advertised || !strings.Contains(r.Why, c.why) || len(w) != c.warnings {
 			t.Errorf("%s: advertised %t, explained as %+v, warnings %q", c.name, advertised, r, w)
 		}
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
 )
@@ -74,8 +74,8 @@ func identifyAmong(ep *model.Endpoint, pods []corev1.Pod) {
 	}
 }
 
-// warnings reports each link that existed at the start and has no identified pod.
-func (v *inventory) warnings(allocator *ipam.Allocator) []string {
+// faults reports each link that existed at the start and has no identified pod.
+func (v *inventory) faults(allocator *ipam.Allocator) (out fault.List) {
 	if len(v.startLinks) == 0 {
 		return nil
 	}
@@ -84,15 +84,21 @@ func (v *inventory) warnings(allocator *ipam.Allocator) []string {
 		identified[ep.HostInterface] = !veth.Unidentified(ep)
 	}
 	lost := allocator.Lost()
-	var out []string
 	for _, name := range v.startLinks {
 		switch {
 		case identified[name] || !felix.LinkExists(name):
 		case slices.ContainsFunc(lost, func(ep model.Endpoint) bool { return ep.HostInterface == name }):
-			out = append(out, fmt.Sprintf("link %s is not in the journal: it keeps its rules until the datastore was read", name))
+			out.Addf(faultNotInJournal, "link "+name, "link %s is not in the journal: it keeps its rules until the datastore was read", name)
 		default:
-			out = append(out, fmt.Sprintf("link %s belongs to no known pod, so its traffic is dropped: restart the pod (see ip link show %s), or delete the link", name, name))
+			out.Addf(faultUnknownLink, "link "+name, "link %s belongs to no known pod, so its traffic is dropped: restart the pod (see ip link show %s), or delete the link", name, name)
 		}
 	}
 	return out
 }
+
+var (
+	faultNotInJournal = fault.Declare("pod-not-in-journal", fault.Warning,
+		"A running pod is missing from the agent's journal, and keeps its rules.", "Check that the agent can read the datastore.").CausedBy("datastore-unavailable")
+	faultUnknownLink = fault.Declare("pod-unknown", fault.Critical,
+		"A link belongs to no known pod, so its traffic is dropped.", "Restart the pod, or delete the link.")
+)

@@ -8,6 +8,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/node/nodestatus"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/internal/process/rundir"
@@ -58,16 +59,13 @@ func (o otherParts) AddStatus(st *status.Status, _ bool) {
 	}
 }
 
-func (o otherParts) Warnings() []string {
-	out := slices.Concat(o.cni.Warnings(), o.pods.warnings(o.ipam), status.Messages(o.metrics.Err()))
+func (o otherParts) Faults() fault.List {
+	out := slices.Concat(o.cni.Faults(), o.pods.faults(o.ipam), o.metrics.Faults())
 	if o.conflist != nil {
-		out = append(out, o.conflist.Warnings()...)
-	}
-	if err := o.ipam.Trouble(); err != nil && o.data.Err() == nil { // otherwise the datastore's warning has the cause
-		out = append(out, "this node's IPAMBlocks were not read yet: "+err.Error())
+		out = append(out, o.conflist.Faults()...)
 	}
 	if o.announce != nil {
-		out = append(out, status.Messages(o.announce.Trouble())...)
+		out = append(out, o.announce.Faults()...)
 	}
 	return out
 }

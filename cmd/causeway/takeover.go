@@ -101,5 +101,5 @@ func (s *supervised) Programmed() error {
 func (s *supervised) Health() (st status.Status, problems []string) {
 	s.ipam.AddStatus(&st, false)
 	s.bgp.AddStatus(&st, false)
-	return st, append(status.Messages(s.Programmed(), s.ipam.Operational(), s.ipam.Trouble(), s.bgp.Reachable(), s.felix.EncryptionErr()), s.pods.warnings(s.ipam)...)
+	return st, append(status.Messages(s.Programmed(), s.ipam.Operational(), s.ipam.Trouble(), s.bgp.Reachable(), s.felix.EncryptionErr()), s.pods.faults(s.ipam).Messages()...)
 }

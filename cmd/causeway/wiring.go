@@ -69,11 +69,11 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 		Policy: policy, Names: policy, Denials: denials, ForbiddenMark: policy.Marks().Forbidden,
 	})
 	a.metrics = status.NewExporter(log, o.metricsAddress)
-	consumers := felix.Consumers{BGP: a.bgp, Services: a.bgp, Sessions: a.bgp, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}, Keys: data.PublishKeys, EgressPorts: data.PublishEgressPorts, Unadvertised: a.bgp.UnadvertisedEgress, MachineRoutes: a.bgp}
-	subscriber := source.Subscriber{Dataplane: a.felix, Services: a.felix}
+	consumers := felix.Consumers{BGP: a.bgp, Publisher: data, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}}
+	subscriber := source.Subscriber{Dataplane: a.felix, Services: []source.Services{a.felix.Balancer(), a.bgp}}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)
-		consumers.Keys, consumers.EgressPorts = a.node.PublishKeys, a.node.PublishEgressPorts
+		consumers.Publisher = a.node
 		subscriber.AnnotatedPod = a.announce.Annotated
 		subscriber.AnnounceKey = func(key []byte) {
 			a.announce.SetKey(key)
@@ -138,7 +138,7 @@ func (a *agent) newBGP(stopping <-chan struct{}) error {
 	}
 	a.bgp, err = controlplane.New(controlplane.Config{
 		Log: a.log, Node: a.o.nodeName, RunDir: a.run, FIB: a.felix.FIB(), Host: a.felix.Host(), Drain: a.drain,
-		ProxyHealth: a.o.proxyURL(), HasProxyRules: felix.HasKubeProxyRules, RouteProtocol: felix.RouteProtocol, BalancerFailed: a.felix.BalancerFailed,
+		ProxyHealth: a.o.proxyURL(), HasProxyRules: felix.HasKubeProxyRules, RouteProtocol: felix.RouteProtocol, Balancer: a.felix.Balancer(),
 		Speaker: child.Config{Exe: exe, Args: []string{"speaker"}, UID: a.o.speakerUID, GID: a.o.speakerUID, AllowWrites: a.o.allowWrites, TCPAddr: a.o.gobgpTCP},
 		Leaves: func(ctx context.Context) bool {
 			select {
@@ -233,5 +233,5 @@ func (a *agent) stages() [][]task.Task {
 	if a.conflist != nil {
 		rest = append(rest, a.conflist)
 	}
-	return [][]task.Task{{a.cni}, {a.bgp.Speaker()}, {a.felix.DNSPolicy()}, rest}
+	return [][]task.Task{{a.cni}, {a.bgp.Speaker()}, a.felix.FeatureTasks(), rest}
 }

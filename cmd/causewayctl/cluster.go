@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/drain"
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/pending"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/release"
 	"github.com/causeway-net/causeway/internal/status"
@@ -162,6 +163,7 @@ type clusterTable struct {
 	fleet.Reachability                     // only for nodes
 	Pending            []pending.Reason    `json:"pending,omitempty"`  // only for service
 	Problems           []model.Problem     `json:"problems,omitempty"` // only for problems: those of no node
+	Faults             fault.List          `json:"faults,omitempty"`   // the same, with their codes
 
 	LinkFaults []status.ClusterLinkFault `json:"linkFaults,omitempty"` // only for problems
 

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-net/causeway/internal/ctl/fleet"
 	"github.com/causeway-net/causeway/internal/ctl/installed"
 	"github.com/causeway-net/causeway/internal/ctl/reach"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/text/plural"
@@ -242,12 +243,10 @@ func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*cluste
 	out, err := queryAll(cmd, f, "EFFECT\tNODES\tPROBLEM", statusArgs, func(node string, st status.Status, add func(int, string)) {
 		old.Add(node, &st)
 		linkFaults[node] = st.LinkFaults()
-		for _, text := range st.Warnings {
-			add(3, "Warning\t"+nodesPlaceholder+"\t"+oneCell(text))
-		}
-		for _, p := range st.Problems {
-			severity, effect := effectOf(p)
-			add(severity, effect+"\t"+nodesPlaceholder+"\t"+p.String())
+		for _, f := range st.AllFaults() {
+			if f.Effect != status.EffectPacketLoss { // it is merged below
+				add(effectOrder[f.Effect], faultRows(f, nodesPlaceholder+"\t"))
+			}
 		}
 	})
 	if err != nil {
@@ -255,24 +254,29 @@ func clusterProblems(cmd *cobra.Command, f *fleet.Fleet, _, _ []string) (*cluste
 	}
 	out.LinkFaults = status.MergeLinkFaults(linkFaults)
 	for _, x := range out.LinkFaults {
-		out.rows = append(out.rows, row{severity: 4, text: "Packet loss\t" + nodesPlaceholder + "\t" + oneCell(x.String()), nodes: x.ReportedBy})
+		out.rows = append(out.rows, row{severity: effectOrder[status.EffectPacketLoss], text: faultRows(status.LossFault(x.String()), nodesPlaceholder+"\t"), nodes: x.ReportedBy})
 	}
 	ctx, api := cmd.Context(), f.RESTConfig()
 	namespace := f.Namespace(ctx)
 	out.Problems = slices.Concat(rollout.Problems(ctx, api, namespace), installed.Problems(ctx, api, namespace), old.Problems(ctx, api))
 	for _, p := range out.Problems {
-		severity, effect := effectOf(p)
-		out.rows = append(out.rows, row{severity: severity, text: effect + "\t-\t" + oneCell(p.String())})
+		f := status.ProblemFault(p)
+		out.Faults = append(out.Faults, f)
+		out.rows = append(out.rows, row{severity: effectOrder[f.Effect], text: faultRows(f, "-\t")})
 	}
 	out.sort()
 	return out, nil
 }
 
-func effectOf(p model.Problem) (severity int, effect string) {
-	if p.Ignored {
-		return 1, "Ignored"
+var effectOrder = map[string]int{status.EffectIgnored: 1, status.EffectNotApplied: 2, fault.EffectWarning: 3, status.EffectPacketLoss: 4}
+
+// faultRows returns the row of a fault, with a row below it for each consequence. nodes is a cell with its tab, or "".
+func faultRows(f fault.Fault, nodes string) string {
+	text := f.Effect + "\t" + nodes + oneCell(f.String())
+	for _, c := range f.Consequences {
+		text += "\n  therefore\t" + strings.Repeat("\t", strings.Count(nodes, "\t")) + oneCell(c.String())
 	}
-	return 2, "Not applied"
+	return text
 }
 
 func clusterRoutes(cmd *cobra.Command, f *fleet.Fleet, words, args []string) (*clusterTable, error) {

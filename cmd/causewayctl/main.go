@@ -127,13 +127,9 @@ var views = []struct {
 	{"peers", "List BGP sessions", printPeers},
 	{"addresses", "List address blocks and pod addresses", printAddresses},
 	{"problems", "List packet loss, warnings, and objects and fields that are rejected or ignored", func(w io.Writer, st status.Status) {
-		for _, f := range st.LinkFaults() {
-			fmt.Fprintf(w, "Packet loss\t%s\n", oneCell(f.String()))
+		for _, f := range st.AllFaults() {
+			fmt.Fprintln(w, faultRows(f, ""))
 		}
-		for _, text := range st.Warnings {
-			fmt.Fprintf(w, "Warning\t%s\n", oneCell(text))
-		}
-		printProblems(w, st)
 	}},
 }
 
@@ -272,10 +268,6 @@ func podName(ep model.Endpoint) string {
 
 func printProblems(w io.Writer, st status.Status) {
 	for _, p := range st.Problems {
-		kind := "Not applied"
-		if p.Ignored {
-			kind = "Ignored"
-		}
-		fmt.Fprintf(w, "%s\t%s\n", kind, p)
+		fmt.Fprintf(w, "%s\t%s\n", status.ProblemFault(p).Effect, p)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"github.com/causeway-net/causeway/cni-plugin/wire"
+	"github.com/causeway-net/causeway/internal/fault"
 )
 
 const (
@@ -88,14 +89,13 @@ func NewConflist(dir, socket string, ready func() error, log *slog.Logger) *Conf
 
 func (c *Conflist) String() string { return "conflist" }
 
-// Warnings says what keeps the runtime from using the configuration.
-func (c *Conflist) Warnings() (out []string) {
+// Faults says what keeps the runtime from using the configuration.
+func (c *Conflist) Faults() (out fault.List) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.err != nil {
-		out = append(out, "network configuration of the container runtime: "+c.err.Error())
-	}
-	return append(out, c.problems...)
+	out.AddErr(faultNotWritten, "network configuration of the container runtime: ", c.err)
+	out.Add(faultUnused, fault.ThisNode, c.problems...)
+	return out
 }
 
 // Run writes the file once the agent is ready, and again whenever it was changed or

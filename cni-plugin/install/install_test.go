@@ -219,10 +219,10 @@ func testConflist(t *testing.T, newWatcher func() (*fsnotify.Watcher, error)) {
 	put(t, dir, "05-no.txt", "")
 	put(t, dir, "99-other.conflist", "{}")
 	eventually("an earlier configuration is reported", func() bool {
-		return slices.Equal(c.Warnings(), []string{"05-other.conf sorts before 10-causeway.conflist: the container runtime uses that one; remove it on the host"})
+		return slices.Equal(c.Faults().Messages(), []string{"05-other.conf sorts before 10-causeway.conflist: the container runtime uses that one; remove it on the host"})
 	})
 	os.Remove(filepath.Join(dir, "05-other.conf"))
-	eventually("the report goes away", func() bool { return c.Warnings() == nil })
+	eventually("the report goes away", func() bool { return c.Faults().Messages() == nil })
 	cancel()
 	if err := <-done; err != nil {
 		t.Error(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/cni-plugin/wire"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -117,7 +118,7 @@ func ignoredKeys(stdin []byte) (out []string) {
 	return out
 }
 
-// Limits on the size of the result of Warnings.
+// Limits on the size of the result of Faults.
 const (
 	maxWarnedNetworks = 20
 	maxWarnedKeys     = 20
@@ -149,13 +150,16 @@ func (s *Server) noteIgnoredKeys(r *request) {
 	}
 }
 
-// Warnings reports the keys of network configurations that have no effect.
-func (s *Server) Warnings() (out []string) {
+// Faults reports the keys of network configurations that have no effect.
+func (s *Server) Faults() (out fault.List) {
 	w := &s.ignored
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, network := range slices.Sorted(maps.Keys(w.byNetwork)) {
-		out = append(out, fmt.Sprintf("network configuration %s: these keys are ignored, remove them: %s", network, w.byNetwork[network]))
+		out.Addf(faultKeysIgnored, fault.ThisNode, "network configuration %s: these keys are ignored, remove them: %s", network, w.byNetwork[network])
 	}
 	return out
 }
+
+var faultKeysIgnored = fault.Declare("cni-keys-ignored", fault.Info,
+	"A network configuration has keys without an effect.", "Remove the keys.")

@@ -77,7 +77,7 @@ func TestCalicoKeys(t *testing.T) {
 	if out := sandbox.In(t, ns, "ip", "-d", "link", "show", "eth0") + sandbox.Run(t, "ip", "-d", "link", "show", hostNameOf(rt)); strings.Count(out, "numtxqueues 3 numrxqueues 3") != 2 {
 		t.Errorf("want 3 queues on both ends:\n%s", out)
 	}
-	got := strings.Join(s.Warnings(), "\n")
+	got := strings.Join(s.Faults().Messages(), "\n")
 	for key, want := range map[string]bool{
 		"log_level": true, "datastore_type": true, "nodename": true, "policy": true, "feature_control.floating_ips": true,
 		"mtu": false, "num_queues": false, "ipam.type": false, "socket": false, "include_default_routes": false,
@@ -89,7 +89,7 @@ func TestCalicoKeys(t *testing.T) {
 	r.del(l, rt)
 	l = r.list("1.0.0", "")
 	r.add(l, rt)
-	if w := s.Warnings(); len(w) > 0 {
+	if w := s.Faults().Messages(); len(w) > 0 {
 		t.Errorf("after the keys were removed: %q", w)
 	}
 	r.del(l, rt)

@@ -83,8 +83,8 @@ func TestInstalledPlainPod(t *testing.T) {
 	for _, arguments := range []map[string]any{nil, {"portMappings": []any{}, "bandwidth": nil}} {
 		r, rt := newInstalledRig(t), runtime("c1", sandbox.Pod(t))
 		rt.CapabilityArgs = arguments
-		if result := r.add(r.collapsed, rt); len(result.IPs) != 2 || len(r.server.Warnings()) > 0 {
-			t.Errorf("result %v, warnings %q", result, r.server.Warnings())
+		if result := r.add(r.collapsed, rt); len(result.IPs) != 2 || len(r.server.Faults().Messages()) > 0 {
+			t.Errorf("result %v, warnings %q", result, r.server.Faults().Messages())
 		}
 		r.must(r.check(r.collapsed, rt))
 		r.del(r.collapsed, rt)

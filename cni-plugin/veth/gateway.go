@@ -6,11 +6,13 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // GatewayProtocol marks the host's route to GatewayIPv4. It differs from the protocol of
 // felix/route, which would prune the route.
-const GatewayProtocol = 83
+const GatewayProtocol = numbers.GatewayProtocol
 
 // loopbackIndex is the index of lo in every namespace (LOOPBACK_IFINDEX, include/net/flow.h).
 const loopbackIndex = 1

@@ -30,6 +30,22 @@ groups:
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is not applied."
           description: "Run causewayctl problems for the cause."
+      - alert: CausewayCriticalFault
+        # The omitted codes have alerts of their own.
+        expr: 'count by (code) (causeway_faults{severity="critical",code!~"balancer-inactive|bgp-no-session|bgp-peer-held-back|bgp-peers-down|dns-not-learning|egress-pods-blocked|kernel-table-full|policy-not-written|wireguard-no-handshake|wireguard-no-key"})'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} nodes report the fault {{ $labels.code }}."
+          description: "kubectl causeway problems shows the nodes and the remedy."
+      - alert: CausewayFault
+        # The omitted codes have alerts of their own.
+        expr: 'count by (code) (causeway_faults{severity="warning",code!~"balancer-node-unreachable|conntrack-nearly-full|datastore-unavailable|link-probes-down|object-not-applied|packet-loss|path-dead|policy-waiting"})'
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes report the fault {{ $labels.code }}."
+          description: "kubectl causeway problems shows the nodes and the remedy."
       - alert: CausewayKernelTableFull
         expr: "max_over_time(causeway_kernel_table_full[5m]) == 1"
         labels: {severity: critical}

@@ -248,3 +248,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="CausewayDeadPaths"}', value: 1}
           - {labels: '{alertname="CausewayLinkProbesDown"}', value: 1}
+
+  - name: one alert for each code of a fault
+    interval: 1m
+    input_series:
+      - {series: 'causeway_faults{instance="n1",code="limit-not-enforced",severity="critical"}', values: '1x20'}
+      - {series: 'causeway_faults{instance="n2",code="limit-not-enforced",severity="critical"}', values: '3x20'}
+      - {series: 'causeway_faults{instance="n1",code="restart-needed",severity="warning"}', values: '1x20'}
+      - {series: 'causeway_faults{instance="n1",code="field-ignored",severity="info"}', values: '1x20'}
+      - {series: 'causeway_faults{instance="n1",code="bgp-no-session",severity="critical"}', values: '1x20'}
+    promql_expr_test:
+      - expr: count by (alertname, code) (ALERTS{alertstate="firing"})
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="CausewayCriticalFault",code="limit-not-enforced"}', value: 1}
+          - {labels: '{alertname="CausewayFault",code="restart-needed"}', value: 1}

@@ -3,36 +3,34 @@ package balancer
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
-	"github.com/causeway-net/causeway/internal/process/task"
 )
 
-// Config configures a Balancer. A field is required unless it is marked optional.
-type Config struct {
-	Log  *slog.Logger
-	Node string
-	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
-	ProcSys string
-	// Resync is the interval of full reads of the kernel. Optional: 30 s.
-	Resync time.Duration
-	// Takeover is set while Calico's rules may be in the kernel. The balancer then stays off.
-	Takeover bool
-	// Exempt is called with true while packets with model.ExemptMark must pass host policy.
-	Exempt func(bool)
-	// HostEndpoints returns the interfaces of this node's host endpoints, and whether they were read. Call Changed when
-	// the result may have changed.
-	HostEndpoints func() (interfaces []string, known bool)
+// Policy is the node's policy. Call Balancer.Changed when a result may have changed.
+type Policy interface {
+	// Exempt sets whether the feature's packets with numbers.ExemptMark must pass host policy.
+	Exempt(feature string, on bool)
+	// HostInterfaces returns the interfaces of this node's host endpoints, and whether they were read.
+	HostInterfaces() (interfaces []string, known bool)
+	// FiltersForwarding reports whether the host endpoint for all interfaces has applyOnForward policies for ingress.
+	FiltersForwarding() bool
+}
 
-	// Tests replace these. within runs a function in the node's network namespace.
-	within      func(func() error) error
+// Config configures a Balancer. A takeover keeps it off, because Calico's rules may be in the kernel.
+type Config struct {
+	features.Env
+	Policy Policy
+
+	// Tests replace these.
 	now         func() time.Time
 	checkModule func(nft.Feature, nft.Family) error
 }
@@ -44,14 +42,13 @@ const startTimeout = 10 * time.Second
 type Balancer struct {
 	cfg  Config
 	loop *reconcile.Loop
-	task task.OnDemand
 
 	mu       sync.Mutex // guards the fields below
 	in       input
 	services serviceIndex
 	inKernel bool   // the kernel may have the device or the rules
 	needed   bool   // the loop must run
-	ready    func() // the pending callback of ServicesInSync
+	ready    func() // the pending callback of WhenReady
 	err      error  // of the last pass
 	failed   bool   // the result of Failed
 	guardErr error  // of the guards in the last pass
@@ -74,47 +71,53 @@ func (in *input) enabled() bool { return in.snap != nil && in.snap.BGP.Balancer.
 
 // New looks for the state of a previous agent. It changes nothing in the kernel.
 func New(cfg Config) *Balancer {
-	if cfg.within == nil {
-		cfg.within = func(f func() error) error { return f() }
+	if cfg.now == nil {
 		cfg.now = time.Now
 		cfg.checkModule = nft.Feature.Check
 	}
 	b := &Balancer{cfg: cfg, services: newServiceIndex()}
 	b.loop = (&reconcile.Loop{Name: b.String(), Log: cfg.Log, Apply: b.apply, Resync: cmp.Or(cfg.Resync, 30*time.Second), MaxBackoff: 5 * time.Second}).Init()
-	b.task.Run = b.run
 	b.guards = []*guard{newGuard(ipv4, cfg.Log, b.loop.Poke), newGuard(ipv6, cfg.Log, b.loop.Poke)}
-	_ = cfg.within(func() error {
-		b.inKernel = linkExists(model.BalancerDevice) || hasTable(owned.Balancer)
+	_ = cfg.Within(func() error {
+		b.inKernel = rtnl.HasLink(model.BalancerDevice) || hasTable(owned.Balancer)
 		b.needed = b.inKernel || hasTable(owned.BalancerGuard)
 		return nil
 	})
 	if b.inKernel {
-		cfg.Exempt(true) // before the first policy, which would otherwise cut the tunnel
+		cfg.Policy.Exempt(b.String(), true) // before the first policy, which would otherwise cut the tunnel
 	}
 	return b
 }
 
 func (b *Balancer) String() string { return "balancer" }
 
-// Beside returns a task that runs host, and also the loop once it is needed. The task removes nothing when it ends (I3).
-func (b *Balancer) Beside(host task.Task) task.Task { return b.task.Beside(host) }
-
-// Set applies a snapshot. One from the disk cache, without this node or without a valid BGPConfiguration changes
-// nothing (I4).
-func (b *Balancer) Set(snap *model.Snapshot) {
-	undecided := snap.BGP.Unknown && !snap.BGP.Balancer.Enabled()
-	if snap.Saved || undecided || snap.Node(b.cfg.Node) == nil {
-		return
-	}
-	b.change(func() { b.in.snap = snap })
+// Needs implements features.Guarded.
+func (b *Balancer) Needs() features.Inputs {
+	return features.OwnNode | features.Current | features.BGPConfiguration
 }
+
+// Use implements features.Switched.
+func (b *Balancer) Use(snap *model.Snapshot) features.Use {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case snap.BGP.Balancer.Enabled():
+		return features.Enabled
+	case b.needed:
+		return features.Leftover
+	}
+	return features.Unused
+}
+
+// Set implements features.Configured.
+func (b *Balancer) Set(snap *model.Snapshot) { b.change(func() { b.in.snap = snap }) }
 
 // SetMTU sets the uplink's MTU in bytes. 0 is ignored.
 func (b *Balancer) SetMTU(uplink int) {
 	b.change(func() { b.in.uplinkMTU = cmp.Or(uplink, b.in.uplinkMTU) })
 }
 
-// Changed is called when the result of Config.HostEndpoints may have changed.
+// Changed is called when a result of Config.Policy may have changed.
 func (b *Balancer) Changed() { b.loop.Poke() }
 
 // SetService sets a Service, or deletes it if s is nil.
@@ -127,13 +130,13 @@ func (b *Balancer) SetService(id model.ServiceID, s *model.Service) {
 	}
 }
 
-// ServicesInSync is called when all Services were read. It calls ready when the node may advertise them. Without the
-// rules, kube-proxy would reset the connections that the routers then move to this node.
-func (b *Balancer) ServicesInSync(ready func()) {
-	b.change(func() {
-		b.in.synced = true
-		b.ready = ready
-	})
+// ServicesInSync is called when all Services were read.
+func (b *Balancer) ServicesInSync() { b.change(func() { b.in.synced = true }) }
+
+// WhenReady calls ready when the node may advertise the Services. Without the rules, kube-proxy would reset the
+// connections that the routers then move to this node.
+func (b *Balancer) WhenReady(ready func()) {
+	b.change(func() { b.ready = ready })
 	time.AfterFunc(startTimeout, b.release)
 }
 
@@ -155,14 +158,13 @@ func (b *Balancer) change(apply func()) {
 	b.mu.Unlock()
 	switch {
 	case needed:
-		b.task.Start()
 		b.loop.Poke()
 	case known:
 		b.release()
 	}
 }
 
-// release calls the pending callback of ServicesInSync.
+// release calls the pending callback of WhenReady.
 func (b *Balancer) release() {
 	b.mu.Lock()
 	ready := b.ready
@@ -173,12 +175,14 @@ func (b *Balancer) release() {
 	}
 }
 
-func (b *Balancer) run(ctx context.Context) {
-	_ = b.loop.Run(ctx) // it returns nil
+// Run reconciles until ctx is cancelled. It removes nothing when it ends (I3).
+func (b *Balancer) Run(ctx context.Context) error {
+	err := b.loop.Run(ctx)
 	b.passing.Lock()
 	defer b.passing.Unlock()
 	b.endSession()
 	for _, g := range b.guards {
 		g.table.Close()
 	}
+	return err
 }

@@ -160,10 +160,10 @@ func TestLostNode_Slow(t *testing.T) {
 
 	l.sh(l.router, cut)
 	l.settle("n1")
-	wait.Until(t, "n1 reports the others", func() bool { return len(l.nodes[1].Warnings()) == 2 })
+	wait.Until(t, "n1 reports the others", func() bool { return len(l.nodes[1].Faults().Messages()) == 2 })
 	l.nodes[1].stop() // its rules at the moment of its return must be right
 	l.use(slices.Concat(moved, slices.DeleteFunc(slices.Clone(all), onLost), l.open(10, "tcp", "udp")))
-	if warnings := l.nodes[0].Warnings(); len(warnings) != 1 || !strings.Contains(warnings[0], "n1 does not reply") {
+	if warnings := l.nodes[0].Faults().Messages(); len(warnings) != 1 || !strings.Contains(warnings[0], "n1 does not reply") {
 		t.Errorf("warnings: %q", warnings)
 	}
 	if err := lost.exchange(0, silenceTimeout); !errors.Is(err, os.ErrDeadlineExceeded) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // family is an IP family, as model.FamilyIndex returns it.
@@ -55,7 +56,7 @@ func newDialect(f family, device int) dialect {
 		"$pod", `"`+model.WorkloadPrefix+`*"`,
 		"$tunnel", `"`+model.BalancerDevice+`"`,
 		"$device", fmt.Sprint("device ", device),
-		"$own", fmt.Sprintf("%#x", model.ExemptMark),
+		"$own", fmt.Sprintf("%#x", numbers.ExemptMark),
 	)}
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
@@ -38,7 +38,7 @@ type Path struct {
 type Owner struct {
 	Node      string
 	Endpoints int
-	Tunnel    external.Outer // zero for this node
+	Tunnel    rtnl.Outer // zero for this node
 }
 
 const notBalanced = "not balanced, because "

@@ -65,7 +65,7 @@ func (l *lab) checkDropped(situation string) {
 
 func (n *node) warns(text string) {
 	n.lab.t.Helper()
-	wait.Until(n.lab.t, text, func() bool { return strings.Contains(strings.Join(n.Warnings(), "\n"), text) })
+	wait.Until(n.lab.t, text, func() bool { return strings.Contains(strings.Join(n.Faults().Messages(), "\n"), text) })
 }
 
 // TestNoMasquerade_Slow visits the situations in which n0 leaves a packet to kube-proxy.
@@ -114,7 +114,7 @@ func TestNoMasquerade_Slow(t *testing.T) {
 	var taken net.PacketConn
 	must(t, sandbox.Do(n.ns, func() (err error) { taken, err = net.ListenPacket("udp", ":7180"); return err }))
 	defer taken.Close()
-	n.ServicesInSync(func() {})
+	n.ServicesInSync()
 	n.warns("if UDP port 7180 has another use")
 	l.checkDropped("no tunnel")
 }

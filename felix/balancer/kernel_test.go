@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
@@ -40,9 +41,11 @@ func TestKernelOffload(t *testing.T) {
 	l := newLab(t, endpoints{"r", "", "", ""})
 	n := l.nodes[0]
 	offload := flowtable.New(flowtable.Config{
-		Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Policy: onePod(n.pod(0)), Forbidden: 1, Within: sandbox.Runner(n.ns),
+		Env:       features.Env{Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Namespace: sandbox.Runner(n.ns)},
+		Policy:    onePod(n.pod(0)),
+		Forbidden: 1,
 	})
-	offload.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: ".*"})
+	offload.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: ".*"}})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = offload.Run(ctx) })

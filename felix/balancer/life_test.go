@@ -27,8 +27,8 @@ func TestRestart(t *testing.T) {
 	n.start()
 	for _, snap := range []*model.Snapshot{{}, {Nodes: l.snap.Nodes, Saved: true}, {Nodes: l.snap.Nodes, BGP: model.BGPConfig{Unknown: true}}, l.snap} {
 		n.Set(snap)
-		if err := n.applied(); !errors.Is(err, errWaiting) || len(n.Warnings()) != 1 {
-			t.Errorf("without the Services: %v, %q", err, n.Warnings())
+		if err := n.applied(); !errors.Is(err, errWaiting) || len(n.Faults().Messages()) != 1 {
+			t.Errorf("without the Services: %v, %q", err, n.Faults().Messages())
 		}
 	}
 	n.stop()
@@ -52,7 +52,7 @@ func TestFirstRules(t *testing.T) {
 	n.start()
 	n.Set(l.snap)
 	n.SetService(serviceID, n.service())
-	n.ServicesInSync(func() {})
+	n.ServicesInSync()
 	_ = n.applied()
 	n.stop()
 	l.use(flows)
@@ -96,7 +96,7 @@ func TestObstacles(t *testing.T) {
 	n := l.nodes[0]
 	refuses := func(remedy string) {
 		t.Helper()
-		wait.Until(t, remedy, func() bool { return strings.Contains(strings.Join(n.Warnings(), "\n"), remedy) && n.removed() })
+		wait.Until(t, remedy, func() bool { return strings.Contains(strings.Join(n.Faults().Messages(), "\n"), remedy) && n.removed() })
 	}
 	n.hostEndpoints.Store(&[]string{"*", "eth0"})
 	n.Changed()
@@ -160,18 +160,5 @@ func TestOtherPort(t *testing.T) {
 	l.use(connections)
 	if out := l.sh(l.nodes[0].ns, "ss -Hlun"); !strings.Contains(out, ":7200") || strings.Contains(out, ":7180") {
 		t.Errorf("sockets:\n%s", out)
-	}
-}
-
-func TestDisable(t *testing.T) {
-	l := newLab(t, endpoints{"r", "r", "", ""})
-	l.snap = &model.Snapshot{Nodes: l.snap.Nodes}
-	l.nodes[0].Set(l.snap)
-	l.nodes[1].stop()
-	l.nodes[1].run()
-	for _, n := range l.nodes[:2] {
-		wait.Until(t, "the removal", func() bool {
-			return n.removed() && n.Status(true) == nil && !strings.Contains(n.state(""), "guard")
-		})
 	}
 }

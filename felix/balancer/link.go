@@ -1,7 +1,6 @@
 package balancer
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
@@ -29,23 +29,16 @@ type tunnelLink struct {
 	strict []int // the host's links with a strict rp_filter
 }
 
-func linkExists(name string) bool {
-	_, err := netlink.LinkByName(name)
-	return err == nil
-}
-
 // ensureLink creates and configures the tunnel device. A new device stays down until the rules guard its port.
 func ensureLink(sys sysctl.Dir, node string, port int) (netlink.Link, error) {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = model.BalancerDevice
 	attrs.HardwareAddr = senderMAC(node)
-	link, err := external.EnsureLink(&netlink.Vxlan{LinkAttrs: attrs, FlowBased: true, Port: port})
+	link, err := rtnl.EnsureLink(&netlink.Vxlan{LinkAttrs: attrs, FlowBased: true, Port: port})
 	if err != nil {
 		return nil, linkError(err, port)
 	}
-	if !bytes.Equal(link.Attrs().HardwareAddr, attrs.HardwareAddr) {
-		err = netlink.LinkSetHardwareAddr(link, attrs.HardwareAddr)
-	}
+	err = rtnl.SetLink(link, rtnl.LinkSettings{MAC: attrs.HardwareAddr})
 	return link, linkError(errors.Join(err, external.Configure(sys, link, deviceMTU)), port)
 }
 

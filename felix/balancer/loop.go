@@ -7,10 +7,11 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/felix/tunnel/external"
-	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -24,10 +25,10 @@ func (b *Balancer) apply(ctx context.Context, resync bool) error {
 	b.mu.Unlock()
 
 	b.passing.Lock()
-	err := b.cfg.within(func() error { return b.pass(ctx, in, resync) })
+	err := b.cfg.Within(func() error { return b.pass(ctx, in, resync) })
 	failed := err != nil && !errors.Is(err, errWaiting)
 	// The guards follow the rules. In the other order, enabling a range would drop new connections for a moment.
-	guardErr := b.cfg.within(func() error { return b.syncGuards(ctx, in.snap, resync, failed) })
+	guardErr := b.cfg.Within(func() error { return b.syncGuards(ctx, in.snap, resync, failed) })
 	kept := b.guards[ipv4].kept + b.guards[ipv6].kept
 	// After a boot the members are unreachable until BGP has their routes.
 	incomplete := b.session != nil && b.session.hasMember(late, unreachable)
@@ -54,7 +55,7 @@ func (b *Balancer) pass(ctx context.Context, in input, resync bool) (err error) 
 	if !in.enabled() {
 		return b.disable(ctx)
 	}
-	interfaces, known := b.cfg.HostEndpoints()
+	interfaces, known := b.cfg.Policy.HostInterfaces()
 	if b.session == nil && (!in.synced || !known) {
 		return errWaiting
 	}
@@ -79,7 +80,7 @@ func (b *Balancer) obstacle(hostEndpoints []string, snap *model.Snapshot, thorou
 		return errors.New("the takeover from Calico is open; finish it")
 	case named >= 0 && !slices.Contains(hostEndpoints, model.BalancerDevice):
 		return fmt.Errorf("packets from the tunnel would bypass the HostEndpoint of %s; add one with interfaceName %s and the uplink's labels", hostEndpoints[named], model.BalancerDevice)
-	case thorough && linkExists(ipvsDevice):
+	case thorough && rtnl.HasLink(ipvsDevice):
 		return errors.New("IPVS would take the tunnel's packets; use kube-proxy's mode iptables or nftables, and delete the link " + ipvsDevice)
 	}
 	return b.missingModule(snap.BGP.Balancer.Ranges)
@@ -103,7 +104,7 @@ func (b *Balancer) missingModule(ranges []netip.Prefix) error {
 }
 
 func (b *Balancer) hasFamily(f family) bool {
-	return f == ipv4 || external.HasIPv6(sysctl.Dir{Root: b.cfg.ProcSys})
+	return f == ipv4 || external.HasIPv6(b.cfg.Sysctls())
 }
 
 func (b *Balancer) takeServices(all bool) map[netip.Addr][]*model.Service {
@@ -117,7 +118,7 @@ func (b *Balancer) setInKernel(present bool) {
 	b.inKernel = present
 	b.services.changed = nil
 	b.mu.Unlock()
-	b.cfg.Exempt(present)
+	b.cfg.Policy.Exempt(b.String(), present)
 }
 
 func (b *Balancer) disable(ctx context.Context) error {
@@ -125,8 +126,10 @@ func (b *Balancer) disable(ctx context.Context) error {
 		return nil
 	}
 	b.endSession()
-	if _, err := Remove(ctx); err != nil {
-		return err
+	var r features.Removal
+	Remove(ctx, &r)
+	if r.Err != nil {
+		return r.Err
 	}
 	b.cfg.Log.Info("balancer removed")
 	b.setInKernel(false)

@@ -13,8 +13,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -137,7 +139,11 @@ func TestInjection(t *testing.T) {
 	l := newLab(t, endpoints{"", "r", "", ""})
 	target, unguarded := l.nodes[1], l.nodes[3]
 	unguarded.stop()
-	must(t, sandbox.Do(unguarded.ns, func() error { _, err := Remove(t.Context()); return err }))
+	must(t, sandbox.Do(unguarded.ns, func() error {
+		var r features.Removal
+		Remove(t.Context(), &r)
+		return r.Err
+	}))
 	cookie := l.snap.BGP.Balancer.Cookie
 	valid := tunnelPacket(cookie, clientAddr(0)[ipv4])
 	for _, c := range []struct {
@@ -158,7 +164,7 @@ func TestInjection(t *testing.T) {
 			before := l.count(c.counter)
 			header := binary.BigEndian.AppendUint32([]byte{8, 0, 0, 0}, vniOf(addr)<<8)
 			must(t, sandbox.Do(c.from, func() error {
-				conn, err := net.Dial("udp", netip.AddrPortFrom(addr, model.DefaultBalancerPort).String())
+				conn, err := net.Dial("udp", netip.AddrPortFrom(addr, numbers.BalancerPort).String())
 				if err != nil {
 					return err
 				}

@@ -11,13 +11,14 @@ import (
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
 // testView returns the view of n0000 in a cluster of IPv4.
 func testView(nodes int) *view {
 	snap := &model.Snapshot{}
-	snap.BGP.Balancer = model.Balancer{Ranges: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Port: model.DefaultBalancerPort}
+	snap.BGP.Balancer = model.Balancer{Ranges: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Port: numbers.BalancerPort}
 	for i := range nodes {
 		snap.Nodes = append(snap.Nodes, model.Node{Name: nodeName(i), IPv4: hostPrefix(numbered(0, i/250, 1+i%250)[ipv4])})
 	}

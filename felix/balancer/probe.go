@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/internal/kernel/checksum"
-	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // reachability is the result of a member's probes.
@@ -129,7 +129,7 @@ func (p *prober) listen(ctx context.Context, source probeSource) error {
 	}
 	// Only a socket that is bound to the device keeps IPv6 from taking another route. The replies arrive on an uplink.
 	// The probes of a dead node wait in the send buffer for its neighbour entry.
-	sender, err := p.open(ctx, source.addr, map[int]int{unix.SO_BINDTOIFINDEX: source.device, unix.SO_MARK: model.ExemptMark, unix.SO_SNDBUFFORCE: 4 << 20})
+	sender, err := p.open(ctx, source.addr, map[int]int{unix.SO_BINDTOIFINDEX: source.device, unix.SO_MARK: numbers.ExemptMark, unix.SO_SNDBUFFORCE: 4 << 20})
 	if err != nil {
 		return err
 	}

@@ -14,9 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/process/task"
+	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -61,6 +62,7 @@ type lab struct {
 
 type node struct {
 	*Balancer
+	runner        *features.Runner
 	lab           *lab
 	name          string
 	ns, pods      string // one namespace has all pods of the node
@@ -124,7 +126,7 @@ func newLab(t *testing.T, e endpoints) *lab {
 	l := &lab{t: t, snap: &model.Snapshot{}}
 	l.router = l.namespace()
 	l.client = l.attach(l.router, "client", 0, 9, clientAddrs)
-	l.snap.BGP.Balancer = model.Balancer{Port: model.DefaultBalancerPort, Cookie: [5]byte{1, 2, 3, 4, 5}}
+	l.snap.BGP.Balancer = model.Balancer{Port: numbers.BalancerPort, Cookie: [5]byte{1, 2, 3, 4, 5}}
 	for _, f := range families {
 		bits := pick(f, 16, 32)
 		l.snap.BGP.Balancer.Ranges = append(l.snap.BGP.Balancer.Ranges, netip.PrefixFrom(serviceAddr[f], bits).Masked())
@@ -141,7 +143,7 @@ func newLab(t *testing.T, e endpoints) *lab {
 	t.Cleanup(func() {
 		for _, n := range l.nodes {
 			if t.Failed() {
-				t.Logf("%s: %+v %q", n.name, n.Status(true), n.Warnings())
+				t.Logf("%s: %+v %q", n.name, n.Status(true), n.Faults().Messages())
 			}
 		}
 	})
@@ -170,19 +172,24 @@ func (n *node) pod(i int) [2]netip.Addr { return numbered(1, n.number, 2+i) }
 func (n *node) start() {
 	l := n.lab
 	n.Balancer = New(Config{
-		Log: slog.New(slog.NewTextHandler(l.t.Output(), nil)), Node: n.name, Resync: time.Hour, Exempt: func(bool) {},
-		HostEndpoints: func() ([]string, bool) { return *n.hostEndpoints.Load(), true },
-		within:        sandbox.Runner(n.ns),
-		checkModule:   n.checkModule,
-		now:           func() time.Time { return time.Unix(1, l.elapsed.Load()) },
+		Env:         features.Env{Log: slog.New(slog.NewTextHandler(l.t.Output(), nil)), Node: n.name, Resync: time.Hour, Namespace: sandbox.Runner(n.ns)},
+		Policy:      n,
+		checkModule: n.checkModule,
+		now:         func() time.Time { return time.Unix(1, l.elapsed.Load()) },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
-	host := n.Beside(task.Func("host", func(ctx context.Context) error { <-ctx.Done(); return nil }))
+	n.runner = features.NewRunner(n.name, n.Balancer)
+	host := n.runner.Tasks()[0]
 	var running sync.WaitGroup
 	running.Go(func() { _ = host.Run(ctx) })
 	n.stop = func() { cancel(); running.Wait() }
 	l.t.Cleanup(n.stop)
 }
+
+func (n *node) Set(snap *model.Snapshot)         { n.runner.Set(snap) }
+func (*node) Exempt(string, bool)                {}
+func (*node) FiltersForwarding() bool            { return false }
+func (n *node) HostInterfaces() ([]string, bool) { return *n.hostEndpoints.Load(), true }
 
 // run starts an agent, and waits until it would advertise the Service.
 func (n *node) run() {
@@ -191,7 +198,8 @@ func (n *node) run() {
 	n.Set(n.lab.snap)
 	n.SetService(serviceID, n.service())
 	ready := make(chan struct{})
-	n.ServicesInSync(func() { close(ready) })
+	n.ServicesInSync()
+	n.WhenReady(func() { close(ready) })
 	<-ready
 }
 

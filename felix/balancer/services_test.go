@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -47,7 +48,7 @@ func TestAddressOfNode(t *testing.T) {
 }
 
 func TestOffDuringTakeover(t *testing.T) {
-	b := &Balancer{cfg: Config{Takeover: true}}
+	b := &Balancer{cfg: Config{Env: features.Env{Takeover: true}}}
 	if err := b.obstacle(nil, &model.Snapshot{}, false); err == nil {
 		t.Error("the node balances beside Calico's rules")
 	}

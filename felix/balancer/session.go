@@ -14,10 +14,9 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
-	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
-	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
@@ -26,7 +25,7 @@ import (
 type session struct {
 	cfg      Config
 	services func(all bool) map[netip.Addr][]*model.Service
-	socket   *nlmsg.Socket
+	routing  *rtnl.Conn
 	watcher  drift.Watcher
 	stacks   []*stack
 
@@ -48,14 +47,14 @@ type stack struct {
 }
 
 func startSession(cfg Config, loop *reconcile.Loop, services func(bool) map[netip.Addr][]*model.Service) (*session, error) {
-	socket, err := external.OpenRoutes()
+	routing, err := rtnl.Open()
 	if err != nil {
 		return nil, err
 	}
-	s := &session{cfg: cfg, services: services, socket: socket}
+	s := &session{cfg: cfg, services: services, routing: routing}
 	s.inherited, _ = owned.Balancer[ipv4].Exists() // the first write reports the error
 	for _, f := range []family{ipv4, ipv6} {
-		if f == ipv6 && !external.HasIPv6(s.sysctls()) {
+		if f == ipv6 && !external.HasIPv6(s.cfg.Sysctls()) {
 			continue
 		}
 		table := owned.New(owned.Balancer[f], cfg.Log, loop.Poke)
@@ -67,15 +66,11 @@ func startSession(cfg Config, loop *reconcile.Loop, services func(bool) map[neti
 	return s, nil
 }
 
-func (s *session) sysctls() sysctl.Dir { return sysctl.Dir{Root: s.cfg.ProcSys} }
-
 // concerns reports whether a change needs a read of the kernel.
 func (s *session) concerns(c drift.Change) bool {
 	switch c.Kind {
-	case drift.Route:
-		return c.Table == routeTable && c.Port != s.socket.Port
-	case drift.Rule:
-		return c.Table == routeTable && c.Deleted
+	case drift.Route, drift.Rule:
+		return s.routing.Damages(ipv4.scope(), c)
 	case drift.Sysctl, drift.Qdisc:
 		return c.Link != "" && !c.OfPod() && !strings.HasPrefix(c.Link, "bw"+model.WorkloadPrefix)
 	}
@@ -85,7 +80,7 @@ func (s *session) concerns(c drift.Change) bool {
 // stop closes the sockets. The kernel keeps its state.
 func (s *session) stop() {
 	s.watcher.Stop()
-	s.socket.Close()
+	s.routing.Close()
 	for _, x := range s.stacks {
 		x.timer.Stop()
 		x.prober.close()
@@ -138,16 +133,17 @@ func (s *session) readLinks(port int) error {
 	if err := s.watcher.Start(); err != nil {
 		return err
 	}
-	device, err := ensureLink(s.sysctls(), s.cfg.Node, port)
+	device, err := ensureLink(s.cfg.Sysctls(), s.cfg.Node, port)
 	if err != nil {
 		return err
 	}
-	strict, err := strictLinks(s.sysctls())
+	strict, err := strictLinks(s.cfg.Sysctls())
 	if err != nil {
 		return fmt.Errorf("list links: %w", err)
 	}
 	s.device = device
 	s.link = tunnelLink{device.Attrs().Index, strict}
+	s.routing.Links = map[string]int{model.BalancerDevice: s.link.index}
 	return nil
 }
 
@@ -197,14 +193,14 @@ func (s *session) writeRules(ctx context.Context, now time.Time, resync bool) (e
 // connect starts the probes. With routes it first sets the device up, and writes its routes.
 func (s *session) connect(ctx context.Context, routes bool) (err error) {
 	if routes {
-		if err := external.SetUp(s.device); err != nil {
+		if err := rtnl.SetLink(s.device, rtnl.LinkSettings{Up: true}); err != nil {
 			return linkError(err, s.in.snap.BGP.Balancer.Port)
 		}
 		err = external.CapTimestamps(model.BalancerDevice, s.link.index)
 	}
 	for _, x := range s.stacks {
 		if routes && x.view.addr.IsValid() {
-			err = errors.Join(err, routeSocket{s.socket, x.family}.sync(x.view, s.link.index))
+			err = errors.Join(err, s.routing.Sync(x.family.scope(), x.family.routing(x.view)))
 		}
 		var source probeSource
 		if len(x.reach) > 1 { // this node has an entry too

@@ -2,7 +2,6 @@ package balancer
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -33,7 +32,7 @@ func (b *Balancer) Status(detailed bool) *status.Balancer {
 	out.Members = sortedSet(out.Members)
 	out.Unreachable = sortedSet(out.Unreachable)
 	if detailed {
-		_ = b.cfg.within(func() error { // counters that cannot be read are omitted
+		_ = b.cfg.Within(func() error { // counters that cannot be read are omitted
 			out.Dropped = readCounters(owned.Balancer, "drop-", dropReasons...)
 			maps.Copy(out.Dropped, readCounters(owned.BalancerGuard, "drop-", dropMasquerade))
 			out.Packets = readCounters(owned.Balancer, "count-", events...)
@@ -69,7 +68,7 @@ func (x *stack) addStatus(out *status.Balancer) {
 
 // sentPackets returns the number of clients' packets that have entered the tunnel, or 0 if it cannot be read.
 func (s *session) sentPackets() (packets uint64) {
-	_ = s.cfg.within(func() error {
+	_ = s.cfg.Within(func() error {
 		packets = readCounters(owned.Balancer, "count-", "sent")["sent"]
 		return nil
 	})
@@ -98,52 +97,22 @@ func readCounters(tables [2]owned.Table, prefix string, names ...string) map[str
 	return out
 }
 
-// maxListed limits the nodes and the Services that the warnings name.
-const maxListed = 10
+// AddStatus implements features.Reporter.
+func (b *Balancer) AddStatus(st *status.Status, detailed bool) { st.Balancer = b.Status(detailed) }
 
-// Warnings returns the faults that need an operator.
-func (b *Balancer) Warnings() (out []string) {
-	st := b.Status(false)
-	if st == nil {
-		return nil
+// AddHandlers adds the balancer's state to this node's rows of /service.
+func (b *Balancer) AddHandlers(to *status.Config) {
+	explain := to.Service
+	if explain == nil {
+		return
 	}
-	b.mu.Lock()
-	err, guardErr, snap := b.err, b.guardErr, b.in.snap
-	b.mu.Unlock()
-	if err != nil && !st.Active {
-		out = append(out, "balancer: "+err.Error()+". The node drops the balanced connections that kube-proxy would pass to other nodes")
-	}
-	if guardErr != nil {
-		out = append(out, "balancer: policies may see this node's address instead of a client's: "+guardErr.Error())
-	}
-	for _, name := range st.Unreachable[:min(len(st.Unreachable), maxListed)] {
-		out = append(out, fmt.Sprintf("balancer: %s does not reply through %s, so its endpoints get no connections from this node. "+
-			"Connections to a Service without other endpoints are dropped; "+
-			"check its problems, its version and its addresses, and allow UDP port %d and ICMP echo replies between the nodes",
-			name, model.BalancerDevice, snap.BGP.Balancer.Port))
-	}
-	omitted, ignored := b.serviceWarnings()
-	return slices.Concat(out, omitted[:min(len(omitted), maxListed)], ignored[:min(len(ignored), maxListed)])
-}
-
-// serviceWarnings describes the Services in a balanced range that stay with kube-proxy, and those with an ignored setting.
-func (b *Balancer) serviceWarnings() (omitted, ignored []string) {
-	b.passing.Lock()
-	defer b.passing.Unlock()
-	if b.session == nil {
-		return nil, nil
-	}
-	for _, x := range b.session.stacks {
-		for _, a := range x.addresses {
-			for id, reason := range a.omitted {
-				omitted = append(omitted, fmt.Sprintf("balancer: %s is not balanced at %s, because %s; change that, or use an address outside the balanced ranges%s",
-					id, a.addr, reason, when(!x.view.nodes[a.addr], ". Its connections are dropped if a proxy translates them to another node")))
-			}
-			for id, setting := range a.ignored {
-				ignored = append(ignored, fmt.Sprintf("balancer: %s has %s, but its outside clients get pods in all zones; "+
-					"remove that setting, or use an address outside the balanced ranges", id, setting))
+	to.Service = func(id model.ServiceID) []model.ServiceRoute {
+		routes := explain(id)
+		for i, r := range routes {
+			if !r.Expected {
+				routes[i].Balancing = b.ExplainService(id, r.Address)
 			}
 		}
+		return routes
 	}
-	return sortedSet(omitted), sortedSet(ignored)
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -126,14 +127,15 @@ func TestWindows(t *testing.T) {
 func TestStartTimeout(t *testing.T) {
 	for enabled, want := range map[bool]time.Duration{true: 10 * time.Second, false: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			b := New(Config{Log: slog.New(slog.DiscardHandler), Node: "n0", within: func(func() error) error { return nil }})
+			b := New(Config{Env: features.Env{Log: slog.New(slog.DiscardHandler), Node: "n0", Namespace: func(func() error) error { return nil }}})
 			snap := &model.Snapshot{Nodes: []model.Node{{Name: "n0"}}}
 			if enabled {
 				snap.BGP.Balancer = testView(1).config
 			}
 			b.Set(snap)
 			var calls atomic.Int32
-			b.ServicesInSync(func() { calls.Add(1) })
+			b.ServicesInSync()
+			b.WhenReady(func() { calls.Add(1) })
 			if want > 0 {
 				time.Sleep(want - time.Millisecond)
 				synctest.Wait()

@@ -3,6 +3,7 @@ package balancer
 import (
 	"net/netip"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -18,12 +19,12 @@ type view struct {
 	requiredLink string
 	mtu          int // of the tunnel, in bytes
 
-	ranges  []netip.Prefix                // the balanced ones
-	pods    []netip.Prefix                // the enabled pools of pods
-	pools   []netip.Prefix                // the same with the disabled ones
-	nodes   map[netip.Addr]bool           // all addresses of all nodes
-	peers   map[string]netip.Addr         // the other nodes to which a tunnel is possible
-	tunnels map[netip.Addr]external.Outer // by the address of the peer
+	ranges  []netip.Prefix            // the balanced ones
+	pods    []netip.Prefix            // the enabled pools of pods
+	pools   []netip.Prefix            // the same with the disabled ones
+	nodes   map[netip.Addr]bool       // all addresses of all nodes
+	peers   map[string]netip.Addr     // the other nodes to which a tunnel is possible
+	tunnels map[netip.Addr]rtnl.Outer // by the address of the peer
 }
 
 // newView needs a snapshot that has the node.
@@ -65,7 +66,7 @@ func (v *view) has(addr netip.Addr) bool { return addr.Is6() == (v.family == ipv
 func (v *view) addNodes(snap *model.Snapshot, self *model.Node) {
 	v.nodes = map[netip.Addr]bool{}
 	v.peers = map[string]netip.Addr{}
-	v.tunnels = map[netip.Addr]external.Outer{}
+	v.tunnels = map[netip.Addr]rtnl.Outer{}
 	for i := range snap.Nodes {
 		n := &snap.Nodes[i]
 		for _, addr := range n.Addresses() {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
@@ -105,11 +106,15 @@ func (m *Monitor) Tables() []Table {
 	return tables
 }
 
-// Warnings returns a line for each table that is full or nearly full.
-func (m *Monitor) Warnings() (out []string) {
+// Faults returns a fault for each table that is full or nearly full.
+func (m *Monitor) Faults() (out fault.List) {
 	for _, t := range m.Tables() {
+		kind := faultNearlyFull
+		if t.Full {
+			kind = faultFull
+		}
 		if problem := t.Problem(); problem != "" {
-			out = append(out, problem+": "+t.Remedy())
+			out.Add(kind, fault.ThisNode, problem+": "+t.Remedy())
 		}
 	}
 	return out
@@ -134,3 +139,10 @@ func (m *Monitor) update() ([]Table, error) {
 	}
 	return tables, err
 }
+
+var (
+	faultFull = fault.Declare("kernel-table-full", fault.Critical,
+		"The conntrack table or a neighbour table is full, and the kernel drops packets.", "Raise the sysctl that the message names.").HasAlert("CausewayKernelTableFull")
+	faultNearlyFull = fault.Declare("conntrack-nearly-full", fault.Warning,
+		"The conntrack table is more than 90 % full.", "Raise nf_conntrack_max, or kube-proxy's conntrack.maxPerCore.").HasAlert("CausewayConntrackNearlyFull")
+)

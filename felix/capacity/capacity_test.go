@@ -83,7 +83,7 @@ func TestConntrack(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got := strings.Join(New(slog.New(slog.DiscardHandler), sys).Warnings(), "\n")
+		got := strings.Join(New(slog.New(slog.DiscardHandler), sys).Faults().Messages(), "\n")
 		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 			t.Errorf("%s of %s: %q, want %q", tt.count, tt.limit, got, tt.want)
 		}
@@ -102,7 +102,7 @@ func TestNeighbourOverflow(t *testing.T) {
 		m.read = func() ([]Table, error) {
 			return []Table{{Name: Neighbour6, Entries: 2000, Limit: 1024, overflows: step.overflows}}, nil
 		}
-		if got := strings.Join(m.Warnings(), ""); strings.Contains(got, "net.ipv6.neigh.default.gc_thresh3") != step.full {
+		if got := strings.Join(m.Faults().Messages(), ""); strings.Contains(got, "net.ipv6.neigh.default.gc_thresh3") != step.full {
 			t.Errorf("%+v: %q", step, got)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // Constants of nfnetlink_conntrack.h, nf_conntrack_common.h and nf_conntrack_tcp.h.
@@ -39,7 +40,7 @@ const (
 )
 
 // oneWayZone is the zone of the reply tuple of a one-way entry. No packet is in that zone.
-const oneWayZone = 7179
+const oneWayZone = numbers.OneWayZone
 
 // echoes has the attributes and the message types of ICMP and ICMPv6 echoes.
 var echoes = map[uint8]struct {

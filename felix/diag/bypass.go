@@ -2,26 +2,27 @@ package diag
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
 // bypassWarnings names the foreign chains that take precedence over policy with chainInsertMode Append.
-func (d *Diagnostics) bypassWarnings(ctx context.Context) []string {
+func (d *Diagnostics) bypassWarnings(ctx context.Context) fault.List {
 	if !d.cfg.Host.Snapshot().Felix.AppendHooks {
 		return nil
 	}
-	return d.bypasses.Get(func() (out []string) {
+	return d.bypasses.Get(func() (out fault.List) {
 		for _, other := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 			rules, err := firewall.ReadAllHooks(ctx, other.Is6(), ignoredTables...)
 			if err != nil {
-				return []string{"the host's firewall: cannot read its rules: " + err.Error()}
+				out.AddErr(faultUnchecked, "the host's firewall: "+unreadableRules, err)
+				return out
 			}
 			accepted, packets := map[string]string{}, d.endpointPackets(other)
 			for i, kind := range []string{"established", "new"} {
@@ -33,8 +34,8 @@ func (d *Diagnostics) bypassWarnings(ctx context.Context) []string {
 				}
 			}
 			for _, chain := range slices.Sorted(maps.Keys(accepted)) {
-				out = append(out, fmt.Sprintf("FelixConfiguration: chainInsertMode is Append, so %s can accept %s connections that policy forbids: "+
-					"if that is not intended, set it to Insert", chain, accepted[chain]))
+				out.Addf(faultBypass, "FelixConfiguration", "FelixConfiguration: chainInsertMode is Append, so %s can accept %s connections that policy forbids: "+
+					"if that is not intended, set it to Insert", chain, accepted[chain])
 			}
 		}
 		return out
@@ -50,7 +51,7 @@ func (d *Diagnostics) endpointPackets(other netip.Addr) (out []trace.Packet) {
 			addrs = []netip.Addr{other}
 		}
 		if ep.Interface == "*" {
-			links = d.cfg.Uplinks()
+			links = d.cfg.Host.Uplinks()
 		}
 		for _, link := range links {
 			for _, a := range addrs {

@@ -8,16 +8,16 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/capacity"
 	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/hop"
 	"github.com/causeway-net/causeway/felix/enforce"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/route"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
@@ -25,16 +25,14 @@ import (
 
 // Host returns the node's current state.
 type Host interface {
-	hop.Egress
 	Snapshot() *model.Snapshot
 	// Endpoints returns the attached pods.
 	Endpoints() []model.Endpoint
 	// Guards returns the encapsulated traffic that the node accepts, for IPv4 and IPv6.
 	Guards() [2]model.EncapGuard
-	// ExplainOffload returns whether the flowtable forwards connections like the packet's, or "" if it does not apply.
-	ExplainOffload(context.Context, trace.Packet) string
-	// ExplainBalancer returns how the balancer handles a new connection.
-	ExplainBalancer(client netip.Addr, protocol uint8, to netip.AddrPort) balancer.Path
+	// Uplinks returns the names of the links that lead to other nodes.
+	Uplinks() []string
+	Features() []features.Feature
 	// BestPeers returns the BGP peers whose paths to a prefix are in use.
 	BestPeers(context.Context, netip.Prefix) []netip.Addr
 }
@@ -49,10 +47,6 @@ type Config struct {
 	Host   Host
 	DNS    dnscause.Learner
 	Marks  policy.Marks
-	// Uplinks returns the names of the links that lead to other nodes.
-	Uplinks func() []string
-	// NATSource returns the address that replaces masquerading on a link, or the zero Addr. Optional.
-	NATSource func(link string, v6 bool) netip.Addr
 }
 
 // Diagnostics serves the queries.
@@ -61,7 +55,9 @@ type Diagnostics struct {
 	denied   *denied.Log
 	listener *denied.Listener
 	firewall firewall.Checker
-	bypasses firewall.Cache[[]string]
+	bypasses firewall.Cache[fault.List]
+	probes   firewall.Cache[[]string]
+	nflog    bool
 	drops    reversePathDrops
 	loans    unroutedLoans
 }
@@ -71,12 +67,13 @@ func New(cfg Config) *Diagnostics {
 	d := &Diagnostics{cfg: cfg, denied: denied.NewLog(cfg.Policy.Rules), firewall: firewall.Checker{IgnoredTables: ignoredTables}}
 	d.denied.DNS = cfg.DNS
 	d.listener = denied.NewListener(cfg.Log, d.denied, nil)
-	d.drops.uplinks = cfg.Uplinks
+	d.drops.uplinks = cfg.Host.Uplinks
+	d.nflog = d.listener.Supported()
 	return d
 }
 
 // HasNFLOG reports whether the kernel can deliver denied packets.
-func (d *Diagnostics) HasNFLOG() bool { return d.listener.Supported() }
+func (d *Diagnostics) HasNFLOG() bool { return d.nflog }
 
 // Listener returns the task that receives denied packets.
 func (d *Diagnostics) Listener() *denied.Listener { return d.listener }
@@ -98,11 +95,12 @@ func (d *Diagnostics) DropWatcher() task.Task {
 
 // AddHandlers sets the status server's handlers of /policy, /trace, /denied, /dns, /hop and /find.
 func (d *Diagnostics) AddHandlers(to *status.Config) {
-	host := d.cfg.Host
+	host, list := d.cfg.Host, d.cfg.Host.Features()
 	node := hop.New(hop.Config{
-		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables, Offload: host.ExplainOffload,
+		Name: d.cfg.Node, Policy: d.cfg.Policy, Routes: d.cfg.Routes, IgnoredTables: ignoredTables,
 		Snapshot: host.Snapshot, ReceivedFrom: host.BestPeers, Guards: host.Guards, Tables: d.cfg.Tables.Tables, Attached: host.Endpoints,
-		Egress: host, Marks: d.cfg.Marks, Label: d.cfg.Policy.Label, DNS: d.cfg.DNS, Balancer: host.ExplainBalancer, NATSource: d.cfg.NATSource,
+		Marks: d.cfg.Marks, Label: d.cfg.Policy.Label, DNS: d.cfg.DNS, Explainers: features.All[features.Explainer](list),
+		Egress: features.Find[hop.Egress](list), Balancer: features.Find[hop.Balancer](list), NAT: features.Find[hop.NAT](list),
 	})
 	to.Policy, to.Explain, to.Denied, to.Hop, to.Find = d.Policies, d.Trace, d.Denied, node.Evaluate, node.Find
 	to.DNSNames = d.DNSNames

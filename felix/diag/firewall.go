@@ -4,29 +4,54 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/status"
 )
 
 // ignoredTables are the nftables tables that the firewall check skips: Causeway's and kube-proxy's.
 var ignoredTables = append(owned.Names(), nftables.TableName, "kube-proxy")
 
-// Warnings reports the settings of kube-proxy, the host's firewall, foreign routing rules and rp_filter that affect pods.
-func (d *Diagnostics) Warnings() []string {
-	var out []string
-	for _, s := range d.blockedTraffic() {
-		out = append(out, "the host's firewall: "+s)
-	}
+// unreadableRules begins the result of a check of the host's firewall that has failed.
+const unreadableRules = "cannot read its rules: "
+
+// Faults reports the settings of kube-proxy, the host's firewall, foreign routing rules and rp_filter that affect pods.
+func (d *Diagnostics) Faults() (out fault.List) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
+	if !d.nflog {
+		out.AddErr(faultNoNFLOG, "", denied.ErrUnsupported)
+	}
+	for _, text := range union(d.blockedTraffic(), d.blockedProbes()...) {
+		kind := faultFirewall
+		if strings.HasPrefix(text, unreadableRules) {
+			kind = faultUnchecked
+		}
+		out.Add(kind, fault.ThisNode, "the host's firewall: "+text)
+	}
 	routing, err := routingWarnings(d.cfg.Host.Snapshot(), d.cfg.Node, d.cfg.Host.Endpoints())
-	return slices.Concat(out, d.bypassWarnings(ctx), d.ipvsWarnings(), d.clusterCIDRWarnings(ctx), routing, status.Messages(err), d.reversePathWarnings(), d.sourceGrantWarnings(), d.drops.warnings(), d.loans.warnings())
+	out.Add(faultForeignRule, fault.ThisNode, routing...)
+	out.AddErr(faultUnchecked, "", err)
+	out.Add(faultClusterCIDR, fault.ThisNode, d.clusterCIDRWarnings(ctx)...)
+	out.Add(faultReversePath, fault.ThisNode, slices.Concat(d.sourceGrantWarnings(), d.drops.warnings())...)
+	out.Add(faultUnroutedLoan, fault.ThisNode, d.loans.warnings()...)
+	return slices.Concat(out, d.bypassWarnings(ctx), d.ipvsWarnings(), d.reversePathWarnings())
+}
+
+// blockedProbes returns the cached result of droppedProbes.
+func (d *Diagnostics) blockedProbes() []string {
+	return d.probes.Get(func() []string {
+		v := features.View{Snapshot: d.cfg.Host.Snapshot(), Self: d.cfg.Node, Uplink: append(slices.Clip(d.cfg.Host.Uplinks()), "*")[0]}
+		return droppedProbes(v, d.cfg.Host.Guards(), d.cfg.Host.Features())
+	})
 }
 
 // blockedTraffic describes each kind of required traffic that the host's firewall drops.
@@ -61,5 +86,5 @@ func (d *Diagnostics) blockedTraffic() []string {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	return d.firewall.Drops(ctx, probes...)
+	return slices.Clone(d.firewall.Drops(ctx, probes...))
 }

@@ -12,19 +12,20 @@ import (
 	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/internal/fault"
 )
 
 // ipvsWarnings reports the causes of unexpected denials in kube-proxy's IPVS mode.
-func (d *Diagnostics) ipvsWarnings() []string {
+func (d *Diagnostics) ipvsWarnings() (out fault.List) {
 	if _, err := net.InterfaceByName("kube-ipvs0"); err != nil {
 		return nil
 	}
 	flows, _ := d.denied.Flows() // causewayctl denied reports the error
-	out := serviceRules(flows, d.cfg.Policy.Trace)
+	out.Add(faultServiceRule, fault.ThisNode, serviceRules(flows, d.cfg.Policy.Trace)...)
 	endpoints := slices.SortedFunc(slices.Values(d.cfg.Policy.Endpoints()), func(a, b policy.Endpoint) int { return cmp.Compare(a.Interface, b.Interface) })
 	for _, pair := range frame.IPVSConflicts(endpoints) {
-		out = append(out, fmt.Sprintf("%s and %s: with IPVS, a connection to a Service must pass the policies of both, because the node has too many "+
-			"pods with source prefixes or HostEndpoints with applyOnForward: give both the same policies, or remove one from the node", pair[0].ID, pair[1].ID))
+		out.Addf(faultIPVSClasses, fault.ThisNode, "%s and %s: with IPVS, a connection to a Service must pass the policies of both, because the node has too many "+
+			"pods with source prefixes or HostEndpoints with applyOnForward: give both the same policies, or remove one from the node", pair[0].ID, pair[1].ID)
 	}
 	return out
 }

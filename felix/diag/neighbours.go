@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-net/causeway/felix/diag/hop"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // clusterCIDRWarnings reports the pools whose pods kube-proxy on this node does not recognize as pods.
@@ -123,12 +124,12 @@ func bypassedWireGuard(k *lookup.Kernel, rules []*lookup.Rule, snap *model.Snaps
 // addresses, or returns "".
 func bypassedEgress(k *lookup.Kernel, rules []*lookup.Rule, f lookup.Flow) string {
 	i := slices.IndexFunc(rules, func(r *lookup.Rule) bool {
-		return r.Own() && r.Mark != 0 && r.Table != model.WireGuardTable && r.Table != unix.RT_TABLE_MAIN
+		return r.Own() && r.Mark != 0 && r.Table != numbers.WireGuardTable && r.Table != unix.RT_TABLE_MAIN
 	})
 	if i < 0 {
 		return ""
 	}
-	f.Mark = rules[i].Mark | model.WireGuardMark
+	f.Mark = rules[i].Mark | numbers.WireGuardMark
 	f.To = netip.MustParseAddr(map[bool]string{true: "203.0.113.254", false: "2001:db8:ffff::1"}[f.From.Is4()]) // RFC 5737, RFC 3849
 	w, err := k.Lookup(f)
 	if err != nil || !w.Cause.Foreign() || w.Cause.Rule.Priority > rules[i].Priority { // the pod may be gone

@@ -1,18 +1,18 @@
 package diag
 
 import (
-	"fmt"
 	"net/netip"
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
+	"github.com/causeway-net/causeway/internal/fault"
 )
 
 // reversePathWarnings reports the pod traffic that a strict rp_filter drops on an uplink, because the route to its source
 // uses a tunnel. The agent does not loosen the filter, because that is the host's protection against spoofed sources.
-func (d *Diagnostics) reversePathWarnings() (out []string) {
-	strict := strictLinks(d.cfg.Uplinks())
+func (d *Diagnostics) reversePathWarnings() (out fault.List) {
+	strict := strictLinks(d.cfg.Host.Uplinks())
 	if len(strict) == 0 {
 		return nil
 	}
@@ -27,7 +27,8 @@ func (d *Diagnostics) reversePathWarnings() (out []string) {
 			continue
 		}
 		if used, err := outputLink(remote.Addr()); err != nil {
-			return append(out, err.Error())
+			out.AddErr(faultUnchecked, "", err)
+			return out
 		} else if used != device { // WireGuard carries both directions
 			continue
 		}
@@ -35,8 +36,8 @@ func (d *Diagnostics) reversePathWarnings() (out []string) {
 		if path.To != nil {
 			to = "this node's pods of IPPool " + path.To.Name
 		}
-		out = append(out, fmt.Sprintf("rp_filter=1 on %s drops the packets from other nodes' pods of IPPool %s to %s, because the return route uses %s; "+
-			"set net.ipv4.conf.all.rp_filter=2", strings.Join(strict, ", "), path.From.Name, to, device))
+		out.Addf(faultReversePath, fault.ThisNode, "rp_filter=1 on %s drops the packets from other nodes' pods of IPPool %s to %s, because the return route uses %s; "+
+			"set net.ipv4.conf.all.rp_filter=2", strings.Join(strict, ", "), path.From.Name, to, device)
 	}
 	return out
 }

@@ -57,7 +57,7 @@ func (l *Learner) canCapture() bool {
 
 // awaitCaptures releases each held delta when its clients are captured, until ctx is cancelled.
 func (l *Learner) awaitCaptures(ctx context.Context) error {
-	defer l.resume()
+	defer l.enforcer.Resume()
 	defer l.endWaits()
 	for {
 		select {
@@ -66,7 +66,7 @@ func (l *Learner) awaitCaptures(ctx context.Context) error {
 		case <-l.starts:
 		}
 		l.awaitCapture(ctx)
-		l.resume()
+		l.enforcer.Resume()
 	}
 }
 

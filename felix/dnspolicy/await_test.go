@@ -22,14 +22,14 @@ func (s *stalled) firstRule(t *testing.T) (wantApplied func(bool)) {
 	b.Apply(&policy.Delta{Endpoints: []policy.Endpoint{ep}})
 	ep.Egress.Tiers = []policy.Tier{{Chains: []policy.ChainID{{}}}}
 	var applied atomic.Bool
-	l.resume = func() {
+	l.enforcer = resumer(func() {
 		d := &policy.Delta{Endpoints: []policy.Endpoint{ep}}
 		if !applied.Load() && l.Ready(d) {
 			b.Apply(d)
 			applied.Store(true)
 		}
-	}
-	l.resume() // it must not block
+	})
+	l.enforcer.Resume() // it must not block
 	var tasks sync.WaitGroup
 	tasks.Go(func() { _ = l.awaitCaptures(t.Context()) })
 	t.Cleanup(tasks.Wait)
@@ -67,7 +67,7 @@ func TestFirstRuleWaitsForTheCapture(t *testing.T) {
 			t.Errorf("captured interfaces: %q", got)
 		}
 		wantApplied(true)
-		if w := l.Warnings(); len(w) > 0 {
+		if w := l.Faults().Messages(); len(w) > 0 {
 			t.Error(w)
 		}
 	})
@@ -79,7 +79,7 @@ func TestLateCaptureIsReported(t *testing.T) {
 		wantApplied := s.firstRule(t)
 		time.Sleep(captureTimeout)
 		wantApplied(true)
-		if w := s.holder.l.Warnings(); len(w) != 1 || !strings.Contains(w[0], "did not start within 10s") {
+		if w := s.holder.l.Faults().Messages(); len(w) != 1 || !strings.Contains(w[0], "did not start within 10s") {
 			t.Errorf("warnings: %q", w)
 		}
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 	"github.com/causeway-net/causeway/felix/enforce"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"
@@ -23,22 +24,18 @@ import (
 	"github.com/causeway-net/causeway/internal/process/task"
 )
 
-// Config holds the settings of a Learner.
-type Config struct {
-	Log      *slog.Logger  // required
-	StateDir string        // required
-	Resync   time.Duration // optional: the default of package reconcile
-	// Allowed is called when an answer allows a new address. It must neither block nor call the Learner. Required.
-	Allowed func(netip.Addr)
-	// Resume is called when a delta for which Ready has returned false may be applied. Required.
-	Resume func()
+// Enforcer is the source of the deltas.
+type Enforcer interface {
+	// ReconsiderCut is called when an answer allows a new address. It must neither block nor call the Learner.
+	ReconsiderCut(netip.Addr)
+	// Resume is called when a delta for which Ready has returned false may be applied.
+	Resume()
 }
 
 // Learner learns the addresses of DNS names. Its methods may be called from any goroutine.
 type Learner struct {
 	log         *slog.Logger
-	allowed     func(netip.Addr)
-	resume      func()
+	enforcer    Enforcer
 	starts      chan struct{} // wakes awaitCaptures
 	hostChanged chan struct{} // wakes followHost
 	flows       *conntrack.Table
@@ -71,25 +68,24 @@ type Learner struct {
 }
 
 // New returns a Learner with the addresses of the previous agent. It changes nothing in the kernel.
-func New(cfg Config) *Learner {
+func New(env features.Env, enforcer Enforcer) *Learner {
 	l := &Learner{
-		allowed:     cfg.Allowed,
-		resume:      cfg.Resume,
+		enforcer:    enforcer,
 		starts:      make(chan struct{}, 1),
 		hostChanged: make(chan struct{}, 1),
 		flows:       conntrack.NewTable(),
 		wake:        make(chan struct{}, 1),
-		file:        stateFile{path: filepath.Join(cfg.StateDir, stateFileName), boot: bootID()},
+		file:        stateFile{path: filepath.Join(env.StateDir, stateFileName), boot: bootID()},
 		cache:       cache.New(cache.DefaultLimits),
 		servers:     model.DNSServers{Pending: true},
 		clients:     map[*cache.Client]*clientState{},
 		saves:       saves{wake: make(chan struct{}, 1)},
 	}
-	l.log = cfg.Log.With("reconciler", l.String())
+	l.log = env.Log.With("reconciler", l.String())
 	l.passes.ended.L = &l.mu
 	l.saves.ended.L = &l.mu
-	l.loop = (&reconcile.Loop{Name: l.String(), Log: cfg.Log, Apply: l.applyTable, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
-	l.table = owned.New(owned.DNS, cfg.Log, l.loop.Poke)
+	l.loop = (&reconcile.Loop{Name: l.String(), Log: env.Log, Apply: l.applyTable, Resync: env.Resync, MaxBackoff: 5 * time.Second}).Init()
+	l.table = owned.New(owned.DNS, env.Log, l.loop.Poke)
 	l.table.Damaged = l.interrupted
 	now := time.Now()
 	if err := l.file.load(func(r cache.Record) error { return l.cache.Restore(r, now) }); err != nil {

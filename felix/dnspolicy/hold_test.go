@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dnspolicy/capture"
 	"github.com/causeway-net/causeway/felix/dnspolicy/parser"
 	"github.com/causeway-net/causeway/felix/enforce"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/match/domain"
 )
@@ -53,8 +54,14 @@ func (s *stalled) Wait(ctx context.Context, _ ...string) error {
 	return nil
 }
 
+// resumer is an Enforcer that calls a function at Resume.
+type resumer func()
+
+func (resumer) ReconsiderCut(netip.Addr) {}
+func (r resumer) Resume()                { r() }
+
 func newStalled(t *testing.T) *stalled {
-	s, l := &stalled{resume: make(chan struct{})}, New(Config{Log: slog.New(slog.DiscardHandler), StateDir: t.TempDir(), Allowed: func(netip.Addr) {}})
+	s, l := &stalled{resume: make(chan struct{})}, New(features.Env{Log: slog.New(slog.DiscardHandler), StateDir: t.TempDir()}, resumer(nil))
 	var tasks sync.WaitGroup
 	tasks.Go(func() { _ = l.runSaves(t.Context()) })
 	t.Cleanup(tasks.Wait)
@@ -106,7 +113,7 @@ func TestAnswersWaitForTheKernel(t *testing.T) {
 		s.wantReleased(t, 4)
 		close(s.resume)
 		s.wantReleased(t, 1, 2, 3, 4)
-		if w := s.holder.l.Warnings(); len(w) > 0 {
+		if w := s.holder.l.Faults().Messages(); len(w) > 0 {
 			t.Error(w)
 		}
 	})
@@ -119,7 +126,7 @@ func TestStalledBackendDoesNotStopDNS(t *testing.T) {
 		s.holder.close()
 		s.receive(2, true, "a.test")
 		s.wantReleased(t, 1, 2)
-		if w := s.holder.l.Warnings(); len(w) != 1 || !strings.Contains(w[0], "before their addresses were allowed: the write to the kernel took more than 2s; raise") {
+		if w := s.holder.l.Faults().Messages(); len(w) != 1 || !strings.Contains(w[0], "before their addresses were allowed: the write to the kernel took more than 2s; raise") {
 			t.Errorf("warnings: %q", w)
 		}
 		close(s.resume)

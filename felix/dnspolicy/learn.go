@@ -120,7 +120,7 @@ func (l *Learner) learnAnswer(c *cache.Client, state *clientState, a parser.Answ
 			version := l.cache.Learn(c, x.Chain, r.Addr, min(lifetime(r.TTL, extra), x.Remaining), now)
 			needs = max(needs, version)
 			if version > state.written {
-				l.allowed(r.Addr)
+				l.enforcer.ReconsiderCut(r.Addr)
 			}
 		}
 		l.learnAliases(c, x, aliasTTLs, now)

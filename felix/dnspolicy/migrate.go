@@ -27,7 +27,7 @@ func (l *Learner) Import(pod netip.Addr, answers []cache.Answer) {
 	if c := l.cache.Pod(pod); c != nil {
 		for _, a := range answers {
 			l.cache.Import(c, a, time.Now())
-			l.allowed(a.Address)
+			l.enforcer.ReconsiderCut(a.Address)
 		}
 	}
 	l.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 	"github.com/causeway-net/causeway/felix/dnspolicy/capture"
 	"github.com/causeway-net/causeway/felix/dnspolicy/parser"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -113,30 +114,30 @@ var rejections = map[parser.Reason]struct {
 	parser.OverLimit:   {1, "answers were ignored at a limit of the parser; see docs/reference/dns-policy.md"},
 }
 
-// Warnings returns the faults that need an operator.
-func (l *Learner) Warnings() (out []string) {
+// Faults implements features.Feature.
+func (l *Learner) Faults() (out fault.List) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h, now := &l.health, time.Now()
-	warn := func(on bool, format string, args ...any) {
+	warn := func(kind *fault.Kind, on bool, format string, args ...any) {
 		if on {
-			out = append(out, l.String()+": "+fmt.Sprintf(format, args...))
+			out.Addf(kind, fault.ThisNode, l.String()+": "+format, args...)
 		}
 	}
 	if l.cache.Watched() == 0 {
-		warn(h.tableErr != nil, "%v", h.tableErr)
+		warn(faultCleanup, h.tableErr != nil, "%v", h.tableErr)
 		return out
 	}
-	warn(h.tableErr != nil, "addresses are not learned: %v", h.tableErr)
-	warn(!h.serversAwaited.IsZero() && now.Sub(h.serversAwaited) > serversTimeout, "the Services of dnsTrustedServers were not read yet")
-	warn(h.tableErr == nil && h.interruptions.active(now) > 0, "answers passed unread in the last minute: %v", h.interruptions.err)
-	warn(h.overruns.active(now) > 0 || l.stalled(now), "answers passed unread in the last minute, because the agent was too slow; check the pods' query rates, %s", cpuRemedy)
-	warn(h.late.active(now) > 0, "answers were released in the last minute before their addresses were allowed: %v", h.late.err)
-	warn(!l.saves.busy.IsZero() && now.Sub(l.saves.busy) > saveRetry, "a write to %s does not end; check the disk", l.file.path)
-	warn(l.saves.err != nil, "cannot save the learned addresses, so a restart of the agent cuts their connections: %v", l.saves.err)
-	warn(now.Sub(h.loaded) < warnFor, "addresses of the previous agent are closed until their next query: %v", h.loadErr)
-	warn(h.hostErr != nil && l.cache.WatchesHost(), "%v", h.hostErr)
-	warn(h.sweepErr != nil, "cannot remove unused addresses: %v", h.sweepErr)
+	warn(faultNotLearning, h.tableErr != nil, "addresses are not learned: %v", h.tableErr)
+	warn(faultServers, !h.serversAwaited.IsZero() && now.Sub(h.serversAwaited) > serversTimeout, "the Services of dnsTrustedServers were not read yet")
+	warn(faultMissed, h.tableErr == nil && h.interruptions.active(now) > 0, "answers passed unread in the last minute: %v", h.interruptions.err)
+	warn(faultMissed, h.overruns.active(now) > 0 || l.stalled(now), "answers passed unread in the last minute, because the agent was too slow; check the pods' query rates, %s", cpuRemedy)
+	warn(faultMissed, h.late.active(now) > 0, "answers were released in the last minute before their addresses were allowed: %v", h.late.err)
+	warn(faultNotSaved, !l.saves.busy.IsZero() && now.Sub(l.saves.busy) > saveRetry, "a write to %s does not end; check the disk", l.file.path)
+	warn(faultNotSaved, l.saves.err != nil, "cannot save the learned addresses, so a restart of the agent cuts their connections: %v", l.saves.err)
+	warn(faultNotSaved, now.Sub(h.loaded) < warnFor, "addresses of the previous agent are closed until their next query: %v", h.loadErr)
+	warn(faultMissed, h.hostErr != nil && l.cache.WatchesHost(), "%v", h.hostErr)
+	warn(faultCleanup, h.sweepErr != nil, "cannot remove unused addresses: %v", h.sweepErr)
 
 	affected := map[string][]*cache.Client{}
 	for _, c := range l.watched() {
@@ -146,8 +147,8 @@ func (l *Learner) Warnings() (out []string) {
 	}
 	for _, text := range slices.Sorted(maps.Keys(affected)) {
 		clients := affected[text]
-		warn(len(clients) == 1, "%s: %s", clients[0], text)
-		warn(len(clients) > 1, "%s and %d more: %s", clients[0], len(clients)-1, text)
+		warn(faultClient, len(clients) == 1, "%s: %s", clients[0], text)
+		warn(faultClient, len(clients) > 1, "%s and %d more: %s", clients[0], len(clients)-1, text)
 	}
 	return out
 }

@@ -43,7 +43,10 @@ func (s *session) claim(in settings, resync bool) error {
 	if s.published == "" || s.published == read && !resync {
 		return nil
 	}
-	return describe(s.cfg.PublishPorts(s.published), nil, "publish the port range of egress addresses")
+	if err := s.cfg.Agent.PublishEgressPorts(s.published); err != nil {
+		return fmt.Errorf("publish the port range of egress addresses: %w", err)
+	}
+	return nil
 }
 
 // steers reports whether a local pod uses an address.

@@ -16,101 +16,97 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/egress/ports"
-	"github.com/causeway-net/causeway/internal/kernel/sysctl"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
-	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 const defaultResync = 30 * time.Second
 
-// Config holds the dependencies of an Egress. A field is required unless it is marked optional.
+// Agent receives the output of an Egress.
+type Agent interface {
+	// SetEgress is called with the addresses that this node must advertise: after their translation is programmed, and
+	// before it is removed. It is not called while the addresses of a previous agent may still be valid.
+	SetEgress([]model.EgressHold)
+	// UnadvertisedEgress returns why no router receives the route of a held address, or "".
+	UnadvertisedEgress(netip.Addr) string
+	// PublishEgressPorts publishes this node's ports.Claim, which later snapshots have. The empty text withdraws it.
+	PublishEgressPorts(claim string) error
+	// Exempt sets whether the feature's packets with numbers.ExemptMark must pass the packet filter.
+	Exempt(feature string, on bool)
+	// FlushOffload is called after the path of running connections may have changed.
+	FlushOffload()
+}
+
+// Config holds the dependencies of an Egress. A takeover keeps egress addresses off, because the nodes of Calico can be
+// neither clients nor holders.
 type Config struct {
-	Log  *slog.Logger
-	Node string
+	features.Env
+	Agent Agent
 	// HasPods is set if the datastore has Pod objects. Otherwise ranges of addresses select the pods.
 	HasPods bool
-	// Takeover keeps egress addresses off, because the nodes of Calico can be neither clients nor holders.
-	Takeover bool
-	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
-	ProcSys string
-	// Resync is the interval of full reads of the kernel. Optional: 30 s.
-	Resync time.Duration
-	// Within runs a function in the node's network namespace. Optional: that of the process.
-	Within func(func() error) error
-	// Holds is called with the addresses that this node must advertise: after their translation is programmed, and before
-	// it is removed. It is not called while the addresses of a previous agent may still be valid.
-	Holds func([]model.EgressHold)
-	// Exempt is called with the mark of the tunnel's packets and of probes, which must pass the packet filter, or with 0.
-	Exempt func(mark uint32)
-	// Reselected is called after the path of running connections may have changed.
-	Reselected func()
-	// PublishPorts publishes this node's ports.Claim, which later snapshots have. The empty text withdraws it.
-	PublishPorts func(claim string) error
-	// Unadvertised returns why no router receives the route of a held address, or "". Optional.
-	Unadvertised func(netip.Addr) string
 
 	check func(nft.Feature, nft.Family) error // tests replace nft.Feature.Check
 }
 
-func (c *Config) sysctls() sysctl.Dir { return sysctl.Dir{Root: c.ProcSys} }
-
 // Egress reconciles the node's state of egress addresses. Its loop starts when they are first enabled.
 type Egress struct {
-	cfg   Config
-	loop  *reconcile.Loop
-	start task.OnDemand
+	cfg  Config
+	loop *reconcile.Loop
 
-	mu        sync.Mutex // guards the fields below
-	in        input
-	inKernel  bool           // the kernel may have state of egress addresses
-	requested uint64         // counts the changes of in
-	applied   uint64         // requested, at the start of the last finished pass
-	passed    reconcile.Cond // broadcast after each pass
-	report    report
-	usage     ports.Usage           // the last count
-	outages   map[netip.Addr]string // why an address does not work for the local pods
-	warnings  []string              // of the monitor
+	mu       sync.Mutex // guards the fields below
+	in       input
+	inKernel bool // the kernel may have state of egress addresses
+	report   report
+	usage    ports.Usage           // the last count
+	outages  map[netip.Addr]string // why an address does not work for the local pods
+	warnings fault.List            // of the monitor
 
 	session *session // belongs to the loop; nil while egress addresses are disabled
 }
 
 // New looks for the state of a previous agent. It changes nothing in the kernel.
 func New(cfg Config) *Egress {
-	if cfg.Within == nil {
-		cfg.Within = func(f func() error) error { return f() }
-	}
-	if cfg.Unadvertised == nil {
-		cfg.Unadvertised = func(netip.Addr) string { return "" }
-	}
 	if cfg.check == nil {
 		cfg.check = nft.Feature.Check
 	}
 	e := &Egress{cfg: cfg, in: newInput(cfg.Node, cfg.HasPods)}
 	e.loop = (&reconcile.Loop{Name: e.String(), Log: cfg.Log, Apply: e.apply, Resync: cmp.Or(cfg.Resync, defaultResync), MaxBackoff: 5 * time.Second}).Init()
-	e.start.Run, e.passed.L = e.run, &e.mu
 	if err := cfg.Within(func() (err error) { e.inKernel, err = leftInKernel(); return err }); err != nil {
 		cfg.Log.Warn("cannot search for the rules of a previous agent", "error", err)
 	}
 	if e.inKernel {
-		cfg.Exempt(markOwn) // before the first policy, which would otherwise cut the tunnel
+		cfg.Agent.Exempt(e.String(), true) // before the first policy, which would otherwise cut the tunnel
 	}
 	return e
 }
 
 func (e *Egress) String() string { return "egress" }
 
-// Beside returns a task that runs host, and also the loop once it is needed. The task removes nothing when it ends (I3).
-func (e *Egress) Beside(host task.Task) task.Task { return e.start.Beside(host) }
+// Needs implements features.Guarded.
+func (e *Egress) Needs() features.Inputs { return features.OwnNode | features.FelixConfiguration }
+
+// Use implements features.Switched.
+func (e *Egress) Use(snap *model.Snapshot) features.Use {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case snap.Felix.Egress.Enabled():
+		return features.Enabled
+	case e.inKernel:
+		return features.Leftover
+	}
+	return features.Unused
+}
 
 // Complete returns the snapshot with the configuration that applies to this node.
 func (e *Egress) Complete(snap *model.Snapshot) *model.Snapshot {
@@ -126,18 +122,15 @@ func (e *Egress) Complete(snap *model.Snapshot) *model.Snapshot {
 	return &out
 }
 
-// Set applies a snapshot that Complete has returned. It does not block. A snapshot without this node changes nothing (I4).
+// Set implements features.Configured.
 func (e *Egress) Set(snap *model.Snapshot) {
-	if snap.Node(e.cfg.Node) == nil {
-		return
-	}
 	unused := false
 	e.change(func(in *input) {
 		unused = in.snap == nil && !e.inKernel && !snap.Felix.Egress.Enabled()
 		in.setSnapshot(snap)
 	})
 	if unused {
-		e.cfg.Holds(nil)
+		e.cfg.Agent.SetEgress(nil)
 	}
 }
 
@@ -165,24 +158,33 @@ func (e *Egress) Recovering(on bool) { e.change(func(in *input) { in.setRecoveri
 // kernel refuses the whole table, it fails only for a pod that selects a gateway.
 func (e *Egress) Attach(ctx context.Context, ep model.Endpoint) error {
 	e.change(func(in *input) { in.attach(ep, false) })
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	requested := e.requested
-	if err := e.passed.Wait(ctx, func() bool { return e.applied >= requested }); err != nil {
+	if err := e.loop.Wait(ctx); err != nil {
 		return errors.Join(errors.New("the rules of egress addresses are not programmed yet"), err)
 	}
-	for _, a := range ep.Addresses {
-		if f := familyOf(a); e.report.faults[f].affects(e.in.pods[ep.Key], f) {
-			return fmt.Errorf("the rules of egress addresses cannot be programmed: %w", e.report.faults[f].err)
-		}
+	if err := e.podErr(ep); err != nil {
+		return fmt.Errorf("the rules of egress addresses cannot be programmed: %w", err)
 	}
 	// Without a port range the pod starts blocked, which the status reports.
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
-	_ = e.passed.Wait(ctx, func() bool {
+	_ = e.loop.Until(ctx, func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
 		p := e.in.pods[ep.Key]
 		return p == nil || !slices.ContainsFunc(p.rules, func(r model.EgressRule) bool { return e.blocked(p, r) == noRange })
 	})
+	return nil
+}
+
+// podErr returns why the kernel lacks the rules that a pod needs, or nil.
+func (e *Egress) podErr(ep model.Endpoint) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, a := range ep.Addresses {
+		if f := familyOf(a); e.report.faults[f].affects(e.in.pods[ep.Key], f) {
+			return e.report.faults[f].err
+		}
+	}
 	return nil
 }
 
@@ -195,9 +197,7 @@ func (e *Egress) change(f func(*input)) {
 	defer e.mu.Unlock()
 	f(&e.in)
 	if e.inKernel = e.inKernel || e.in.enabled(); e.inKernel && e.in.snap != nil {
-		e.requested++
-		e.start.Start()
-		e.loop.Poke()
+		e.loop.Request()
 	} else {
 		e.in.clearChanges() // the first pass plans everything
 	}

@@ -6,10 +6,8 @@ import (
 
 	"github.com/causeway-net/causeway/internal/egress/ports"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
-
-// OwnMark is the bit in the mark of the tunnel's outer packets. The host's iptables firewall accepts them by it.
-const OwnMark = markOwn
 
 // DirectMark is the mark with which a packet from or to a steered pod is routed, unless it enters the tunnel.
 const DirectMark = uint32(slotDirect) << slotShift
@@ -46,7 +44,7 @@ func (e *Egress) Explain(from, to netip.Addr) Path {
 		}
 		a := e.report.addresses[r.Via]
 		t := v.tunnels[a.via]
-		path := Path{Rule: r, Holder: a.via, Device: linkTunnel, Remote: t.remote, Encrypted: t.encrypted, Mark: a.slot.mark() | model.WireGuardMark}
+		path := Path{Rule: r, Holder: a.via, Device: linkTunnel, Remote: t.remote, Encrypted: t.encrypted, Mark: a.slot.mark() | numbers.WireGuardMark}
 		if a.via == v.self {
 			path.Device = linkLoopOut
 		}

@@ -107,7 +107,10 @@ func (f *flows) apply(ctx context.Context, periodic bool) error {
 		f.sweep = true
 		maps.Copy(f.released, released)
 	}
-	return errors.Join(refreshErr, describe(err, nil, "delete stale connections"))
+	if err != nil {
+		err = fmt.Errorf("delete stale connections: %w", err)
+	}
+	return errors.Join(refreshErr, err)
 }
 
 // slotOf returns the slot by which this node steers a connection, or 0.

@@ -1,47 +1,29 @@
 package egress
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
+	"github.com/causeway-net/causeway/felix/rtnl"
 )
 
-// guard is a routing rule that drops a steered pod's packets to the outside while the nftables table is missing, as
+// guard returns a routing rule that drops a steered pod's packets to the outside while the nftables table is missing, as
 // after `nft flush ruleset`. The table gives each packet from or to the pod a slot. The rule sends a packet without one
-// to the routing table of slot 0, whose default route is a blackhole.
-type guard struct {
-	link     string
-	addr     netip.Addr
-	priority int
-}
-
-func (g guard) key() key {
-	return key{kind: kindGuard, name: g.link, prefix: hostPrefix(g.addr), number: g.priority}
-}
-
-func (g guard) message(f family) *netlink.Rule {
-	out := rule{priority: g.priority}.message(f)
-	out.IifName, out.Src = g.link, &net.IPNet{IP: g.addr.AsSlice(), Mask: net.CIDRMask(g.addr.BitLen(), g.addr.BitLen())}
-	return out
-}
-
-func parseGuard(r *netlink.Rule) (g guard, ok bool) {
-	if r.Table != tableBase || r.Src == nil {
-		return g, false
-	}
-	addr, ok := netip.AddrFromSlice(r.Src.IP)
-	return guard{r.IifName, addr.Unmap(), r.Priority}, ok
+// to the routing table of slotGuards, whose default route is a blackhole.
+func (p *planner) guard(link string, addr netip.Addr) object {
+	r := p.slotRule(slotGuards)
+	r.In = link
+	r.From = hostPrefix(addr)
+	return routingObject{r}
 }
 
 // guardRoutes returns the routing table of the guards. Destinations in the cluster stay reachable, and so does the
 // gateway address of pods, for proxy ARP.
 func (p *planner) guardRoutes() []object {
-	out := []object{route{to: p.family.everything(), blackhole: true}}
+	out := []object{routingObject{rtnl.NewRoute(slotGuards.table(), p.family.everything(), rtnl.Blackhole)}}
 	for _, to := range p.internal {
 		if to.Bits() > 0 {
-			out = append(out, route{to: to})
+			out = append(out, slotGuards.throw(to))
 		}
 	}
 	return out
@@ -52,7 +34,7 @@ func (p *planner) guardObjects(x *pod, addr netip.Addr) []object {
 	if x.HostInterface == "" {
 		return nil
 	}
-	return []object{element(setGuarded, addr.String(), ""), guard{x.HostInterface, addr, p.config.RulePriority}}
+	return []object{element(setGuarded, addr.String(), ""), p.guard(x.HostInterface, addr)}
 }
 
 // sameGuards reports whether the guards and throw routes of all pods are the same in both views.
@@ -63,7 +45,7 @@ func sameGuards(a, b *view) bool {
 // checkReversePathByMark sets src_valid_mark if a link has rp_filter. The reverse path check of a packet to a pod looks
 // up a packet from that pod, and would match the pod's guard without the mark.
 func checkReversePathByMark(cfg *Config) error {
-	sys := cfg.sysctls()
+	sys := cfg.Sysctls()
 	if sys.Read("net/ipv4/conf/all/src_valid_mark") == "1" {
 		return nil
 	}

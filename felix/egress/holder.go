@@ -8,6 +8,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
@@ -45,7 +46,7 @@ func (c *replyCheck) next(now traffic) bool {
 }
 
 // checkHolder returns the warnings about the addresses that this node holds.
-func (m *monitor) checkHolder(r *report) (warnings []string, err error) {
+func (m *monitor) checkHolder(r *report) (warnings fault.List, err error) {
 	var holds [2]bool
 	for addr, a := range r.addresses {
 		holds[familyOf(addr)] = holds[familyOf(addr)] || a.held
@@ -65,12 +66,12 @@ func (m *monitor) checkHolder(r *report) (warnings []string, err error) {
 		}
 	}
 	for _, text := range m.routes.lasting(unrouted) {
-		warnings = append(warnings, text)
+		warnings.Add(faultNoRoute, fault.ThisNode, text)
 	}
 	silent, failed := m.withoutReplies(r)
 	for _, addr := range silent {
 		if unrouted[familyOf(addr)] == "" {
-			warnings = append(warnings, fmt.Sprintf("pods send from the egress address %s, and no server replies; check that the routers accept its route, and that the servers permit it", addr))
+			warnings.Addf(faultNoReplies, "egress address "+addr.String(), "pods send from the egress address %s, and no server replies; check that the routers accept its route, and that the servers permit it", addr)
 		}
 	}
 	return warnings, errors.Join(err, failed)

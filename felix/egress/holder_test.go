@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -43,9 +44,10 @@ func TestMonitorChecks(t *testing.T) {
 	p := l.c.addPod(via(first))
 	l.awaitHolder(l.a, l.a, l.c)
 	holder, client := &monitor{session: l.a.session}, &monitor{session: l.c.session}
-	ofHolder := func() (warnings []string) {
+	ofHolder := func() []string {
+		var warnings fault.List
 		l.a.check(func(r *report) (err error) { warnings, err = holder.checkHolder(r); return err })
-		return warnings
+		return warnings.Messages()
 	}
 	awaitOutage := func(want bool) {
 		t.Helper()

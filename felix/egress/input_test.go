@@ -2,7 +2,6 @@ package egress
 
 import (
 	"errors"
-	"log/slog"
 	"net/netip"
 	"slices"
 	"testing"
@@ -45,18 +44,6 @@ func TestChangedRanges(t *testing.T) {
 		if got := in.pods[model.AttachmentKey{}].rules; !slices.Equal(got, step.want) {
 			t.Errorf("step %d: rules %v, want %v", i, got, step.want)
 		}
-	}
-}
-
-// TestSnapshotWithoutNode checks that such a snapshot withdraws no address (I4).
-func TestSnapshotWithoutNode(t *testing.T) {
-	e := New(Config{
-		Log: slog.New(slog.DiscardHandler), Node: "a", Within: func(func() error) error { return nil },
-		Holds: func([]model.EgressHold) { t.Error("the advertisements were replaced") },
-	})
-	e.Set(&model.Snapshot{Nodes: []model.Node{{Name: "b"}}})
-	if e.in.snap != nil {
-		t.Error("the snapshot was accepted")
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -155,8 +156,8 @@ func TestDisable(t *testing.T) {
 	unused.start()
 	unused.sync(&disabled, true)
 	unused.newPod().attach()
-	if unused.wantKernel(clean); unused.requested != 0 || unused.advertised() == nil || unused.status() != nil {
-		t.Errorf("%d passes, advertised %v, status %v", unused.requested, unused.advertised(), unused.status())
+	if unused.wantKernel(clean); unused.Use(&disabled) != features.Unused || unused.advertised() == nil || unused.status() != nil {
+		t.Errorf("use %d, advertised %v, status %v", unused.Use(&disabled), unused.advertised(), unused.status())
 	}
 
 	unknown, before := disabled, l.c.kernel()

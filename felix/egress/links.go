@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 )
@@ -19,16 +20,6 @@ import (
 type links struct {
 	index map[string]int
 	mtu   int
-}
-
-// name returns the name of one of the links, or "".
-func (l links) name(index int) string {
-	for name, i := range l.index {
-		if i == index {
-			return name
-		}
-	}
-	return ""
 }
 
 // defaultMTU applies until the uplink's MTU is known.
@@ -56,7 +47,7 @@ func ensureLinks(sys sysctl.Dir, port, mtu int) (links, error) {
 		&netlink.Vxlan{LinkAttrs: linkAttrs(linkTunnel, out.mtu), FlowBased: true, Port: port},
 	} {
 		name := want.Attrs().Name
-		l, err := external.EnsureLink(want)
+		l, err := rtnl.EnsureLink(want)
 		if err == nil {
 			out.mtu = cmp.Or(mtu, l.Attrs().MTU)
 			err = configureLink(sys, l, out.mtu)
@@ -91,7 +82,7 @@ func configureLink(sys sysctl.Dir, l netlink.Link, mtu int) error {
 			return err
 		}
 	}
-	return external.SetUp(l)
+	return rtnl.SetLink(l, rtnl.LinkSettings{Up: true})
 }
 
 // prepareRelay lets the tunnel carry the copies that a holder relays.

@@ -3,19 +3,27 @@ package egress
 import (
 	"context"
 	"errors"
+
+	"github.com/causeway-net/causeway/felix/features"
 )
 
-func (e *Egress) run(ctx context.Context) {
-	_ = e.loop.Run(ctx) // it returns nil
+// Run reconciles until ctx is cancelled. It removes nothing when it ends (I3).
+func (e *Egress) Run(ctx context.Context) error {
+	err := e.loop.Run(ctx)
 	if e.session != nil {
 		e.session.stop()
 	}
+	return err
 }
 
 // apply is one pass.
 func (e *Egress) apply(ctx context.Context, resync bool) error {
 	e.mu.Lock()
-	in, requested, inKernel := e.in.settings(), e.requested, e.inKernel
+	if e.in.snap == nil {
+		e.mu.Unlock()
+		return nil
+	}
+	in, inKernel := e.in.settings(), e.inKernel
 	e.mu.Unlock()
 
 	var r report
@@ -25,9 +33,9 @@ func (e *Egress) apply(ctx context.Context, resync bool) error {
 		case in.snap.Felix.Egress.Enabled():
 			r = e.program(ctx, in, resync)
 			return r.err
-		case inKernel && !in.snap.FelixUnknown: // without a valid configuration the previous agent's state stays (I4)
+		case inKernel:
 			if err = e.disable(ctx); err == nil && in.snap.Node(e.cfg.Node).EgressPorts != "" {
-				err = e.cfg.PublishPorts("")
+				err = e.cfg.Agent.PublishEgressPorts("")
 			}
 			removed = err == nil
 		}
@@ -37,8 +45,8 @@ func (e *Egress) apply(ctx context.Context, resync bool) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r.err = err
-	e.applied, e.report, e.inKernel = requested, r, e.inKernel && !removed || e.in.enabled()
-	e.passed.Broadcast()
+	e.report = r
+	e.inKernel = e.inKernel && !removed || e.in.enabled()
 	return err
 }
 
@@ -53,24 +61,25 @@ func (e *Egress) program(ctx context.Context, in settings, resync bool) report {
 		if e.session, err = startSession(ctx, e); err != nil {
 			return failed(err)
 		}
-		e.cfg.Exempt(markOwn)
+		e.cfg.Agent.Exempt(e.String(), true)
 	}
 	return e.session.pass(ctx, in, resync)
 }
 
 func (e *Egress) disable(ctx context.Context) error {
-	e.cfg.Holds(nil)
+	e.cfg.Agent.SetEgress(nil)
 	if e.session != nil {
 		e.session.stop()
 		e.session = nil
 	}
-	done, err := Remove(ctx)
-	if len(done) > 0 {
+	var r features.Removal
+	Remove(ctx, &r)
+	if len(r.Done) > 0 {
 		e.cfg.Log.Info("egress addresses removed")
 	}
-	if err != nil {
-		return errors.Join(errors.New("egress addresses are disabled, and their state cannot be removed"), err)
+	if r.Err != nil {
+		return errors.Join(errors.New("egress addresses are disabled, and their state cannot be removed"), r.Err)
 	}
-	e.cfg.Exempt(0)
+	e.cfg.Agent.Exempt(e.String(), false)
 	return nil
 }

@@ -1,6 +1,7 @@
 package egress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
@@ -26,7 +28,8 @@ type monitor struct {
 	counter portCounter
 
 	outages  streaks[netip.Addr]
-	warnings streaks[string]
+	failures streaks[string] // by the reason
+	unported streaks[string] // by the address
 	routes   streaks[family] // of a holder's missing routes
 	replies  map[netip.Addr]replyCheck
 	blocked  uint64 // the counter of the packets of blocked pods
@@ -108,7 +111,7 @@ func (m *monitor) outage(r *report, addr netip.Addr) (why string, err error) {
 	case a.active == "":
 		return fmt.Sprintf("no holder of %s replies to probes; check the holders' problems, and that the routers accept the address", addr), nil
 	case a.via == v.self:
-		return m.cfg.Unadvertised(addr), nil
+		return m.cfg.Agent.UnadvertisedEgress(addr), nil
 	case r.ports == nil || r.ports.Active.Size == 0 || v.addresses[addr].keepsSources:
 		return "", nil
 	}
@@ -128,11 +131,11 @@ func (m *monitor) readBlocked() error {
 }
 
 // publish stores the outages, the warnings of a holder, and one warning for each reason for which pods are blocked.
-func (m *monitor) publish(lasting, found map[netip.Addr]string, asHolder []string) {
+func (m *monitor) publish(lasting, found map[netip.Addr]string, asHolder fault.List) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.Egress.outages = lasting
-	pods, warnings := map[string][]string{}, map[string]string{}
+	pods, failures, unported := map[string][]string{}, map[string]string{}, map[string]string{}
 	for _, p := range m.in.pods {
 		for _, r := range p.effectiveRules() {
 			why := m.Egress.blocked(p, r)
@@ -144,14 +147,19 @@ func (m *monitor) publish(lasting, found map[netip.Addr]string, asHolder []strin
 				pods[why] = append(pods[why], p.String())
 			}
 			if v := m.report.views[familyOf(r.To.Addr())]; v != nil && v.addresses[r.Via].keepsSources {
-				warnings[r.Via.String()] = fmt.Sprintf("a holder of %s has published no source ports, so a failover can mix up the connections of pods; upgrade or start the controller and the holders' agents", r.Via)
+				unported[r.Via.String()] = fmt.Sprintf("a holder of %s has published no source ports, so a failover can mix up the connections of pods; upgrade or start the controller and the holders' agents", r.Via)
 			}
 		}
 	}
 	for why, names := range pods {
 		slices.Sort(names)
-		warnings[why] = fmt.Sprintf("the outgoing connections of %s fail: %s", plural.List(slices.Compact(names), 3), why)
+		failures[why] = fmt.Sprintf("the outgoing connections of %s fail: %s", plural.List(slices.Compact(names), 3), why)
 	}
-	m.Egress.warnings = slices.AppendSeq(asHolder, maps.Values(m.warnings.lasting(warnings)))
-	slices.Sort(m.Egress.warnings)
+	out := asHolder
+	out.Add(faultPodsFail, fault.ThisNode, slices.Collect(maps.Values(m.failures.lasting(failures)))...)
+	for addr, text := range m.unported.lasting(unported) {
+		out.Add(faultNoPorts, "egress address "+addr, text)
+	}
+	slices.SortFunc(out, func(a, b fault.Fault) int { return cmp.Compare(a.Message, b.Message) })
+	m.Egress.warnings = out
 }

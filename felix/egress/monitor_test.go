@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -21,8 +22,9 @@ type monitored struct {
 
 func startMonitor(t *testing.T) monitored {
 	e := New(Config{
-		Log: slog.New(slog.DiscardHandler), Node: "c", HasPods: true, Within: sandbox.Runner(sandbox.NetNS(t)),
-		Unadvertised: func(netip.Addr) string { return "no router has the route" },
+		Env:     features.Env{Log: slog.New(slog.DiscardHandler), Node: "c", Namespace: sandbox.Runner(sandbox.NetNS(t))},
+		Agent:   &node{unadvertised: "no router has the route"},
+		HasPods: true,
 	})
 	e.in.attach(model.Endpoint{Namespace: "ns", Pod: "p", Addresses: []netip.Addr{numbered(1, 3, 1)[ipv4]}}, false)
 	e.in.update(&model.EgressUpdate{PodsKnown: true, Pods: map[model.PodName]*model.EgressPod{{Namespace: "ns", Name: "p"}: {Rules: via(first)[:1]}}})
@@ -46,7 +48,7 @@ func (m monitored) expectAfter(d time.Duration, text string) {
 	m.t.Helper()
 	time.Sleep(d)
 	synctest.Wait()
-	got := strings.Join(m.Warnings(), "\n")
+	got := strings.Join(m.Faults().Messages(), "\n")
 	if !strings.Contains(got, text) || text == "" && got != "" {
 		m.t.Fatalf("the warnings are %q, want %q", got, text)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // The links. A packet for this node enters linkLoopOut and arrives on linkLoopIn.
@@ -60,27 +61,25 @@ func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen
 
 // The bits of the packet mark. The mark of a steered connection has its slot in the same bits.
 const (
-	markOwn   = model.ExemptMark // the tunnel's outer packets, probes, and the other packets that this package creates
-	markSlots = 0xff800000
+	markOwn   = numbers.ExemptMark // the tunnel's outer packets, probes, and the other packets that this package creates
+	markSlots = numbers.EgressMarks
 	slotShift = 23
 )
 
-// ClientMarks are bits of the packet mark. In the forward hook, each packet from or to a steered pod has one of them.
-const ClientMarks = markSlots
-
 // slot is the number of an egress address on this node and in its family. It selects the mark, the routing table, the
-// conntrack zone and the next hop. 0 is no slot; its routing table belongs to the guards.
+// conntrack zone and the next hop. 0 is no slot.
 type slot int
 
 const (
 	maxAddresses      = 508
+	slotGuards   slot = 0   // its routing table is for the packets without a slot
 	slotDirect   slot = 509 // a packet from or to a steered pod takes its ordinary route; the slot ends after routing
 	slotDiscard  slot = 510 // the packet is discarded after conntrack has recorded its connection
 	slotReturn   slot = 511 // a holder returns the packet to a client, or relays it to another holder
 )
 
 // tableBase plus the slot is the number of the routing table and of the conntrack zone.
-const tableBase = model.FirstEgressZone
+const tableBase = numbers.FirstEgressTable
 
 // A probe is an ICMP echo message with this identifier, whose data begins with probeMagic. An ordinary ping can have the
 // identifier, too.

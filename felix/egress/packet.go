@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/internal/kernel/checksum"
-	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // refreshPacket returns the smallest IP packet from which conntrack picks up a connection: a bare TCP ACK, or an empty
@@ -57,7 +57,7 @@ func sendThrough(s familySlot, packets []packet) error {
 		return err
 	}
 	defer unix.Close(fd)
-	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(int32(s.slot.mark()|markOwn|model.WireGuardMark))); err != nil {
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, int(int32(s.slot.mark()|markOwn|numbers.WireGuardMark))); err != nil {
 		return err
 	}
 	for _, p := range packets {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -45,7 +46,7 @@ func (p *planner) base(mtu int) []object {
 		out = append(out, c, element(mapInbound, a.String(), "goto "+c.Name), element(setHeld, a.String(), ""))
 	}
 	if len(held) > 0 {
-		out = append(append(out, p.slotObjects(slotReturn, returnMAC)...), aliasRule{p.config.RulePriority}, p.inputChain(held))
+		out = append(append(out, p.slotObjects(slotReturn, returnMAC)...), p.aliasRule(), p.inputChain(held))
 	}
 	if len(held) > 0 || len(p.claims.own.Confirmed()) > 0 {
 		out = slices.Concat(out, p.slotObjects(slotDiscard, discardMAC), p.routeTo(p.self, slotDiscard, p.family.everything()))
@@ -55,8 +56,11 @@ func (p *planner) base(mtu int) []object {
 
 // slotObjects returns the routing rule and the neighbour entries of a slot.
 func (p *planner) slotObjects(s slot, mac string) []object {
-	gateway := s.gateway(p.family)
-	return []object{rule{s, p.config.RulePriority}, neighbour{linkTunnel, gateway, mac}, neighbour{linkLoopOut, gateway, mac}}
+	out := []object{routingObject{p.slotRule(s)}}
+	for _, link := range []string{linkTunnel, linkLoopOut} {
+		out = append(out, routingObject{rtnl.Neighbour{Link: link, Addr: s.gateway(p.family), MAC: mac}})
+	}
+	return out
 }
 
 // routeTo returns the route of a prefix to a node, or nothing if no tunnel can reach the node.
@@ -65,11 +69,14 @@ func (p *planner) routeTo(node string, s slot, to netip.Prefix) []object {
 	if !ok {
 		return nil
 	}
-	r := route{slot: s, to: to, device: linkLoopOut, gateway: s.gateway(p.family)}
+	r := rtnl.NewRoute(s.table(), to, rtnl.Unicast)
+	r.Link = linkLoopOut
+	r.Gateway = s.gateway(p.family)
 	if node != p.self {
-		r.device, r.local, r.remote, r.vni = linkTunnel, t.local, t.remote, p.config.VNI
+		r.Link = linkTunnel
+		r.Outer = rtnl.Outer{Local: t.local, Remote: t.remote, VNI: p.config.VNI}
 	}
-	return []object{r}
+	return []object{routingObject{r}}
 }
 
 // pod returns the objects of a local pod: two elements and a guard for a steered pod, beside the chains that it shares.
@@ -103,9 +110,9 @@ func (p *planner) throws(addr netip.Addr, rules []model.EgressRule) []object {
 	if contains(p.pools, addr) {
 		return nil
 	}
-	out := []object{route{to: hostPrefix(addr)}}
+	out := []object{slotGuards.throw(hostPrefix(addr))}
 	for _, r := range rules {
-		out = append(out, route{slot: p.slots.of[r.Via], to: hostPrefix(addr)})
+		out = append(out, p.slots.of[r.Via].throw(hostPrefix(addr)))
 	}
 	return out
 }
@@ -167,7 +174,7 @@ func (p *planner) steering(a netip.Addr, via string) []object {
 	// With src_valid_mark, the reverse path check of a pod's packet looks up its source in this table.
 	for _, pool := range p.pools {
 		if pool.Bits() > 0 {
-			out = append(out, route{slot: s, to: pool})
+			out = append(out, s.throw(pool))
 		}
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -80,7 +81,7 @@ func TestSlotsExhausted(t *testing.T) {
 func TestOffDuringTakeover(t *testing.T) {
 	snap := &model.Snapshot{Egress: []model.EgressAddress{{Addr: first[ipv4]}}}
 	snap.Felix.Egress.Support = model.EgressPerNamespace
-	e := New(Config{Log: slog.New(slog.DiscardHandler), Takeover: true, Within: func(func() error) error { return nil }})
+	e := New(Config{Env: features.Env{Log: slog.New(slog.DiscardHandler), Takeover: true, Namespace: func(func() error) error { return nil }}})
 	if out := e.Complete(snap); out.Felix.Egress.Enabled() || len(out.Egress) > 0 || len(out.Problems) != 1 || !snap.Felix.Egress.Enabled() {
 		t.Errorf("snapshot %+v", out)
 	}

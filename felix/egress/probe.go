@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // prober finds the active holder of each address of one family. A probe is an ICMP echo request to the address. The
@@ -93,7 +94,7 @@ func (p *prober) listen(ctx context.Context, source netip.Addr) error {
 	}
 	config := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
 		mark := func(fd uintptr) {
-			err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, markOwn|model.WireGuardMark)
+			err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, markOwn|numbers.WireGuardMark)
 		}
 		return errors.Join(c.Control(mark), err)
 	}}

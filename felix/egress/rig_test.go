@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/internal/egress/ports"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -53,14 +53,16 @@ type lab struct {
 
 type node struct {
 	*Egress
-	lab      *lab
-	name, ns string
-	number   int
-	addr     pair
-	stop     func()
-	missing  []nft.Feature          // the next start pretends that the kernel lacks them
-	faulty   bool                   // settle accepts errors
-	claim    atomic.Pointer[string] // the last one that the agent has published
+	runner       *features.Runner
+	unadvertised string
+	lab          *lab
+	name, ns     string
+	number       int
+	addr         pair
+	stop         func()
+	missing      []nft.Feature          // the next start pretends that the kernel lacks them
+	faulty       bool                   // settle accepts errors
+	claim        atomic.Pointer[string] // the last one that the agent has published
 
 	mu    sync.Mutex
 	holds []model.EgressHold // nil before the first call
@@ -185,19 +187,14 @@ func (n *node) start() {
 	t := n.lab.t
 	n.holds = nil
 	n.Egress = New(Config{
-		Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", n.name), Node: n.name, HasPods: true, Within: sandbox.Runner(n.ns),
-		Resync: time.Hour, Exempt: func(uint32) {}, Reselected: func() {},
-		PublishPorts: func(claim string) error { n.claim.Store(&claim); return nil },
+		Env:     features.Env{Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", n.name), Node: n.name, Namespace: sandbox.Runner(n.ns), Resync: time.Hour},
+		Agent:   n,
+		HasPods: true,
 		check: func(f nft.Feature, _ nft.Family) error {
 			if slices.Contains(n.missing, f) {
 				return &nft.ModuleError{Module: "a module"}
 			}
 			return nil
-		},
-		Holds: func(holds []model.EgressHold) {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.holds = append([]model.EgressHold{}, holds...)
 		},
 	})
 	n.SetMTU(1500)
@@ -208,10 +205,27 @@ func (n *node) start() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	host := n.Beside(task.Func("host", func(ctx context.Context) error { <-ctx.Done(); return nil }))
+	n.runner = features.NewRunner(n.name, n.Egress)
+	host := n.runner.Tasks()[0]
 	running.Go(func() { _ = host.Run(ctx) })
 	n.stop = func() { cancel(); running.Wait() }
 	t.Cleanup(n.stop)
+}
+
+func (n *node) Set(snap *model.Snapshot)             { n.runner.Set(snap) }
+func (*node) Exempt(string, bool)                    {}
+func (*node) FlushOffload()                          {}
+func (n *node) UnadvertisedEgress(netip.Addr) string { return n.unadvertised }
+
+func (n *node) PublishEgressPorts(claim string) error {
+	n.claim.Store(&claim)
+	return nil
+}
+
+func (n *node) SetEgress(holds []model.EgressHold) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.holds = append([]model.EgressHold{}, holds...)
 }
 
 func (n *node) advertised() []model.EgressHold {
@@ -232,11 +246,9 @@ func (n *node) sync(snap *model.Snapshot, complete bool) {
 // settle waits until the input is applied.
 func (n *node) settle() {
 	n.lab.t.Helper()
-	wait.Until(n.lab.t, "a pass of "+n.name, func() bool {
-		n.Egress.mu.Lock()
-		defer n.Egress.mu.Unlock()
-		return n.applied == n.requested
-	})
+	if err := n.loop.Wait(n.lab.t.Context()); err != nil {
+		n.lab.t.Fatal(err)
+	}
 	if err := n.Err(); err != nil && n.missing == nil && !n.faulty {
 		n.lab.t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // The sets and maps.
@@ -58,7 +59,7 @@ func newDialect(f family) dialect {
 		"$probe", pick(f, "icmp type 8", "icmpv6 type 128")+probe, "$reply", pick(f, "icmp type 0", "icmpv6 type 129")+probe,
 		"$pod", `"`+model.WorkloadPrefix+`*"`, "$tunnel", `"`+model.EgressDevice+`*"`, "$return", returnMAC,
 		"$aliases", model.EgressAliases[f].String(), "$icmp", pick(f, "1", "58"), "$ported", pick(f, "{ 1, 6, 17, 132 }", "{ 6, 17, 58, 132 }"),
-		"$own", fmt.Sprintf("%#x", markOwn), "$slots", fmt.Sprintf("%#x", uint32(markSlots)), "$clear", fmt.Sprintf("%#x", model.WireGuardMark),
+		"$own", fmt.Sprintf("%#x", markOwn), "$slots", fmt.Sprintf("%#x", uint32(markSlots)), "$clear", fmt.Sprintf("%#x", numbers.WireGuardMark),
 	)}
 }
 
@@ -95,7 +96,7 @@ func within(field string, p netip.Prefix) string { return when(p.Bits() > 0, "$i
 // setSlot returns the statement that sets the slot in the packet's mark. It also keeps the packet out of WireGuard's
 // routing table: the tunnel's outer packet is encrypted instead.
 func setSlot(s slot) string {
-	return fmt.Sprintf("meta mark set meta mark and %#x or %#x", ^uint32(markSlots), s.mark()|model.WireGuardMark)
+	return fmt.Sprintf("meta mark set meta mark and %#x or %#x", ^uint32(markSlots), s.mark()|numbers.WireGuardMark)
 }
 
 // fixedChains returns the chains that depend on no pod and no egress address. mtu is that of the tunnel. relays

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
-	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -21,7 +21,7 @@ type session struct {
 	*Egress
 	stacks  []*stack
 	flows   *flows
-	socket  *nlmsg.Socket // its port identifies the notifications of this session's routes
+	routing *rtnl.Conn
 	watcher drift.Watcher
 	cancel  func()
 	running sync.WaitGroup
@@ -30,7 +30,7 @@ type session struct {
 	views      [2]*view
 	links      links
 	linkConfig [2]int                          // the port and the MTU of links; zero after a failure
-	holds      map[netip.Addr]model.EgressHold // as passed to Config.Holds; nil before the first call
+	holds      map[netip.Addr]model.EgressHold // as passed to Agent.SetEgress; nil before the first call
 	published  string                          // the last claim of ports; empty while the previous agent's applies
 }
 
@@ -38,17 +38,17 @@ type session struct {
 func startSession(ctx context.Context, e *Egress) (*session, error) {
 	s := &session{Egress: e, flows: newFlows(&e.cfg, e.staleFlows)}
 	for _, f := range families {
-		if f == ipv4 || external.HasIPv6(e.cfg.sysctls()) {
+		if f == ipv4 || external.HasIPv6(e.cfg.Sysctls()) {
 			s.stacks = append(s.stacks, newStack(f, e.cfg.Node, e.cfg.Log, e.loop.Poke))
 		}
 	}
 	var err error
-	if s.socket, err = external.OpenRoutes(); err != nil {
+	if s.routing, err = rtnl.Open(); err != nil {
 		return nil, err
 	}
 	s.watcher = drift.Watcher{Log: e.cfg.Log, Kinds: watched, Concerns: s.concerns, Repair: e.loop.PokeResync}
 	if err := s.watcher.Start(); err != nil {
-		s.socket.Close()
+		s.routing.Close()
 		return nil, err
 	}
 	ctx, s.cancel = context.WithCancel(ctx)
@@ -57,8 +57,6 @@ func startSession(ctx context.Context, e *Egress) (*session, error) {
 	return s, nil
 }
 
-func (s *session) routes(st *stack) *routeSocket { return &routeSocket{s.socket, st.family, s.links} }
-
 func (s *session) stop() {
 	s.cancel()
 	for _, st := range s.stacks {
@@ -66,7 +64,7 @@ func (s *session) stop() {
 		st.table.Close()
 	}
 	s.watcher.Stop()
-	s.socket.Close()
+	s.routing.Close()
 	s.running.Wait()
 }
 
@@ -83,7 +81,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 	for _, st := range s.stacks {
 		if !reread {
 			break
-		} else if err := st.read(s.routes(st)); err != nil {
+		} else if err := st.read(s.routing); err != nil {
 			return failed(err)
 		}
 	}
@@ -97,16 +95,16 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 	r, errs := report{views: s.views, addresses: map[netip.Addr]addressReport{}}, []error{linksErr}
 	var complete, unroutable [2]bool
 	for _, st := range s.stacks {
-		w := st.write(ctx, s.routes(st), &s.cfg)
+		w := st.write(ctx, s.routing, &s.cfg)
 		if len(st.holds) > 0 && w.tableErr == nil && (reread || len(s.holds) == 0) {
-			errs = append(errs, relaxConntrack(s.cfg.sysctls()), s.links.prepareRelay())
+			errs = append(errs, relaxConntrack(s.cfg.Sysctls()), s.links.prepareRelay())
 		}
 		if w.reselected {
-			s.cfg.Reselected()
+			s.cfg.Agent.FlushOffload()
 		}
 		s.flows.emptyZones(st.family, st.handedOver())
 		s.flows.schedule(st.family, st.moved(), st.releaseSlots(), w.reselected || w.aliasRemoved)
-		r.faults[st.family], r.limited = fault{w.tableErr, w.guardsOnly}, errors.Join(r.limited, st.limitation())
+		r.faults[st.family], r.limited = failure{w.tableErr, w.guardsOnly}, errors.Join(r.limited, st.limitation())
 		complete[st.family], unroutable[st.family] = st.current && clientsKnown, errors.Is(w.routingErr, unix.EOPNOTSUPP)
 		errs = append(errs, w.tableErr, w.routingErr, st.prober.listen(ctx, st.addr))
 	}
@@ -114,7 +112,7 @@ func (s *session) pass(ctx context.Context, in settings, resync bool) report {
 		return linksErr == nil && !unroutable[st.family] && st.translates(h) && (complete[st.family] || s.advertised(st, h))
 	})
 	s.addReports(&r)
-	if r.faults == [2]fault{} && in.addressesKnown {
+	if r.faults == [2]failure{} && in.addressesKnown {
 		r.ports = &s.views[ipv4].claims.usable
 	}
 	r.err = errors.Join(append(errs, s.claim(in, resync))...)
@@ -128,9 +126,10 @@ func (s *session) updateLinks(in settings, resync bool) (changed bool, err error
 		return false, nil
 	}
 	s.linkConfig = config
-	if s.links, err = ensureLinks(s.cfg.sysctls(), config[0], config[1]); err != nil {
+	if s.links, err = ensureLinks(s.cfg.Sysctls(), config[0], config[1]); err != nil {
 		s.linkConfig = [2]int{}
 	}
+	s.routing.Links = s.links.index
 	return true, err
 }
 
@@ -151,7 +150,7 @@ func (s *session) advertised(st *stack, h model.EgressHold) bool {
 	return ok || s.holds == nil && st.translates(h)
 }
 
-// advertise passes the held addresses that are ready to Config.Holds. While addresses may be missing from the snapshot,
+// advertise passes the held addresses that are ready to Agent.SetEgress. While addresses may be missing from the snapshot,
 // the previous agent's advertisements stay as they are (I4).
 func (s *session) advertise(in settings, ready func(*stack, model.EgressHold) bool) {
 	holds, inherited := map[netip.Addr]model.EgressHold{}, false
@@ -168,7 +167,7 @@ func (s *session) advertise(in settings, ready func(*stack, model.EgressHold) bo
 		return
 	}
 	s.holds = holds
-	s.cfg.Holds(slices.SortedFunc(maps.Values(holds), func(a, b model.EgressHold) int { return a.Addr.Compare(b.Addr) }))
+	s.cfg.Agent.SetEgress(slices.SortedFunc(maps.Values(holds), func(a, b model.EgressHold) int { return a.Addr.Compare(b.Addr) }))
 }
 
 // addReports adds the state of each address, and logs the changes of holders.

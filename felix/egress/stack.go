@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -60,10 +61,10 @@ func newStack(f family, self string, log *slog.Logger, changed func()) *stack {
 }
 
 // read updates the ledger from the kernel. The first call restores the previous agent's slots.
-func (s *stack) read(routes *routeSocket) error {
+func (s *stack) read(conn *rtnl.Conn) error {
 	s.current = false
 	contents, tableErr := s.table.Read()
-	routing, routingErr := routes.read()
+	routing, routingErr := conn.Read(s.family.scope())
 	if err := errors.Join(tableErr, routingErr); err != nil {
 		return err
 	}
@@ -76,9 +77,13 @@ func (s *stack) read(routes *routeSocket) error {
 			}
 		}
 	}
-	s.sysctlChecked, s.hadGuards = false, slices.ContainsFunc(routing, func(o object) bool { return o.key().kind == kindGuard })
+	for _, o := range routing {
+		objects = append(objects, routingObject{o})
+	}
+	s.sysctlChecked = false
+	s.hadGuards = slices.ContainsFunc(routing, func(o rtnl.Object) bool { return routingObject{o}.key().kind == kindGuard })
 	first := s.ledger.have == nil
-	s.ledger.observe(append(objects, routing...))
+	s.ledger.observe(objects)
 	if first {
 		s.upgrading = s.steers() && !s.ledger.keeps(s.chain(chainPorts, "").key())
 	}
@@ -201,7 +206,7 @@ func (s *stack) planAddresses() {
 
 // viaInKernel returns the holder to which the kernel sends the packets for an address, or "".
 func (s *stack) viaInKernel(a netip.Addr) string {
-	r, ok := s.ledger.have[route{slot: s.slots.of[a], to: s.family.everything()}.key()].(route)
+	r, ok := routingPart(s.ledger.have[s.slots.of[a].throw(s.family.everything()).key()]).(rtnl.Route)
 	if !ok {
 		return ""
 	}
@@ -213,12 +218,12 @@ type written struct {
 	tableErr, routingErr error
 	reselected           bool // the rules of running pods have changed
 	aliasRemoved         bool // another node may claim its ports
-	guardsOnly           bool // see fault
+	guardsOnly           bool // see failure
 }
 
 // write brings the kernel to the plan. Routes are added before the rules that use them, and removed after those.
 // Guards have the opposite order, because they drop the packets that the rules have not marked.
-func (s *stack) write(ctx context.Context, routes *routeSocket, cfg *Config) (w written) {
+func (s *stack) write(ctx context.Context, conn *rtnl.Conn, cfg *Config) (w written) {
 	var before, rules, guards, removed []change
 	var transaction []owned.Change
 	for _, c := range s.ledger.changes() {
@@ -233,7 +238,7 @@ func (s *stack) write(ctx context.Context, routes *routeSocket, cfg *Config) (w 
 			removed = append(removed, c)
 		}
 	}
-	w.routingErr = routes.write(before, s.ledger.record)
+	w.routingErr = s.writeRouting(conn, before)
 	if w.tableErr = s.table.Write(ctx, transaction); w.tableErr == nil {
 		w.reselected, s.unswept = s.unswept, false
 		for _, c := range rules {
@@ -242,11 +247,12 @@ func (s *stack) write(ctx context.Context, routes *routeSocket, cfg *Config) (w 
 			w.aliasRemoved = w.aliasRemoved || removesAlias(c)
 		}
 		slices.Reverse(removed)
-		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, routes, cfg), routes.write(removed, s.ledger.record))
+		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, conn, cfg), s.writeRouting(conn, removed))
 	} else if !s.hasTable() { // pods that select a gateway must not send with another source
-		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, routes, cfg))
+		w.routingErr = errors.Join(w.routingErr, s.addGuards(guards, conn, cfg))
 		w.guardsOnly = !slices.ContainsFunc(s.ledger.changes(), func(c change) bool {
-			return c.key().kind == kindGuard || c.key().kind == kindRoute && c.key().number == 0 && c.next != nil
+			r, _ := routingPart(c.next).(rtnl.Route)
+			return c.key().kind == kindGuard || r.Table == slotGuards.table()
 		})
 	}
 	s.current = w.tableErr == nil && w.routingErr == nil
@@ -254,14 +260,14 @@ func (s *stack) write(ctx context.Context, routes *routeSocket, cfg *Config) (w 
 }
 
 // addGuards adds guards. Once after each read of the kernel, it checks the sysctl that guards need.
-func (s *stack) addGuards(guards []change, routes *routeSocket, cfg *Config) error {
+func (s *stack) addGuards(guards []change, conn *rtnl.Conn, cfg *Config) error {
 	if s.family == ipv4 && !s.sysctlChecked && (s.hadGuards || len(guards) > 0) {
 		if err := checkReversePathByMark(cfg); err != nil {
 			return err
 		}
 		s.sysctlChecked = true
 	}
-	return routes.write(guards, s.ledger.record)
+	return s.writeRouting(conn, guards)
 }
 
 // reselects reports whether a change can move the connections of a running pod.

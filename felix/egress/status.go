@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/internal/egress/ports"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
@@ -17,13 +18,13 @@ type report struct {
 	addresses map[netip.Addr]addressReport
 	ports     *ports.Claim // the ranges in the kernel; nil if they are unknown
 	exhausted bool         // some addresses have no slot
-	faults    [2]fault
+	faults    [2]failure
 	limited   error // see stack.limitation; a retry does not help
 	err       error
 }
 
-// fault is why the rules of a family's pods may be missing or outdated.
-type fault struct {
+// failure is why the rules of a family's pods may be missing or outdated.
+type failure struct {
 	err error // nil if the rules were written
 	// guardsOnly is set if the kernel has no table, and has all guards. These block the pods that select a gateway or whose
 	// selection is unknown. The other pods are not affected.
@@ -31,12 +32,12 @@ type fault struct {
 }
 
 // affects reports whether a pod cannot use the network as its selection demands. p may be nil.
-func (x fault) affects(p *pod, f family) bool {
+func (x failure) affects(p *pod, f family) bool {
 	return x.err != nil && (!x.guardsOnly || p != nil && len(rulesOf(p.rules, f)) > 0)
 }
 
 // failed returns the report of a pass that could not read the kernel.
-func failed(err error) report { return report{err: err, faults: [2]fault{{err: err}, {err: err}}} }
+func failed(err error) report { return report{err: err, faults: [2]failure{{err: err}, {err: err}}} }
 
 // addressReport is an address that this node uses or holds.
 type addressReport struct {
@@ -57,11 +58,12 @@ func (e *Egress) Err() error {
 	return errors.Join(errs...)
 }
 
-// Warnings returns the lasting outages of the local pods and of the held addresses.
-func (e *Egress) Warnings() []string {
+// Faults returns the result of Err, and the lasting outages of the local pods and of the held addresses.
+func (e *Egress) Faults() (out fault.List) {
+	out.AddErr(faultFailed, "egress: ", e.Err())
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.warnings
+	return append(out, e.warnings...)
 }
 
 // AddStatus adds the problems of annotations, and fills st.Egress if egress addresses are enabled.

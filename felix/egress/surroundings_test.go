@@ -131,7 +131,7 @@ func TestAPIService(t *testing.T) {
 func (n *node) awaitWarning(text string) {
 	n.lab.t.Helper()
 	wait.Eventually(n.lab.t, func() string {
-		got := strings.Join(n.Warnings(), "\n")
+		got := strings.Join(n.Faults().Messages(), "\n")
 		return when(!strings.Contains(got, text) || text == "" && got != "", "%s has the warnings %q, want %q", n.name, got, text)
 	})
 }
@@ -162,7 +162,7 @@ func TestOutagesAreReported_Slow(t *testing.T) {
 			l.awaitHolder(l.a, l.c)
 			c.begin(l)
 			l.c.awaitWarning(c.warning)
-			if all := l.c.Warnings(); len(all) > 1 && !strings.Contains(all[1], c.warning) {
+			if all := l.c.Faults().Messages(); len(all) > 1 && !strings.Contains(all[1], c.warning) {
 				t.Errorf("warnings: %q", all)
 			}
 		})
@@ -180,5 +180,5 @@ func TestOutageEnds_Slow(t *testing.T) {
 		t.Errorf("path %+v", path)
 	}
 	l.setReachable(l.a, true)
-	wait.Until(t, "the probes through the tunnel get replies", func() bool { return len(l.c.status().Blocked)+len(l.c.Warnings()) == 0 })
+	wait.Until(t, "the probes through the tunnel get replies", func() bool { return len(l.c.status().Blocked)+len(l.c.Faults().Messages()) == 0 })
 }

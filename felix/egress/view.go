@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/felix/tunnel/external"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -136,11 +137,11 @@ func (v *view) addNodes(snap *model.Snapshot) {
 func (v *view) isInternal(a netip.Addr) bool { return v.nodes[a] || contains(v.internal, a) }
 
 // nodeAt returns the node to which a route leads, or "".
-func (v *view) nodeAt(r route) string {
-	if r.device == linkLoopOut {
+func (v *view) nodeAt(r rtnl.Route) string {
+	if r.Link == linkLoopOut {
 		return v.self
 	}
-	return v.remotes[r.remote]
+	return v.remotes[r.Outer.Remote]
 }
 
 // minMTU is the smallest MTU with which a link has IPv6.

@@ -12,12 +12,11 @@ const watched = drift.Link | drift.Address | drift.Sysctl | drift.Route | drift.
 // concerns reports whether a change needs a read of the kernel. The changes that this package makes for a pod or a
 // client do not (I8).
 func (s *session) concerns(c drift.Change) bool {
-	ownTable := c.Table >= tableBase && c.Table <= slotReturn.table()
 	switch {
 	case c.Kind == drift.Route:
-		return ownTable && c.Port != s.socket.Port
+		return s.routing.Damages(ipv4.scope(), c)
 	case c.Kind == drift.Rule:
-		return ownTable && c.Deleted && (!c.OfPod() || s.needsGuard(c.Link))
+		return s.routing.Damages(ipv4.scope(), c) && (!c.OfPod() || s.needsGuard(c.Link))
 	case c.Kind == drift.Lost, strings.HasPrefix(c.Link, model.EgressDevice):
 		return true
 	}

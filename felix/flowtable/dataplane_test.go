@@ -38,15 +38,19 @@ type agent struct {
 	stop     func()
 }
 
-func (*agent) Lost() []model.Endpoint                               { return nil }
-func (*agent) SetTunnels([]model.Tunnel)                            {}
-func (*agent) HasPods() bool                                        { return true }
-func (*agent) Needs(bool, func(model.ServiceID) bool) bool          { return true }
-func (*agent) SetInterfaces(map[string][]netip.Addr)                {}
-func (*agent) SetEgress([]model.EgressHold)                         {}
-func (*agent) WorkloadsChanged()                                    {}
-func (*agent) SetHostRoutes([]netip.Addr)                           {}
-func (*agent) BestPeers(context.Context, netip.Prefix) []netip.Addr { return nil }
+func (*agent) Lost() []model.Endpoint                      { return nil }
+func (*agent) SetTunnels([]model.Tunnel)                   {}
+func (*agent) HasPods() bool                               { return true }
+func (*agent) Needs(bool, func(model.ServiceID) bool) bool { return true }
+func (*agent) SetInterfaces(map[string][]netip.Addr)       {}
+
+// noBGP has the methods that a node without other features calls.
+type noBGP struct{ felix.BGP }
+
+func (noBGP) SetEgress([]model.EgressHold)                         {}
+func (noBGP) WorkloadsChanged()                                    {}
+func (noBGP) SetHostRoutes([]netip.Addr)                           {}
+func (noBGP) BestPeers(context.Context, netip.Prefix) []netip.Addr { return nil }
 
 func (a *agent) Endpoints() (out []model.Endpoint) {
 	for _, p := range a.pods {
@@ -69,7 +73,7 @@ func (a *agent) start(t *testing.T, objects ...*watch.Object) {
 	must(t, err)
 	a.Dataplane, err = felix.New(felix.Config{Log: log, Node: "a", RunDir: dir, StateDir: t.TempDir(), IPAM: a, Datastore: a})
 	must(t, err)
-	a.Connect(felix.Consumers{BGP: a})
+	a.Connect(felix.Consumers{BGP: noBGP{}})
 	a.policies = watch.NewPolicies(options, a.SetPolicy, func() {})
 	a.policies.SetNamespace(model.Namespace{Name: "default"})
 	for _, p := range a.pods {
@@ -82,7 +86,7 @@ func (a *agent) start(t *testing.T, objects ...*watch.Object) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := task.Run(ctx, log, append(a.Tasks(), task.Func("policies", a.policies.Run))...); err != nil {
+		if err := task.Run(ctx, log, slices.Concat(a.Tasks(), a.FeatureTasks(), []task.Task{task.Func("policies", a.policies.Run)})...); err != nil {
 			t.Error(err)
 		}
 	})
@@ -253,7 +257,7 @@ func withoutFlowtable(t *testing.T, a *agent, server *host, forbidden, allowed [
 	wait.Until(t, "the status has the row "+want, func() bool {
 		return slices.Contains(a.status().Rows(), status.Row{Name: "Flow offload", Value: want})
 	})
-	if warnings := strings.Join(a.Warnings(), "\n"); !strings.Contains(warnings, "nftablesFlowTableOffload has no effect") || a.Healthy() != nil || tableExists(t) {
+	if warnings := strings.Join(a.Faults().Messages(), "\n"); !strings.Contains(warnings, "nftablesFlowTableOffload has no effect") || a.Healthy() != nil || tableExists(t) {
 		t.Errorf("warnings %q, health %v; the table exists: %v", warnings, a.Healthy(), tableExists(t))
 	}
 	await(t, normalPath, slices.Concat(forbidden, allowed)...)
@@ -262,7 +266,7 @@ func withoutFlowtable(t *testing.T, a *agent, server *host, forbidden, allowed [
 	awaitCut(t, forbidden...)
 	await(t, normalPath, allowed...)
 	a.configure(false)
-	if st, warnings := a.status().FlowOffload, strings.Join(a.Warnings(), "\n"); st != nil || strings.Contains(warnings, "flowtable") {
+	if st, warnings := a.status().FlowOffload, strings.Join(a.Faults().Messages(), "\n"); st != nil || strings.Contains(warnings, "flowtable") {
 		t.Errorf("disabled: status %+v, warnings %q", st, warnings)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// Explain returns whether connections like the packet's are offloaded, or the reason why not. The packet has the
+// ExplainPacket returns whether connections like the packet's are offloaded, or the reason why not. The packet has the
 // destination after DNAT; its source port is ignored. The result is empty if offload is disabled, and unless the node
 // forwards the packet from or to one of its pods.
-func (o *Offload) Explain(ctx context.Context, p trace.Packet) string {
+func (o *Offload) ExplainPacket(ctx context.Context, p trace.Packet) string {
 	st := o.Status()
 	if st == nil || p.In == "" || p.Out == "" || !isPod(p.In) && !isPod(p.Out) {
 		return ""

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
@@ -48,7 +49,7 @@ type Policy interface {
 
 // Config holds the dependencies of an Offload. A field is required unless it is marked optional.
 type Config struct {
-	Log    *slog.Logger
+	features.Env
 	Policy Policy
 	// Forbidden is the conntrack mark of connections that policy forbids (policy.Marks.Forbidden).
 	Forbidden uint32
@@ -59,12 +60,6 @@ type Config struct {
 	// Always enables the offload regardless of the FelixConfiguration. The uplinks are then detected, unless that has a
 	// pattern. Optional.
 	Always bool
-	// Resync is the interval of full reads of the kernel. Optional.
-	Resync time.Duration
-	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
-	ProcSys string
-	// Within calls a function in the node's network namespace. Optional: the process is in that namespace.
-	Within func(func() error) error
 }
 
 // settings are the parts of the configuration that affect the table.
@@ -94,7 +89,6 @@ type Offload struct {
 	mu           sync.Mutex // guards the fields below
 	settings     settings
 	state        status.FlowOffload
-	err          error
 	neighbourErr error
 	devices      map[int]string // the flowtable's links by index; it is replaced, and not changed
 
@@ -115,9 +109,6 @@ type Offload struct {
 
 // New returns a disabled Offload.
 func New(cfg Config) *Offload {
-	if cfg.Within == nil {
-		cfg.Within = func(f func() error) error { return f() }
-	}
 	if cfg.Multipath == nil {
 		cfg.Multipath = func() []string { return nil }
 	}
@@ -133,12 +124,14 @@ func New(cfg Config) *Offload {
 
 func (o *Offload) String() string { return "flowtable" }
 
-// Set applies the FelixConfiguration. It does not block.
-func (o *Offload) Set(f model.Felix) { o.set(f, o.cfg.Always) }
-
-// SetIncomplete is Set for a configuration that may lack the operator's pattern. It detects no uplinks, because their
-// connections would bypass the host's firewall.
-func (o *Offload) SetIncomplete(f model.Felix) { o.set(f, false) }
+// Set implements features.Configured. A configuration that may lack the operator's pattern detects no uplinks, because
+// their connections would bypass the host's firewall.
+func (o *Offload) Set(snap *model.Snapshot) {
+	o.SetBalanced(snap.BGP.Balancer.Ranges)
+	o.SetDNSServers(snap.DNSServers)
+	incomplete := snap.FelixUnknown && !snap.Saved
+	o.set(snap.Felix, o.cfg.Always && !incomplete)
+}
 
 func (o *Offload) set(f model.Felix, detect bool) {
 	var s settings
@@ -161,8 +154,8 @@ func (o *Offload) wanted() settings {
 	return o.settings
 }
 
-// Changed schedules a reconciliation, because pods, their limits or host endpoints may have changed. It does not block.
-func (o *Offload) Changed() {
+// PodsChanged schedules a reconciliation, because pods, their limits or host endpoints may have changed. It does not block.
+func (o *Offload) PodsChanged() {
 	if o.wanted().enabled && o.batching.CompareAndSwap(false, true) {
 		time.AfterFunc(batchDelay, func() {
 			o.batching.Store(false)
@@ -174,7 +167,7 @@ func (o *Offload) Changed() {
 // kernelChanged schedules a read of the links and the table.
 func (o *Offload) kernelChanged() {
 	o.outdated.Store(true)
-	o.Changed()
+	o.PodsChanged()
 }
 
 // Flush returns all connections to the normal path without delay. It must be called after connections were marked as
@@ -199,11 +192,7 @@ func (o *Offload) Run(ctx context.Context) error {
 }
 
 func (o *Offload) apply(ctx context.Context, resync bool) error {
-	err := o.cfg.Within(func() error { return o.reconcile(ctx, resync) })
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.err = err
-	return err
+	return o.cfg.Within(func() error { return o.reconcile(ctx, resync) })
 }
 
 func (o *Offload) reconcile(ctx context.Context, resync bool) error {
@@ -265,7 +254,7 @@ func (o *Offload) removeOutdated(ctx context.Context, s settings, resync bool) e
 		reason = "the configuration changed"
 	case flush && o.created != "":
 		reason = "policy forbids an established connection"
-	case o.created == "" && (resync || o.failed()):
+	case o.created == "" && (resync || o.loop.Err() != nil):
 		reason = "this agent did not create it"
 	default:
 		return nil
@@ -278,12 +267,6 @@ func (o *Offload) removeOutdated(ctx context.Context, s settings, resync bool) e
 		o.applied, o.unsupported = s, false
 	}
 	return nil
-}
-
-func (o *Offload) failed() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.err != nil
 }
 
 // remove deletes the table. If it existed, the hold-down begins.

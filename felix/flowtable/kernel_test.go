@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
@@ -66,12 +67,12 @@ func startOffload(t *testing.T, change ...func(*flowtable.Config)) (o *flowtable
 	}
 	feed(t, self, hostRules, "nft", "-f", "-")
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	cfg := flowtable.Config{Log: log, Policy: pods, Forbidden: 1 << 20, Resync: 2 * time.Second}
+	cfg := flowtable.Config{Env: features.Env{Log: log, Resync: 2 * time.Second}, Policy: pods, Forbidden: 1 << 20}
 	for _, f := range change {
 		f(&cfg)
 	}
 	o = flowtable.New(cfg)
-	o.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"})
+	o.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"}})
 	runTask(t, o.Run)
 	return o, pods, remote
 }
@@ -201,7 +202,7 @@ func TestMembers(t *testing.T) {
 	if st := o.Status(); st.Flushes != 0 {
 		t.Errorf("status %+v", st)
 	}
-	o.Set(model.Felix{FlowOffload: true})
+	o.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true}})
 
 	t.Log("the CNI plugin bandwidth limits a pod")
 	for _, qdisc := range []string{"root tbf rate 1gbit burst 1mb latency 25ms", "ingress"} {
@@ -240,14 +241,14 @@ func TestMembers(t *testing.T) {
 	}
 
 	t.Log("more links than the kernel accepts in one message")
-	o.Set(model.Felix{})
+	o.Set(&model.Snapshot{Felix: model.Felix{}})
 	sysctl(t, self, "ipv6/conf/default/disable_ipv6=1")
 	var many strings.Builder
 	for i := range 256 {
 		fmt.Fprintf(&many, "link add many%d up type dummy\n", i)
 	}
 	ip(t, self, "%s", &many)
-	o.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: "^many"})
+	o.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: "^many"}})
 	wait.Until(t, "all links are in the flowtable", func() bool { return len(o.ReadStatus(t.Context()).Interfaces) == 256 })
 }
 

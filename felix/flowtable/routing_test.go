@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/route"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -96,7 +96,7 @@ func withMultipath(t *testing.T) func(*flowtable.Config) {
 		runTask(t, routes.Run)
 		wait.Until(t, "the routes were read", routes.Ready)
 		cfg.Multipath = routes.MultipathLinks
-		cfg.Steered = egress.ClientMarks
+		cfg.Steered = numbers.EgressMarks
 	}
 }
 
@@ -182,7 +182,7 @@ func TestDetectedUplinks(t *testing.T) {
 	ip(t, self, vlan, 1)
 	ip(t, remote.ns, vlan, 2)
 	ip(t, self, "link add docker0 up type bridge\nlink add anycast up type dummy\nlink add vpn up type vxlan id 1 dstport 8472")
-	o.Set(model.Felix{})
+	o.Set(&model.Snapshot{Felix: model.Felix{}})
 	awaitInterfaces("eth1", "eth2", "fabric")
 	conns := dial(t, pods[0], remote)
 	await(t, fastPath, conns...)
@@ -199,9 +199,9 @@ func TestDetectedUplinks(t *testing.T) {
 	awaitOpen(t, conns...)
 	await(t, fastPath, conns...)
 
-	o.Set(model.Felix{FlowOffloadLinks: "^eth1"})
+	o.Set(&model.Snapshot{Felix: model.Felix{FlowOffloadLinks: "^eth1"}})
 	awaitInterfaces("eth1")
-	o.SetIncomplete(model.Felix{})
+	o.Set(&model.Snapshot{FelixUnknown: true})
 	awaitInterfaces()
 }
 
@@ -217,7 +217,7 @@ func TestBridgeOverVLAN(t *testing.T) {
 	ip(t, remote.ns, "link add fabric up link eth2 type vlan id 7\n"+addresses, 2)
 	ip(t, self, routes, 7)
 	replyThrough(t, remote, 7)
-	o.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: "^(eth2|fabric)$"})
+	o.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: "^(eth2|fabric)$"}})
 	wait.Until(t, "the pattern applies", func() bool {
 		interfaces := o.Status().Interfaces
 		return slices.Contains(interfaces, "eth2") && !slices.Contains(interfaces, "eth1")

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
@@ -30,11 +32,11 @@ func (o *Offload) setInactive(reason string) {
 func (o *Offload) Status() *status.FlowOffload {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	switch {
+	switch err := o.loop.Err(); {
 	case !o.settings.enabled:
 		return nil
-	case o.err != nil:
-		return &status.FlowOffload{Inactive: o.err.Error(), Flushes: o.state.Flushes}
+	case err != nil:
+		return &status.FlowOffload{Inactive: err.Error(), Flushes: o.state.Flushes}
 	}
 	st := o.state
 	return &st
@@ -64,9 +66,9 @@ func (o *Offload) ReadStatus(ctx context.Context) *status.FlowOffload {
 func (o *Offload) Err() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	switch {
-	case o.err != nil || !o.settings.enabled:
-		return o.err
+	switch err := o.loop.Err(); {
+	case err != nil || !o.settings.enabled:
+		return err
 	case o.state.Inactive == errUnsupported.Error():
 		return fmt.Errorf("nftablesFlowTableOffload has no effect: %w", errUnsupported)
 	case o.state.Excluded[model.TunnelIPIP.Device()] == ipipExcluded:
@@ -74,3 +76,23 @@ func (o *Offload) Err() error {
 	}
 	return o.neighbourErr
 }
+
+// Faults implements features.Feature.
+func (o *Offload) Faults() (out fault.List) {
+	out.AddErr(faultInactive, "flowtable: ", o.Err())
+	return out
+}
+
+// AddStatus implements features.Reporter.
+func (o *Offload) AddStatus(st *status.Status, detailed bool) {
+	st.FlowOffload = o.Status()
+	if detailed {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		st.FlowOffload = o.ReadStatus(ctx)
+	}
+}
+
+var faultInactive = fault.Declare("offload-inactive", fault.Warning,
+	"Flow offload is enabled, and some or all connections take the normal path.",
+	"Install the module that the message names, or disable the offload.")

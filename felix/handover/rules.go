@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
@@ -159,14 +160,14 @@ func RemoveRules(ctx context.Context, cfg Config) error {
 	if _, err := conntrack.NewTable().Delete(ctx, 0, func(f *conntrack.Flow) bool { return f.Mark&Marks.Forbidden != 0 }); err != nil {
 		return fmt.Errorf("delete the connections that policy forbids: %w", err)
 	}
+	var r features.Removal
 	_, err := owned.RemoveAll(ctx)
-	errs := []error{err}
-	collect := func(_ bool, err error) { errs = append(errs, err) }
 	// From version 3.30 on, Felix uses or replaces the qdiscs that it finds, and would not restore a deleted one.
 	if !cfg.Calico.AtLeast(30) {
-		collect(limits.Remove(ctx, cfg.Log))
+		limits.Remove(ctx, &r)
 	}
-	collect(nftables.Remove(ctx, nil))
+	_, policyErr := nftables.Remove(ctx, nil)
+	errs := []error{err, r.Err, policyErr}
 	for _, family := range families {
 		for _, b := range backends {
 			errs = append(errs, iptables.RemovePassthrough(ctx, family, b))

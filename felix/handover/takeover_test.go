@@ -204,16 +204,20 @@ func newAgent(n *node) *agent {
 	return a
 }
 
-func (a *agent) Endpoints() []model.Endpoint                        { return a.pods }
-func (*agent) Lost() []model.Endpoint                               { return nil }
-func (*agent) SetTunnels([]model.Tunnel)                            {}
-func (*agent) HasPods() bool                                        { return true }
-func (*agent) Needs(bool, func(model.ServiceID) bool) bool          { return true }
-func (*agent) SetInterfaces(map[string][]netip.Addr)                {}
-func (*agent) SetHostRoutes([]netip.Addr)                           {}
-func (*agent) SetEgress([]model.EgressHold)                         {}
-func (*agent) WorkloadsChanged()                                    {}
-func (*agent) BestPeers(context.Context, netip.Prefix) []netip.Addr { return nil }
+func (a *agent) Endpoints() []model.Endpoint               { return a.pods }
+func (*agent) Lost() []model.Endpoint                      { return nil }
+func (*agent) SetTunnels([]model.Tunnel)                   {}
+func (*agent) HasPods() bool                               { return true }
+func (*agent) Needs(bool, func(model.ServiceID) bool) bool { return true }
+func (*agent) SetInterfaces(map[string][]netip.Addr)       {}
+
+// noBGP has the methods that a node without features calls.
+type noBGP struct{ felix.BGP }
+
+func (noBGP) SetHostRoutes([]netip.Addr)                           {}
+func (noBGP) SetEgress([]model.EgressHold)                         {}
+func (noBGP) WorkloadsChanged()                                    {}
+func (noBGP) BestPeers(context.Context, netip.Prefix) []netip.Addr { return nil }
 
 // start runs a new Dataplane that has the snapshot and the learned routes, but no policy.
 func (a *agent) start(takeover bool) {
@@ -226,10 +230,10 @@ func (a *agent) start(takeover bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Connect(felix.Consumers{BGP: a})
+	d.Connect(felix.Consumers{BGP: noBGP{}})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
-	go func() { done <- task.Run(ctx, a.log, d.Tasks()...) }()
+	go func() { done <- task.RunStages(ctx, a.log, d.FeatureTasks(), d.Tasks()) }()
 	a.Dataplane, a.stop = d, sync.OnceFunc(func() {
 		cancel()
 		if err := <-done; err != nil {

@@ -47,14 +47,13 @@ func (p *Prober) Drain(name string, on bool) error {
 			return err
 		}
 	}
-	p.task.Start()
 	p.poke()
 	return nil
 }
 
 func (p *Prober) exits(snap *model.Snapshot) host.Exits {
 	self := snap.Node(p.cfg.Node)
-	return host.ReadExits(host.Query{Self: self, Peers: append(exchange.SelectPeers(snap.Nodes, self), outside), Routers: p.cfg.Routers()})
+	return host.ReadExits(host.Query{Self: self, Peers: append(exchange.SelectPeers(snap.Nodes, self), outside), Routers: p.cfg.Agent.Routers()})
 }
 
 // drain also takes over a left uplink, whose sessions may be down.

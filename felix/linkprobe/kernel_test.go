@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/linkprobe/host"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
@@ -20,10 +21,18 @@ import (
 
 func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
 
+// agent has no sessions, and records the left ones.
+type agent struct{ left []netip.Addr }
+
+func (*agent) Addresses() map[string][]netip.Addr   { return nil }
+func (*agent) ProbeSize() int                       { return 0 }
+func (*agent) Routers() []model.Router              { return nil }
+func (a *agent) LeaveRouters(sessions []netip.Addr) { a.left = sessions }
+
 func testConfig(t *testing.T, node string) Config {
 	return Config{
-		Log: slog.New(slog.DiscardHandler), Node: node, File: filepath.Join(t.TempDir(), "state"), ProcSys: t.TempDir(),
-		MTU: func() int { return 0 }, Routers: func() []model.Router { return nil }, Leave: func([]netip.Addr) {},
+		Env:   features.Env{Log: slog.New(slog.DiscardHandler), Node: node, RunDir: t.TempDir(), ProcSys: t.TempDir()},
+		Agent: new(agent),
 	}
 }
 
@@ -152,14 +161,14 @@ func TestKey_Slow(t *testing.T) {
 	first := r.probers[0]
 	first.created = first.created.Add(-keyWait)
 	r.until(t, "an error", func(st *status.Links) bool { return st.Error != "" })
-	if got := first.Warnings(); !slices.Equal(got, []string{"link probes: " + errNoKey.Error()}) {
+	if got := first.Faults().Messages(); !slices.Equal(got, []string{"link probes: " + errNoKey.Error()}) {
 		t.Errorf("warnings %q", got)
 	}
 	for key := range byte(2) {
 		r.each(t, func(p *Prober) error { p.SetKey(bytes.Repeat([]byte{key}, 32)); return nil })
 		r.until(t, "probes with the new key", measured)
 	}
-	if got := first.Warnings(); got != nil {
+	if got := first.Faults().Messages(); got != nil {
 		t.Errorf("warnings %q", got)
 	}
 }
@@ -181,15 +190,12 @@ func TestLeftoverTable(t *testing.T) {
 // TestUnknownConfiguration starts an agent with a left uplink and source NAT, but without a valid BGPConfiguration.
 func TestUnknownConfiguration(t *testing.T) {
 	r := newRouted(t)
-	var left []netip.Addr
 	cfg := testConfig(t, "n0")
-	cfg.NATFile = cfg.File + "-nat"
-	cfg.Leave = func(sessions []netip.Addr) { left = sessions }
 	for file, text := range map[string]string{
-		cfg.File:    `{"fault":{"interface":"eth1"},"sessions":["10.0.9.1"]}`,
-		cfg.NATFile: `{"10.0.0.2":["eth0","eth1"]}`,
+		leftFile: `{"fault":{"interface":"eth1"},"sessions":["10.0.9.1"]}`,
+		natFile:  `{"10.0.0.2":["eth0","eth1"]}`,
 	} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(cfg.RunDir, file), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -199,6 +205,7 @@ func TestUnknownConfiguration(t *testing.T) {
 		r.snap.BGP.Unknown = unknown
 		r.publish(t)
 		r.until(t, "one step", func(*status.Links) bool { return true })
+		left := cfg.Agent.(*agent).left
 		hasNAT := strings.Contains(sandbox.In(t, r.netns[0], "nft", "list ruleset"), "snat")
 		if hasNAT != unknown || (len(left) > 0) != unknown {
 			t.Errorf("unknown configuration: %t, source NAT: %t, left sessions: %v", unknown, hasNAT, left)

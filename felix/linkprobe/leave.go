@@ -3,6 +3,7 @@ package linkprobe
 import (
 	"fmt"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -73,7 +74,7 @@ type sourceNAT interface {
 
 func loadLeaver(cfg Config, nat sourceNAT) leaver {
 	l := leaver{cfg: cfg, nat: nat}
-	if rundir.LoadJSON(cfg.File, &l.leaveState) != nil {
+	if rundir.LoadJSON(filepath.Join(cfg.RunDir, leftFile), &l.leaveState) != nil {
 		l.leaveState = leaveState{} // the probes find a lossy uplink again
 	}
 	if l.left() && l.Peers == nil { // release 0.6.0 saved only the loss of the uplink itself
@@ -224,10 +225,10 @@ func (l *leaver) disable() {
 
 func (l *leaver) apply(sessions []netip.Addr) {
 	l.Sessions = sessions
-	if err := rundir.SaveJSON(l.cfg.File, l.leaveState); err != nil {
+	if err := rundir.SaveJSON(filepath.Join(l.cfg.RunDir, leftFile), l.leaveState); err != nil {
 		l.cfg.Log.Warn("cannot save the left uplink; the next agent starts with the earlier state", "error", err)
 	}
-	l.cfg.Leave(sessions)
+	l.cfg.Agent.LeaveRouters(sessions)
 }
 
 // addStatus keeps the fault of a left uplink as it was diagnosed, because the peers' probes no longer arrive there.

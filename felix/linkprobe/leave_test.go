@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
 	"github.com/causeway-net/causeway/felix/linkprobe/host"
 	"github.com/causeway-net/causeway/internal/status"
@@ -21,7 +22,7 @@ type leaveRig struct {
 	leaver leaver
 	now    time.Time
 	links  status.Links
-	left   []netip.Addr
+	agent
 
 	older                            int
 	looped                           status.ProbeCount
@@ -66,8 +67,8 @@ func newLeaveRig(t *testing.T) *leaveRig {
 	}
 	r.lose(uplinkCause("eth1"), 0.05)
 	r.leaver = loadLeaver(Config{
-		Log: slog.New(slog.DiscardHandler), Node: "n1", File: filepath.Join(t.TempDir(), "left"), ProcSys: t.TempDir(),
-		Leave: func(sessions []netip.Addr) { r.left = sessions },
+		Env:   features.Env{Log: slog.New(slog.DiscardHandler), Node: "n1", RunDir: t.TempDir(), ProcSys: t.TempDir()},
+		Agent: &r.agent,
 	}, r)
 	return r
 }
@@ -274,7 +275,7 @@ func TestPeerReboots(t *testing.T) {
 // TestStateOf060 opens a file that release 0.6.0 has written.
 func TestStateOf060(t *testing.T) {
 	r := newLeaveRig(t)
-	r.leaver.cfg.File = "testdata/left-uplink-0.6.0.json"
+	r.leaver.cfg.RunDir = "testdata/0.6.0"
 	l := loadLeaver(r.leaver.cfg, r)
 	if l.avoided() != "eth1" || len(l.Sessions) != 2 || l.Before < 0.01 || l.Before > 0.1 {
 		t.Errorf("%+v", l.leaveState)

@@ -9,19 +9,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/netip"
-	"slices"
+	"path/filepath"
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
 	"github.com/causeway-net/causeway/felix/linkprobe/host"
 	"github.com/causeway-net/causeway/felix/linkprobe/snat"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -38,33 +37,38 @@ var errNoNode = errors.New("the agent has not read its Node yet")
 var errNoKey = fmt.Errorf("the Secret %s needs the entry %q with %d bytes or more; in Kubernetes check the controller, and in a directory add the Secret",
 	announce.SecretName, announce.SecretKey, announce.MinKey)
 
-// Config holds a Prober's dependencies. A field is required unless it is marked optional.
-type Config struct {
-	Log  *slog.Logger
-	Node string
-	// File keeps a left uplink for the next agent, and NATFile the uplinks with source NAT. Neither may survive a reboot.
-	File, NATFile string
+// Agent has the node's links and BGP sessions.
+type Agent interface {
 	// Addresses returns the addresses of the links, by link name.
-	Addresses func() map[string][]netip.Addr
-	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
-	ProcSys string
-	// MTU returns the size of the largest packet that pods cause on an uplink, or 0.
-	MTU func() int
+	Addresses() map[string][]netip.Addr
+	// ProbeSize returns the size of the largest packet that pods cause on an uplink, or 0.
+	ProbeSize() int
 	// Routers returns the established BGP sessions with routers.
-	Routers func() []model.Router
-	// Leave sets the sessions whose paths get the lowest preference.
-	Leave func([]netip.Addr)
+	Routers() []model.Router
+	// LeaveRouters gives the paths of some sessions the lowest preference, in both directions.
+	LeaveRouters([]netip.Addr)
 }
 
-// Prober runs the link probes of a node. It has no goroutine and no socket before they are first enabled.
+// Config holds a Prober's dependencies.
+type Config struct {
+	features.Env
+	Agent Agent
+}
+
+// The files in Env.RunDir that keep a left uplink, and the uplinks with source NAT, for the next agent.
+const (
+	leftFile = "left-uplink.json"
+	natFile  = "nat-uplinks.json"
+)
+
+// Prober runs the link probes of a node. It has no timer and no socket before they are first enabled.
 type Prober struct {
 	cfg     Config
 	created time.Time
-	task    task.OnDemand
 	wake    chan struct{}
 	nat     *snat.Table
-	// wasLeaving is set if the last known configuration enabled leaving. Only Set uses it.
-	wasLeaving bool
+	// known is the last known configuration, at first as the previous agent's state shows it. Only Set uses it.
+	known model.LinkProbes
 
 	inMu sync.Mutex // guards in
 	in   input
@@ -91,16 +95,19 @@ func (in *input) enabled(now time.Time) bool { return in.config.Continuous || no
 // New returns a Prober. It reads the previous agent's state, and changes nothing.
 func New(cfg Config) *Prober {
 	p := &Prober{cfg: cfg, created: time.Now(), wake: make(chan struct{}, 1)}
-	p.task.Run = p.run
 	p.table = owned.New(owned.Links, cfg.Log, p.poke)
-	p.nat = snat.New(cfg.Log, cfg.NATFile, p.poke)
+	p.nat = snat.New(cfg.Log, filepath.Join(cfg.RunDir, natFile), p.poke)
 	p.leaver = loadLeaver(cfg, p.nat)
-	p.wasLeaving = p.leaver.left() || p.nat.InUse()
+	if p.leaver.left() || p.nat.InUse() {
+		p.known = model.LinkProbes{Continuous: true, MaxLeft: model.DefaultMaxLeftUplinks}
+	}
 	return p
 }
 
-// Beside returns a task that runs another one, and the probes when they are needed.
-func (p *Prober) Beside(other task.Task) task.Task { return p.task.Beside(other) }
+func (p *Prober) String() string { return "link probes" }
+
+// Needs implements features.Guarded.
+func (p *Prober) Needs() features.Inputs { return features.OwnNode }
 
 func (p *Prober) poke() {
 	select {
@@ -117,45 +124,43 @@ func (p *Prober) input() input {
 
 // Set applies a snapshot. It must receive the first one before BGP does, so that a left uplink stays left (I3).
 func (p *Prober) Set(snap *model.Snapshot) {
-	if snap.Node(p.cfg.Node) == nil {
-		return
+	first, probed := p.input().snap == nil, false
+	if first {
+		probed, _ = owned.Links.Exists() // a kernel without nftables has no table
+		p.known.Continuous = p.known.Continuous || probed
 	}
-	snap = p.keepLeaving(snap)
+	snap = p.keepKnown(snap)
 	p.nat.Set(snap, snap.Node(p.cfg.Node))
-	leftovers := p.input().snap == nil && p.restore()
+	leftovers := first && p.restore() || probed
 	p.inMu.Lock()
 	defer p.inMu.Unlock()
 	p.in.snap = snap
 	if leftovers || p.in.config != snap.BGP.LinkProbes {
 		p.in.config = snap.BGP.LinkProbes
-		p.task.Start()
 		p.poke()
 	}
 }
 
-// keepLeaving returns a snapshot that enables leaving, if no valid BGPConfiguration is known and the previous agent had
-// it enabled (I4).
-func (p *Prober) keepLeaving(snap *model.Snapshot) *model.Snapshot {
-	if !p.wasLeaving || !snap.BGP.Unknown || snap.BGP.LinkProbes.Continuous {
-		p.wasLeaving = snap.BGP.LinkProbes.MaxLeft > 0
+// keepKnown returns a snapshot with the last known configuration, if no valid BGPConfiguration is known (I4).
+func (p *Prober) keepKnown(snap *model.Snapshot) *model.Snapshot {
+	if !snap.BGP.Unknown || snap.BGP.LinkProbes.Continuous {
+		p.known = snap.BGP.LinkProbes
 		return snap
 	}
 	kept := *snap
-	kept.BGP.LinkProbes = model.LinkProbes{Continuous: true, MaxLeft: model.DefaultMaxLeftUplinks}
+	kept.BGP.LinkProbes = p.known
 	return &kept
 }
 
-// restore applies the previous agent's state, and reports whether there is any.
+// restore avoids the uplink that the previous agent has avoided, and reports whether there is one.
 func (p *Prober) restore() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.leaver.avoided() != "" {
-		p.cfg.Leave(p.leaver.Sessions)
-		return true
+	if p.leaver.avoided() == "" {
+		return false
 	}
-	defer p.table.Close()
-	objects, _ := p.table.Read() // a kernel without nftables has no table
-	return len(objects) > 0
+	p.cfg.Agent.LeaveRouters(p.leaver.Sessions)
+	return true
 }
 
 // SetKey sets the key that all agents share in Kubernetes. The key of a directory is in its snapshots.
@@ -163,7 +168,9 @@ func (p *Prober) SetKey(key []byte) {
 	p.inMu.Lock()
 	defer p.inMu.Unlock()
 	p.in.key = bytes.Clone(key)
-	p.poke()
+	if p.in.enabled(time.Now()) {
+		p.poke()
+	}
 }
 
 // Test runs the probes at the higher rate for a duration. 0 ends a test.
@@ -177,24 +184,27 @@ func (p *Prober) Test(d time.Duration) error {
 		return errNoNode
 	}
 	p.in.testEnds = time.Now().Add(d)
-	p.task.Start()
 	p.poke()
 	return nil
 }
 
-// run keeps the table when the agent stops, so that the peers' last probes do not reach the host's policy.
-func (p *Prober) run(ctx context.Context) {
+// Run keeps the table when the agent stops, so that the peers' last probes do not reach the host's policy.
+func (p *Prober) Run(ctx context.Context) error {
 	defer p.close()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for ctx.Err() == nil {
-		if wait := p.step(ctx, p.input()); wait > 0 {
-			timer.Reset(wait)
-		}
+	var due <-chan time.Time
+	for {
 		select {
 		case <-ctx.Done():
+			return nil
 		case <-p.wake:
-		case <-timer.C:
+		case <-due:
+		}
+		in := p.input()
+		if in.snap == nil || ctx.Err() != nil {
+			continue
+		}
+		if wait := p.step(ctx, in); wait > 0 {
+			due = time.After(wait)
 		}
 	}
 }
@@ -292,24 +302,14 @@ func (p *Prober) Status() *status.Links {
 // NATSource returns the address that replaces masquerading on a link, or the zero Addr.
 func (p *Prober) NATSource(link string, v6 bool) netip.Addr { return p.nat.Source(link, v6) }
 
-// Warnings returns the reason why continuous probes have no results, their dead flows, and the failures of leaving.
-func (p *Prober) Warnings() (out []string) {
-	if err := p.nat.Err(); err != nil {
-		out = append(out, "link probes: source NAT: "+err.Error())
-	}
-	if d := p.Drained(); d != nil {
-		out = append(out, d.String())
-	}
-	st := p.Status()
-	if st == nil || !st.Continuous {
-		return out
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, text := range slices.Concat([]string{st.Error, p.session.silence(), p.leaver.warning}, st.DeadPaths) {
-		if text != "" {
-			out = append(out, "link probes: "+text)
-		}
-	}
-	return out
+// AddStatus implements features.Reporter.
+func (p *Prober) AddStatus(st *status.Status, _ bool) {
+	st.Links = p.Status()
+	st.DrainedUplink = p.Drained()
+}
+
+// AddHandlers implements features.Commanded.
+func (p *Prober) AddHandlers(to *status.Config) {
+	to.ProbeLinks = p.Test
+	to.DrainUplink = p.Drain
 }

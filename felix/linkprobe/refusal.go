@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/linkprobe/host"
-	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -77,7 +76,7 @@ func (l *leaver) obstacle(name string, sessions map[string][]netip.Addr, remaini
 			if slices.ContainsFunc(others, func(o netip.Addr) bool { return o != own && o.WithZone("") == own.WithZone("") }) {
 				return "its router has the same link-local address as another one"
 			}
-			if (sysctl.Dir{Root: l.cfg.ProcSys}).StrictReversePath(link) {
+			if l.cfg.Sysctls().StrictReversePath(link) {
 				return "a strict rp_filter would drop the packets that still arrive on it; set net.ipv4.conf.all.rp_filter=2"
 			}
 		}

@@ -104,7 +104,7 @@ func (s *session) readExits(snap *model.Snapshot, avoided string) {
 		s.snap = snap
 		s.peers = exchange.SelectPeers(snap.Nodes, self)
 	}
-	s.exits = host.ReadExits(host.Query{Self: self, Peers: s.peers, Routers: s.cfg.Routers(), MTU: s.cfg.MTU(), Left: avoided})
+	s.exits = host.ReadExits(host.Query{Self: self, Peers: s.peers, Routers: s.cfg.Agent.Routers(), MTU: s.cfg.Agent.ProbeSize(), Left: avoided})
 	s.node.SetPeers(s.exits.Peers, self, snap.Nodes)
 }
 
@@ -129,7 +129,7 @@ func (s *session) findNATUplinks(self *model.Node, nat sourceNAT) {
 	if len(s.exits.Sessions) < 2 {
 		return
 	}
-	addresses := s.cfg.Addresses()
+	addresses := s.cfg.Agent.Addresses()
 	for _, v6 := range []bool{false, true} {
 		addr := self.Address(v6)
 		hasAddress := func(l exchange.Link) bool { return slices.Contains(addresses[l.Name], addr) }

@@ -44,11 +44,7 @@ func (m *Migrations) keep(j *job, needed bool, input any, run func(context.Conte
 		return
 	}
 	j.stop()
-	if !needed {
-		return
-	}
-	if m.spawn == nil {
-		m.task.Start()
+	if !needed || m.spawn == nil { // Run updates all jobs when it starts
 		return
 	}
 	previous := j.done
@@ -163,7 +159,7 @@ func (m *Migrations) keepLearning(vm *machine) {
 	addrs := vm.ep.Addresses
 	m.keep(&vm.learn, needed, nil, func(ctx context.Context) {
 		for _, addr := range addrs {
-			for ctx.Err() == nil && !m.cfg.HasTargetRoute(ctx, addr) {
+			for ctx.Err() == nil && !m.cfg.Routes.HasTargetRoute(ctx, addr) {
 				sleep(ctx, learnInterval)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
@@ -108,8 +109,7 @@ func (kernelLink) forgetNeighbours(ep model.Endpoint) error {
 		return fmt.Errorf("link %s: %w", ep.HostInterface, err)
 	}
 	for _, addr := range ep.Addresses {
-		err := netlink.NeighDel(&netlink.Neigh{LinkIndex: link.Attrs().Index, IP: addr.AsSlice()})
-		if err != nil && !errors.Is(err, unix.ENOENT) {
+		if err := rtnl.RemoveNeighbour(link.Attrs().Index, addr); err != nil {
 			return fmt.Errorf("neighbour %s: %w", addr, err)
 		}
 	}

@@ -12,10 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/migration/transfer"
-	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // Holders records which of a machine's pods is active.
@@ -40,30 +39,32 @@ type Transfers interface {
 	Status(model.AttachmentKey) (connections int, err error)
 }
 
+// Routes are the routes of the machines' pods.
+type Routes interface {
+	// SetPodRoute applies a pod's route. It must not block or call Migrations.
+	SetPodRoute(model.AttachmentKey, Route)
+	// HasTargetRoute reports whether BGP has received the target's route to an address.
+	HasTargetRoute(context.Context, netip.Addr) bool
+}
+
 // Config holds the dependencies of Migrations. All fields are required once a machine's pod is attached.
 type Config struct {
-	Log       *slog.Logger
-	Node      string
-	ProcSys   string // "" means /proc/sys
+	features.Env
 	Holders   Holders
 	Machines  Machines
 	Transfers Transfers
-	// SetRoute applies a pod's route. It must not block or call Migrations.
-	SetRoute func(model.AttachmentKey, Route)
-	// HasTargetRoute reports whether BGP has received the target's route to an address.
-	HasTargetRoute func(context.Context, netip.Addr) bool
+	Routes    Routes
 }
 
 // Migrations follows the virtual machines of one node. It is safe for concurrent use.
 type Migrations struct {
 	cfg  Config
 	link guestLink
-	task task.OnDemand
 
 	mu       sync.Mutex // guards the fields below, and all machines
 	snap     *model.Snapshot
 	machines map[model.AttachmentKey]*machine
-	spawn    spawner // nil unless run runs
+	spawn    spawner // nil unless Run runs
 }
 
 // machine is a local pod of a virtual machine.
@@ -79,15 +80,13 @@ type machine struct {
 
 // New returns Migrations without machines.
 func New(cfg Config) *Migrations {
-	m := &Migrations{cfg: cfg, link: kernelLink{sysctl.Dir{Root: cfg.ProcSys}}, machines: map[model.AttachmentKey]*machine{}}
-	m.task.Run = m.run
-	return m
+	return &Migrations{cfg: cfg, link: kernelLink{cfg.Sysctls()}, machines: map[model.AttachmentKey]*machine{}}
 }
 
-// Beside returns a task that runs other, and the migrations when there are any.
-func (m *Migrations) Beside(other task.Task) task.Task { return m.task.Beside(other) }
+func (m *Migrations) String() string { return "migration" }
 
-func (m *Migrations) run(ctx context.Context) {
+// Run runs the jobs of the migrating machines until ctx is cancelled.
+func (m *Migrations) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer m.setSpawner(nil)
@@ -97,6 +96,7 @@ func (m *Migrations) run(ctx context.Context) {
 		return cancel
 	})
 	<-ctx.Done()
+	return nil
 }
 
 func (m *Migrations) setSpawner(spawn spawner) {
@@ -193,7 +193,7 @@ func (m *Migrations) applyRoute(vm *machine, old Route) {
 	case old.Standby:
 		m.activate(vm, log)
 	}
-	m.cfg.SetRoute(vm.ep.Key, vm.route)
+	m.cfg.Routes.SetPodRoute(vm.ep.Key, vm.route)
 	log.Info("route of a virtual machine changed", "route", vm.route.String(), "location", vm.location(), "announced", vm.announced, "otherNode", vm.peer.Node)
 }
 

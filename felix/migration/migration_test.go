@@ -14,9 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/migration/transfer"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 var addresses = []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("fd00::1")}
@@ -108,9 +108,11 @@ func (n *node) restart() {
 	synctest.Wait()
 	n.route = Route{Standby: n.journal}
 	n.m = New(Config{
-		Log: slog.New(slog.DiscardHandler), Node: "a", Holders: n, Machines: n, Transfers: n,
-		SetRoute:       func(_ model.AttachmentKey, r Route) { n.locked(func() { n.route = r }) },
-		HasTargetRoute: func(context.Context, netip.Addr) bool { return !n.slow.Load() },
+		Env:       features.Env{Log: slog.New(slog.DiscardHandler), Node: "a"},
+		Routes:    n,
+		Holders:   n,
+		Machines:  n,
+		Transfers: n,
 	})
 	n.m.link = n
 	n.m.Attach(model.Endpoint{
@@ -119,12 +121,12 @@ func (n *node) restart() {
 	n.publish()
 	ctx, cancel := context.WithCancel(n.t.Context())
 	n.stop = cancel
-	agent := n.m.Beside(task.Func("host", func(ctx context.Context) error {
-		<-ctx.Done()
-		return nil
-	}))
-	go func() { _ = agent.Run(ctx) }() // the host task never fails
+	m := n.m
+	go func() { _ = m.Run(ctx) }() // it returns nil
 }
+
+func (n *node) SetPodRoute(_ model.AttachmentKey, r Route)      { n.locked(func() { n.route = r }) }
+func (n *node) HasTargetRoute(context.Context, netip.Addr) bool { return !n.slow.Load() }
 
 func (n *node) publish() {
 	snap := n.snap
@@ -162,7 +164,7 @@ func (n *node) do(event []string) {
 			n.t.Errorf("%v: Detach returned %v", event, shared)
 		}
 	case "warns":
-		if all := strings.Join(n.m.Warnings(), "\n"); !strings.Contains(all, event[1]) {
+		if all := strings.Join(n.m.Faults().Messages(), "\n"); !strings.Contains(all, event[1]) {
 			n.t.Errorf("%v: the warnings are %q", event, all)
 		}
 	default:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )
@@ -29,7 +30,7 @@ func (m *Migrations) Status() (out []status.Migration) {
 		if vm.route == (Route{}) {
 			continue
 		}
-		connections, _ := m.cfg.Transfers.Status(key) // Warnings has the error
+		connections, _ := m.cfg.Transfers.Status(key) // Faults has the error
 		out = append(out, status.Migration{
 			Namespace: vm.ep.Namespace, Machine: vm.ep.Owner.Name, Pod: vm.ep.Pod, Addresses: vm.ep.Addresses,
 			Route: vm.route.String(), Location: string(vm.location()), OtherNode: vm.peer.Node, Connections: connections,
@@ -41,8 +42,11 @@ func (m *Migrations) Status() (out []status.Migration) {
 	return out
 }
 
-// Warnings returns the faults that endanger a migration, sorted.
-func (m *Migrations) Warnings() (out []string) {
+// AddStatus implements features.Reporter.
+func (m *Migrations) AddStatus(st *status.Status, _ bool) { st.Migrations = m.Status() }
+
+// Faults returns the faults that endanger a migration, sorted.
+func (m *Migrations) Faults() (out fault.List) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, vm := range m.machines {
@@ -50,11 +54,12 @@ func (m *Migrations) Warnings() (out []string) {
 		for _, j := range vm.jobs() {
 			errs = append(errs, j.err)
 		}
+		name := vm.ep.Namespace + "/" + vm.ep.Owner.Name
 		for _, text := range status.Messages(errs...) {
-			out = append(out, fmt.Sprintf("live migration of %s/%s: %s", vm.ep.Namespace, vm.ep.Owner.Name, text))
+			out.Addf(faultEndangered, model.KindVirtualMachine+" "+name, "live migration of %s: %s", name, text)
 		}
 	}
-	slices.Sort(out)
+	slices.SortFunc(out, func(a, b fault.Fault) int { return cmp.Compare(a.Message, b.Message) })
 	return out
 }
 
@@ -73,3 +78,7 @@ func (m *Migrations) transferErr(vm *machine) error {
 	_, err := m.cfg.Transfers.Status(vm.ep.Key)
 	return err
 }
+
+var faultEndangered = fault.Declare("migration-endangered", fault.Warning,
+	"A migrating virtual machine may lose packets or connections.",
+	"Follow the message, and allow the TCP port of migrations between the nodes.")

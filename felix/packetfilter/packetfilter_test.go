@@ -62,7 +62,7 @@ func TestChoice(t *testing.T) {
 			if _, nftables := e.backend.(*handover).Backend.(nftablesPolicy); nftables != tc.nftables || f.nftables != tc.nftables || f.iptables != tc.iptables {
 				t.Errorf("%T, iptables by %q", e.backend, f.iptables)
 			}
-			if got := f.Warnings(); tc.warning == "" && len(got) > 0 ||
+			if got := f.Faults().Messages(); tc.warning == "" && len(got) > 0 ||
 				tc.warning != "" && !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, tc.warning) }) {
 				t.Errorf("warnings %q, want %q", got, tc.warning)
 			}

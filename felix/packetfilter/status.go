@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
@@ -41,45 +42,40 @@ func (f *Filter) Ready() error {
 	return nil
 }
 
-// Warnings returns the current errors of the rules and sets, and the backend settings that need a restart.
-func (f *Filter) Warnings() []string {
-	var out []string
-	warn := func(source fmt.Stringer, err error) {
-		if err != nil {
-			out = append(out, reconcile.Named(source, err).Error())
-		}
-	}
+// Faults returns the current errors of the rules and sets, and the backend settings that need a restart.
+func (f *Filter) Faults() (out fault.List) {
+	warn := func(kind *fault.Kind, source fmt.Stringer, err error) { out.AddErr(kind, source.String()+": ", err) }
 	for _, r := range f.Rules {
 		status := r.Status()
-		warn(r, status.Err)
-		warn(r, status.Degraded)
+		warn(faultRefused, r, status.Err)
+		warn(faultDegraded, r, status.Degraded)
 	}
 	select {
 	case <-f.chosen:
 		f.mu.Lock()
 		felix, ipvsErr := f.felix, f.ipvsErr
 		f.mu.Unlock()
-		warn(f.ipvs.loop, ipvsErr)
+		warn(faultRefused, f.ipvs.loop, ipvsErr)
 		if b := f.iptablesBackend(&felix); b != f.iptables {
-			out = append(out, fmt.Sprintf("FelixConfiguration: iptablesBackend changed to %q: restart the agent to apply it; connections are not interrupted", cmp.Or(string(b), "auto")))
+			out.Addf(faultRestart, "FelixConfiguration", "FelixConfiguration: iptablesBackend changed to %q: restart the agent to apply it; connections are not interrupted", cmp.Or(string(b), "auto"))
 		}
 		if felix.AppendHooks && f.nftables {
 			remedy := "and remove the field"
 			if f.cfg.Calico {
 				remedy = "and keep the field while Calico runs other nodes"
 			}
-			out = append(out, "FelixConfiguration: chainInsertMode is Append, but this node uses nftables, where the host's ACCEPT rules "+
+			out.Add(faultAppend, "FelixConfiguration", "FelixConfiguration: chainInsertMode is Append, but this node uses nftables, where the host's ACCEPT rules "+
 				"exempt no packet from policy or natOutgoing: allow such traffic in a policy, "+remedy)
 		}
 		// A change to Auto may or may not change the backend. It is reported only if the mode was Enabled at the start.
 		if !f.cfg.Calico && (felix.NFTables && !f.nftables || felix.NFTablesDisabled && f.nftables || f.enabled && !felix.NFTables) {
-			out = append(out, "FelixConfiguration: nftablesMode changed: restart the agent to apply it")
+			out.Add(faultRestart, "FelixConfiguration", "FelixConfiguration: nftablesMode changed: restart the agent to apply it")
 		}
 	default:
 	}
-	warn(f.Sets, f.Sets.Status().Err)
-	warn(f.Guard, f.Guard.Err())
-	warn(f.Guard, f.Guard.SourceErr())
+	warn(faultRefused, f.Sets, f.Sets.Status().Err)
+	warn(faultRefused, f.Guard, f.Guard.Err())
+	warn(faultDegraded, f.Guard, f.Guard.SourceErr())
 	return out
 }
 

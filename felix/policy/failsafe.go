@@ -4,9 +4,10 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
-const bgpPort = 179
+const bgpPort = numbers.BGPPort
 
 // bfdPorts are the UDP ports of single-hop BFD (RFC 5881) and multihop BFD (RFC 5883).
 var bfdPorts = []uint16{3784, 4784}

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
@@ -40,7 +41,7 @@ type Config struct {
 }
 
 // DefaultProtocol is the protocol number (rtm_protocol) of Causeway's routes.
-const DefaultProtocol = 82
+const DefaultProtocol = numbers.RouteProtocol
 
 // chunk is how many routes one pass writes before it looks at events and requests again.
 const chunk = 1024

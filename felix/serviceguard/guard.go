@@ -10,41 +10,62 @@ package serviceguard
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
-	"time"
 
+	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/fault"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
 // Guard reconciles the nftables table.
 type Guard struct {
+	proxy bool
 	loop  *reconcile.Loop
 	table *owned.Reconciler // belongs to the loop
 
 	mu     sync.Mutex
 	ranges []netip.Prefix // nil until the first Set; the previous agent's table is kept until then
 	reject bool
-	err    error
 }
 
-// New returns a Guard. It changes nothing in the kernel until Set is called. resync is the interval of full reads of
-// the kernel. 0 selects the default of package reconcile.
-func New(log *slog.Logger, resync time.Duration) *Guard {
-	g := &Guard{}
-	g.loop = (&reconcile.Loop{Name: "unserved", Log: log, Apply: g.apply, Resync: resync}).Init()
-	g.table = owned.New(owned.Services, log, g.loop.Poke)
+// New returns a Guard. proxy is set if a service proxy runs on the node. Without one, blackhole routes drop the packets.
+func New(env features.Env, proxy bool) *Guard {
+	g := &Guard{proxy: proxy}
+	g.loop = (&reconcile.Loop{Name: "unserved", Log: env.Log, Apply: g.apply, Resync: env.Resync}).Init()
+	g.table = owned.New(owned.Services, env.Log, g.loop.Poke)
 	return g
 }
 
 func (g *Guard) String() string { return "unserved" }
 
-// Set replaces the Service ranges. With reject, the sender of a dropped packet gets an ICMP error. Set does not block.
-func (g *Guard) Set(ranges []netip.Prefix, reject bool) {
+// Needs implements features.Guarded.
+func (g *Guard) Needs() features.Inputs { return features.BGPConfiguration }
+
+// Use implements features.Switched. The Guard does not search for a previous agent's table, so one may always be left.
+func (g *Guard) Use(snap *model.Snapshot) features.Use {
+	if len(g.guarded(snap)) > 0 {
+		return features.Enabled
+	}
+	return features.Leftover
+}
+
+func (g *Guard) guarded(snap *model.Snapshot) []netip.Prefix {
+	if !g.proxy || snap.Felix.ServiceLoop == model.ServiceLoopDisabled {
+		return nil
+	}
+	return dataplane.Reserved(snap)
+}
+
+// Set implements features.Configured.
+func (g *Guard) Set(snap *model.Snapshot) {
+	ranges := g.guarded(snap)
+	reject := snap.Felix.ServiceLoop == model.ServiceLoopReject
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.ranges != nil && slices.Equal(g.ranges, ranges) && g.reject == reject {
@@ -54,11 +75,16 @@ func (g *Guard) Set(ranges []netip.Prefix, reject bool) {
 	g.loop.Poke()
 }
 
-// Err returns the error of the last attempt to write the table, or nil.
-func (g *Guard) Err() error {
+// Faults implements features.Feature.
+func (g *Guard) Faults() (out fault.List) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.err
+	out.AddErr(faultFailed, "unserved: ", g.loop.Err())
+	if g.reject && !g.proxy {
+		out.Add(faultNoReject, "FelixConfiguration",
+			"FelixConfiguration: serviceLoopPrevention is Reject, but a host without a service proxy drops the packets by a blackhole route: set it to Drop")
+	}
+	return out
 }
 
 // Run reconciles the table until ctx is cancelled. The table remains in the kernel afterwards (I3).
@@ -78,9 +104,6 @@ func (g *Guard) apply(ctx context.Context, resync bool) error {
 	if reject && nft.IsModuleError(err) { // the packets must not loop
 		err = errors.Join(err, g.table.Sync(ctx, objects(ranges, false), false))
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.err = err
 	return err
 }
 
@@ -108,3 +131,11 @@ func objects(ranges []netip.Prefix, reject bool) (out []owned.Object) {
 	}
 	return append(out, chain)
 }
+
+var (
+	faultFailed = fault.Declare("service-loop-possible", fault.Warning,
+		"Packets to unused addresses of a Service range may loop, or are not rejected.",
+		"Install the kernel module that the message names. The agent retries.")
+	faultNoReject = fault.Declare("service-loop-reject-ignored", fault.Info,
+		"A host without a service proxy drops the packets that it should reject.", "Set serviceLoopPrevention to Drop.")
+)

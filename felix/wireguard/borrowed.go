@@ -22,7 +22,7 @@ func (p *plan) borrowedAddrs(local, earlier []netip.Addr) []netip.Addr {
 func (t *tunnel) addBorrowed(local []netip.Addr) (err error) {
 	if p := t.plan; !t.adopted && p.complete && !p.required {
 		var have map[routeKey]routeType
-		have, err = listRoutes(t.family, 0)
+		have, err = t.listRoutes()
 		want := p.routes(nil, local)
 		for key, kind := range have {
 			if kind == throw && key.prefix.IsSingleIP() && want[key] != throw {

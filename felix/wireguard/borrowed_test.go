@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -23,7 +24,7 @@ ip route add 10.0.1.0/26 via 172.16.0.9; ip link add cali1 up type veth peer nam
 				_, err := sandbox.Output("bash", "-c", "echo >/dev/udp/10.0.1.5/53")
 				return err == nil
 			}
-			config := Config{StateDir: t.TempDir()}
+			config := Config{Env: features.Env{StateDir: t.TempDir()}}
 			a, s := startAgent(t, config), cluster(3, false)
 			if inBlock {
 				s.Blocks[1].Lent = []model.Loan{{Addr: borrowed, Node: self}}

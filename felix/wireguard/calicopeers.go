@@ -47,10 +47,13 @@ func (t *tunnel) replyDelay() time.Duration {
 func (e *Encryption) Isolated() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if err := e.loop.Err(); err != nil {
+		return err
+	}
 	for _, r := range e.reports {
-		if silent := overdue(r.silent); e.err == nil && len(silent) > 0 && len(silent) >= r.Peers {
+		if silent := overdue(r.silent); len(silent) > 0 && len(silent) >= r.Peers {
 			return fmt.Errorf("no other node replies through %s; check that UDP port %d is open in both directions", r.Name, r.Port)
 		}
 	}
-	return e.err
+	return nil
 }

@@ -15,8 +15,10 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 var errNoDevice = errors.New("the device does not exist")
@@ -112,8 +114,8 @@ func (t *tunnel) ensureLink(name string) (netlink.Link, error) {
 		case at.Name == name:
 			found = l
 		case at.Alias == alias(t.family): // the name was changed
-			if err := netlink.LinkDel(l); err != nil {
-				return nil, fmt.Errorf("remove the old device %s: %w", at.Name, err)
+			if _, err := rtnl.RemoveLink(at.Name); err != nil {
+				return nil, err
 			}
 		}
 	}
@@ -126,14 +128,15 @@ func (t *tunnel) ensureLink(name string) (netlink.Link, error) {
 	default:
 		return found, nil
 	}
-	link := &netlink.Wireguard{LinkAttrs: netlink.NewLinkAttrs()}
-	link.Name = name
-	if err := netlink.LinkAdd(link); errors.Is(err, unix.EOPNOTSUPP) {
+	want := &netlink.Wireguard{LinkAttrs: netlink.NewLinkAttrs()}
+	want.Name = name
+	link, err := rtnl.EnsureLink(want)
+	if errors.Is(err, unix.EOPNOTSUPP) {
 		return nil, fmt.Errorf("cannot create %s: the kernel has no WireGuard; install the module wireguard (Linux 5.6 or newer)", name)
 	} else if err != nil {
 		return nil, fmt.Errorf("create %s: %w", name, err)
 	}
-	return netlink.LinkByName(name)
+	return link, nil
 }
 
 // refuseTakenName keeps the previous name of the device, or the default, if a foreign link has the configured one.
@@ -176,7 +179,7 @@ func (d *device) read() error {
 		if err != nil {
 			return fmt.Errorf("read the WireGuard device: %w", err)
 		}
-		mark := model.WireGuardMark
+		mark := numbers.WireGuardMark
 		var change wgtypes.Config
 		if d.key = got.PublicKey; got.PrivateKey == (wgtypes.Key{}) {
 			private, err := wgtypes.GeneratePrivateKey()
@@ -195,7 +198,7 @@ func (d *device) read() error {
 		for _, p := range got.Peers {
 			d.peers[p.PublicKey] = peerState{addrPort(p.Endpoint), p.PersistentKeepaliveInterval, p.LastHandshakeTime}
 			for _, n := range p.AllowedIPs {
-				d.allowed[prefixOf(&n)] = p.PublicKey
+				d.allowed[rtnl.Prefix(&n)] = p.PublicKey
 			}
 		}
 		if change.PrivateKey == nil && change.ListenPort == nil && change.FirewallMark == nil {
@@ -216,26 +219,15 @@ func (d *device) explainPort(err error) error {
 // configureLink sets the link's alias, MTU, sysctls and address, and brings it up. Until IPAM has reported the address
 // (addressed), the link keeps the one that it has.
 func (t *tunnel) configureLink(link netlink.Link, d *device, addressed bool) error {
-	at := link.Attrs()
-	if at.Alias != alias(t.family) {
-		if err := netlink.LinkSetAlias(link, alias(t.family)); err != nil {
-			return fmt.Errorf("set the alias: %w", err)
-		}
-	}
-	if d.mtu == 0 {
-		d.mtu = at.MTU
-	} else if at.MTU != d.mtu {
-		if err := netlink.LinkSetMTU(link, d.mtu); err != nil {
-			return fmt.Errorf("set the MTU %d: %w", d.mtu, err)
-		}
+	d.mtu = cmp.Or(d.mtu, link.Attrs().MTU)
+	if err := rtnl.SetLink(link, rtnl.LinkSettings{Alias: alias(t.family), MTU: d.mtu}); err != nil {
+		return err
 	}
 	if err := t.writeSysctls(d.name); err != nil {
 		return err
 	}
-	if at.Flags&net.FlagUp == 0 {
-		if err := netlink.LinkSetUp(link); err != nil {
-			return d.explainPort(err)
-		}
+	if err := rtnl.SetLink(link, rtnl.LinkSettings{Up: true}); err != nil {
+		return d.explainPort(err)
 	}
 	addrs, err := nlmsg.RetryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(link, addressFamily(t.family)) })
 	if err != nil {
@@ -244,7 +236,7 @@ func (t *tunnel) configureLink(link netlink.Link, d *device, addressed bool) err
 	present := false
 	var others []netlink.Addr
 	for _, a := range addrs {
-		switch p := prefixOf(a.IPNet); {
+		switch p := rtnl.Prefix(a.IPNet); {
 		case p.Addr().IsLinkLocalUnicast():
 		case p.IsSingleIP() && (p.Addr() == d.addr || !addressed && !present):
 			d.addr, present = p.Addr(), true
@@ -253,7 +245,7 @@ func (t *tunnel) configureLink(link netlink.Link, d *device, addressed bool) err
 		}
 	}
 	if d.addr.IsValid() && !present {
-		err = netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNet(hostPrefix(d.addr)), Flags: unix.IFA_F_NODAD})
+		err = netlink.AddrAdd(link, &netlink.Addr{IPNet: rtnl.IPNet(hostPrefix(d.addr)), Flags: unix.IFA_F_NODAD})
 	}
 	for i := range others {
 		err = errors.Join(err, netlink.AddrDel(link, &others[i]))
@@ -282,14 +274,4 @@ func (t *tunnel) rotate() error {
 func addrPort(a *net.UDPAddr) netip.AddrPort {
 	p := a.AddrPort() // valid for nil
 	return netip.AddrPortFrom(p.Addr().Unmap(), p.Port())
-}
-
-func prefixOf(n *net.IPNet) netip.Prefix {
-	a, _ := netip.AddrFromSlice(n.IP)
-	bits, _ := n.Mask.Size()
-	return netip.PrefixFrom(a.Unmap(), bits)
-}
-
-func ipNet(p netip.Prefix) *net.IPNet {
-	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // unconfirmed matches the first packet of a connection, which alone can get a NAT (IPS_CONFIRMED).
@@ -34,9 +35,9 @@ func (t *tunnel) filterChains(addr netip.Addr, mtu int) []chain {
 	words := strings.NewReplacer(
 		"$ip", [2]string{"ip", "ip6"}[family], "$pods", set(p.pods), "$hosts", set(p.hosts), "$shared", set(p.shared), "$addr", addr.String(),
 		"$device", `"`+config.Name+`"`, "$pod", `"`+model.WorkloadPrefix+`*"`, "$egress", `"`+model.EgressDevice+`*"`,
-		"$bypass", fmt.Sprintf("meta mark set meta mark or %#x accept", model.WireGuardMark),
-		"$marked", fmt.Sprintf("meta mark & %#x != 0", model.WireGuardMark),
-		"$unmark", fmt.Sprintf("meta mark set meta mark and %#x", ^uint32(model.WireGuardMark)),
+		"$bypass", fmt.Sprintf("meta mark set meta mark or %#x accept", numbers.WireGuardMark),
+		"$marked", fmt.Sprintf("meta mark & %#x != 0", numbers.WireGuardMark),
+		"$unmark", fmt.Sprintf("meta mark set meta mark and %#x", ^uint32(numbers.WireGuardMark)),
 	)
 	// A rule is omitted if one of its values does not exist.
 	absent := map[string]bool{"$pods": len(p.pods) == 0, "$hosts": len(p.hosts) == 0, "$shared": len(p.shared) == 0, "$addr": !addr.IsValid()}
@@ -117,7 +118,7 @@ func (t *tunnel) filterChains(addr netip.Addr, mtu int) []chain {
 		// fabric may not route and which fails with the link. The rewrite precedes conntrack.
 		{"source", "filter hook output priority -310", rules(
 			when(p.addr.IsValid(), "meta mark %#x meta l4proto %d th sport %d $ip saddr != %[4]s $ip saddr set %[4]s",
-				model.WireGuardMark, unix.IPPROTO_UDP, config.Port, p.addr),
+				numbers.WireGuardMark, unix.IPPROTO_UDP, config.Port, p.addr),
 		)},
 		// Priority 110 follows kube-proxy's masquerading, which chooses the same address.
 		{"translate", "nat hook postrouting priority 110", rules(

@@ -13,8 +13,10 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // This file moves the devices between Calico's Felix and the agent, with their keys and sessions. Each side has its own
@@ -65,9 +67,9 @@ func (d *sharedDevice) read() error {
 	if err := configure(func(c *wgctrl.Client) (err error) { d.Device, err = c.Device(d.link.Attrs().Name); return err }); err != nil {
 		return err
 	}
-	rules, err := listRules(d.family)
+	rules, err := rtnl.AllRules(d.family == 1)
 	for _, r := range rules {
-		if isOwnRule(r) || !r.Invert || r.Mask == nil || *r.Mask != r.Mark || bits.OnesCount32(r.Mark) != 1 || r.Table == unix.RT_TABLE_MAIN {
+		if r.Protocol == numbers.RouteProtocol || !r.Invert || r.Mask == nil || *r.Mask != r.Mark || bits.OnesCount32(r.Mark) != 1 || r.Table == unix.RT_TABLE_MAIN {
 			continue
 		}
 		all, err := nlmsg.RetryDump(func() ([]netlink.Route, error) {
@@ -112,7 +114,7 @@ func CheckAdoption(snap *model.Snapshot, node string) error {
 			delete(allowed, hostPrefix(q.addr))
 		}
 		for _, r := range d.routes {
-			if _, found := longestMatch(allowed, prefixOf(r.Dst)); !found {
+			if _, found := longestMatch(allowed, rtnl.Prefix(r.Dst)); !found {
 				return fmt.Errorf("Calico encrypts the traffic to %s, and Causeway would not; switch wireguardHostEncryptionEnabled off, and use pools outside the nodes' subnets", r.Dst)
 			}
 		}
@@ -145,28 +147,32 @@ func Adopt(stateDir string, w model.WireGuard) error {
 				return fmt.Errorf("remove Felix's route to %s: %w", r.Dst, err)
 			}
 		}
-		if err := deleteRules(d.rules, d.family); err != nil {
-			return err
+		for _, r := range d.rules {
+			r.Family = addressFamily(d.family)
+			if err := netlink.RuleDel(&r); err != nil && !errors.Is(err, unix.ENOENT) {
+				return fmt.Errorf("remove Felix's routing rule at priority %d: %w", r.Priority, err)
+			}
 		}
-		return d.setMark(model.WireGuardMark)
+		return d.setMark(numbers.WireGuardMark)
 	})
 }
 
-// copyRouting adds Felix's routes to routeTable, and then the rules for that table.
+// copyRouting adds Felix's routes to numbers.WireGuardTable, and then the rules for that table.
 func (d *sharedDevice) copyRouting() error {
-	socket, err := openRoutes()
+	conn, err := rtnl.Open()
 	if err != nil {
 		return err
 	}
-	defer socket.Close()
+	defer conn.Close()
 	want := map[routeKey]routeType{}
 	for _, r := range d.throws {
-		want[routeKey{prefixOf(r.Dst), metricNormal}] = throw
+		want[routeKey{rtnl.Prefix(r.Dst), metricNormal}] = throw
 	}
 	for _, r := range d.routes {
-		want[routeKey{prefixOf(r.Dst), metricNormal}] = toDevice
+		want[routeKey{rtnl.Prefix(r.Dst), metricNormal}] = toDevice
 	}
-	t := &tunnel{family: d.family, watcher: &watcher{socket: socket}, device: &device{index: d.link.Attrs().Index}, routes: map[routeKey]routeType{}}
+	t := &tunnel{family: d.family, watcher: &watcher{routing: conn}, device: &device{index: d.link.Attrs().Index}, routes: map[routeKey]routeType{}}
+	t.config.Name = d.Name
 	if err := t.writeRoutes(want, false); err != nil {
 		return err
 	}
@@ -204,7 +210,7 @@ func Release(stateDir string) error {
 		return err
 	}
 	for family := range familyNames {
-		if _, err := removeRouting(family); err != nil {
+		if _, err := rtnl.Remove(scope(family)); err != nil {
 			return err
 		}
 	}

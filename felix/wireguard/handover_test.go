@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -82,7 +83,7 @@ $ip rule add priority 200 not fwmark 4/4 table 200
 			if left := sh("$ip rule show table $table; $ip route show table $table"); left != "" {
 				t.Errorf("Felix's routing stays:\n%s", left)
 			}
-			a := startAgent(t, Config{StateDir: dir, Takeover: true})
+			a := startAgent(t, Config{Env: features.Env{StateDir: dir, Takeover: true}})
 			if len(a.ports) != 1 {
 				t.Errorf("the ports before the first snapshot are %v", a.ports)
 			}
@@ -112,7 +113,7 @@ $ip rule add priority 200 not fwmark 4/4 table 200
 // TestCalicoPeerJoins checks that a node that sends no probes gets a route into the tunnel.
 func TestCalicoPeerJoins(t *testing.T) {
 	provideDevice(t)
-	a := startAgent(t, Config{StateDir: t.TempDir(), Takeover: true})
+	a := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir(), Takeover: true}})
 	a.apply(t, cluster(2, false))
 	s := cluster(4, false)
 	s.Nodes[3].WireGuard[0].Key = ""

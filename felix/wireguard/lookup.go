@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.zx2c4.com/wireguard/wgctrl"
+
+	"github.com/causeway-net/causeway/felix/rtnl"
 )
 
 // Peer is the receiver of a packet that enters a device.
@@ -23,7 +25,7 @@ func PeerOf(device string, to netip.Addr) (out Peer, err error) {
 		longest := -1
 		for _, p := range d.Peers {
 			for i := range p.AllowedIPs {
-				if prefix := prefixOf(&p.AllowedIPs[i]); prefix.Contains(to) && prefix.Bits() > longest {
+				if prefix := rtnl.Prefix(&p.AllowedIPs[i]); prefix.Contains(to) && prefix.Bits() > longest {
 					out, longest = Peer{addrPort(p.Endpoint), p.LastHandshakeTime}, prefix.Bits()
 				}
 			}

@@ -12,10 +12,11 @@ import (
 
 const wakeStep = 500 * time.Millisecond
 
-func (e *Encryption) run(ctx context.Context) {
+// Run reconciles until ctx is cancelled. It removes nothing when it ends (I3).
+func (e *Encryption) Run(ctx context.Context) error {
 	e.wake = time.AfterFunc(time.Hour, e.loop.Poke)
 	defer e.wake.Stop()
-	_ = e.loop.Run(ctx) // it returns nil
+	err := e.loop.Run(ctx)
 	e.pass.Lock()
 	defer e.pass.Unlock()
 	for _, t := range e.tunnels {
@@ -23,6 +24,7 @@ func (e *Encryption) run(ctx context.Context) {
 		t.filter.Close()
 	}
 	e.watcher.stop()
+	return err
 }
 
 // apply is one pass over both families.
@@ -30,24 +32,21 @@ func (e *Encryption) apply(ctx context.Context, resync bool) error {
 	e.pass.Lock()
 	defer e.pass.Unlock()
 	e.mu.Lock()
-	in, requested := e.in, e.requested
+	in, active := e.in, e.active()
 	e.mu.Unlock()
-
-	// Without a valid or a saved configuration, the previous agent's state stays as it is (I4).
-	var err error
-	if !in.snap.FelixUnknown || in.snap.Felix.WireGuard.Enabled() {
-		err = e.applyInput(ctx, in, resync)
+	if !active {
+		return nil
 	}
+	err := e.applyInput(ctx, in, resync)
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.applied, e.err, e.unguarded = requested, err, nil
+	e.unguarded = nil
 	for family, t := range e.tunnels {
 		if e.reports[family] = t.report(); t.plan != nil && t.plan.required && t.plan.enabled && !t.routed {
 			e.unguarded = fmt.Errorf("WireGuard is required, and its rules cannot be programmed: %w", err)
 		}
 	}
-	e.passed.Broadcast()
 	return err
 }
 
@@ -109,7 +108,7 @@ func (e *Encryption) reportPorts() {
 	}
 	if !slices.Equal(ports, e.ports) {
 		e.ports = ports
-		e.cfg.Ports(ports)
+		e.cfg.Agent.SetTunnelPorts(ports)
 	}
 }
 
@@ -123,7 +122,7 @@ func (e *Encryption) reportAddresses() {
 	}
 	if e.addressed == nil || !slices.Equal(want, e.addressed) {
 		e.addressed = want
-		e.cfg.Addresses(want)
+		e.cfg.Agent.RequestAddresses(want)
 	}
 }
 
@@ -134,7 +133,7 @@ func (e *Encryption) publish(resync bool) error {
 		return nil
 	}
 	e.published = nil
-	if err := e.cfg.Publish(ends); err != nil {
+	if err := e.cfg.Agent.PublishKeys(ends); err != nil {
 		return fmt.Errorf("publish the public keys: %w", err)
 	}
 	e.published = &ends

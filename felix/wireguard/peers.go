@@ -10,6 +10,8 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/causeway-net/causeway/felix/rtnl"
 )
 
 // Changes name only the peers and prefixes that differ. They never replace a peer's list of prefixes, because the
@@ -26,7 +28,7 @@ func (d *device) addPeers(p *plan, allowed map[netip.Prefix]wgtypes.Key, keepAli
 			d.peers[c.PublicKey] = peerState{addrPort(c.Endpoint), keepAlive, d.peers[c.PublicKey].handshake}
 		}
 		for i := range c.AllowedIPs {
-			d.allowed[prefixOf(&c.AllowedIPs[i])] = c.PublicKey
+			d.allowed[rtnl.Prefix(&c.AllowedIPs[i])] = c.PublicKey
 		}
 	}
 	return nil
@@ -51,7 +53,7 @@ func (d *device) additions(p *plan, allowed map[netip.Prefix]wgtypes.Key, keepAl
 	for prefix, key := range allowed {
 		if d.allowed[prefix] != key {
 			c := change(key)
-			c.AllowedIPs = append(c.AllowedIPs, *ipNet(prefix))
+			c.AllowedIPs = append(c.AllowedIPs, *rtnl.IPNet(prefix))
 		}
 	}
 	return out
@@ -111,7 +113,7 @@ func (d *device) removePrefixes(prefixes []netip.Prefix) error {
 	}
 	temporary := wgtypes.PeerConfig{PublicKey: key}
 	for _, p := range prefixes {
-		temporary.AllowedIPs = append(temporary.AllowedIPs, *ipNet(p))
+		temporary.AllowedIPs = append(temporary.AllowedIPs, *rtnl.IPNet(p))
 	}
 	return errors.Join(d.write([]wgtypes.PeerConfig{temporary}), d.write([]wgtypes.PeerConfig{{PublicKey: key, Remove: true}}))
 }

@@ -6,7 +6,8 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 const (
@@ -68,11 +69,11 @@ func (d *device) matches(got *wgtypes.Device) bool {
 			return false
 		}
 		for i := range p.AllowedIPs {
-			if prefixes++; d.allowed[prefixOf(&p.AllowedIPs[i])] != p.PublicKey {
+			if prefixes++; d.allowed[rtnl.Prefix(&p.AllowedIPs[i])] != p.PublicKey {
 				return false
 			}
 		}
 	}
-	return got.PublicKey == d.key && got.ListenPort == d.port && got.FirewallMark == model.WireGuardMark &&
+	return got.PublicKey == d.key && got.ListenPort == d.port && got.FirewallMark == numbers.WireGuardMark &&
 		len(got.Peers) == len(d.peers) && prefixes == len(d.allowed)
 }

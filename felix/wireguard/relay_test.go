@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -21,7 +22,7 @@ nft 'table ip proxy {
 chain nat { type nat hook prerouting priority -100; udp dport 30001 dnat to 10.0.1.5; udp dport 30009 dnat to 10.0.9.5; }
 chain sent { type filter hook postrouting priority 500; ip daddr 10.0.1.5 counter; ip daddr 10.0.9.5 counter; }; }'`, remote)
 	defer sandbox.Run(t, "sh", "-c", "ip link delete up0; nft delete table ip proxy")
-	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}})
 	a.apply(t, cluster(3, false))
 	if err := a.Err(); err != nil {
 		t.Fatal(err)

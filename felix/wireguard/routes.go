@@ -3,20 +3,14 @@ package wireguard
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
-
-	"github.com/causeway-net/causeway/felix/route"
-	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
-	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 const (
-	routeTable     = model.WireGuardTable
 	metricNormal   = 1024
 	metricFallback = 2048
 )
@@ -35,60 +29,77 @@ const (
 	damaged               // a route of ours that leads elsewhere
 )
 
-// listRoutes reads Causeway's routes in routeTable. index is the device's, or 0.
-func listRoutes(family, index int) (map[routeKey]routeType, error) {
-	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+func scope(family int) rtnl.Scope {
+	return rtnl.Scope{IPv6: family == 1, FirstTable: numbers.WireGuardTable, LastTable: numbers.WireGuardTable, MainMark: relayMark}
+}
+
+// route returns the route of a type.
+func (t *tunnel) route(key routeKey, kind routeType) rtnl.Route {
+	r := rtnl.Route{Table: numbers.WireGuardTable, To: key.prefix, Metric: key.metric}
+	switch kind {
+	case throw:
+		r.Type = rtnl.Throw
+	case unreachable:
+		r.Type = rtnl.Unreachable
+	default:
+		r.Type = rtnl.Unicast
+		r.Link = t.config.Name
+	}
+	return r
+}
+
+// routing returns the connection of both families, with this family's device as its link.
+func (t *tunnel) routing() (*rtnl.Conn, error) {
+	conn := t.watcher.routing
+	if conn == nil {
+		return nil, errors.New("there is no netlink socket for the routes")
+	}
+	conn.Links = nil
+	if t.device != nil {
+		conn.Links = map[string]int{t.config.Name: t.device.index}
+	}
+	return conn, nil
+}
+
+// listRoutes reads the routes. Without a device, each route to a link counts as one to the device.
+func (t *tunnel) listRoutes() (map[routeKey]routeType, error) {
+	conn, err := t.routing()
 	if err != nil {
 		return nil, err
 	}
-	defer h.Close()
-	_ = h.SetStrictCheck(true) // the kernel then filters, which saves a dump of the main table
-	filter := &netlink.Route{Table: routeTable, Protocol: route.DefaultProtocol}
-	routes, err := nlmsg.RetryDump(func() ([]netlink.Route, error) {
-		return h.RouteListFiltered(addressFamily(family), filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
-	})
-	if err != nil && !errors.Is(err, unix.ENOENT) { // the table does not exist
-		return nil, fmt.Errorf("list the routes of table %d: %w", routeTable, err)
+	routes, err := conn.Routes(scope(t.family))
+	if err != nil {
+		return nil, err
 	}
 	out := make(map[routeKey]routeType, len(routes))
-	for _, r := range routes {
-		kind := damaged
+	for _, o := range routes {
+		r, kind := o.(rtnl.Route), damaged
 		switch {
-		case r.Dst == nil:
-			continue
-		case r.Type == unix.RTN_THROW:
+		case r.Type == rtnl.Throw:
 			kind = throw
-		case r.Type == unix.RTN_UNREACHABLE:
+		case r.Type == rtnl.Unreachable:
 			kind = unreachable
-		case r.Type == unix.RTN_UNICAST && r.Gw == nil && len(r.MultiPath) == 0 && (index == 0 || r.LinkIndex == index):
+		case r.Type == rtnl.Unicast && !r.Gateway.IsValid() && (t.device == nil || r.Link == t.config.Name):
 			kind = toDevice
 		}
-		out[routeKey{prefixOf(r.Dst), r.Priority}] = kind
+		out[routeKey{r.To, r.Metric}] = kind
 	}
 	return out, nil
 }
 
 func (t *tunnel) readRoutes() (err error) {
 	if t.routes == nil {
-		t.routes, err = listRoutes(t.family, t.index())
+		t.routes, err = t.listRoutes()
 	}
 	return err
-}
-
-// index returns the device's interface index, or 0.
-func (t *tunnel) index() int {
-	if t.device == nil {
-		return 0
-	}
-	return t.device.index
 }
 
 // writeRoutes adds routes and then removes routes, in an order that never sends a local pod's packets to the device.
 // Without a device it leaves the routes to the device as they are. It removes routes only if want is complete.
 func (t *tunnel) writeRoutes(want map[routeKey]routeType, complete bool) error {
-	socket := t.watcher.socket
-	if socket == nil {
-		return errors.New("there is no netlink socket for the routes")
+	conn, err := t.routing()
+	if err != nil {
+		return err
 	}
 	var add, del []routeKey
 	for key, kind := range want {
@@ -105,61 +116,20 @@ func (t *tunnel) writeRoutes(want map[routeKey]routeType, complete bool) error {
 	}
 	slices.SortFunc(add, func(a, b routeKey) int { return cmp.Or(b.prefix.Bits()-a.prefix.Bits(), a.metric-b.metric) })
 	slices.SortFunc(del, func(a, b routeKey) int { return cmp.Or(a.prefix.Bits()-b.prefix.Bits(), b.metric-a.metric) })
-	var errs []error
-	for _, key := range add {
-		if err := key.replace(socket, want[key], t.index()); err != nil {
-			errs = append(errs, fmt.Errorf("add the route to %s: %w", key.prefix, err))
+	keys := slices.Concat(add, del)
+	changes := make([]rtnl.Change, len(keys))
+	for i, key := range keys {
+		if i < len(add) {
+			changes[i].New = t.route(key, want[key])
 		} else {
-			t.routes[key] = want[key]
+			changes[i].Old = t.route(key, t.routes[key])
 		}
 	}
-	for _, key := range del {
-		if err := key.delete(socket); err != nil {
-			errs = append(errs, err)
+	return conn.Write(changes, func(i int) {
+		if i < len(add) {
+			t.routes[keys[i]] = want[keys[i]]
 		} else {
-			delete(t.routes, key)
+			delete(t.routes, keys[i])
 		}
-	}
-	if len(errs) > 0 {
-		return fmt.Errorf("%d routes failed, the first: %w", len(errs), errs[0])
-	}
-	return nil
-}
-
-// request sends a message about the route. device is an interface index, or 0.
-func (k routeKey) request(s *nlmsg.Socket, typ, flags uint16, header unix.RtMsg, device int) error {
-	family := byte(unix.AF_INET)
-	if k.prefix.Addr().Is6() {
-		family = unix.AF_INET6
-	}
-	var e nlmsg.Encoder
-	at := e.Begin(typ, unix.NLM_F_ACK|flags, 0)
-	e.Buf = append(e.Buf, family, byte(k.prefix.Bits()), 0, 0, unix.RT_TABLE_UNSPEC, route.DefaultProtocol, header.Scope, header.Type, 0, 0, 0, 0)
-	e.Uint32(unix.RTA_TABLE, routeTable)
-	e.Uint32(unix.RTA_PRIORITY, uint32(k.metric))
-	e.Bytes(unix.RTA_DST, k.prefix.Addr().AsSlice()...)
-	if device != 0 {
-		e.Uint32(unix.RTA_OIF, uint32(device))
-	}
-	e.End(at)
-	return s.Request(e.Buf, nil)
-}
-
-func (k routeKey) replace(s *nlmsg.Socket, kind routeType, device int) error {
-	header := unix.RtMsg{Type: unix.RTN_UNICAST, Scope: unix.RT_SCOPE_LINK}
-	switch kind {
-	case throw:
-		header, device = unix.RtMsg{Type: unix.RTN_THROW}, 0
-	case unreachable:
-		header, device = unix.RtMsg{Type: unix.RTN_UNREACHABLE}, 0
-	}
-	return k.request(s, unix.RTM_NEWROUTE, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, header, device)
-}
-
-func (k routeKey) delete(s *nlmsg.Socket) error {
-	anyScope := unix.RtMsg{Scope: unix.RT_SCOPE_NOWHERE}
-	if err := k.request(s, unix.RTM_DELROUTE, 0, anyScope, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("remove the route to %s: %w", k.prefix, err)
-	}
-	return nil
+	})
 }

@@ -27,10 +27,10 @@ func (e *Encryption) Complete(snap *model.Snapshot) *model.Snapshot {
 	e.mu.Unlock()
 	with := func(w model.WireGuard, problem string) *model.Snapshot {
 		out := *snap
-		out.Felix.WireGuard, out.FelixUnknown = w, false
+		out.Felix.WireGuard = w
 		if problem != "" {
 			object := model.Object{Kind: v3.KindFelixConfiguration, Name: "default"}
-			out.Problems = append(slices.Clip(out.Problems), model.Problem{Object: object, Message: problem, Ignored: true})
+			out.Problems = append(slices.Clip(out.Problems), model.Problem{Code: faultRequired.Code, Object: object, Message: problem, Ignored: true})
 		}
 		return &out
 	}

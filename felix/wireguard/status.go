@@ -10,6 +10,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/internal/text/plural"
@@ -74,11 +75,12 @@ func overdue(since map[string]time.Time) (nodes []string) {
 	return nodes
 }
 
-// Err returns the error of the last pass, or nil.
-func (e *Encryption) Err() error {
-	e.mu.Lock()
+// Faults returns the error of the last pass. The faults of other objects are problems, which AddStatus adds.
+func (e *Encryption) Faults() (out fault.List) {
+	e.mu.Lock() // for the liveness probe
 	defer e.mu.Unlock()
-	return e.err
+	out.AddErr(faultFailed, "wireguard: ", e.loop.Err())
+	return out
 }
 
 // AddStatus fills st.WireGuard, and adds the problems. If detailed is set, it reads the peers' counters from the kernel.
@@ -132,41 +134,41 @@ func (r *report) problems() (out []model.Problem) {
 	if r.plan.required {
 		effect = "is dropped"
 	}
-	add := func(nodes []string, format string, args ...any) {
+	add := func(kind *fault.Kind, nodes []string, format string, args ...any) {
 		for i, node := range nodes[:min(len(nodes), maxProblems)] {
 			text := fmt.Sprintf(format, args...)
 			if more := len(nodes) - maxProblems; i == maxProblems-1 && more > 0 {
 				text += fmt.Sprintf(" (also %d more nodes)", more)
 			}
-			out = append(out, model.Problem{Object: model.Object{Kind: "Node", Name: node}, Message: text, Ignored: true})
+			out = append(out, model.Problem{Code: kind.Code, Object: model.Object{Kind: "Node", Name: node}, Message: text, Ignored: true})
 		}
 	}
-	add(r.NoKey, "has published no WireGuard key for %s, no address, or those of another node, so its pods' traffic %s; run causewayctl status on it", r.Family, effect)
-	add(r.NoHandshake, "has no WireGuard handshake for %s with this node, or has stopped replying; check that it runs, that its address is routed, and that UDP port %d is open in both directions", r.Family, r.Port)
-	add(r.narrow, "gets small packets through WireGuard for %s, but none of %d bytes; raise the MTU of the path, or lower wireguardMTU%s", r.Family, r.MTU, r.suffix)
+	add(faultNoKey, r.NoKey, "has published no WireGuard key for %s, no address, or those of another node, so its pods' traffic %s; run causewayctl status on it", r.Family, effect)
+	add(faultNoHandshake, r.NoHandshake, "has no WireGuard handshake for %s with this node, or has stopped replying; check that it runs, that its address is routed, and that UDP port %d is open in both directions", r.Family, r.Port)
+	add(faultMTU, r.narrow, "gets small packets through WireGuard for %s, but none of %d bytes; raise the MTU of the path, or lower wireguardMTU%s", r.Family, r.MTU, r.suffix)
 	if r.plan.unrouted > 0 && !r.Draining {
-		out = append(out, model.Problem{Object: model.Object{Kind: "IPAMBlock", Name: "*"}, Ignored: true, Message: fmt.Sprintf(
+		out = append(out, model.Problem{Code: faultPool.Code, Object: model.Object{Kind: "IPAMBlock", Name: "*"}, Ignored: true, Message: fmt.Sprintf(
 			"%d %s blocks lie inside a subnet of the nodes, so their pods' traffic %s; use a pool outside that subnet for WireGuard", r.plan.unrouted, r.Family, effect)})
 	}
 	if r.plan.required {
 		for _, pool := range r.plan.overlaps {
-			out = append(out, model.Problem{Object: model.Object{Kind: v3.KindIPPool, Name: pool}, Field: ".spec.cidr", Ignored: true,
+			out = append(out, model.Problem{Code: faultPool.Code, Object: model.Object{Kind: v3.KindIPPool, Name: pool}, Field: ".spec.cidr", Ignored: true,
 				Message: "overlaps a subnet of the nodes, so WireGuard's required mode drops the pods' packets to other machines in the pool; use a pool outside that subnet"})
 		}
 	}
 	if len(r.unclaimed) > 0 {
-		out = append(out, model.Problem{Object: model.Object{Kind: v3.KindIPPool, Name: "*"}, Field: ".spec.cidr", Ignored: true, Message: fmt.Sprintf(
+		out = append(out, model.Problem{Code: faultPool.Code, Object: model.Object{Kind: v3.KindIPPool, Name: "*"}, Field: ".spec.cidr", Ignored: true, Message: fmt.Sprintf(
 			"WireGuard's required mode has dropped packets to %s, inside a pool and outside all blocks; if other machines have such addresses, use another pool, or add an IPReservation so that hosts reach them",
 			strings.Join(r.unclaimed, ", "))})
 	}
 	config := model.Object{Kind: v3.KindFelixConfiguration, Name: "default"}
 	if r.old.count > 0 {
-		out = append(out, model.Problem{Object: config, Field: ".spec.wireguardEnabled" + r.suffix, Ignored: true, Message: fmt.Sprintf(
+		out = append(out, model.Problem{Code: faultOld.Code, Object: config, Field: ".spec.wireguardEnabled" + r.suffix, Ignored: true, Message: fmt.Sprintf(
 			"the traffic of %s to pods of other nodes, such as %s, began before the tunnel and %s; restart the clients",
 			plural.Count(r.old.count, "connection", "connections"), r.old.example, effect)})
 	}
 	if r.fragmented > 0 {
-		out = append(out, model.Problem{Object: config, Field: ".spec.wireguardMTUV6", Ignored: true, Message: fmt.Sprintf(
+		out = append(out, model.Problem{Code: faultMTU.Code, Object: config, Field: ".spec.wireguardMTUV6", Ignored: true, Message: fmt.Sprintf(
 			"the uplink's MTU of %d is too small for IPv6 in WireGuard, so large packets are sent in fragments; raise it to %d",
 			r.fragmented, model.MinMTUIPv6+model.TunnelWireGuard6.Overhead())})
 	}

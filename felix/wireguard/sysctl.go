@@ -19,7 +19,7 @@ func (t *tunnel) writeSysctls(device string) error {
 }
 
 // checkReversePathByMark makes the reverse path check of the host's interfaces use the packet's mark. A clear packet
-// from a pod has model.WireGuardMark, so its source is then looked up in the main table, as without WireGuard.
+// from a pod has numbers.WireGuardMark, so its source is then looked up in the main table, as without WireGuard.
 // Otherwise the lookup would find the tunnel, and a strict check would drop the packet.
 func checkReversePathByMark(sys sysctl.Dir, device string) error {
 	links, err := sys.ReversePathLinks()

@@ -10,6 +10,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
@@ -131,11 +132,12 @@ func (t *tunnel) apply(ctx context.Context, in input, resync bool) error {
 	}
 	t.closeProbes()
 	t.filter.Close()
-	done, err := remove(ctx, t.family)
-	if err != nil {
-		return err
+	var r features.Removal
+	remove(ctx, &r, t.family)
+	if r.Err != nil {
+		return r.Err
 	}
-	if len(done) > 0 {
+	if len(r.Done) > 0 {
 		t.log.Info("WireGuard removed")
 	}
 	*t = tunnel{

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -31,7 +32,7 @@ ip link add up0 up type veth peer name tor; ip link set tor up; ip address add 1
 	if fromPod {
 		send = append([]string{"ip", "netns", "exec", pod}, send...)
 	}
-	a, s := startAgent(t, Config{StateDir: t.TempDir()}), cluster(3, true)
+	a, s := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}}), cluster(3, true)
 	if reserved {
 		s.Reservations = append(s.Reservations, prefix("10.9.9.9/32"))
 	}

@@ -1,7 +1,7 @@
 // Package wireguard encrypts the traffic between the pods of different nodes.
 //
 // Each IP family has a device, a routing table with the other nodes' blocks, routing rules, and an nftables table.
-// One rule sends every packet without model.WireGuardMark to the table. The device sets that mark on its outer packets,
+// One rule sends every packet without numbers.WireGuardMark to the table. The device sets that mark on its outer packets,
 // which therefore follow the main table with its BGP routes.
 //
 // Switching on: a node configures its peers and then publishes its key. It routes a peer's blocks into the tunnel only
@@ -16,39 +16,37 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
-	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // maxResync is the longest interval between two full reads of the kernel.
 const maxResync = 30 * time.Second
 
-// Config holds the dependencies of an Encryption. A field is required unless it is marked optional.
+// Agent receives the output of an Encryption.
+type Agent interface {
+	// RequestAddresses is called with the devices that need an address, after the first snapshot and at each change.
+	RequestAddresses([]model.Tunnel)
+	// SetTunnelPorts is called when the UDP ports of the devices change.
+	SetTunnelPorts([]uint16)
+	// PublishKeys makes this node's public keys available to the other nodes. It is called again at each resync.
+	PublishKeys([2]model.WireGuardEnd) error
+}
+
+// Config holds the dependencies of an Encryption. During a takeover, peers may run Calico. They answer no probes, and
+// encrypt as soon as this node has a key.
 type Config struct {
-	Log      *slog.Logger
-	Node     string
-	StateDir string
-	// ProcSys is the directory of the host's sysctls. Optional: /proc/sys.
-	ProcSys string
-	// Resync shortens the interval of full reads of the kernel. Optional.
-	Resync time.Duration
-	// Takeover is set while peers may run Calico. They answer no probes, and encrypt as soon as this node has a key.
-	Takeover bool
-	// Addresses is called with the devices that need an address, after the first snapshot and at each change.
-	Addresses func([]model.Tunnel)
-	// Ports is called when the UDP ports of the devices change.
-	Ports func([]uint16)
-	// Publish makes this node's public keys available to the other nodes. It is called again at each resync.
-	Publish func([2]model.WireGuardEnd) error
+	features.Env
+	Agent Agent
 
 	holdTime time.Duration // tests replace graceTime as the time for which a withdrawn key is held
 }
@@ -64,23 +62,17 @@ type input struct {
 
 // Encryption reconciles the WireGuard state of the node. Its loop starts when WireGuard is first needed.
 type Encryption struct {
-	cfg   Config
-	loop  *reconcile.Loop
-	start task.OnDemand
+	cfg  Config
+	loop *reconcile.Loop
 
 	rulesChanged atomic.Bool // another program has changed the routing rules
 
 	mu        sync.Mutex // guards the fields below
 	in        input
 	saved     *model.WireGuard // the last configuration, as in the state file; nil if there is none
-	searched  bool             // the kernel was searched for the state of a previous agent
-	needed    bool             // the loop was started
-	requested uint64           // counts the changes of in
-	applied   uint64           // requested, at the start of the last finished pass
+	needed    bool             // WireGuard was enabled, or a previous agent has left state
 	unguarded error            // why required mode is not enforced
-	passed    reconcile.Cond   // broadcast after each pass
 	reports   [2]report
-	err       error
 
 	pass      sync.Mutex // held during a pass; guards the fields below
 	tunnels   [2]*tunnel
@@ -88,7 +80,7 @@ type Encryption struct {
 	unsaved   bool    // the last write of the state file failed
 	watcher   watcher // runs while a family is in use
 	ports     []uint16
-	addressed []model.Tunnel // nil before the first call of Config.Addresses
+	addressed []model.Tunnel // nil before the first call of Agent.RequestAddresses
 	published *[2]model.WireGuardEnd
 }
 
@@ -97,12 +89,12 @@ func New(cfg Config) *Encryption {
 	e := &Encryption{cfg: cfg}
 	resync := min(cmp.Or(cfg.Resync, maxResync), maxResync)
 	e.loop = (&reconcile.Loop{Name: "wireguard", Log: cfg.Log, Apply: e.apply, Resync: resync, MaxBackoff: 5 * time.Second}).Init()
-	e.start.Run, e.passed.L = e.run, &e.mu
 	e.watcher.Watcher = drift.Watcher{
 		Log: cfg.Log, Kinds: drift.Link | drift.Address | drift.Sysctl | drift.Route | drift.Rule, Concerns: e.watcher.concerns, Repair: e.loop.PokeResync,
 	}
 	e.watcher.foreignRule = func() { e.rulesChanged.Store(true); e.loop.Poke() }
 	e.saved = load(cfg.StateDir, cfg.Log)
+	e.needed = e.saved != nil || leftInKernel()
 	for family := range e.tunnels {
 		t := newTunnel(family, &e.cfg, e.loop, &e.watcher)
 		if e.tunnels[family] = t; e.saved != nil && e.saved.Devices[family].Port != 0 {
@@ -115,36 +107,44 @@ func New(cfg Config) *Encryption {
 
 func (e *Encryption) String() string { return "wireguard" }
 
-// Set applies a snapshot that Complete has returned. It does not block. A snapshot without this node changes nothing (I4).
-func (e *Encryption) Set(snap *model.Snapshot) {
-	self := snap.Node(e.cfg.Node)
-	if self == nil {
-		return
-	}
+// Needs implements features.Guarded.
+func (e *Encryption) Needs() features.Inputs { return features.OwnNode | features.FelixConfiguration }
+
+// Use implements features.Switched.
+func (e *Encryption) Use(snap *model.Snapshot) features.Use {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.in.snap = snap
-	first := !e.searched
-	e.searched = true
-	wanted := snap.Felix.WireGuard.Enabled() || self.WireGuard != [2]model.WireGuardEnd{}
-	switch {
-	case e.needed:
-	case wanted || first && (e.saved != nil || leftInKernel()):
-		e.needed = true
-		e.start.Start()
-	case first:
-		e.cfg.Addresses(nil)
+	switch self := snap.Node(e.cfg.Node); {
+	case snap.Felix.WireGuard.Enabled():
+		return features.Enabled
+	case e.needed || self != nil && self.WireGuard != [2]model.WireGuardEnd{}:
+		return features.Leftover
 	}
+	return features.Unused
+}
+
+// Set implements features.Configured.
+func (e *Encryption) Set(snap *model.Snapshot) {
+	used := e.Use(snap) != features.Unused
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !used && e.in.snap == nil {
+		e.cfg.Agent.RequestAddresses(nil)
+	}
+	e.in.snap = snap
+	e.needed = used
 	e.changed()
 }
 
 // changed schedules a pass. e.mu must be held.
 func (e *Encryption) changed() {
-	if e.needed {
-		e.requested++
-		e.loop.Poke()
+	if e.active() {
+		e.loop.Request()
 	}
 }
+
+// active reports whether a pass has work. e.mu must be held.
+func (e *Encryption) active() bool { return e.needed && e.in.snap != nil }
 
 // SetMTU sets the uplink's MTU in bytes. 0 is ignored.
 func (e *Encryption) SetMTU(uplink int) {
@@ -176,18 +176,22 @@ func (e *Encryption) SetLocal(addrs []netip.Addr) {
 	}
 }
 
-// Wait blocks until the input has been applied. It fails only if required mode is not enforced, so that no pod starts
-// without that protection (I2).
+// Wait blocks until the input has been applied, such as the route that keeps a borrowed address out of the tunnel.
+// It fails only if required mode is not enforced, so that no pod starts without that protection (I2).
 func (e *Encryption) Wait(ctx context.Context) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	requested := e.requested
-	if err := e.passed.Wait(ctx, func() bool { return e.applied >= requested }); err != nil {
+	if err := e.loop.Wait(ctx); err != nil {
 		return errors.Join(errors.New("WireGuard is not programmed yet"), err)
 	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	return e.unguarded
 }
 
-// Beside returns a task that runs host, and also the loop once it is needed. A node without WireGuard therefore has no
-// goroutine for it. The task removes nothing when it ends (I3).
-func (e *Encryption) Beside(host task.Task) task.Task { return e.start.Beside(host) }
+// FirewallProbes implements features.Firewalled.
+func (*Encryption) FirewallProbes(v features.View) []features.Probe {
+	device := v.Felix.WireGuard.Device(v.Family)
+	if !device.Enabled {
+		return nil
+	}
+	return v.FromNode(model.ProtocolUDP, device.Port, features.Probe{Traffic: fmt.Sprintf("WireGuard (UDP port %d)", device.Port)})
+}

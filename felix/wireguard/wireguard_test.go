@@ -18,9 +18,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"
-	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -54,7 +54,8 @@ func provideDevice(t testing.TB) {
 // agent is a running Encryption with its dependencies.
 type agent struct {
 	*Encryption
-	stop func()
+	runner *features.Runner
+	stop   func()
 
 	mu         sync.Mutex
 	published  [2]model.WireGuardEnd
@@ -66,34 +67,43 @@ type agent struct {
 func startAgent(t testing.TB, cfg Config) *agent {
 	a := &agent{}
 	cfg.Log, cfg.Node = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})), self
-	cfg.Ports = func(ports []uint16) { a.locked(func() { a.ports = ports }) }
-	cfg.Addresses = func(tunnels []model.Tunnel) { a.locked(func() { a.addresses = tunnels }) }
-	cfg.Publish = func(ends [2]model.WireGuardEnd) (err error) {
-		a.locked(func() {
-			if err = a.publishErr; err == nil {
-				a.published = ends
-			}
-		})
-		return err
-	}
+	cfg.Agent = a
 	a.Encryption = New(cfg)
+	a.runner = features.NewRunner(self, a.Encryption)
 	a.loop.SetResync(time.Hour) // a periodic resync would hide a missed notification
 	a.SetMTU(1500)
 	a.SetAddrs([2]netip.Addr{addr("10.0.0.1")})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() {
-		_ = a.Beside(task.Func("host", func(ctx context.Context) error { <-ctx.Done(); return nil })).Run(ctx)
-	})
+	running.Go(func() { _ = a.runner.Tasks()[0].Run(ctx) })
 	a.stop = func() { cancel(); running.Wait() }
 	t.Cleanup(func() {
 		a.stop()
-		if _, err := Remove(context.Background()); err != nil {
-			t.Error(err)
+		var r features.Removal
+		Remove(context.Background(), &r)
+		if r.Err != nil {
+			t.Error(r.Err)
 		}
 	})
 	return a
 }
+
+func (a *agent) SetTunnelPorts(ports []uint16) { a.locked(func() { a.ports = ports }) }
+
+func (a *agent) RequestAddresses(tunnels []model.Tunnel) { a.locked(func() { a.addresses = tunnels }) }
+
+func (a *agent) PublishKeys(ends [2]model.WireGuardEnd) (err error) {
+	a.locked(func() {
+		if err = a.publishErr; err == nil {
+			a.published = ends
+		}
+	})
+	return err
+}
+
+func (a *agent) Set(s *model.Snapshot) { a.runner.Set(s) }
+
+func (a *agent) Err() error { return a.loop.Err() }
 
 func (a *agent) locked(f func()) {
 	a.mu.Lock()
@@ -123,23 +133,11 @@ func kernelState(t *testing.T) string {
 	return sandbox.Run(t, "sh", "-c", "ip rule; ip route show table all | grep 7179; nft -s list ruleset; wg show all allowed-ips | tr ' \\t' '\\n\\n' | sort")
 }
 
-func TestUnused(t *testing.T) {
-	before, dir := kernelState(t), t.TempDir()
-	a, s := startAgent(t, Config{StateDir: dir}), cluster(3, false)
-	s.Felix.WireGuard = model.WireGuard{}
-	a.apply(t, s)
-	var st status.Status
-	a.AddStatus(&st, true)
-	if files, _ := os.ReadDir(dir); a.needed || len(files) > 0 || st.WireGuard != nil || a.ports != nil || kernelState(t) != before {
-		t.Errorf("loop %t, files %v, status %+v, ports %v, kernel:\n%s", a.needed, files, st.WireGuard, a.ports, kernelState(t))
-	}
-}
-
 // TestMissingInput checks that no incomplete snapshot removes anything, also after a restart (I4).
 func TestMissingInput(t *testing.T) {
 	provideDevice(t)
 	dir := t.TempDir()
-	a := startAgent(t, Config{StateDir: dir})
+	a := startAgent(t, Config{Env: features.Env{StateDir: dir}})
 	a.apply(t, cluster(4, true))
 	want := kernelState(t)
 	for _, c := range []struct {
@@ -159,37 +157,28 @@ func TestMissingInput(t *testing.T) {
 		s := cluster(4, true)
 		c.change(s)
 		a.stop()
-		a = startAgent(t, Config{StateDir: dir})
+		a = startAgent(t, Config{Env: features.Env{StateDir: dir}})
 		if a.apply(t, s); kernelState(t) != want {
 			t.Fatalf("%s:\n%s\nwant:\n%s", c.name, kernelState(t), want)
 		}
 	}
 }
 
-func TestRepair(t *testing.T) {
+// TestResync damages the device in ways that the kernel does not report. felix.TestFeatures_Slow has the others.
+func TestResync(t *testing.T) {
 	provideDevice(t)
-	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}})
 	a.apply(t, cluster(3, true))
-	sandbox.Run(t, "ip", "route", "add", "blackhole", "192.0.2.0/24", "table", "7179")
-	defer sandbox.Run(t, "ip", "route", "del", "blackhole", "192.0.2.0/24", "table", "7179")
-	state := func() string {
-		return kernelState(t) + sandbox.Run(t, "sh", "-c", "ip -4 -br address; wg show all fwmark; ip link | grep -o 'mtu [0-9]*'; cat /proc/sys/net/ipv4/conf/*/rp_filter")
-	}
+	state := func() string { return kernelState(t) + sandbox.Run(t, "wg", "show", "all", "fwmark") }
 	want := state()
-	for script, notified := range map[string]bool{
-		"nft flush ruleset": true, "nft flush chain ip causeway-wireguard clear": true, "ip rule del priority 99": true, "ip link set " + deviceName + " down": true,
-		"ip route flush table 7179 proto 82": true, "ip address flush dev " + deviceName: true,
-		"echo 1 >/proc/sys/net/ipv4/conf/" + deviceName + "/rp_filter": true, "ip link set mtu 1300 " + deviceName: true,
-		"wg set " + deviceName + " fwmark 0":                                                  false,
-		"wg set " + deviceName + " peer " + testKey(1).String() + " allowed-ips 192.0.2.0/24": false,
-		"wg set " + deviceName + " peer " + testKey(9).String() + " allowed-ips 10.0.1.0/26":  false,
+	for _, change := range []string{
+		"fwmark 0", "peer " + testKey(1).String() + " allowed-ips 192.0.2.0/24", "peer " + testKey(9).String() + " allowed-ips 10.0.1.0/26",
 	} {
-		if sandbox.Run(t, "sh", "-c", script); !notified {
-			a.loop.PokeResync()
-		}
+		sandbox.Run(t, "sh", "-c", "wg set "+deviceName+" "+change)
+		a.loop.PokeResync()
 		sandbox.Eventually(t, func() string {
 			if got := state(); got != want {
-				return fmt.Sprintf("after %s:\n%s\nwant:\n%s", script, got, want)
+				return fmt.Sprintf("after %s:\n%s\nwant:\n%s", change, got, want)
 			}
 			return ""
 		})
@@ -199,7 +188,7 @@ func TestRepair(t *testing.T) {
 // TestPollFindsDrift removes a peer, which the kernel does not report.
 func TestPollFindsDrift(t *testing.T) {
 	provideDevice(t)
-	startAgent(t, Config{StateDir: t.TempDir()}).apply(t, cluster(3, true))
+	startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}}).apply(t, cluster(3, true))
 	want := kernelState(t)
 	sandbox.Run(t, "wg", "set", deviceName, "peer", testKey(1).String(), "remove")
 	sandbox.Until(t, "the peer is back", func() bool { return kernelState(t) == want })
@@ -208,7 +197,7 @@ func TestPollFindsDrift(t *testing.T) {
 // TestSmallUplink checks that the device of IPv6 keeps that protocol, and that the fragments are reported.
 func TestSmallUplink(t *testing.T) {
 	provideDevice(t)
-	a, s := startAgent(t, Config{StateDir: t.TempDir()}), cluster(1, true)
+	a, s := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}}), cluster(1, true)
 	s.Nodes[0].IPv6, s.Pools = prefix("fd00::1/64"), append(s.Pools, model.Pool{CIDR: prefix("fd01::/64")})
 	s.Felix.WireGuard.Devices = [2]model.WireGuardDevice{1: {Enabled: true, Name: deviceName}}
 	a.SetMTU(1340)
@@ -227,7 +216,7 @@ func TestSmallUplink(t *testing.T) {
 // TestNewStrictLink gives a new link rp_filter=1, as udev does on RHEL.
 func TestNewStrictLink(t *testing.T) {
 	provideDevice(t)
-	startAgent(t, Config{StateDir: t.TempDir()}).apply(t, cluster(3, true))
+	startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}}).apply(t, cluster(3, true))
 	sandbox.Run(t, "sh", "-ec", "ip link add up0 type veth peer up1; echo 1 >/proc/sys/net/ipv4/conf/up0/rp_filter")
 	defer sandbox.Run(t, "ip", "link", "delete", "up0")
 	sandbox.Until(t, "the link has src_valid_mark", func() bool {
@@ -237,7 +226,7 @@ func TestNewStrictLink(t *testing.T) {
 
 func TestPublishIsRepeated(t *testing.T) {
 	provideDevice(t)
-	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}})
 	a.locked(func() { a.publishErr = errors.New("read-only") })
 	a.apply(t, cluster(2, false))
 	a.awaitError(t, "read-only")
@@ -252,7 +241,7 @@ func TestPublishIsRepeated(t *testing.T) {
 // TestKeyAfterPeers checks that the first key is published only when the node accepts all other nodes' packets.
 func TestKeyAfterPeers(t *testing.T) {
 	provideDevice(t)
-	a, s := startAgent(t, Config{StateDir: t.TempDir()}), cluster(3, false)
+	a, s := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}}), cluster(3, false)
 	s.BlocksKnown = false
 	if a.apply(t, s); a.key() != "" {
 		t.Error("the key was published before the blocks were read")
@@ -272,7 +261,7 @@ func TestPortInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}})
 	a.apply(t, cluster(3, true))
 	a.awaitError(t, "UDP port 51820 is in use")
 	if out, err := sandbox.Output("ip", "route", "get", "10.0.1.1"); a.key() != "" || err == nil {
@@ -291,7 +280,7 @@ func TestPortInUse(t *testing.T) {
 func TestNoDevice(t *testing.T) {
 	sandbox.Run(t, "sh", "-c", "ip link add "+deviceName+" type veth peer name uplink; ip link set uplink up; ip route add default dev uplink")
 	defer sandbox.Run(t, "ip", "link", "delete", "uplink")
-	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}})
 	a.apply(t, cluster(3, true))
 	a.awaitError(t, "another link already has the name")
 	if out, err := sandbox.Output("ip", "route", "get", "10.0.1.1"); a.key() != "" || err == nil {
@@ -305,7 +294,7 @@ func TestTakenName(t *testing.T) {
 	provideDevice(t)
 	sandbox.Run(t, "sh", "-ec", "ip link add uplink type veth peer name far; ip tuntap add vpn mode tun; ip address add 192.0.2.1/24 dev vpn")
 	defer sandbox.Run(t, "sh", "-ec", "ip link delete uplink; ip link delete vpn")
-	a := startAgent(t, Config{StateDir: t.TempDir()})
+	a := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}})
 	a.apply(t, cluster(3, true))
 	state := func() string { return kernelState(t) + sandbox.Run(t, "ip", "-4", "-br", "address") + a.key() }
 	want := state()
@@ -323,13 +312,13 @@ func TestTakenName(t *testing.T) {
 func TestCopiedKeyAfterRestart(t *testing.T) {
 	provideDevice(t)
 	dir := t.TempDir()
-	a, s := startAgent(t, Config{StateDir: dir}), cluster(3, true)
+	a, s := startAgent(t, Config{Env: features.Env{StateDir: dir}}), cluster(3, true)
 	a.apply(t, cluster(3, true))
 	s.Nodes[1].WireGuard[0].Key = testKey(2).String()
 	a.apply(t, s)
 	want := kernelState(t)
 	a.stop()
-	if startAgent(t, Config{StateDir: dir}).apply(t, s); kernelState(t) != want || !strings.Contains(want, testKey(2).String()) {
+	if startAgent(t, Config{Env: features.Env{StateDir: dir}}).apply(t, s); kernelState(t) != want || !strings.Contains(want, testKey(2).String()) {
 		t.Errorf("%s\nbefore the restart:\n%s", kernelState(t), want)
 	}
 }
@@ -338,13 +327,13 @@ func TestCopiedKeyAfterRestart(t *testing.T) {
 func TestFlushedTableWithCache(t *testing.T) {
 	provideDevice(t)
 	dir := t.TempDir()
-	a, s := startAgent(t, Config{StateDir: dir}), cluster(3, true)
+	a, s := startAgent(t, Config{Env: features.Env{StateDir: dir}}), cluster(3, true)
 	a.apply(t, cluster(3, true))
 	want := kernelState(t)
 	a.stop()
 	sandbox.Run(t, "nft", "flush", "table", "ip", "causeway-wireguard")
 	s.Saved, s.FelixUnknown = true, true
-	if startAgent(t, Config{StateDir: dir}).apply(t, s); kernelState(t) != want {
+	if startAgent(t, Config{Env: features.Env{StateDir: dir}}).apply(t, s); kernelState(t) != want {
 		t.Errorf("%s\nwant:\n%s", kernelState(t), want)
 	}
 }
@@ -364,7 +353,7 @@ func TestRandomGrowth(t *testing.T) {
 	seed := sandbox.Seed()
 	t.Log("seed", seed)
 	// A held key must not expire between the two reads of the kernel.
-	random, a, s := rand.New(rand.NewPCG(seed, 0)), startAgent(t, Config{StateDir: t.TempDir(), holdTime: time.Hour}), cluster(6, true)
+	random, a, s := rand.New(rand.NewPCG(seed, 0)), startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}, holdTime: time.Hour}), cluster(6, true)
 	all := s.Blocks
 	s.Blocks = nil
 	for step := range 40 {
@@ -401,7 +390,7 @@ func BenchmarkJoin(b *testing.B) {
 	for _, size := range []int{10, 1000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			provideDevice(b)
-			a, without, with := startAgent(b, Config{StateDir: b.TempDir()}), cluster(size+1, true), cluster(size+2, true)
+			a, without, with := startAgent(b, Config{Env: features.Env{StateDir: b.TempDir()}}), cluster(size+1, true), cluster(size+2, true)
 			a.apply(b, without)
 			b.ReportAllocs()
 			for b.Loop() {

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/flows/store"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
@@ -67,16 +68,16 @@ type Recorder struct {
 	switched chan struct{}
 	store    atomic.Pointer[store.Store] // nil while recording is off
 	session  atomic.Pointer[session]
-	failure  fault         // why no session runs
+	failure  lastError     // why no session runs
 	queries  chan struct{} // held while a query reads the history
 }
 
-// fault is an error that is safe for concurrent use.
-type fault struct{ err atomic.Pointer[error] }
+// lastError is an error that is safe for concurrent use.
+type lastError struct{ err atomic.Pointer[error] }
 
-func (f *fault) set(err error) { f.err.Store(&err) }
+func (f *lastError) set(err error) { f.err.Store(&err) }
 
-func (f *fault) get() error {
+func (f *lastError) get() error {
 	if err := f.err.Load(); err != nil {
 		return *err
 	}
@@ -232,14 +233,13 @@ func (r *Recorder) AddStatus(st *status.Status, _ bool) {
 	}
 }
 
-// Warnings implements status.Part.
-func (r *Recorder) Warnings() (out []string) {
-	faults := []error{r.failure.get()}
+// Faults implements status.Part.
+func (r *Recorder) Faults() (out fault.List) {
+	prefix := r.String() + ": "
+	out.AddErr(faultNotRecorded, prefix, r.failure.get())
 	if s := r.session.Load(); s != nil {
-		faults = append(faults, s.diskFault.get(), s.kernelFault.get(), s.dumpFault.get(), s.lossFault.get())
-	}
-	for _, text := range status.Messages(faults...) {
-		out = append(out, fmt.Sprintf("%s: %s", r, text))
+		out.AddErr(faultNotStored, prefix, s.diskFault.get())
+		out.AddErr(faultIncomplete, prefix, s.kernelFault.get(), s.dumpFault.get(), s.lossFault.get())
 	}
 	return out
 }

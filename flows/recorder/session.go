@@ -39,7 +39,7 @@ type session struct {
 	checking sync.Mutex // held by checkKernel
 	checked  time.Time
 
-	diskFault, kernelFault, dumpFault, lossFault fault
+	diskFault, kernelFault, dumpFault, lossFault lastError
 
 	mu sync.Mutex // guards the fields below
 	*collector

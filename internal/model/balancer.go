@@ -9,13 +9,6 @@ import (
 // BalancerDevice is the VXLAN device through which nodes pass the packets of balanced Services.
 const BalancerDevice = "balance.cali"
 
-// DefaultBalancerPort is the UDP port of BalancerDevice.
-const DefaultBalancerPort = 7180
-
-// ExemptMark is the bit of the packet mark on the node's own tunnel packets and probes, which pass host policy. Egress
-// addresses and the balancer share it.
-const ExemptMark = 0x400000
-
 // Balancer is the configuration of the load balancer. Its zero value disables it.
 type Balancer struct {
 	// Ranges contain the LoadBalancer addresses and external IPs that are balanced.

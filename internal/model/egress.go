@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // EgressSupport selects the annotations that assign egress addresses (egressIPSupport).
@@ -28,7 +30,9 @@ func (c EgressConfig) Enabled() bool { return c.Support != "" }
 
 // Defaulted returns the configuration with the defaults filled in.
 func (c EgressConfig) Defaulted() EgressConfig {
-	c.Port, c.VNI, c.RulePriority = cmp.Or(c.Port, 4790), cmp.Or(c.VNI, 4097), cmp.Or(c.RulePriority, 100)
+	c.Port = cmp.Or(c.Port, numbers.EgressPort)
+	c.VNI = cmp.Or(c.VNI, 4097)
+	c.RulePriority = cmp.Or(c.RulePriority, numbers.EgressPriority)
 	return c
 }
 
@@ -44,15 +48,9 @@ func IsEgressAlias(a netip.Addr) bool {
 	return EgressAliases[0].Contains(a) || EgressAliases[1].Contains(a)
 }
 
-// The conntrack zones of egress addresses.
-const (
-	FirstEgressZone = 7200
-	egressZones     = 512
-)
-
 // IsEgressZone reports whether a conntrack zone belongs to an egress address.
 func IsEgressZone(zone uint16) bool {
-	return zone >= FirstEgressZone && zone < FirstEgressZone+egressZones
+	return zone >= numbers.FirstEgressTable && zone <= numbers.LastEgressTable
 }
 
 // MaxEgressHolders limits the nodes that advertise one egress address.

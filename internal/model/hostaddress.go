@@ -1,5 +1,7 @@
 package model
 
+import "github.com/causeway-net/causeway/internal/numbers"
+
 // HostAddressProtocol marks the local routes of `causeway host-address`. It differs from the protocol of the agent,
 // whose cleanup must not cut kubelet off the API server.
-const HostAddressProtocol = 84
+const HostAddressProtocol = numbers.HostAddressProtocol

@@ -2,9 +2,6 @@ package model
 
 import "net/netip"
 
-// LinkProbePort is the UDP destination port of link probes.
-const LinkProbePort = 7181
-
 // The default and the largest value of LinkProbes.MaxLeft.
 const (
 	DefaultMaxLeftUplinks = 3

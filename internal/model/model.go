@@ -41,6 +41,9 @@ type Problem struct {
 	Field   string `json:"field,omitempty"`   // JSON path, ".spec.blockSize"; empty when the whole object is meant
 	Message string `json:"message"`           // what is wrong and what would be right
 	Ignored bool   `json:"ignored,omitempty"` // true: the object is in force and only Field is not acted on; false: the object (or its newest version) is not in force
+
+	// Code selects a more specific kind of package fault than Ignored does. Optional.
+	Code string `json:"-"`
 }
 
 // KindFile is the Kind of a Problem's Object where a file is meant, and no object in it. Its Source names the file, too.

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // Tunnel is an encapsulation. A node has at most one device of each.
@@ -87,7 +89,7 @@ type TunnelDevice struct {
 // Defaults of Calico's FelixConfiguration (vxlanVNI, vxlanPort).
 const (
 	DefaultVXLANVNI  = 4096
-	DefaultVXLANPort = 4789
+	DefaultVXLANPort = numbers.VXLANPort
 )
 
 // EncapGuard says which encapsulated packets one family of this node takes: those of nodes,

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // WireGuard is the configuration of encryption between nodes. Its zero value is Calico's defaults.
@@ -26,20 +28,6 @@ type WireGuardDevice struct {
 	MTU     int    `json:"MTU"`  // 0: the uplink's MTU minus Tunnel.Overhead
 }
 
-// DefaultWireGuardRulePriority is the default of wireguardRoutingRulePriority.
-const DefaultWireGuardRulePriority = 99
-
-// WireGuardMark is the bit of a packet's mark that keeps the packet out of the tunnel. It is Calico's bit: the sixth of
-// iptablesMarkMask, of which policy uses five.
-const WireGuardMark = 0x200000
-
-// WireGuardRelayMark replaces WireGuardMark on an IPv4 packet of a remote pod that arrives in clear text and continues
-// through the tunnel. Egress addresses use the bit for their own packets, which are never forwarded to the device.
-const WireGuardRelayMark = 0x400000
-
-// WireGuardTable is the routing table of both families. Calico uses 1 and 2, which hosts often use themselves.
-const WireGuardTable = 7179
-
 // WireGuardAlias begins the alias of the WireGuard devices, which marks them as Causeway's.
 const WireGuardAlias = "causeway wireguard"
 
@@ -49,7 +37,7 @@ func (w *WireGuard) Enabled() bool { return w.Devices[0].Enabled || w.Devices[1]
 // Device returns the configuration of a family (0 for IPv4, 1 for IPv6), with the default name and port filled in.
 func (w *WireGuard) Device(family int) WireGuardDevice {
 	d := w.Devices[family]
-	d.Name, d.Port = cmp.Or(d.Name, WireGuardTunnel(family).Device()), cmp.Or(d.Port, 51820+family)
+	d.Name, d.Port = cmp.Or(d.Name, WireGuardTunnel(family).Device()), cmp.Or(d.Port, numbers.WireGuardPort+family)
 	return d
 }
 

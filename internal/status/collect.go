@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -12,8 +13,8 @@ import (
 type Part interface {
 	// AddStatus fills the part's fields of st. Unless detailed is set, it must read only memory.
 	AddStatus(st *Status, detailed bool)
-	// Warnings returns the faults that need an operator although the node may be ready. It may read the kernel.
-	Warnings() []string
+	// Faults returns the faults that need an operator although the node may be ready. It may read the kernel.
+	Faults() fault.List
 }
 
 // Check returns why a part is not ready, or nil. It must return quickly.
@@ -42,7 +43,7 @@ type Collector struct {
 	Parts         []Part
 
 	mu       sync.Mutex // guards the fields below
-	warnings []string
+	warnings fault.List
 	readAt   time.Time
 }
 
@@ -60,22 +61,23 @@ func (c *Collector) Summary() Status {
 	return c.collect(warnings, false)
 }
 
-func (c *Collector) readWarnings() []string {
-	var out []string
+func (c *Collector) readWarnings() (out fault.List) {
 	for _, p := range c.Parts {
-		out = append(out, p.Warnings()...)
+		out = append(out, p.Faults()...)
 	}
 	return out
 }
 
-func (c *Collector) collect(warnings []string, detailed bool) Status {
-	st := Status{Node: c.Node, Version: c.Version, Started: c.Started, Warnings: warnings, Ready: true}
+func (c *Collector) collect(warnings fault.List, detailed bool) Status {
+	st := Status{Node: c.Node, Version: c.Version, Started: c.Started, Ready: true}
+	st.AddFaults(warnings)
 	if err := c.Ready(); err != nil {
 		st.Ready, st.NotReady = false, err.Error()
 	}
 	for _, p := range c.Parts {
 		p.AddStatus(&st, detailed)
 	}
+	st.foldFaults()
 	st.Now = time.Now()
 	return st
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -35,7 +36,10 @@ func (p *countingPart) AddStatus(st *Status, detailed bool) {
 	}
 }
 
-func (p *countingPart) Warnings() []string { p.slowReads++; return []string{"warning"} }
+func (p *countingPart) Faults() fault.List {
+	p.slowReads++
+	return fault.List{faultMetrics.New(fault.ThisNode, "warning")}
+}
 
 func TestCollector(t *testing.T) {
 	part := new(countingPart)

@@ -22,6 +22,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 var (
 	descReady      = desc("ready", "1 when the agent can attach pods and write policy.")
 	descWarnings   = desc("warnings", "Number of warnings that do not affect readiness, such as no free address or rules changed by another process.")
+	descFaults     = desc("faults", "Current faults, by their code. A fault that follows from another one is not counted.", "code", "severity")
 	descProblems   = desc("problems", "Objects or fields in the datastore that are not applied.", "kind", "namespace", "name", "field", "effect")
 	descEndpoints  = desc("endpoints", "Pod interfaces attached on this node.")
 	descBlocks     = desc("ipam_blocks", "Address blocks this node owns.")
@@ -50,7 +51,7 @@ var (
 )
 
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReady, descWarnings, descProblems, descEndpoints, descBlocks, descAddresses, descRoutes,
+	for _, d := range []*prometheus.Desc{descReady, descWarnings, descFaults, descProblems, descEndpoints, descBlocks, descAddresses, descRoutes,
 		descUnresolved, descConflicts, descLeftOut, descRouteErrs, descRestarts, descSourceUp, descNetwork, descMoved, descDropped, descPeerUp, descPeerHeld, descTunnelUp, descTunnelGone, descTunnelErrs, descStrangers, descServices, descDrained, descPeerRoutes,
 		descWeighted, descSelected, descMigrationPods,
 		descBFDUp, descBFDLosses, descBFDDetection} {
@@ -71,6 +72,13 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge(descReady, truth(st.Ready))
 	gauge(descWarnings, float64(len(st.Warnings)))
+	faults := map[[2]string]float64{}
+	for _, f := range st.Faults {
+		faults[[2]string{f.Code, string(f.Severity)}]++
+	}
+	for labels, n := range faults {
+		gauge(descFaults, n, labels[:]...)
+	}
 	gauge(descDrained, truth(st.Drain != nil))
 	gauge(descSourceUp, truth(st.Source.Error == ""))
 	moved := st.AddressChanges

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -20,6 +21,9 @@ type Status struct {
 	NotReady string    `json:"notReady,omitempty"` // why
 	Warnings []string  `json:"warnings,omitempty"` // what needs somebody while the node is ready
 	MTU      int       `json:"mtu"`                // of new pods, bytes
+
+	// Faults has the warnings, the problems and the packet loss, with their codes. Consequences are folded.
+	Faults fault.List `json:"faults,omitempty"`
 
 	// Source is where objects come from, and Snapshot the revision in force; 0 before the
 	// first.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/takeover/detect"
 )
 
@@ -48,8 +49,8 @@ func (c *checker) checkWireGuard(snap *model.Snapshot) {
 	}
 }
 
-// usesBypassMark reports whether model.WireGuardMark is among the five lowest bits of a mask, which Felix uses for policy.
+// usesBypassMark reports whether numbers.WireGuardMark is among the five lowest bits of a mask, which Felix uses for policy.
 func usesBypassMark(value string) bool {
 	mask, err := strconv.ParseUint(value, 0, 32)
-	return err == nil && mask&model.WireGuardMark != 0 && bits.OnesCount64(mask&(model.WireGuardMark-1)) < 5
+	return err == nil && mask&numbers.WireGuardMark != 0 && bits.OnesCount64(mask&(numbers.WireGuardMark-1)) < 5
 }

@@ -225,7 +225,7 @@ func TestPodsChangeHands(t *testing.T) {
 	if link := sandbox.Run(t, "ip", "link", "show", veth.PodHostName("ns", "created")); !strings.Contains(link, "mtu 1450") {
 		t.Errorf("Calico's MTU is lost: %s", link)
 	}
-	if warnings := s.Warnings(); warnings != nil {
+	if warnings := s.Faults().Messages(); warnings != nil {
 		t.Errorf("the derived configuration causes warnings: %q", warnings)
 	}
 	// CRI-O sends CHECK and DEL with the configuration and the result of Calico's ADD.

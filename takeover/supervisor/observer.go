@@ -3,12 +3,12 @@ package supervisor
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/datastore/watch/source"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/rundir"
 	"github.com/causeway-net/causeway/internal/process/task"
@@ -19,11 +19,9 @@ import (
 // agent can start BGP without the API server.
 type observer struct{ *host }
 
-func (o observer) Set(snap *model.Snapshot)                 { o.snap.Store(snap) }
-func (observer) SetPolicy(*watch.PolicyUpdate)              {}
-func (observer) SetEgress(*model.EgressUpdate)              {}
-func (observer) SetService(model.ServiceID, *model.Service) {}
-func (observer) ServicesInSync()                            {}
+func (o observer) Set(snap *model.Snapshot)    { o.snap.Store(snap) }
+func (observer) SetPolicy(*watch.PolicyUpdate) {}
+func (observer) SetEgress(*model.EgressUpdate) {}
 
 // ReferencesRead keeps the policies from being saved, because the pods that they select are not watched. An agent
 // without the API server leaves Felix's rules in place.
@@ -51,10 +49,12 @@ func (o observer) AddStatus(st *status.Status, _ bool) {
 	}
 }
 
-func (o observer) Warnings() []string {
+func (o observer) Faults() (out fault.List) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Concat(o.status().Problems, o.lastAudit.notes)
+	out.Add(faultObstacle, fault.ThisNode, o.status().Problems...)
+	out.Add(faultLeaked, fault.ThisNode, o.lastAudit.notes...)
+	return out
 }
 
 var errPassive = errors.New("Calico runs this node; see `kubectl causeway takeover status`")
@@ -77,7 +77,7 @@ func (h *host) observe(ctx context.Context, state *takeover.State) error {
 		if err != nil {
 			return err
 		}
-		data.Subscribe(source.Subscriber{Dataplane: o, Services: o})
+		data.Subscribe(source.Subscriber{Dataplane: o})
 		collector.Ready, collector.Parts, tasks = data.Ready, append(collector.Parts, data), append(tasks, data.Tasks()...)
 	}
 	return task.Run(ctx, h.Log, append(tasks, status.NewServer(status.Config{

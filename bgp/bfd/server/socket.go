@@ -15,12 +15,13 @@ import (
 
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // The UDP destination ports (RFC 5881, section 4; RFC 5883, section 5) and the start of the source port range.
 const (
-	portSingleHop   = 3784
-	portMultihop    = 4784
+	portSingleHop   = numbers.BFDPort
+	portMultihop    = numbers.BFDMultihopPort
 	firstSourcePort = 49152
 )
 

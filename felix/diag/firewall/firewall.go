@@ -62,7 +62,7 @@ type Rules struct {
 	SkipOwn bool
 	// Masqueraded is set if the packet has kube-proxy's masquerade mark.
 	Masqueraded bool
-	// Exempt is set for a packet with model.ExemptMark, such as those of the egress tunnel and of the balancer.
+	// Exempt is set for a packet with numbers.ExemptMark, such as those of the egress tunnel and of the balancer.
 	Exempt bool
 	// ReturnInterface is the interface of the route to the packet's source, or empty if unknown.
 	ReturnInterface string

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/iptables"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // hooks maps the built-in iptables chains to netfilter hooks.
@@ -215,7 +215,7 @@ func (o option) statements() (out []statement) {
 		switch value, mask, ok := parseMark(o.value); {
 		case !ok:
 			add("unknown match", nil)
-		case o.ours && value == egress.OwnMark && mask == value:
+		case o.ours && value == numbers.ExemptMark && mask == value:
 			add("egress mark", nil)
 		default:
 			add("mark", markMatch{Of: map[bool]markName{false: packetMark, true: connMark}[o.module == "connmark"], Value: value, Mask: mask, Not: o.not})

@@ -33,7 +33,7 @@ func (p *packet) balance(ctx context.Context) error {
 		return nil
 	}
 	to := cmp.Or(p.q.First, netip.AddrPortFrom(p.q.To, p.q.Port))
-	path := p.cfg.Balancer(p.q.From, p.q.Protocol, to)
+	path := p.cfg.Balancer.Explain(p.q.From, p.q.Protocol, to)
 	p.guarded = path.Guarded
 	if path.Outdated != nil {
 		p.Warn(explain.PlaceService, remedyBalancer, "the balancer's rules for %s may differ from this result: %v", to, path.Outdated)
@@ -76,7 +76,7 @@ func (p *packet) guardSource() {
 // balanced address, so its routes would give a wrong verdict.
 func (p *packet) skipUntracedReply(context.Context) error {
 	if p.cfg.Balancer != nil && p.isReply() && !p.q.At.IsValid() && p.q.Tunnel == "" && p.to == nil {
-		path := p.cfg.Balancer(p.q.To, p.q.Protocol, netip.AddrPortFrom(p.q.From, p.q.FromPort))
+		path := p.cfg.Balancer.Explain(p.q.To, p.q.Protocol, netip.AddrPortFrom(p.q.From, p.q.FromPort))
 		p.stopped = len(path.Owners) > 0 || path.Outdated != nil
 	}
 	return nil
@@ -163,5 +163,5 @@ func (p *packet) isBalancerTunnel() bool {
 	return self != nil && slices.Contains(self.Addresses(), local) && slices.ContainsFunc(snap.Nodes, hasRemote)
 }
 
-// isExempt reports whether the packet has model.ExemptMark.
+// isExempt reports whether the packet has numbers.ExemptMark.
 func (p *packet) isExempt() bool { return p.isEgressTunnel() || p.isBalancerTunnel() }

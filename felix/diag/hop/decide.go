@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // route looks up the packet's route in the kernel, and the route's origin in Causeway's route table.
@@ -54,7 +55,7 @@ func (p *packet) route(ctx context.Context) error {
 	}
 	foreign, advertisers := false, []netip.Addr(nil)
 	switch {
-	case w.Table == model.WireGuardTable:
+	case w.Table == numbers.WireGuardTable:
 		where += ", installed by Causeway (WireGuard)"
 	case w.Table != 0 && !w.Cause.Foreign():
 		where += ", in table " + lookup.TableName(w.Table)
@@ -325,10 +326,10 @@ func (p *packet) mayBeLocal(addr netip.Addr) bool {
 
 // masqueradeSource returns the source that a masqueraded packet gets.
 func (p *packet) masqueradeSource() netip.Addr {
-	if p.cfg.NATSource == nil {
+	if p.cfg.NAT == nil {
 		return p.fib.Source
 	}
-	return cmp.Or(p.cfg.NATSource(p.Out, p.q.From.Is6()), p.fib.Source)
+	return cmp.Or(p.cfg.NAT.NATSource(p.Out, p.q.From.Is6()), p.fib.Source)
 }
 
 // natOutgoing returns the source that natOutgoing gives a tracked packet, or the zero Addr.

@@ -11,25 +11,23 @@ import (
 	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // Egress is the state of the node's egress addresses.
 type Egress interface {
-	// ExplainEgress returns how a new connection of a local pod leaves the cluster.
-	ExplainEgress(src, dst netip.Addr) egress.Path
-	// EgressAccepts reports whether the node translates to addr, and whether it does so for src.
-	EgressAccepts(src, addr netip.Addr) (held, accepted bool)
-	// EgressAlias returns the address to which the node of src translates it, or the zero Addr.
-	EgressAlias(src, addr netip.Addr) netip.Addr
+	// Explain returns how a new connection of a local pod leaves the cluster.
+	Explain(src, dst netip.Addr) egress.Path
+	// Accepts reports whether the node translates to addr, and whether it does so for src.
+	Accepts(src, addr netip.Addr) (held, accepted bool)
+	// Alias returns the address to which the node of src translates it, or the zero Addr.
+	Alias(src, addr netip.Addr) netip.Addr
 }
 
 const (
 	placeEgress  = "egress"
 	remedyEgress = "run kubectl causeway egress to see the holders and their faults"
 )
-
-// slotBits are the bits of the mark that select an egress address.
-const slotBits = 0xff800000
 
 // egressRole is a node's part in a connection that has an egress address.
 type egressRole int
@@ -65,12 +63,12 @@ func (p *packet) steer(context.Context) error {
 }
 
 func (p *packet) holds(addr netip.Addr) bool {
-	held, _ := p.cfg.Egress.EgressAccepts(p.q.From, addr)
+	held, _ := p.cfg.Egress.Accepts(p.q.From, addr)
 	return held
 }
 
 func (p *packet) selectGateway() {
-	p.egress = p.cfg.Egress.ExplainEgress(p.q.From, p.q.To)
+	p.egress = p.cfg.Egress.Explain(p.q.From, p.q.To)
 	switch rule := p.egress.Rule; {
 	case rule.Exempts(p.q.First.Addr(), p.cfg.Snapshot().APIService):
 		p.egress = egress.Path{}
@@ -89,7 +87,7 @@ func (p *packet) selectGateway() {
 }
 
 func (p *packet) acceptClient() {
-	switch held, accepted := p.cfg.Egress.EgressAccepts(p.q.From, p.q.Egress); {
+	switch held, accepted := p.cfg.Egress.Accepts(p.q.From, p.q.Egress); {
 	case !held:
 		p.stop(placeEgress, remedyEgress, "the node does not translate to %s", p.describeEgress(p.q.Egress))
 	case !accepted:
@@ -107,7 +105,7 @@ func (p *packet) acceptClient() {
 func (p *packet) alias(client netip.Addr) netip.Addr {
 	switch p.q.Protocol {
 	case model.ProtocolTCP, model.ProtocolUDP, model.ProtocolSCTP, model.ProtocolICMP, model.ProtocolICMPv6:
-		return cmp.Or(p.cfg.Egress.EgressAlias(client, p.q.Egress), client)
+		return cmp.Or(p.cfg.Egress.Alias(client, p.q.Egress), client)
 	}
 	return client
 }
@@ -137,7 +135,7 @@ func (p *packet) routeToEgressTunnel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.Mark = state.Mark.Value&^slotBits | p.egress.Mark
+	f.Mark = state.Mark.Value&^numbers.EgressMarks | p.egress.Mark
 	fib, err := p.kernel.Lookup(f)
 	if err != nil {
 		return err

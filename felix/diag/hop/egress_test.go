@@ -15,7 +15,7 @@ import (
 // gateways is a fake Egress. The node holds 203.0.113.1, for the client 10.1.1.1.
 type gateways struct{}
 
-func (gateways) ExplainEgress(_, dst netip.Addr) egress.Path {
+func (gateways) Explain(_, dst netip.Addr) egress.Path {
 	rule := model.EgressRule{To: prefix("0.0.0.0/0"), Via: addr("203.0.113.2")}
 	return map[netip.Addr]egress.Path{
 		addr("198.51.100.1"): {Rule: rule, Holder: "n2", Remote: addr("10.0.0.2"), Mark: 1 << 23},
@@ -28,11 +28,11 @@ func (gateways) ExplainEgress(_, dst netip.Addr) egress.Path {
 	}[dst]
 }
 
-func (gateways) EgressAccepts(src, a netip.Addr) (held, accepted bool) {
+func (gateways) Accepts(src, a netip.Addr) (held, accepted bool) {
 	return a == addr("203.0.113.1"), src == addr("10.1.1.1")
 }
 
-func (gateways) EgressAlias(_, _ netip.Addr) netip.Addr { return addr("169.254.76.16") }
+func (gateways) Alias(_, _ netip.Addr) netip.Addr { return addr("169.254.76.16") }
 
 func TestEgress(t *testing.T) {
 	lab := kerneltest.New(t, kerneltest.Config{Links: []string{"eth0", "cali1", "egress.cali", "egress.cali-tx"}, Host: []netip.Addr{addr("192.0.2.1")}})

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 const (
@@ -45,7 +46,7 @@ func (p *packet) wireGuardAddr(node string) netip.Addr {
 	return netip.Addr{}
 }
 
-// bypassesWireGuard reports whether the rules of felix/wireguard give the packet model.WireGuardMark. The cases have the
+// bypassesWireGuard reports whether the rules of felix/wireguard give the packet numbers.WireGuardMark. The cases have the
 // order of those rules.
 func (p *packet) bypassesWireGuard() bool {
 	d, fromPod := p.wireGuard(), strings.HasPrefix(p.In, model.WorkloadPrefix)
@@ -75,16 +76,16 @@ func (p *packet) arrivedClear() bool {
 func (p *packet) wireGuardMark() (uint32, error) {
 	switch {
 	case p.bypassesWireGuard():
-		return model.WireGuardMark, nil
+		return numbers.WireGuardMark, nil
 	case !p.wireGuard().Enabled || !p.arrivedClear():
 		return 0, nil
 	}
 	route, err := p.kernel.Route(netip.Addr{}, p.q.To, "") // the second leg of a NodePort
 	switch {
 	case err != nil || route.Name != p.wireGuard().Name:
-		return model.WireGuardMark, err
+		return numbers.WireGuardMark, err
 	case p.q.To.Is4():
-		return model.WireGuardRelayMark, nil
+		return numbers.ExemptMark, nil
 	}
 	return 0, nil
 }
@@ -99,7 +100,7 @@ func (p *packet) wireGuardSource() netip.Addr {
 
 // BeforeWireGuard returns the priorities of the foreign rules that precede WireGuard's.
 func BeforeWireGuard(rules []*lookup.Rule) (priorities []int) {
-	own := slices.IndexFunc(rules, func(r *lookup.Rule) bool { return r.Own() && r.Table == model.WireGuardTable })
+	own := slices.IndexFunc(rules, func(r *lookup.Rule) bool { return r.Own() && r.Table == numbers.WireGuardTable })
 	for _, r := range rules[:max(own, 0)] {
 		if r.Foreign() {
 			priorities = append(priorities, r.Priority)

@@ -14,10 +14,12 @@ import (
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
 	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // Policy is the part of enforce.Enforcer that this package uses.
@@ -34,6 +36,17 @@ type Routes interface {
 	Explain(netip.Prefix) *model.KernelRoute
 }
 
+// Balancer is the node's load balancer.
+type Balancer interface {
+	Explain(client netip.Addr, protocol uint8, to netip.AddrPort) balancer.Path
+}
+
+// NAT is the source NAT that survives a change of uplink.
+type NAT interface {
+	// NATSource returns the address that replaces masquerading on a link, or the zero Addr.
+	NATSource(link string, v6 bool) netip.Addr
+}
+
 // Config has the inputs of a Node. Fields are required unless marked optional.
 type Config struct {
 	Name     string
@@ -44,8 +57,8 @@ type Config struct {
 	ReceivedFrom func(context.Context, netip.Prefix) []netip.Addr
 	// Guards returns the filters for incoming encapsulated packets, for IPv4 and IPv6.
 	Guards func() [2]model.EncapGuard
-	// Offload returns whether the flowtable forwards connections like the packet's, or "" if it does not apply. Optional.
-	Offload func(context.Context, trace.Packet) string
+	// Explainers add their lines for a packet that passes. Optional.
+	Explainers []features.Explainer
 	// IgnoredTables lists the nftables tables that the firewall check skips.
 	IgnoredTables []string
 	// Tables returns the state of the conntrack and neighbour tables. Optional.
@@ -53,11 +66,9 @@ type Config struct {
 	// Attached returns the attached pods, for their network namespaces. Optional.
 	Attached func() []model.Endpoint
 	// Egress is the state of the egress addresses. Optional.
-	Egress Egress
-	// Balancer returns how the balancer handles a new connection. Optional.
-	Balancer func(client netip.Addr, protocol uint8, to netip.AddrPort) balancer.Path
-	// NATSource returns the address that replaces masquerading on a link, or the zero Addr. Optional.
-	NATSource func(link string, v6 bool) netip.Addr
+	Egress   Egress
+	Balancer Balancer // optional
+	NAT      NAT      // optional
 	// DNS has the learned names. Optional.
 	DNS dnscause.Learner
 	// Marks are the mark bits of policy. Optional.
@@ -111,7 +122,7 @@ func (n *Node) Evaluate(ctx context.Context, q explain.HopRequest) (*explain.Hop
 	}
 	err = p.run(ctx,
 		p.withinPod, p.skipUntracedReply, p.enter, p.mesh, p.decrypt, p.track, p.routeToService, p.balance, p.service, p.steer, p.route,
-		p.guard, p.checkBothDirections, p.policy, p.fullTables, p.firewall, p.saveConntrack, p.offload, p.leave, p.socket,
+		p.guard, p.checkBothDirections, p.policy, p.fullTables, p.firewall, p.saveConntrack, p.explainFeatures, p.leave, p.socket,
 	)
 	if err != nil {
 		return nil, err
@@ -183,7 +194,7 @@ func (p *packet) enter(context.Context) error {
 		}
 		fallthrough
 	default:
-		p.kernel.Mark = model.WireGuardMark // the packet did not arrive through the tunnel
+		p.kernel.Mark = numbers.WireGuardMark // the packet did not arrive through the tunnel
 		back, err := p.kernel.Route(netip.Addr{}, p.q.From, "")
 		p.kernel.Mark = 0
 		if err != nil {
@@ -273,4 +284,17 @@ func (p *packet) nodeAt(a netip.Addr) string {
 		}
 	}
 	return ""
+}
+
+// explainFeatures adds the lines of the features that forward a connection's later packets, such as the flowtable.
+func (p *packet) explainFeatures(ctx context.Context) error {
+	if p.isReply() || p.Untracked || p.role != noEgress {
+		return nil
+	}
+	for _, f := range p.cfg.Explainers {
+		if text := f.ExplainPacket(ctx, p.traced()); text != "" {
+			p.Pass(f.String(), "%s", text)
+		}
+	}
+	return nil
 }

@@ -15,12 +15,13 @@ import (
 	"github.com/causeway-net/causeway/felix/nftables/nft"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // The numbers of the NFQUEUE and of the NFLOG group.
 const (
-	Queue    = 7179
-	LogGroup = 7180
+	Queue    = numbers.DNSQueue
+	LogGroup = numbers.DNSGroup
 )
 
 // MaxQueryRate is the number of packets per second that are copied for one client. It keeps a flood from filling the

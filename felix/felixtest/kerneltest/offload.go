@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/felixtest"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/frame"
@@ -103,8 +104,8 @@ func newOffloadRun(t *testing.T, l *Lab, b Backend, seed uint64, total *offloadC
 	log := slog.New(slog.DiscardHandler)
 	r.flows = conntrack.NewTableIn(l.Within)
 	r.judge = conntrack.NewJudge(r.flows.Route)
-	r.offload = flowtable.New(flowtable.Config{Log: log, Policy: r, Forbidden: marks.Forbidden, Within: l.Within})
-	r.offload.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"})
+	r.offload = flowtable.New(flowtable.Config{Env: features.Env{Log: log, Namespace: l.Within}, Policy: r, Forbidden: marks.Forbidden})
+	r.offload.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"}})
 	r.cutter, err = conntrack.New(conntrack.Config{Log: log, Bit: marks.Forbidden, Verdict: r.judge.Verdict, Kernel: r.flows, Marked: r.offload.Flush})
 	Must(t, err)
 	var running sync.WaitGroup
@@ -146,7 +147,7 @@ func (r *offloadRun) apply() {
 	d := r.trial.Engine.Flush()
 	endpoints := r.trial.Engine.Endpoints()
 	r.endpoints.Store(&endpoints)
-	r.offload.Changed()
+	r.offload.PodsChanged()
 	r.backend.Apply(d)
 	Must(r, r.lab.SetRoutes(routes(r.trial.World)), r.backend.Wait(ctx))
 	concern, err := r.judge.Apply(d)

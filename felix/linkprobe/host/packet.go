@@ -8,7 +8,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
 	"github.com/causeway-net/causeway/internal/kernel/checksum"
-	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // The sizes of headers, in bytes.
@@ -48,7 +48,7 @@ func appendPacket(b []byte, p *exchange.Packet) []byte {
 		be.PutUint16(b[start+10:], checksum.Internet(b[start:]))
 	}
 	b = be.AppendUint16(b, p.Port)
-	b = be.AppendUint16(b, model.LinkProbePort)
+	b = be.AppendUint16(b, numbers.LinkProbePort)
 	b = be.AppendUint16(b, uint16(length))
 	b = append(b, 0, 0)
 	b = append(b, p.Payload...)

@@ -17,10 +17,11 @@ import (
 	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 const (
-	logGroup = 7181
+	logGroup = numbers.LinkProbeGroup
 	// socketBuffer holds the packets of several ticks, in bytes. The kernel allocates only the used part.
 	socketBuffer = 1 << 20
 	logBatch     = 16 << 10
@@ -46,12 +47,12 @@ func Rules(cookie []byte) []owned.Object {
 	take := fmt.Sprintf("log group %d drop", logGroup)
 	// quoted matches the protocol and the destination port of the packet inside an ICMP error.
 	quoted := func(header, protocol int) string {
-		return fmt.Sprintf("@th,%d,8 %#x @th,%d,16 %#x", 8*(icmpHeader+protocol), unix.IPPROTO_UDP, 8*(icmpHeader+header+2), model.LinkProbePort)
+		return fmt.Sprintf("@th,%d,8 %#x @th,%d,16 %#x", 8*(icmpHeader+protocol), unix.IPPROTO_UDP, 8*(icmpHeader+header+2), numbers.LinkProbePort)
 	}
 	return []owned.Object{
 		owned.Chain("expired", "", `iifname "`+model.WorkloadPrefix+`*" return`, "fib daddr type local limit rate 100/second burst 20 packets "+take),
 		owned.Chain("prerouting", "filter hook prerouting priority -350",
-			fmt.Sprintf("meta l4proto 17 th dport %d @th,64,32 %#x fib daddr type local %s", model.LinkProbePort, cookie, take),
+			fmt.Sprintf("meta l4proto 17 th dport %d @th,64,32 %#x fib daddr type local %s", numbers.LinkProbePort, cookie, take),
 			"icmp type 11 "+quoted(ipv4Header, 9)+" goto expired",
 			"icmpv6 type 3 "+quoted(ipv6Header, 6)+" goto expired",
 		),

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // maxHandshakes limits the unauthenticated connections. A new one ends the oldest, because masqueraded pods have the
@@ -37,11 +39,11 @@ func (t *Transfers) listen(ctx context.Context, addr netip.Addr) error {
 	l := &listener{}
 	err := t.cfg.Enter(func() (err error) {
 		config := net.ListenConfig{KeepAliveConfig: keepAlive}
-		l.socket, err = config.Listen(ctx, "tcp", netip.AddrPortFrom(addr, Port).String())
+		l.socket, err = config.Listen(ctx, "tcp", netip.AddrPortFrom(addr, numbers.MigrationPort).String())
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%w; TCP port %d must be free on the node's address", err, Port)
+		return fmt.Errorf("%w; TCP port %d must be free on the node's address", err, numbers.MigrationPort)
 	}
 	ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	t.listeners[addr] = l

@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 const (
@@ -81,7 +82,7 @@ func (x *transfer) dial(ctx context.Context) (s *session, err error) {
 	}
 	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: keepAlive, LocalAddr: &net.TCPAddr{IP: x.Local.AsSlice()}}
 	err = x.node.cfg.Enter(func() error {
-		conn, err := dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(x.Peer, Port).String())
+		conn, err := dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(x.Peer, numbers.MigrationPort).String())
 		if err == nil {
 			s = &session{conn: tls.Client(conn, config)}
 		}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // protocol is negotiated by ALPN. A message is one byte of kind, three bytes of length, and a body. Agents ignore
@@ -94,7 +95,7 @@ func (m *Machine) noSession(err error) error {
 	if errors.Is(err, errNoKey) || errors.Is(err, errOtherKey) {
 		return err
 	}
-	return fmt.Errorf("%w; check that it runs a version with live migration, and allow TCP port %d between the nodes", err, Port)
+	return fmt.Errorf("%w; check that it runs a version with live migration, and allow TCP port %d between the nodes", err, numbers.MigrationPort)
 }
 
 // tlsConfig returns the configuration of both ends. All agents derive the same key pair, and accept only that.

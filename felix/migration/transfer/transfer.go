@@ -19,10 +19,8 @@ import (
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
-
-// Port is the TCP port of the target's agent.
-const Port = 7179
 
 const (
 	retryInterval = 200 * time.Millisecond
@@ -152,7 +150,7 @@ func (t *Transfers) change(edit func()) {
 			ports = &in
 			used[x.Local] = true
 		}
-		port := model.FailsafePort{Protocol: model.ProtocolTCP, Port: Port, Net: netip.PrefixFrom(x.Peer, x.Peer.BitLen())}
+		port := model.FailsafePort{Protocol: model.ProtocolTCP, Port: numbers.MigrationPort, Net: netip.PrefixFrom(x.Peer, x.Peer.BitLen())}
 		if x.Peer.IsValid() && !slices.Contains(*ports, port) {
 			*ports = append(*ports, port)
 		}

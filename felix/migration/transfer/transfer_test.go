@@ -18,6 +18,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
+	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -363,7 +364,7 @@ func TestBadInput(t *testing.T) {
 		var conn net.Conn
 		poll.Until(t, "the listener", func() bool {
 			return sandbox.Do(ns, func() (err error) {
-				conn, err = net.Dial("tcp", netip.AddrPortFrom(target.machine.Local, Port).String())
+				conn, err = net.Dial("tcp", netip.AddrPortFrom(target.machine.Local, numbers.MigrationPort).String())
 				return err
 			}) == nil
 		})

@@ -14,12 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/balancer"
-	"github.com/causeway-net/causeway/felix/dnspolicy"
-	"github.com/causeway-net/causeway/felix/dnspolicy/parser"
-	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/encapguard"
 	"github.com/causeway-net/causeway/felix/enforce"
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/linkprobe"
@@ -27,23 +24,13 @@ import (
 	"github.com/causeway-net/causeway/felix/packetfilter"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/serviceguard"
-	"github.com/causeway-net/causeway/felix/wireguard"
-	"github.com/causeway-net/causeway/felix/workload/dscp"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-func TestMain(m *testing.M) {
-	if slices.Equal(os.Args[1:], []string{parser.Command}) {
-		if err := parser.Serve(); err != nil {
-			panic(err)
-		}
-		return
-	}
-	sandbox.Main(m, sandbox.Node())
-}
+func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
 
 var (
 	must    = kerneltest.Must
@@ -55,6 +42,8 @@ var (
 // noResync is a resync interval that no test reaches.
 const noResync = time.Hour
 
+var env = features.Env{Log: discard, Node: "a", Resync: noResync}
+
 // feature is the user of a table.
 type feature struct {
 	// build returns the feature with an input that needs the table.
@@ -63,27 +52,14 @@ type feature struct {
 	element string
 }
 
-var features = map[owned.Table]feature{
-	owned.Flowtable:    {buildFlowtable, `interfaces { "eth0" }`},
-	owned.Limits:       {buildLimits, `to { "cali1" }`},
-	owned.DSCP:         {buildDSCP, "sources-ip6 { fd00::7 }"},
-	owned.DNS:          {buildDNS, `pods { "cali1" }`},
-	owned.Egress[0]:    {buildEgress, "nodes { 192.0.2.1 }"},
-	owned.Egress[1]:    {buildEgress, "nodes { 2001:db8::1 }"},
-	owned.Balancer[0]:  {buildBalancer, "nodes { 192.0.2.1 }"},
-	owned.Balancer[1]:  {buildBalancer, "nodes { 2001:db8::1 }"},
-	owned.WireGuard[0]: {buildWireGuard, ""},
-	owned.WireGuard[1]: {buildWireGuard, ""},
-	owned.IPIPSource:   {buildEncapGuard, "nodes { 198.51.100.0/24 }"},
-	owned.IPVS:         {buildIPVS, ""},
-	owned.Links:        {buildProber, ""},
-	owned.LinksNAT:     {buildUplinkNAT, "nat-exempt-ipv4 { 10.99.0.0/16 }"},
-	owned.Services:     {buildServiceGuard, "ranges6 { fd96::/112 }"},
-}
-
-func init() {
-	features[owned.BalancerGuard[0]] = feature{buildBalancer, "nodes { 192.0.2.1 }"}
-	features[owned.BalancerGuard[1]] = feature{buildBalancer, "nodes { 2001:db8::1 }"}
+// users has the tables that felix.TestFeatures_Slow cannot damage, and those with older formats.
+var users = map[owned.Table]feature{
+	owned.Flowtable:  {buildFlowtable, `interfaces { "eth0" }`},
+	owned.Limits:     {buildLimits, `to { "cali1" }`},
+	owned.IPIPSource: {buildEncapGuard, "nodes { 198.51.100.0/24 }"},
+	owned.IPVS:       {buildIPVS, ""},
+	owned.LinksNAT:   {buildUplinkNAT, "nat-exempt-ipv4 { 10.99.0.0/16 }"},
+	owned.Services:   {buildServiceGuard, "ranges6 { fd96::/112 }"},
 }
 
 type noPods struct{}
@@ -97,38 +73,18 @@ func buildFlowtable(t *testing.T) task.Task {
 	}
 	sandbox.Run(t, "ip", "link", "add", "eth0", "up", "type", "veth", "peer", "name", "tor")
 	t.Cleanup(func() { sandbox.Run(t, "ip", "link", "delete", "eth0") })
-	o := flowtable.New(flowtable.Config{Log: discard, Policy: noPods{}, Forbidden: 1 << 20, Resync: noResync})
-	o.Set(model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"})
+	o := flowtable.New(flowtable.Config{Env: env, Policy: noPods{}, Forbidden: 1 << 20})
+	o.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"}})
 	return o
 }
 
-func buildLimits(_ *testing.T) task.Task {
-	return limits.New(discard, noResync, func() (map[string]model.Limits, bool) {
-		return map[string]model.Limits{"cali1": {Ingress: model.Limit{Packets: 100, PacketBurst: 5}, Egress: model.Limit{Connections: 3}}}, true
-	})
+type limitedPod struct{}
+
+func (limitedPod) Limits() (map[string]model.Limits, bool) {
+	return map[string]model.Limits{"cali1": {Ingress: model.Limit{Packets: 100, PacketBurst: 5}, Egress: model.Limit{Connections: 3}}}, true
 }
 
-func buildDSCP(_ *testing.T) task.Task {
-	m := dscp.New(discard, noResync, func() (map[netip.Addr]uint8, bool) {
-		return map[netip.Addr]uint8{netip.MustParseAddr("10.0.0.7"): 46, netip.MustParseAddr("fd00::7"): 0}, true
-	})
-	m.Set(snapshot())
-	return m
-}
-
-type noPolicy struct{ enforce.Backend }
-
-func (noPolicy) Apply(*policy.Delta) {}
-func (noPolicy) InSync()             {}
-
-func buildDNS(t *testing.T) task.Task {
-	l := dnspolicy.New(dnspolicy.Config{Log: discard, StateDir: t.TempDir(), Resync: noResync, Allowed: func(netip.Addr) {}, Resume: func() {}})
-	l.Set(&model.Snapshot{Felix: model.Felix{DNS: model.DNS{AllPods: true}}})
-	b := l.Wrap(noPolicy{})
-	b.Apply(&policy.Delta{Endpoints: []policy.Endpoint{{Interface: "cali1", Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.7")}}}})
-	b.InSync()
-	return l
-}
+func buildLimits(_ *testing.T) task.Task { return limits.New(env, limitedPod{}) }
 
 func snapshot() *model.Snapshot {
 	return &model.Snapshot{
@@ -138,74 +94,18 @@ func snapshot() *model.Snapshot {
 	}
 }
 
-var idle = task.Func("idle", func(ctx context.Context) error { <-ctx.Done(); return nil })
-
-// removeAtEnd calls a feature's Remove after its task has ended.
-func removeAtEnd(t *testing.T, remove func(context.Context) ([]string, error)) {
-	t.Cleanup(func() {
-		_, err := remove(context.Background())
-		must(t, err)
-	})
-}
-
-func buildEgress(t *testing.T) task.Task {
-	removeAtEnd(t, egress.Remove)
-	e := egress.New(egress.Config{
-		Log: discard, Node: "a", HasPods: true, Resync: noResync, Holds: func([]model.EgressHold) {}, Exempt: func(uint32) {}, Reselected: func() {},
-		PublishPorts: func(string) error { return nil },
-	})
-	snap := snapshot()
-	snap.Felix.Egress.Support = model.EgressPerNamespaceOrPod
-	e.Update(&model.EgressUpdate{PodsKnown: true, ClientsKnown: true})
-	e.Set(snap)
-	return e.Beside(idle)
-}
-
-func buildBalancer(t *testing.T) task.Task {
-	removeAtEnd(t, balancer.Remove)
-	b := balancer.New(balancer.Config{
-		Log: discard, Node: "a", Resync: noResync, Exempt: func(bool) {}, HostEndpoints: func() ([]string, bool) { return nil, true },
-	})
-	snap := snapshot()
-	snap.BGP.Balancer = model.Balancer{Ranges: []netip.Prefix{prefix("198.51.100.0/24"), prefix("2001:db8:100::/64")}, Port: model.DefaultBalancerPort}
-	b.Set(snap)
-	b.ServicesInSync(func() {})
-	return b.Beside(idle)
-}
-
-func buildProber(_ *testing.T) task.Task {
-	p := linkprobe.New(linkprobe.Config{Log: discard, Node: "a", MTU: func() int { return 0 }, Routers: func() []model.Router { return nil }})
-	snap := snapshot()
-	snap.BGP.LinkProbes.Continuous = true
-	snap.SharedKey = make([]byte, 32)
-	p.Set(snap)
-	return p.Beside(idle)
-}
-
 // buildUplinkNAT returns a restarted Prober that has no key yet.
 func buildUplinkNAT(t *testing.T) task.Task {
 	snap := snapshot()
 	snap.BGP.LinkProbes = model.LinkProbes{Continuous: true, MaxLeft: 1}
 	snap.Pools = []model.Pool{{CIDR: prefix("10.99.0.0/16"), NATOutgoing: true}}
-	file := filepath.Join(t.TempDir(), "uplinks")
+	env := env
+	env.RunDir = t.TempDir()
+	file := filepath.Join(env.RunDir, "nat-uplinks.json")
 	must(t, os.WriteFile(file, fmt.Appendf(nil, `{%q: ["eth1", "eth2"]}`, snap.Node("a").Address(false)), 0o600))
-	p := linkprobe.New(linkprobe.Config{Log: discard, Node: "a", NATFile: file})
+	p := linkprobe.New(linkprobe.Config{Env: env})
 	p.Set(snap)
-	return p.Beside(idle)
-}
-
-// buildWireGuard needs no WireGuard in the kernel, because required mode programs its rules without a device.
-func buildWireGuard(t *testing.T) task.Task {
-	removeAtEnd(t, wireguard.Remove)
-	e := wireguard.New(wireguard.Config{
-		Log: discard, Node: "a", StateDir: t.TempDir(), Resync: noResync,
-		Addresses: func([]model.Tunnel) {}, Ports: func([]uint16) {}, Publish: func([2]model.WireGuardEnd) error { return nil },
-	})
-	snap := snapshot()
-	snap.Felix.WireGuard = model.WireGuard{Required: true, Devices: [2]model.WireGuardDevice{{Enabled: true}, {Enabled: true}}}
-	e.SetMTU(1500) // Without it the MSS rule follows in a later pass, from the MTU of the new device.
-	e.Set(e.Complete(snap))
-	return e.Beside(idle)
+	return p
 }
 
 // noBackend is a policy backend that accepts every guard.
@@ -222,8 +122,10 @@ func buildEncapGuard(t *testing.T) task.Task {
 }
 
 func buildServiceGuard(_ *testing.T) task.Task {
-	g := serviceguard.New(discard, noResync)
-	g.Set([]netip.Prefix{prefix("10.96.0.0/16"), prefix("fd96::/112")}, false)
+	g := serviceguard.New(env, true)
+	snap := snapshot()
+	snap.BGP.Services.ClusterIPs = []netip.Prefix{prefix("10.96.0.0/16"), prefix("fd96::/112")}
+	g.Set(snap)
 	return g
 }
 
@@ -249,10 +151,7 @@ func buildIPVS(t *testing.T) task.Task {
 
 // start runs the feature of a table until the test ends, and waits for the table's element.
 func start(t *testing.T, table owned.Table) {
-	f, ok := features[table]
-	if !ok {
-		t.Fatalf("add the feature of %s to this test", table)
-	}
+	f := users[table]
 	t.Cleanup(func() { sandbox.Run(t, "nft", "flush ruleset") })
 	feature := f.build(t)
 	var running sync.WaitGroup
@@ -295,9 +194,9 @@ func awaitWords(t *testing.T, table owned.Table, want []string, after string) {
 // firstRule finds the first chain with a rule, and that rule's handle, in the output of nft -a.
 var firstRule = regexp.MustCompile(`chain (\S+) { # handle \d+\n(?:\t\ttype .*\n)?\t\t.* # handle (\d+)`)
 
-// TestRepair damages each registered table, and checks that its feature restores it without a resync (I5).
+// TestRepair damages tables, and checks that their users restore them without a resync (I5).
 func TestRepair(t *testing.T) {
-	for _, table := range owned.Tables() {
+	for table := range users {
 		t.Run(table.Family.String()+" "+table.Name, func(t *testing.T) { checkRepair(t, table) })
 	}
 }
@@ -315,7 +214,7 @@ func checkRepair(t *testing.T, table owned.Table) {
 	damage("delete table " + name)
 	rule := firstRule.FindStringSubmatch(sandbox.Run(t, "nft", "-a", "list table "+name))
 	damage(fmt.Sprintf("delete rule %s %s handle %s", name, rule[1], rule[2]))
-	if element := features[table].element; element != "" {
+	if element := users[table].element; element != "" {
 		damage("delete element " + name + " " + element)
 	} else if slices.Contains(want, "elements") {
 		t.Error("the table has a named set; add one of its elements to this test")
@@ -323,23 +222,10 @@ func checkRepair(t *testing.T, table owned.Table) {
 	damage("add table " + name + " { flags dormant; }")
 }
 
-// TestWireGuardRepair_Timing checks that the repair precedes WireGuard's own resync, which is due after 27 s or more.
-func TestWireGuardRepair_Timing(t *testing.T) {
-	for _, table := range owned.WireGuard {
-		t.Run(table.Family.String(), func(t *testing.T) {
-			began := time.Now()
-			checkRepair(t, table)
-			if took := time.Since(began); took > sandbox.Slow(25*time.Second) {
-				t.Errorf("the repairs took %s", took)
-			}
-		})
-	}
-}
-
 // TestResync checks that a feature removes its unwanted table at the interval of --resync. No subscription reports that table.
 func TestResync(t *testing.T) {
-	g := serviceguard.New(discard, 50*time.Millisecond)
-	g.Set(nil, false)
+	g := serviceguard.New(features.Env{Log: discard, Resync: 50 * time.Millisecond}, true)
+	g.Set(snapshot())
 	var running sync.WaitGroup
 	running.Go(func() { _ = g.Run(t.Context()) })
 	t.Cleanup(running.Wait)
@@ -372,7 +258,7 @@ func TestUpgrade(t *testing.T) {
 			sandbox.Run(t, "nft", table.String()+" {"+strings.ReplaceAll(old, "COUNTER", counter)+"\n}")
 			start(t, table)
 			want := words(table)
-			command := fmt.Sprintf("delete element inet %s %s", table.Name, features[table].element)
+			command := fmt.Sprintf("delete element inet %s %s", table.Name, users[table].element)
 			sandbox.Run(t, "nft", command)
 			awaitWords(t, table, want, command)
 			if got := sandbox.Run(t, "nft", "list "+table.String()); strings.Count(got, counter) != 2 || strings.Contains(got, "10.99.") {

@@ -8,6 +8,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 )
 
@@ -15,38 +16,10 @@ import (
 // unless their sources are routed to it. A loopback address adds no way to reach the node.
 var linkAddress = netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4(127, 72, 0, 1), Mask: net.CIDRMask(32, 32)}, Scope: unix.RT_SCOPE_HOST}
 
-// EnsureLink returns the link of that name. It replaces one of another type or port.
-func EnsureLink(want netlink.Link) (netlink.Link, error) {
-	l, err := netlink.LinkByName(want.Attrs().Name)
-	switch {
-	case errors.As(err, &netlink.LinkNotFoundError{}):
-	case err != nil || fits(l, want):
-		return l, err
-	default:
-		if err := netlink.LinkDel(l); err != nil {
-			return nil, err
-		}
-	}
-	if err := netlink.LinkAdd(want); err != nil {
-		return nil, err
-	}
-	return netlink.LinkByName(want.Attrs().Name)
-}
-
-func fits(have, want netlink.Link) bool {
-	if v, ok := have.(*netlink.Vxlan); ok {
-		w, ok := want.(*netlink.Vxlan)
-		return ok && v.FlowBased && v.Port == w.Port
-	}
-	return have.Type() == want.Type()
-}
-
 // Configure prepares a link for forwarding the packets of any source. It does not set the link up.
 func Configure(sys sysctl.Dir, l netlink.Link, mtu int) error {
-	if l.Attrs().MTU != mtu {
-		if err := netlink.LinkSetMTU(l, mtu); err != nil {
-			return fmt.Errorf("set the MTU %d: %w", mtu, err)
-		}
+	if err := rtnl.SetLink(l, rtnl.LinkSettings{MTU: mtu}); err != nil {
+		return err
 	}
 	// The sources of the packets are routed elsewhere. The kernel applies the higher value of "all" and the link, and 2
 	// is the loose check.
@@ -72,14 +45,6 @@ func Configure(sys sysctl.Dir, l netlink.Link, mtu int) error {
 		return fmt.Errorf("add the address %s: %w", addr.IP, err)
 	}
 	return nil
-}
-
-// SetUp sets a link up, unless it is.
-func SetUp(l netlink.Link) error {
-	if l.Attrs().Flags&net.FlagUp != 0 {
-		return nil
-	}
-	return netlink.LinkSetUp(l)
 }
 
 // HasIPv6 reports whether the kernel has IPv6.

@@ -5,43 +5,42 @@ package dscp
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
-	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
-// Desired returns the code points by source address. While known is false, the table stays as it is.
-type Desired func() (values map[netip.Addr]uint8, known bool)
+// Policy has the annotations of the endpoints.
+type Policy interface {
+	// DSCP returns the code points by source address. While known is false, the table stays as it is.
+	DSCP() (values map[netip.Addr]uint8, known bool)
+}
 
 // Marker reconciles the table.
 type Marker struct {
-	loop    *reconcile.Loop
-	desired Desired
+	loop   *reconcile.Loop
+	policy Policy
 
 	// These fields belong to the loop.
 	table  *owned.Reconciler
 	values map[netip.Addr]uint8 // the last known ones
 	known  bool
 
-	mu              sync.Mutex
-	pools           []netip.Prefix // nil until the first Set
-	requested, done uint64         // the calls of Wait, and those that preceded the last pass
-	passed          reconcile.Cond
-	err             error
+	mu    sync.Mutex
+	pools []netip.Prefix // nil until the first Set
 }
 
-// New returns a Marker. resync is the interval of full reads of the kernel. 0 selects the default of package reconcile.
-func New(log *slog.Logger, resync time.Duration, desired Desired) *Marker {
-	m := &Marker{desired: desired}
-	m.passed.L = &m.mu
-	m.loop = (&reconcile.Loop{Name: m.String(), Log: log, Apply: m.apply, Resync: resync}).Init()
-	m.table = owned.New(owned.DSCP, log, m.loop.Poke)
+// New returns a Marker.
+func New(env features.Env, policy Policy) *Marker {
+	m := &Marker{policy: policy}
+	m.loop = (&reconcile.Loop{Name: m.String(), Log: env.Log, Apply: m.apply, Resync: env.Resync}).Init()
+	m.table = owned.New(owned.DSCP, env.Log, m.loop.Poke)
 	return m
 }
 
@@ -63,28 +62,23 @@ func (m *Marker) Set(snap *model.Snapshot) {
 	}
 }
 
-// Changed schedules a pass, because the desired values may have changed. It does not block.
-func (m *Marker) Changed() { m.loop.Poke() }
+// PodsChanged implements features.PerPod.
+func (m *Marker) PodsChanged() { m.loop.Poke() }
 
 // Wait blocks until a pass has handled the desired values, if there are any. It fails only if ctx ends, because a pod
-// can run without its code point. Err has the result of the pass.
+// can run without its code point. Faults has the result of the pass.
 func (m *Marker) Wait(ctx context.Context) error {
-	if values, _ := m.desired(); len(values) == 0 {
+	if values, _ := m.policy.DSCP(); len(values) == 0 {
 		return nil
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.requested++
-	request := m.requested
-	m.loop.Poke()
-	return m.passed.Wait(ctx, func() bool { return m.done >= request })
+	m.loop.Request()
+	return m.loop.Wait(ctx)
 }
 
-// Err returns the error of the last pass, or nil.
-func (m *Marker) Err() error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.err
+// Faults implements features.Feature.
+func (m *Marker) Faults() (out fault.List) {
+	out.AddErr(faultFailed, "dscp: ", m.loop.Err())
+	return out
 }
 
 // Run reconciles the table until ctx is cancelled. The table remains in the kernel afterwards (I3).
@@ -93,21 +87,17 @@ func (m *Marker) Run(ctx context.Context) error {
 	return m.loop.Run(ctx)
 }
 
-func (m *Marker) apply(ctx context.Context, resync bool) (err error) {
+func (m *Marker) apply(ctx context.Context, resync bool) error {
 	m.mu.Lock()
-	pools, request := m.pools, m.requested
+	pools := m.pools
 	m.mu.Unlock()
-	if values, known := m.desired(); known {
+	if values, known := m.policy.DSCP(); known {
 		m.values, m.known = values, true
 	}
-	if m.known && pools != nil {
-		err = m.table.Sync(ctx, objects(m.values, pools), resync)
+	if !m.known || pools == nil {
+		return nil
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.done, m.err = request, err
-	m.passed.Broadcast()
-	return err
+	return m.table.Sync(ctx, objects(m.values, pools), resync)
 }
 
 // objects returns the content of the table.
@@ -133,3 +123,6 @@ func objects(values map[netip.Addr]uint8, pools []netip.Prefix) (out []owned.Obj
 	// The host's own rules in the table mangle (-150) follow, and see the new value.
 	return append(out, owned.Chain("postrouting", "filter hook postrouting priority -151", rules...))
 }
+
+var faultFailed = fault.Declare("dscp-not-set", fault.Warning,
+	"The packets of annotated endpoints lack their DSCP.", "Install the kernel module that the message names. The agent retries.")

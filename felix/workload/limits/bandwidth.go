@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
@@ -165,7 +167,8 @@ func removeUnused(all map[string]netlink.Link, queues []netlink.Qdisc) error {
 	}
 	var errs []error
 	for _, l := range unused {
-		errs = append(errs, ignoreMissing(netlink.LinkDel(l), "remove "+l.Attrs().Name))
+		_, err := rtnl.RemoveLink(l.Attrs().Name)
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
@@ -192,22 +195,17 @@ func setEgress(link, device netlink.Link, l model.Limit, roots map[int]*netlink.
 		if err := redirect(link, 0); err != nil {
 			return false, err
 		}
-		return true, ignoreMissing(netlink.LinkDel(device), "remove "+device.Attrs().Name)
+		return rtnl.RemoveLink(device.Attrs().Name)
 	}
 	if device == nil {
 		at := netlink.NewLinkAttrs()
 		at.Name, at.MTU, at.Flags = deviceOf(name), link.Attrs().MTU, net.FlagUp
-		if err := netlink.LinkAdd(&netlink.Ifb{LinkAttrs: at}); err != nil {
+		if device, err = rtnl.EnsureLink(&netlink.Ifb{LinkAttrs: at}); err != nil {
 			return false, needsModule(err, "ifb", "add "+at.Name)
 		}
-		if device, err = netlink.LinkByName(at.Name); err != nil {
-			return false, fmt.Errorf("find %s: %w", at.Name, err)
-		}
 	}
-	if device.Attrs().Flags&net.FlagUp == 0 {
-		if err := netlink.LinkSetUp(device); err != nil {
-			return false, fmt.Errorf("set %s up: %w", device.Attrs().Name, err)
-		}
+	if err := rtnl.SetLink(device, rtnl.LinkSettings{Up: true}); err != nil {
+		return false, fmt.Errorf("set %s up: %w", device.Attrs().Name, err)
 	}
 	if changed, err = setBucket(device, roots[device.Attrs().Index], bucketOf(l, device)); err != nil {
 		return false, err
@@ -261,12 +259,15 @@ func redirect(link netlink.Link, device int) error {
 	}), "cls_u32 or act_mirred", "add a filter to "+name)
 }
 
-// redirectTarget returns the ifindex that a filter redirects to, or 0 if it has no mirred action.
+// deletedDevice is the target of a filter whose device was deleted. Such a filter drops all packets.
+const deletedDevice = -1
+
+// redirectTarget returns the ifindex that a filter redirects to, deletedDevice, or 0 if it has no mirred action.
 func redirectTarget(f netlink.Filter) int {
 	if u, is := f.(*netlink.U32); is {
 		for _, a := range u.Actions {
 			if m, is := a.(*netlink.MirredAction); is {
-				return m.Ifindex
+				return cmp.Or(m.Ifindex, deletedDevice)
 			}
 		}
 	}

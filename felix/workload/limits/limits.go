@@ -8,23 +8,27 @@ import (
 	"log/slog"
 	"maps"
 	"sync/atomic"
-	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
-// Desired returns the limits of all limited pods, by host-side interface name. While known is false, the previous
-// agent's limits are kept.
-type Desired func() (limits map[string]model.Limits, known bool)
+// Policy has the annotations of the pods.
+type Policy interface {
+	// Limits returns the limits of all limited pods, by host-side interface name. While known is false, the previous
+	// agent's limits are kept.
+	Limits() (limits map[string]model.Limits, known bool)
+}
 
 // Limits reconciles the pods' limits in the kernel.
 type Limits struct {
 	log     *slog.Logger
 	loop    *reconcile.Loop
-	wanted  Desired
+	policy  Policy
 	table   *owned.Reconciler
 	watcher drift.Watcher // runs while a pod has a bandwidth limit
 	missing missing
@@ -34,20 +38,19 @@ type Limits struct {
 	err     atomic.Pointer[error]   // error of the last reconciliation, or nil
 }
 
-// New returns a Limits for the network namespace in which Run is called. resync is the maximum interval between reads
-// of the kernel's state. 0 selects the default of package reconcile.
-func New(log *slog.Logger, resync time.Duration, wanted Desired) *Limits {
-	l := &Limits{log: log.With("reconciler", "limits"), wanted: wanted}
-	l.loop = (&reconcile.Loop{Name: "limits", Log: log, Apply: l.apply, Resync: resync}).Init()
-	l.table = owned.New(owned.Limits, log, l.loop.Poke)
+// New returns a Limits for the network namespace in which Run is called.
+func New(env features.Env, policy Policy) *Limits {
+	l := &Limits{log: env.Log.With("reconciler", "limits"), policy: policy}
+	l.loop = (&reconcile.Loop{Name: "limits", Log: env.Log, Apply: l.apply, Resync: env.Resync}).Init()
+	l.table = owned.New(owned.Limits, env.Log, l.loop.Poke)
 	l.watcher = drift.Watcher{Log: l.log, Kinds: drift.Link | drift.Qdisc, Concerns: concernsBandwidth, Repair: l.loop.PokeResync}
 	return l
 }
 
 func (l *Limits) String() string { return "felix/workload/limits" }
 
-// Changed schedules a reconciliation, because the desired limits may have changed. It does not block.
-func (l *Limits) Changed() { l.loop.Poke() }
+// PodsChanged implements features.PerPod.
+func (l *Limits) PodsChanged() { l.loop.Poke() }
 
 // Run reconciles the limits until ctx is cancelled. They remain in the kernel afterwards (I3).
 func (l *Limits) Run(ctx context.Context) error {
@@ -57,7 +60,7 @@ func (l *Limits) Run(ctx context.Context) error {
 }
 
 func (l *Limits) apply(ctx context.Context, resync bool) error {
-	if want, known := l.wanted(); known {
+	if want, known := l.policy.Limits(); known {
 		l.applied = l.applied && maps.Equal(want, l.want)
 		l.want, l.known = want, true
 	}
@@ -75,20 +78,21 @@ func (l *Limits) apply(ctx context.Context, resync bool) error {
 	return err
 }
 
-// Err returns the error of the last reconciliation, or nil.
-func (l *Limits) Err() error {
+// Faults implements features.Feature.
+func (l *Limits) Faults() (out fault.List) {
 	if err := l.err.Load(); err != nil {
-		return *err
+		out.AddErr(faultFailed, l.String()+": ", *err)
 	}
-	return nil
+	return out
 }
 
-// Remove deletes all limits, and reports whether the nftables table or an ifb device existed.
-func Remove(ctx context.Context, log *slog.Logger) (bool, error) {
-	devices, err := devices()
-	if err != nil {
-		return false, err
-	}
-	existed, terr := owned.Limits.Remove(ctx)
-	return existed || len(devices) > 0, errors.Join(shape(log, nil), terr)
+// Remove deletes all limits.
+func Remove(ctx context.Context, r *features.Removal) {
+	devices, listErr := devices()
+	existed, err := owned.Limits.Remove(ctx)
+	r.Note(existed || len(devices) > 0, errors.Join(listErr, err, shape(slog.New(slog.DiscardHandler), nil)), "limits of pods removed")
 }
+
+var faultFailed = fault.Declare("limit-not-enforced", fault.Critical,
+	"A pod's limit of bandwidth, packets or connections is not enforced.",
+	"Install the kernel module that the message names. The agent retries.")

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -51,7 +52,7 @@ func (r *rig) in(name string, f func() error) {
 // limit applies the limits twice, and checks that the second time changes nothing.
 func (r *rig) limit(want map[string]model.Limits) {
 	r.t.Helper()
-	l := New(slog.New(slog.NewTextHandler(r.t.Output(), nil)), 0, func() (map[string]model.Limits, bool) { return want, true })
+	l := New(features.Env{Log: slog.New(slog.NewTextHandler(r.t.Output(), nil))}, fixed(want))
 	defer l.table.Close()
 	defer l.watcher.Stop()
 	var state [2]string
@@ -244,3 +245,7 @@ func TestExempt(t *testing.T) {
 		t.Errorf("the host's packets are limited:\n%s", out)
 	}
 }
+
+type fixed map[string]model.Limits
+
+func (f fixed) Limits() (map[string]model.Limits, bool) { return f, true }

@@ -16,11 +16,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
@@ -35,14 +36,13 @@ type Addresses struct {
 
 	mu   sync.Mutex
 	want []model.LinkAddr // sorted
-	set  bool             // Set was called; until then the previous agent's addresses are kept
+	set  bool             // SetAddresses was called; until then the previous agent's addresses are kept
 }
 
-// New returns an Addresses for the network namespace in which Run is called. resync is the maximum interval between
-// reads of the kernel's state. 0 selects the default of package reconcile.
-func New(log *slog.Logger, resync time.Duration) *Addresses {
-	a := &Addresses{log: log.With("reconciler", "peering")}
-	a.loop = (&reconcile.Loop{Name: "peering", Log: log, Apply: a.apply, Resync: resync}).Init()
+// New returns an Addresses for the network namespace in which Run is called.
+func New(env features.Env) *Addresses {
+	a := &Addresses{log: env.Log.With("reconciler", "peering")}
+	a.loop = (&reconcile.Loop{Name: "peering", Log: env.Log, Apply: a.apply, Resync: env.Resync}).Init()
 	a.watcher = drift.Watcher{Log: a.log, Kinds: drift.Address, Repair: a.loop.Poke, Concerns: func(c drift.Change) bool {
 		return c.Deleted && c.OfPod() || c.Kind == drift.Lost
 	}}
@@ -51,14 +51,20 @@ func New(log *slog.Logger, resync time.Duration) *Addresses {
 
 func (a *Addresses) String() string { return "felix/workload/peering" }
 
-// Set replaces the desired addresses. want must be sorted and have no duplicates. Set does not block.
-func (a *Addresses) Set(want []model.LinkAddr) {
+// SetAddresses replaces the desired addresses. want must be sorted and have no duplicates. It does not block.
+func (a *Addresses) SetAddresses(want []model.LinkAddr) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.set || !slices.Equal(a.want, want) {
 		a.want, a.set = want, true
 		a.loop.Poke()
 	}
+}
+
+// Faults implements features.Feature.
+func (a *Addresses) Faults() (out fault.List) {
+	out.AddErr(faultFailed, "pods as BGP peers: ", a.loop.Err())
+	return out
 }
 
 // Run reconciles the addresses until ctx is cancelled. They remain in the kernel afterwards (I3).
@@ -159,3 +165,6 @@ func ours(x *netlink.Addr) (a netip.Addr, is bool) {
 	}
 	return a, a.Is4() && x.Scope == unix.RT_SCOPE_HOST || a.Is6() && x.Flags&unix.IFA_F_DEPRECATED != 0
 }
+
+var faultFailed = fault.Declare("peering-address-missing", fault.Warning,
+	"A pod that is a BGP peer lacks the node's peering address on its link.", "Correct the cause in the message. The agent retries.")

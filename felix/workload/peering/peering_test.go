@@ -8,10 +8,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -44,7 +43,7 @@ func TestAddresses(t *testing.T) {
 	}
 	run(t, "route add 10.244.0.5/32 dev cali1", "-6 route add fd00:244::5/128 dev cali1",
 		"address add 10.9.9.9/32 dev cali2", "address add 169.254.0.179/32 dev eth0 scope host")
-	x := New(slog.New(slog.DiscardHandler), 0)
+	x := New(features.Env{Log: slog.New(slog.DiscardHandler)})
 	defer x.watcher.Stop()
 	if err := x.apply(t.Context(), true); err != nil {
 		t.Fatal(err)
@@ -55,7 +54,7 @@ func TestAddresses(t *testing.T) {
 		{both, both}, {both[:1], kept}, {nil, kept}, {both, both},
 		{[]model.LinkAddr{at("cali1", "169.254.0.180")}, []model.LinkAddr{at("cali1", "169.254.0.180"), both[2]}}, {both, both},
 	} {
-		x.Set(append(slices.Clone(c.set), at("cali9", "169.254.0.179"))) // cali9 does not exist
+		x.SetAddresses(append(slices.Clone(c.set), at("cali9", "169.254.0.179"))) // cali9 does not exist
 		for range 2 {
 			if err := x.apply(t.Context(), false); err != nil {
 				t.Fatal(err)
@@ -72,23 +71,6 @@ func TestAddresses(t *testing.T) {
 	}
 	if out := run(t, "address show"); !strings.Contains(out, "10.9.9.9/32") || strings.Count(out, "169.254.0.179/32") != 3 {
 		t.Errorf("foreign addresses were removed:\n%s", out)
-	}
-}
-
-// TestRepair removes an address. Only the kernel's notification can start the repair.
-func TestRepair(t *testing.T) {
-	if !sandbox.ReexecTest(t) {
-		return
-	}
-	run(t, "link add cali1 up type veth peer name p1")
-	x := New(slog.New(slog.DiscardHandler), time.Hour)
-	x.Set([]model.LinkAddr{at("cali1", "169.254.0.179")})
-	var tasks sync.WaitGroup
-	tasks.Go(func() { _ = x.Run(t.Context()) })
-	t.Cleanup(tasks.Wait)
-	for range 3 {
-		sandbox.Until(t, "the link has the address", func() bool { return strings.Contains(run(t, "address show"), "169.254.0.179") })
-		run(t, "address delete 169.254.0.179/32 dev cali1")
 	}
 }
 

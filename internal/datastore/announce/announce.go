@@ -25,10 +25,11 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // DefaultPort is the UDP port of all agents; IANA has assigned it to nobody.
-const DefaultPort = 7179
+const DefaultPort = numbers.AnnouncePort
 
 // podInterface is the interface that a pod's status tells the addresses of.
 const podInterface = "eth0"

@@ -9,6 +9,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // These annotations on the BGPConfiguration "default" list the ranges of balanced addresses, set the tunnel's port,
@@ -84,12 +85,12 @@ func intersections(prefix netip.Prefix, others []netip.Prefix) (out []netip.Pref
 
 func (c *checker) balancerPort(text string) int {
 	if text == "" {
-		return model.DefaultBalancerPort
+		return numbers.BalancerPort
 	}
 	port, err := strconv.ParseUint(strings.TrimSpace(text), 10, 16)
 	if err != nil || port == 0 {
 		c.ignored(annotation(AnnotationBalancePort), "is %.20q; must be a UDP port from 1 to 65535", text)
-		return model.DefaultBalancerPort
+		return numbers.BalancerPort
 	}
 	return int(port)
 }

@@ -15,12 +15,13 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // What holds without a BGPConfiguration; Calico's defaults.
 const (
 	DefaultASN           = 64512
-	DefaultListenPort    = 179
+	DefaultListenPort    = numbers.BGPPort
 	DefaultRoutePriority = 1024
 
 	defaultConfiguration = "default"

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/numbers"
 )
 
 // The parsers in this file report an invalid value without rejecting its object. Earlier releases ignored these fields,
@@ -38,7 +39,7 @@ func wordParser[T any](words map[string]T) func(*checker, string, string) (T, bo
 	}
 }
 
-const defaultMetricsPort = 9091
+const defaultMetricsPort = numbers.MetricsPort
 
 // metricsListener holds the fields that determine model.Metrics.Address.
 type metricsListener struct {

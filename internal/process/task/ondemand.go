@@ -5,43 +5,25 @@ import (
 	"sync"
 )
 
-// OnDemand runs a function from the first call of Start on. Until then it has no goroutine.
+// OnDemand is a task that waits for a call of Start before it runs another one.
 type OnDemand struct {
-	// Run must return when its context is cancelled. It is required.
-	Run func(context.Context)
-
-	mu     sync.Mutex // guards the fields below
-	wanted bool
-	launch func() // nil unless the host task runs
+	Task
+	once    sync.Once
+	started chan struct{}
 }
 
-// Start starts Run, unless it was started already. If the host task does not run yet, Run starts with it.
-func (o *OnDemand) Start() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if !o.wanted && o.launch != nil {
-		o.launch()
-	}
-	o.wanted = true
-}
+// NewOnDemand returns an OnDemand that was not started.
+func NewOnDemand(t Task) *OnDemand { return &OnDemand{Task: t, started: make(chan struct{})} }
 
-// Beside returns a task that runs host. Run ends with that task.
-func (o *OnDemand) Beside(host Task) Task {
-	return Func(host.String(), func(ctx context.Context) error {
-		var running sync.WaitGroup
-		defer running.Wait()
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		o.setLaunch(func() { running.Go(func() { o.Run(ctx) }) })
-		defer o.setLaunch(nil)
-		return host.Run(ctx)
-	})
-}
+// Start lets the task run. It may be called many times, and before Run.
+func (o *OnDemand) Start() { o.once.Do(func() { close(o.started) }) }
 
-func (o *OnDemand) setLaunch(launch func()) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.launch = launch; o.wanted && launch != nil {
-		launch()
+// Run implements Task.
+func (o *OnDemand) Run(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-o.started:
+		return o.Task.Run(ctx)
 	}
 }

@@ -70,7 +70,7 @@ func startSource(t *testing.T, clients *kubeapi.Clients, dir string) (s *source.
 	must(t, err)
 	s, err = source.New(source.Config{Log: log, Node: own, SecretNamespace: "kube-system", RunDir: run, Clients: clients, PodInterface: func(_, pod string) string { return pod }})
 	must(t, err)
-	s.Subscribe(source.Subscriber{Dataplane: noSubscriber{}, Services: noSubscriber{}})
+	s.Subscribe(source.Subscriber{Dataplane: noSubscriber{}, Services: []source.Services{noSubscriber{}}})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {

@@ -94,7 +94,7 @@ func startEgress(t *testing.T, cfg *rest.Config, dir string, options ...func(*so
 	if a.Source, err = source.New(config); err != nil {
 		t.Fatal(err)
 	}
-	a.Subscribe(source.Subscriber{Dataplane: a, Services: a, AnnotatedPod: func(node string, p announce.Pod) {
+	a.Subscribe(source.Subscriber{Dataplane: a, Services: []source.Services{a}, AnnotatedPod: func(node string, p announce.Pod) {
 		a.SetRemotePod(node, p) // as the agent does
 		a.mu.Lock()
 		defer a.mu.Unlock()

@@ -81,7 +81,7 @@ func TestEgressInDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		r = &egressRecorder{}
-		s.Subscribe(Subscriber{Dataplane: r, Services: r})
+		s.Subscribe(Subscriber{Dataplane: r, Services: []Services{r}})
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() {

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-net/causeway/internal/datastore/watch/file"
 	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/datastore/watch/last"
+	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/rundir"
 	"github.com/causeway-net/causeway/internal/process/task"
@@ -61,8 +62,8 @@ type Services interface {
 
 // Subscriber lists the receivers of a Source's objects.
 type Subscriber struct {
-	Dataplane Dataplane // required
-	Services  Services  // required
+	Dataplane Dataplane  // required
+	Services  []Services // each receives all Services, in this order
 	// AnnounceKey receives the key for pod address notifications. Optional.
 	AnnounceKey func([]byte)
 	// AnnotatedPod receives the addresses in Calico's annotations of another node's new pod. See Config.CalicoNodes.
@@ -144,10 +145,16 @@ func (s *Source) publishPolicy(u *watch.PolicyUpdate) { s.to.Dataplane.SetPolicy
 func (s *Source) publishEgress(u *model.EgressUpdate) { s.to.Dataplane.SetEgress(u) }
 
 func (s *Source) publishService(id model.ServiceID, svc *model.Service) {
-	s.to.Services.SetService(id, svc)
+	for _, to := range s.to.Services {
+		to.SetService(id, svc)
+	}
 }
 
-func (s *Source) servicesInSync() { s.to.Services.ServicesInSync() }
+func (s *Source) servicesInSync() {
+	for _, to := range s.to.Services {
+		to.ServicesInSync()
+	}
+}
 
 func (s *Source) publishKey(key []byte) {
 	if s.to.AnnounceKey != nil {
@@ -303,22 +310,22 @@ func (s *Source) unauthorized() bool {
 	return s.kube != nil && errors.Is(s.kube.Refusal(), kube.ErrUnauthorized)
 }
 
-// Warnings reports an unreachable datastore, and a pod stream that is outdated or unreachable.
-func (s *Source) Warnings() []string {
+// Faults reports an unreachable datastore, and a pod stream that is outdated or unreachable.
+func (s *Source) Faults() fault.List {
 	if s.kube == nil || s.unauthorized() { // that is a problem with its own remedy
 		return nil
 	}
-	return warnings(s.kube.Status())
+	return faults(s.kube.Status())
 }
 
-func warnings(st kube.Status) []string {
+func faults(st kube.Status) (out fault.List) {
 	switch err := watchError(st); {
 	case err != nil:
-		return []string{"the datastore is unavailable, so its last state stays applied: " + err.Error()}
+		out.AddErr(faultUnavailable, "the datastore is unavailable, so its last state stays applied: ", err)
 	case st.PodsOutdated:
-		return []string{"the pods of other nodes may be outdated, so their last state stays applied (" + st.Pods + "): " + st.PodsFault}
+		out.Addf(faultPodsOutdated, fault.ThisNode, "the pods of other nodes may be outdated, so their last state stays applied (%s): %s", st.Pods, st.PodsFault)
 	case st.PodsFault != "":
-		return []string{"the agent watches all pods, which loads the API server; check the controller, and allow TCP from this node to its port: " + st.PodsFault}
+		out.Addf(faultPodStream, fault.ThisNode, "the agent watches all pods, which loads the API server; check the controller, and allow TCP from this node to its port: %s", st.PodsFault)
 	}
-	return nil
+	return out
 }

@@ -1,10 +1,11 @@
-package felix
+package diag
 
 import (
 	"net/netip"
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -45,7 +46,7 @@ func TestStrayPackets(t *testing.T) {
 		{native("-199", "ct state invalid"), all},
 	} {
 		sandbox.Run(t, "sh", "-ec", "iptables -t mangle -F; ip6tables -t mangle -F; nft flush ruleset; "+c.command)
-		got := new(hostFirewall).warnings(snap, "a", []string{"eth0"}, [2]model.EncapGuard{})
+		got := droppedProbes(features.View{Snapshot: snap, Self: "a", Uplink: "eth0"}, [2]model.EncapGuard{}, firewalled)
 		if len(got) != len(c.ranges) {
 			t.Errorf("%s: warnings %q, want them for %s", c.command, got, c.ranges)
 			continue

@@ -1,20 +1,27 @@
-package felix
+package diag
 
 import (
 	"net/netip"
 	"strings"
 	"testing"
 
+	"github.com/causeway-net/causeway/felix/balancer"
+	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/migration"
+	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
+
+var firewalled = []features.Feature{new(migration.Migrations), new(wireguard.Encryption), new(egress.Egress), new(balancer.Balancer)}
 
 // TestHostFirewall uses rules like those of firewalld, and opens them step by step.
 func TestHostFirewall(t *testing.T) {
 	if !sandbox.ReexecTest(t) {
 		return
 	}
-	snap := testSnapshot()
+	snap := &model.Snapshot{Blocks: []model.Block{{CIDR: netip.MustParsePrefix("10.0.0.0/26"), Node: "a"}}}
 	snap.Nodes = []model.Node{
 		{Name: "a", IPv4: netip.MustParsePrefix("192.0.2.1/24"), IPv6: netip.MustParsePrefix("fd01::1/64")},
 		{Name: "b", IPv4: netip.MustParsePrefix("192.0.2.2/24"), IPv6: netip.MustParsePrefix("fd01::2/64")},
@@ -26,7 +33,7 @@ func TestHostFirewall(t *testing.T) {
 		chain through { type filter hook forward priority 10; ct state established accept; iifname eth0 oifname eth0 accept; reject; }; }`)
 	want := func(texts ...string) {
 		t.Helper()
-		got := new(hostFirewall).warnings(snap, "a", []string{"eth0"}, [2]model.EncapGuard{{VXLANPort: 4789}})
+		got := droppedProbes(features.View{Snapshot: snap, Self: "a", Uplink: "eth0"}, [2]model.EncapGuard{{VXLANPort: 4789}}, firewalled)
 		for i, text := range texts {
 			if len(got) == len(texts) && !strings.Contains(got[i], text) {
 				t.Errorf("warning %q, want %q", got[i], text)
