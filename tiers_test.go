@@ -45,7 +45,7 @@ func TestEveryTierIsListed(t *testing.T) {
 
 // TestTierInputs_Slow checks that the tiers of features depend on the shared code that they use.
 func TestTierInputs_Slow(t *testing.T) {
-	const owned = "felix/nftables/owned/"
+	const owned = "felix/kernel/owned/"
 	for tier, input := range map[string]string{
 		"machines":   "ipam/persistent.go",
 		"balancer":   owned,

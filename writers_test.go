@@ -24,7 +24,7 @@ var writers = []struct {
 	{
 		regexp.MustCompile(`\b(Route|Rule|Neigh|Link)(Add|Append|Change|Replace|Modify|Del|Set)\w*\(|\bRTM_(NEW|DEL|SET)(ROUTE|RULE|NEIGH|LINK)\b`),
 		[]string{
-			"felix/rtnl/",
+			"felix/kernel/rtnl/",
 			"felix/route/", "felix/tunnel/", // the main table, and the tunnels of pools
 			"felix/handover/", "felix/wireguard/handover.go", "felix/links.go", // Calico's objects, and the cleanup of the main table
 			"felix/flowtable/neighbours.go",                           // it only makes the kernel resolve dynamic entries

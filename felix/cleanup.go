@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/iptables"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/nftables"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/tunnel"
 	"github.com/causeway-net/causeway/internal/model"
 )

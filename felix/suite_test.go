@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"
@@ -38,7 +38,7 @@ type featureCase struct {
 // featureCases has a case for each feature, by its name.
 var featureCases = map[string]featureCase{
 	"migration": {provedBy: "felix/migration.TestScripts; the feature has no objects of its own in the kernel"},
-	"flowtable": {provedBy: "felix/nftables/owned.TestRepair and the tests of its package; a stopping agent deletes the table on purpose"},
+	"flowtable": {provedBy: "felix/kernel/owned.TestRepair and the tests of its package; a stopping agent deletes the table on purpose"},
 	"wireguard": {
 		enable: func(in *suiteInput) {
 			in.snap.Felix.WireGuard = model.WireGuard{Required: true, Devices: [2]model.WireGuardDevice{{Enabled: true, Name: suiteTunnel}}}

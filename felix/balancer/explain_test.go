@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/rtnl"
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/felix/kernel/external"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"

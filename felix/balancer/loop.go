@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
-	"github.com/causeway-net/causeway/felix/rtnl"
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/felix/kernel/external"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/test/sandbox"

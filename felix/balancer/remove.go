@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/causeway-net/causeway/felix/nftables/owned"
-	"github.com/causeway-net/causeway/felix/rtnl"
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/felix/kernel/external"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"

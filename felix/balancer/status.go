@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )

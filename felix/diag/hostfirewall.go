@@ -10,9 +10,9 @@ import (
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/nftables"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"

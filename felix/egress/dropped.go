@@ -4,7 +4,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // attrCounterPackets is NFTA_COUNTER_PACKETS.

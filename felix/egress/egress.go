@@ -23,7 +23,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/internal/egress/ports"
 	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 )
 
 // guard returns a routing rule that drops a steered pod's packets to the outside while the nftables table is missing, as

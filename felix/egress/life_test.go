@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )

@@ -3,7 +3,7 @@ package egress
 import (
 	"fmt"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // lacks has the errors of the kernel features that only a holder needs. The rules that use a missing one are left out,

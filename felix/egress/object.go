@@ -1,8 +1,8 @@
 package egress
 
 import (
-	"github.com/causeway-net/causeway/felix/nftables/owned"
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 )
 
 // object is something in the kernel that belongs to one family. All objects are comparable.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/rtnl"
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/felix/kernel/external"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/causeway-net/causeway/felix/nftables/owned"
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

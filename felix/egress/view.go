@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
-	"github.com/causeway-net/causeway/felix/rtnl"
-	"github.com/causeway-net/causeway/felix/tunnel/external"
+	"github.com/causeway-net/causeway/felix/kernel/external"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 )
 
 // Removal deletes objects from the kernel, and collects the results. It continues after an error.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"

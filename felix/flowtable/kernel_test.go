@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/flowtable"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/frame"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 )

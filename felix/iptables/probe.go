@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // HasRules reports whether a chain has rules in either family of a backend. It creates no table.

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
 	"github.com/causeway-net/causeway/felix/linkprobe/host"
 	"github.com/causeway-net/causeway/felix/linkprobe/snat"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"

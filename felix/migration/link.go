@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // Host is the kernel of a network namespace. It is written and read over netlink.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/frame"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // HasPolicy reports whether the table filters forwarded packets in the calling thread's network namespace.

@@ -8,7 +8,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/causeway-net/causeway/felix/iptables"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/test/sandbox"
 )

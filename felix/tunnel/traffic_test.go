@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/nftables"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

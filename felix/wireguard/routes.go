@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/numbers"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 )
 
 // Required mode drops the packets to a pool's addresses outside all blocks, because such an address may belong to a block

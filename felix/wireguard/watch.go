@@ -3,7 +3,7 @@ package wireguard
 import (
 	"slices"
 
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/numbers"
 )

@@ -3,7 +3,7 @@ package firewall
 import (
 	"net/netip"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/felix/trace"
 )
 

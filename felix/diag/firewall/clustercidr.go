@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/iptables"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // maxServiceChains limits the chains of Services that ClusterCIDR reads in one table. Nearly each has the rule.

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/iptables"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/felix/trace"
 )
 

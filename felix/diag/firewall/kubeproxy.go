@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/iptables"
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // HasKubeProxyRules reports whether the kernel has the rules that kube-proxy writes in each sync, for one address

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // HasNAT reports whether the thread's network namespace has a chain that can redirect incoming packets. It returns true

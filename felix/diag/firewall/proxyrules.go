@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // kubeProxyTable is kube-proxy's table in nftables mode.

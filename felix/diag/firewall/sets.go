@@ -8,7 +8,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 )
 
 // HeartbeatTimeout is the time after the last Heartbeat at which answers bypass the queue. The flag bypass alone would

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

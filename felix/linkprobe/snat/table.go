@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/causeway-net/causeway/felix/dataplane"
-	"github.com/causeway-net/causeway/felix/nftables/owned"
+	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/rundir"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/rtnl"
+	"github.com/causeway-net/causeway/felix/kernel/rtnl"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/model"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -1,5 +1,5 @@
 // Package drift starts a repair when the kernel reports a change of a link, address, sysctl, route, routing rule,
-// neighbour entry or qdisc (I5). felix/nftables/owned does the same for nftables.
+// neighbour entry or qdisc (I5). felix/kernel/owned does the same for nftables.
 //
 // Of a link's sysctls, the kernel reports forwarding, rp_filter, proxy_arp and a few others (netconf). It does not report
 // the IPv4 routes that it removes with a link or an address, so a feature with routes must also watch those.

@@ -19,8 +19,8 @@ var List = []Entry{
 	// What needs IPVS or a flowtable; all else of this package any kernel shows.
 	{Package: "felix/nftables", Run: "TestPolicyScenarios/IPVS|TestOffloadAgainstGoldenModel", Timeout: 20 * time.Minute,
 		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
-	{Package: "felix/nftables/nft", Run: "TestFeatures", Modules: []string{"nft_queue"}},
-	{Package: "felix/nftables/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
+	{Package: "felix/kernel/nft", Run: "TestFeatures", Modules: []string{"nft_queue"}},
+	{Package: "felix/kernel/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
 	{Package: "felix/flowtable", Newest: true, Slow: 3, Timeout: 15 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
 	{Package: "felix", OnDemand: true, Run: "TestMissingModules", Slow: 5, Timeout: 30 * time.Minute},
 	{Package: "felix/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},

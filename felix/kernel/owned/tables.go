@@ -13,7 +13,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // Table is a registered table.

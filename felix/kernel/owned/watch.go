@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/causeway-net/causeway/felix/nftables/nft"
+	"github.com/causeway-net/causeway/felix/kernel/nft"
 )
 
 // watch subscribes to changes of the table, except those from the netlink port own. Lost notifications (ENOBUFS) count
