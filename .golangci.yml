@@ -65,8 +65,8 @@ linters:
       - ^felix/(felix|felix_test|orphans|orphans_test)\.go$
       - ^felix/conntrack/(bench_test|conntrack|cutter|cutter_test|expected_test|export_test|judge|judge_test)\.go$
       - ^felix/conntrack/(live_test|message|rig_test|socket|storm_test|table|table_test)\.go$
-      - ^felix/dataplane/(dataplane|dataplane_test|guard|nat|nat_test|overlay|overlay_test)\.go$
-      - ^felix/encapguard/(conntrack|encapguard|encapguard_test)\.go$
+      - ^felix/routing/dataplane/(dataplane|dataplane_test|guard|nat|nat_test|overlay|overlay_test)\.go$
+      - ^felix/routing/encapguard/(conntrack|encapguard|encapguard_test)\.go$
       - ^felix/enforce/(clean|clean_test|clearance|enforce|enforce_test|explain|explain_test|live_test|status)\.go$
       - ^felix/felixtest/(bite_test|change|delta|differential_test|generate|genpolicy|golden|golden_test|judge)\.go$
       - ^felix/felixtest/(packets|selector|shrink|terse)\.go$
@@ -82,19 +82,19 @@ linters:
       - ^felix/iptables/(policyrule_test|policyset|policywait|reconciler|release_test|remove|reversepath)\.go$
       - ^felix/iptables/(reversepath_test|rig_test|rule|save|scenario_test|table|verify|walk_test|watch|write)\.go$
       - ^felix/iptables/iptablestest/(fake|rule)\.go$
-      - ^felix/link/(detect|link|link_test|notices|read|run_test|uplinks)\.go$
+      - ^felix/routing/link/(detect|link|link_test|notices|read|run_test|uplinks)\.go$
       - ^felix/nftables/(add_bench_test|add_test|again_test|bench_test|counters|edit|export_test|fan|frame)\.go$
       - ^felix/nftables/(heal_test|host|kernel|message|nftables|object|plan|policydiff_test|refused_test|remove)\.go$
       - ^felix/nftables/(rig_test|rule|rule_test|ruleset|steps|table)\.go$
-      - ^felix/overlay/(fake_test|live_test|overlay|overlay_test|real_test|stage)\.go$
+      - ^felix/routing/overlay/(fake_test|live_test|overlay|overlay_test|real_test|stage)\.go$
       - ^felix/policy/(bench_test|compile|compile_test|engine_test|fan|fan_test|fanuse|flush|index|ir|labels)\.go$
       - ^felix/policy/(marks|marks_test|nets|objects|oracle_test|policy|program|render|set|survey|survey_test)\.go$
       - ^felix/policy/(tier_test|walk_test)\.go$
-      - ^felix/route/(bench_test|core|divert|divert_test|fake_test|fib|golden_test|guard|guard_test|message)\.go$
-      - ^felix/route/(nexthop|plan|real_test|route|scenario_test|socket|status|table_test|view|walk_real_test)\.go$
+      - ^felix/routing/route/(bench_test|core|divert|divert_test|fake_test|fib|golden_test|guard|guard_test|message)\.go$
+      - ^felix/routing/route/(nexthop|plan|real_test|route|scenario_test|socket|status|table_test|view|walk_real_test)\.go$
       - ^felix/trace/(match|trace|trace_test|way)\.go$
-      - ^felix/tunnel/(cost_test|device|error_test|ethtool|fake_test|golden_test|keep_test|kernel|neigh|notice)\.go$
-      - ^felix/tunnel/(plan|plan_test|scenario_test|status|traffic_test|tunnel|world_test)\.go$
+      - ^felix/routing/tunnel/(cost_test|device|error_test|ethtool|fake_test|golden_test|keep_test|kernel|neigh|notice)\.go$
+      - ^felix/routing/tunnel/(plan|plan_test|scenario_test|status|traffic_test|tunnel|world_test)\.go$
       - ^internal/datastore/announce/(announce|believe_test|datagram|keyring|queue|real_test|senders|socket|status)\.go$
       - ^internal/datastore/blockroutes/(blockroutes|blockroutes_test)\.go$
       - ^internal/controller/(announcekey|block|choice|controller|defaults|defaults_test|departed|departed_test)\.go$

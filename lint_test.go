@@ -30,6 +30,12 @@ var moved = map[string]string{
 	"internal/reconcile":   "internal/process/reconcile",
 	"internal/heap":        "internal/process/heap",
 	"internal/selector":    "internal/match/selector",
+	"felix/route":          "felix/routing/route",
+	"felix/link":           "felix/routing/link",
+	"felix/tunnel":         "felix/routing/tunnel",
+	"felix/overlay":        "felix/routing/overlay",
+	"felix/encapguard":     "felix/routing/encapguard",
+	"felix/dataplane":      "felix/routing/dataplane",
 }
 
 // presentPath returns the path that a file of exemptRelease has now.

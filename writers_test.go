@@ -25,7 +25,7 @@ var writers = []struct {
 		regexp.MustCompile(`\b(Route|Rule|Neigh|Link)(Add|Append|Change|Replace|Modify|Del|Set)\w*\(|\bRTM_(NEW|DEL|SET)(ROUTE|RULE|NEIGH|LINK)\b`),
 		[]string{
 			"felix/kernel/rtnl/",
-			"felix/route/", "felix/tunnel/", // the main table, and the tunnels of pools
+			"felix/routing/route/", "felix/routing/tunnel/", // the main table, and the tunnels of pools
 			"felix/handover/", "felix/wireguard/handover.go", "felix/links.go", // Calico's objects, and the cleanup of the main table
 			"felix/flowtable/neighbours.go",                           // it only makes the kernel resolve dynamic entries
 			"felix/capacity/", "felix/diag/", "felix/linkprobe/host/", // they only parse such messages

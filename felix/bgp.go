@@ -3,7 +3,7 @@ package felix
 import (
 	"net/netip"
 
-	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/felix/routing/route"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -3,7 +3,7 @@ package felix
 import (
 	"net/netip"
 
-	"github.com/causeway-net/causeway/felix/link"
+	"github.com/causeway-net/causeway/felix/routing/link"
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/dataplane"
-	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/felix/routing/dataplane"
+	"github.com/causeway-net/causeway/felix/routing/route"
 	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -37,7 +37,7 @@ var daemonProtocols = []netlink.RouteProtocol{unix.RTPROT_BIRD, unix.RTPROT_ZEBR
 // route counts only if another routing daemon has installed it, because that daemon may advertise the blocks.
 func readRemotePrefixes() (out []netip.Prefix) {
 	for _, family := range families {
-		// A failed dump leaves the warning in place. felix/route reports a table that cannot be read.
+		// A failed dump leaves the warning in place. felix/routing/route reports a table that cannot be read.
 		routes, _ := listRoutes(family, &netlink.Route{Table: unix.RT_TABLE_MAIN}, netlink.RT_FILTER_TABLE)
 		for _, r := range routes {
 			prefix, err := netip.ParsePrefix(r.Dst.String())

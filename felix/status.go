@@ -11,9 +11,9 @@ import (
 
 	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/overlay"
-	"github.com/causeway-net/causeway/felix/route"
-	"github.com/causeway-net/causeway/felix/tunnel"
+	"github.com/causeway-net/causeway/felix/routing/overlay"
+	"github.com/causeway-net/causeway/felix/routing/route"
+	"github.com/causeway-net/causeway/felix/routing/tunnel"
 	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 	"github.com/causeway-net/causeway/internal/process/task"

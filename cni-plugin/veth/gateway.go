@@ -11,7 +11,7 @@ import (
 )
 
 // GatewayProtocol marks the host's route to GatewayIPv4. It differs from the protocol of
-// felix/route, which would prune the route.
+// felix/routing/route, which would prune the route.
 const GatewayProtocol = numbers.GatewayProtocol
 
 // loopbackIndex is the index of lo in every namespace (LOOPBACK_IFINDEX, include/net/flow.h).

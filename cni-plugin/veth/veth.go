@@ -1,6 +1,6 @@
 // Package veth owns a pod's link: the pair of interfaces, and on them the addresses, the
 // routes and neighbours inside the pod, and the settings of the host's end. The host's
-// route to the pod belongs to felix/route.
+// route to the pod belongs to felix/routing/route.
 //
 // The pair is made with its pod end already in the pod's namespace and under its final
 // name: moving or renaming an interface afterwards would wait for an RCU grace period.

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
+	"github.com/causeway-net/causeway/felix/routing/dataplane"
 	"github.com/causeway-net/causeway/internal/fault"
 )
 

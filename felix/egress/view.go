@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/causeway-net/causeway/felix/dataplane"
 	"github.com/causeway-net/causeway/felix/kernel/external"
 	"github.com/causeway-net/causeway/felix/kernel/rtnl"
+	"github.com/causeway-net/causeway/felix/routing/dataplane"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/felix/routing/route"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 

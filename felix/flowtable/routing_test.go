@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/flowtable"
-	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/felix/routing/route"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/test/sandbox"

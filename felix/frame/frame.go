@@ -17,7 +17,7 @@ type Frame struct {
 	Marks    policy.Marks
 	Families []policy.Family   // the IP families to generate rules for
 	Host     *model.HostPolicy // nil until the configuration is known
-	// Tunnels describes the encapsulation between nodes, which host endpoints always allow. felix/encapguard checks the
+	// Tunnels describes the encapsulation between nodes, which host endpoints always allow. felix/routing/encapguard checks the
 	// senders of incoming packets, and Rule.ToPeer the destinations of outgoing ones.
 	Tunnels map[policy.Family]model.EncapGuard
 	// IPVS is set if kube-proxy runs in IPVS mode. See ipvs.go.

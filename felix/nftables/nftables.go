@@ -142,7 +142,7 @@ func (p *Policy) Apply(d *policy.Delta) {
 func (p *Policy) InSync() { p.add(step{change: (*ruleset).inSync}) }
 
 // SetEncapsulation says which encapsulated packets of nodes host endpoints let pass, in
-// each family. Who may send them felix/encapguard asks.
+// each family. Who may send them felix/routing/encapguard asks.
 func (p *Policy) SetEncapsulation(v4, v6 model.EncapGuard) {
 	v6.IPIP = false
 	p.add(step{change: func(s *ruleset) { s.encapsulation([2]model.EncapGuard{v4, v6}) }})

@@ -139,7 +139,7 @@ func (s *ruleset) matches(r *frame.Rule) string {
 	if r.DstPort != nil {
 		m = append(m, "th dport", portRange(*r.DstPort))
 	}
-	if r.VNI != 0 { // RFC 7348, section 5. felix/encapguard does not check the source of other VNIs.
+	if r.VNI != 0 { // RFC 7348, section 5. felix/routing/encapguard does not check the source of other VNIs.
 		m = append(m, fmt.Sprintf("@th,96,24 %#x", r.VNI))
 	}
 	if r.ToPeer {

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/encapguard"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/routing/encapguard"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

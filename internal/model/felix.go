@@ -44,7 +44,7 @@ type Felix struct {
 	// ChecksumOffload leaves the checksum of VXLAN's inner packets to the hardware
 	// (featureDetectOverride ChecksumOffloadBroken=false).
 	ChecksumOffload bool `json:"ChecksumOffload"`
-	// ChecksumOffloadBroken is ChecksumOffloadBroken=true. If neither is set, felix/tunnel/offload chooses.
+	// ChecksumOffloadBroken is ChecksumOffloadBroken=true. If neither is set, felix/routing/tunnel/offload chooses.
 	ChecksumOffloadBroken bool `json:"ChecksumOffloadBroken"`
 	// IPTables forces the backend (iptablesBackend): "legacy", "nft", or empty for what the
 	// agent was started with.

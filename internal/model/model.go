@@ -89,7 +89,7 @@ type Snapshot struct {
 	FelixUnknown bool `json:"-"`
 	// FelixDefault is set if the FelixConfiguration "default" has a valid version.
 	FelixDefault bool `json:"FelixDefault,omitempty"`
-	// Connected are subnets of this node's links that a pool touches (felix/link); no datastore knows them.
+	// Connected are subnets of this node's links that a pool touches (felix/routing/link); no datastore knows them.
 	Connected []netip.Prefix `json:"-"`
 	IPAM      IPAMConfig     `json:"IPAM"`
 	BGP       BGPConfig      `json:"BGP"`   // cluster-wide configuration with this node's overrides merged in

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
+	"github.com/causeway-net/causeway/felix/routing/tunnel/ethtool"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/topology/fabric"

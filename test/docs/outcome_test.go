@@ -20,7 +20,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/bgp"
-	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/routing/dataplane"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
@@ -94,7 +94,7 @@ func outcome(t *testing.T, kind string, object map[string]any) (out []any, probl
 		problems = append(append(problems, snap.Problems...), more...)
 		snap.Problems = nil
 		if kind == v3.KindBGPConfiguration || kind == v3.KindBGPPeer || kind == v3.KindBGPFilter {
-			out = append(out, speaker, bgp.PeerRoutes(snap, node), snap.BGP.Services.Aggregates(), snap.BGP.RoutePriority4, snap.BGP.RoutePriority6) // the priorities go to felix/route.Table.SetMetric
+			out = append(out, speaker, bgp.PeerRoutes(snap, node), snap.BGP.Services.Aggregates(), snap.BGP.RoutePriority4, snap.BGP.RoutePriority6) // the priorities go to felix/routing/route.Table.SetMetric
 		} else {
 			out = append(out, show(snap))
 		}

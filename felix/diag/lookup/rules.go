@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/route"
+	"github.com/causeway-net/causeway/felix/routing/route"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 

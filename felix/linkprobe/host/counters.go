@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/linkprobe/exchange"
-	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
+	"github.com/causeway-net/causeway/felix/routing/tunnel/ethtool"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 

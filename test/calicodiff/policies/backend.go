@@ -8,12 +8,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/encapguard"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/ipset"
 	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/routing/encapguard"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

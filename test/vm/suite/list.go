@@ -9,8 +9,8 @@ import (
 // List is what runs in the machine, one after the other. A new one is an entry here; its
 // fields are explained at Entry. Timeouts leave room for a computer that others use too. What a topology needs is in bin/: make build plugins.
 var List = []Entry{
-	{Package: "felix/route"},
-	{Package: "felix/link"},
+	{Package: "felix/routing/route"},
+	{Package: "felix/routing/link"},
 	{Package: "felix/capacity"}, // newer kernels do not repeat a table in a dump
 	// Both backends; the modules are what iptables-legacy and what iptables-nft use.
 	{Package: "felix/iptables", Slow: 5, Timeout: 40 * time.Minute, Modules: []string{
@@ -23,8 +23,8 @@ var List = []Entry{
 	{Package: "felix/kernel/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
 	{Package: "felix/flowtable", Newest: true, Slow: 3, Timeout: 15 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
 	{Package: "felix", OnDemand: true, Run: "TestMissingModules", Slow: 5, Timeout: 30 * time.Minute},
-	{Package: "felix/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},
-	{Package: "felix/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},
+	{Package: "felix/routing/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},
+	{Package: "felix/routing/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},
 	{Package: "felix/handover", Run: "TestCalico328", Slow: 10, Timeout: 15 * time.Minute, Modules: []string{"ipip", "vxlan", "iptable_raw"}, Shows: []string{"this kernel has ipip, and tunl0 was taken and returned"}},
 	{Package: "cni-plugin/veth", Modules: []string{"veth"}},
 	{Package: "test/topology/tworacks", Slow: 10, Memory: 4096, Timeout: 40 * time.Minute},

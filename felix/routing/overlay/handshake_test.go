@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/dataplane"
-	"github.com/causeway-net/causeway/felix/tunnel/probe"
+	"github.com/causeway-net/causeway/felix/routing/dataplane"
+	"github.com/causeway-net/causeway/felix/routing/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"

@@ -1,5 +1,5 @@
 // Package overlay owns the order in which encapsulation changes on a node. What is wanted it
-// asks of felix/dataplane.Overlay; devices are felix/tunnel's, routes felix/route's, the
+// asks of felix/routing/dataplane.Overlay; devices are felix/routing/tunnel's, routes felix/routing/route's, the
 // guard felix/iptables', addresses ipam's. Each change goes one way: guard and addresses
 // first, then the devices, then the routes onto them, and last what nothing leads through
 // any more. So no packet meets a device half made, and none is decapsulated unguarded.
@@ -18,13 +18,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/dataplane"
-	"github.com/causeway-net/causeway/felix/tunnel"
+	"github.com/causeway-net/causeway/felix/routing/dataplane"
+	"github.com/causeway-net/causeway/felix/routing/tunnel"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
-// Routes is the route table as this package uses it; felix/route.Table is one.
+// Routes is the route table as this package uses it; felix/routing/route.Table is one.
 type Routes interface {
 	Divert(model.Owner, func(netip.Prefix, model.NextHop) model.NextHop)
 	Update(model.Owner, model.RouteUpdate)
@@ -33,7 +33,7 @@ type Routes interface {
 	Synced(context.Context) error
 }
 
-// Devices are the encapsulation devices; felix/tunnel.Devices are.
+// Devices are the encapsulation devices; felix/routing/tunnel.Devices are.
 type Devices interface {
 	Set([]model.TunnelDevice)
 	Keep(bool)

@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
+	"github.com/causeway-net/causeway/felix/routing/tunnel/ethtool"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 )

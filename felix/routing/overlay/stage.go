@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/dataplane"
+	"github.com/causeway-net/causeway/felix/routing/dataplane"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -214,7 +214,7 @@ func (o *Overlay) make(ctx context.Context, in input, wants tunnels) error {
 	}
 	n.held = wants.without(there)
 	if !n.held.any() {
-		return nil // what else is wrong with a device, felix/tunnel says
+		return nil // what else is wrong with a device, felix/routing/tunnel says
 	}
 	if err == nil {
 		err = errors.New("the link is not up")

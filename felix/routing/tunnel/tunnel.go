@@ -1,6 +1,6 @@
 // Package tunnel owns the kernel's encapsulation devices, tunl0, vxlan.calico and
 // vxlan-v6.calico, and all that hangs on them: address, forwarding entries (FDB), static
-// neighbours, sysctls. It makes no routes: those that lead into a device are felix/route's.
+// neighbours, sysctls. It makes no routes: those that lead into a device are felix/routing/route's.
 //
 // What is ours is known by its mark in the kernel. A link of type vxlan with one of the two
 // names is ours, with everything on it. tunl0 belongs to the ipip module and may serve
@@ -21,7 +21,7 @@ import (
 	"sync"
 	"time"
 
-	txoffload "github.com/causeway-net/causeway/felix/tunnel/offload"
+	txoffload "github.com/causeway-net/causeway/felix/routing/tunnel/offload"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )

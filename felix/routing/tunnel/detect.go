@@ -3,7 +3,7 @@ package tunnel
 import (
 	"net/netip"
 
-	txoffload "github.com/causeway-net/causeway/felix/tunnel/offload"
+	txoffload "github.com/causeway-net/causeway/felix/routing/tunnel/offload"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -2,7 +2,7 @@
 //
 // A probe is a VXLAN or IPIP packet between two node addresses. It therefore needs no port of
 // its own, passes the same firewalls as pod traffic, and is accepted only from nodes
-// (felix/encapguard). A node without the device returns an ICMP error, even if no agent runs there.
+// (felix/routing/encapguard). A node without the device returns an ICMP error, even if no agent runs there.
 package probe
 
 import (

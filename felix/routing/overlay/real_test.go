@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/dataplane"
-	"github.com/causeway-net/causeway/felix/route"
-	"github.com/causeway-net/causeway/felix/tunnel"
-	"github.com/causeway-net/causeway/felix/tunnel/probe"
+	"github.com/causeway-net/causeway/felix/routing/dataplane"
+	"github.com/causeway-net/causeway/felix/routing/route"
+	"github.com/causeway-net/causeway/felix/routing/tunnel"
+	"github.com/causeway-net/causeway/felix/routing/tunnel/probe"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/lab/traffic"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -294,7 +294,7 @@ func (c *computer) leftOver() string {
 	return strings.Join(out, "\n")
 }
 
-// kernelHasIPIP finds out by what felix/tunnel does not do: a device of another name. In a
+// kernelHasIPIP finds out by what felix/routing/tunnel does not do: a device of another name. In a
 // virtual machine with a stock kernel the answer must be yes (CAUSEWAY_TEST_VM is set there).
 func kernelHasIPIP(t testing.TB, n *netns) bool {
 	t.Helper()

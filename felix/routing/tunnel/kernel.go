@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/tunnel/ethtool"
+	"github.com/causeway-net/causeway/felix/routing/tunnel/ethtool"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	procsys "github.com/causeway-net/causeway/internal/kernel/sysctl"
 	"github.com/causeway-net/causeway/internal/model"

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/encapguard"
+	"github.com/causeway-net/causeway/felix/routing/encapguard"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

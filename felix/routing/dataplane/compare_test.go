@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// TestOverlayComparisons changes one input at a time. felix/overlay skips a change that the comparisons miss.
+// TestOverlayComparisons changes one input at a time. felix/routing/overlay skips a change that the comparisons miss.
 func TestOverlayComparisons(t *testing.T) {
 	const vxlan = model.TunnelVXLAN4
 	snapshot := func() *model.Snapshot {

@@ -51,7 +51,7 @@ func newPair(t *testing.T, loopback bool) (p pair) {
 }
 
 // tunnelBetween makes the devices of one kind on both sides, as the agents would, and the
-// routes to the pod addresses as felix/route would.
+// routes to the pod addresses as felix/routing/route would.
 func (p pair) tunnelBetween(t *testing.T, k model.Tunnel) {
 	t.Helper()
 	for i, n := range p {

@@ -8,7 +8,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// TestDecide includes the hosts of public bug reports. felix/tunnel tests the detection on the real kernel.
+// TestDecide includes the hosts of public bug reports. felix/routing/tunnel tests the detection on the real kernel.
 func TestDecide(t *testing.T) {
 	eth0 := func(driver string, tunnelTSO bool) []nic {
 		return []nic{{name: "eth0", driver: driver, checksum: true, tunnelTSO: tunnelTSO}}
