@@ -63,36 +63,36 @@ linters:
       - ^tools/compat/(compat|warnings)\.go$
       - ^tools/genwarnings/(main)\.go$
       - ^felix/(felix|felix_test|orphans|orphans_test)\.go$
-      - ^felix/conntrack/(bench_test|conntrack|cutter|cutter_test|expected_test|export_test|judge|judge_test)\.go$
-      - ^felix/conntrack/(live_test|message|rig_test|socket|storm_test|table|table_test)\.go$
+      - ^felix/policy/conntrack/(bench_test|conntrack|cutter|cutter_test|expected_test|export_test|judge|judge_test)\.go$
+      - ^felix/policy/conntrack/(live_test|message|rig_test|socket|storm_test|table|table_test)\.go$
       - ^felix/routing/dataplane/(dataplane|dataplane_test|guard|nat|nat_test|overlay|overlay_test)\.go$
       - ^felix/routing/encapguard/(conntrack|encapguard|encapguard_test)\.go$
-      - ^felix/enforce/(clean|clean_test|clearance|enforce|enforce_test|explain|explain_test|live_test|status)\.go$
+      - ^felix/policy/enforce/(clean|clean_test|clearance|enforce|enforce_test|explain|explain_test|live_test|status)\.go$
       - ^felix/felixtest/(bite_test|change|delta|differential_test|generate|genpolicy|golden|golden_test|judge)\.go$
       - ^felix/felixtest/(packets|selector|shrink|terse)\.go$
       - ^felix/felixtest/kerneltest/(differential|fire|lab|lab_test|node|packet|scenario)\.go$
-      - ^felix/ipset/(adopt|adopt_test|bench_test|crowd|export_test|host|hurry|hurry_test|iface_test|ipset|kernel)\.go$
-      - ^felix/ipset/(member|message|reconciler|remove|remove_test|rig_test|round|scenario_test|set|wait_test)\.go$
-      - ^felix/ipset/(walk_test)\.go$
-      - ^felix/ipset/ipsettest/(kernel)\.go$
-      - ^felix/iptables/(backend|bench_test|diff|encapguard|encapguard_test|export_test|force_test|host_test)\.go$
-      - ^felix/iptables/(iptables|kernel|membership_test|natoutgoing|natoutgoing_test|policy|policy_test)\.go$
-      - ^felix/iptables/(policybench_test|policychange_test|policycount|policydiff_test|policydispatch|policyfan)\.go$
-      - ^felix/iptables/(policyframe|policyhost|policymember|policymember_test|policyrig_test|policyrule)\.go$
-      - ^felix/iptables/(policyrule_test|policyset|policywait|reconciler|release_test|remove|reversepath)\.go$
-      - ^felix/iptables/(reversepath_test|rig_test|rule|save|scenario_test|table|verify|walk_test|watch|write)\.go$
-      - ^felix/iptables/iptablestest/(fake|rule)\.go$
+      - ^felix/policy/ipset/(adopt|adopt_test|bench_test|crowd|export_test|host|hurry|hurry_test|iface_test|ipset|kernel)\.go$
+      - ^felix/policy/ipset/(member|message|reconciler|remove|remove_test|rig_test|round|scenario_test|set|wait_test)\.go$
+      - ^felix/policy/ipset/(walk_test)\.go$
+      - ^felix/policy/ipset/ipsettest/(kernel)\.go$
+      - ^felix/policy/iptables/(backend|bench_test|diff|encapguard|encapguard_test|export_test|force_test|host_test)\.go$
+      - ^felix/policy/iptables/(iptables|kernel|membership_test|natoutgoing|natoutgoing_test|policy|policy_test)\.go$
+      - ^felix/policy/iptables/(policybench_test|policychange_test|policycount|policydiff_test|policydispatch|policyfan)\.go$
+      - ^felix/policy/iptables/(policyframe|policyhost|policymember|policymember_test|policyrig_test|policyrule)\.go$
+      - ^felix/policy/iptables/(policyrule_test|policyset|policywait|reconciler|release_test|remove|reversepath)\.go$
+      - ^felix/policy/iptables/(reversepath_test|rig_test|rule|save|scenario_test|table|verify|walk_test|watch|write)\.go$
+      - ^felix/policy/iptables/iptablestest/(fake|rule)\.go$
       - ^felix/routing/link/(detect|link|link_test|notices|read|run_test|uplinks)\.go$
-      - ^felix/nftables/(add_bench_test|add_test|again_test|bench_test|counters|edit|export_test|fan|frame)\.go$
-      - ^felix/nftables/(heal_test|host|kernel|message|nftables|object|plan|policydiff_test|refused_test|remove)\.go$
-      - ^felix/nftables/(rig_test|rule|rule_test|ruleset|steps|table)\.go$
+      - ^felix/policy/nftables/(add_bench_test|add_test|again_test|bench_test|counters|edit|export_test|fan|frame)\.go$
+      - ^felix/policy/nftables/(heal_test|host|kernel|message|nftables|object|plan|policydiff_test|refused_test|remove)\.go$
+      - ^felix/policy/nftables/(rig_test|rule|rule_test|ruleset|steps|table)\.go$
       - ^felix/routing/overlay/(fake_test|live_test|overlay|overlay_test|real_test|stage)\.go$
       - ^felix/policy/(bench_test|compile|compile_test|engine_test|fan|fan_test|fanuse|flush|index|ir|labels)\.go$
       - ^felix/policy/(marks|marks_test|nets|objects|oracle_test|policy|program|render|set|survey|survey_test)\.go$
       - ^felix/policy/(tier_test|walk_test)\.go$
       - ^felix/routing/route/(bench_test|core|divert|divert_test|fake_test|fib|golden_test|guard|guard_test|message)\.go$
       - ^felix/routing/route/(nexthop|plan|real_test|route|scenario_test|socket|status|table_test|view|walk_real_test)\.go$
-      - ^felix/trace/(match|trace|trace_test|way)\.go$
+      - ^felix/policy/trace/(match|trace|trace_test|way)\.go$
       - ^felix/routing/tunnel/(cost_test|device|error_test|ethtool|fake_test|golden_test|keep_test|kernel|neigh|notice)\.go$
       - ^felix/routing/tunnel/(plan|plan_test|scenario_test|status|traffic_test|tunnel|world_test)\.go$
       - ^internal/datastore/announce/(announce|believe_test|datagram|keyring|queue|real_test|senders|socket|status)\.go$

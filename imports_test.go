@@ -54,8 +54,8 @@ var exact = []rule{
 	{"internal/match/domain", []string{"*"}, []string{"std"}, "pure"},
 	{"felix/dnspolicy/cache", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
 	{"felix/policy", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "internal/match/selector"}, "pure"},
-	{"felix/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
-	{"felix/trace", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
+	{"felix/policy/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
+	{"felix/policy/trace", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
 	{"internal/datastore/watch/egressresolver", []string{"*"}, []string{"std", "internal/model", "internal/match/selector"}, "pure"},
 	{"internal/kernel/nodeaddr", []string{"*"}, []string{"std"}, "pure"},
 	{"internal/text/plural", []string{"*"}, []string{"std"}, "pure"},
@@ -65,7 +65,7 @@ var exact = []rule{
 var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
 	"k8s.io/client-go":              {"internal/datastore/kubeapi", "internal/ctl/fleet", "internal/ctl/helmhook", "internal/ctl/installed", "internal/ctl/uninstall", "internal/datastore/watch/kube", "ipam/kube", "internal/datastore/node", "ipam/controller", "internal/controller", "takeover", "flows/query", "flows/policycmd", "cmd/causeway", "cmd/causewayctl", "test"},
-	"github.com/coreos/go-iptables": {"felix/iptables", "test"},
+	"github.com/coreos/go-iptables": {"felix/policy/iptables", "test"},
 	"golang.zx2c4.com/wireguard":    {"felix/wireguard", "test"},
 }
 
@@ -182,7 +182,7 @@ func TestImportRulesBite(t *testing.T) {
 		"internal/datastore/node":  module + "ipam",
 		"ipam/kube":                module + "test/sandbox",
 		"cmd/causeway":             module + "felix/routing/route",
-		"felix/enforce":            module + "felix/diag/denied",
+		"felix/policy/enforce":     module + "felix/diag/denied",
 		"internal/status":          module + "internal/ctl/fleet",
 		"felix":                    module + "internal/datastore/watch/kube",
 		"cni-plugin/veth":          "k8s.io/client-go/rest",

@@ -36,6 +36,12 @@ var moved = map[string]string{
 	"felix/overlay":        "felix/routing/overlay",
 	"felix/encapguard":     "felix/routing/encapguard",
 	"felix/dataplane":      "felix/routing/dataplane",
+	"felix/enforce":        "felix/policy/enforce",
+	"felix/iptables":       "felix/policy/iptables",
+	"felix/ipset":          "felix/policy/ipset",
+	"felix/nftables":       "felix/policy/nftables",
+	"felix/conntrack":      "felix/policy/conntrack",
+	"felix/trace":          "felix/policy/trace",
 }
 
 // presentPath returns the path that a file of exemptRelease has now.

@@ -18,7 +18,7 @@ var writers = []struct {
 }{
 	{
 		regexp.MustCompile(`\bnft\.(Run|Open)\b`),
-		[]string{"felix/nftables/", "felix/flowtable/", "felix/handover/"},
+		[]string{"felix/policy/nftables/", "felix/flowtable/", "felix/handover/"},
 		"declare the table in package owned",
 	},
 	{

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/ipset"
-	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
-	"github.com/causeway-net/causeway/felix/nftables"
+	"github.com/causeway-net/causeway/felix/policy/ipset"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
+	"github.com/causeway-net/causeway/felix/policy/nftables"
 	"github.com/causeway-net/causeway/felix/routing/tunnel"
 	"github.com/causeway-net/causeway/internal/model"
 )

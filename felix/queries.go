@@ -6,8 +6,8 @@ import (
 
 	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
-	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/policy/enforce"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/felix/routing/overlay"
 	"github.com/causeway-net/causeway/felix/routing/route"
 	"github.com/causeway-net/causeway/felix/routing/tunnel"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/diag/denied"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/diag/denied"
-	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/frame"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/fault"
 )
 

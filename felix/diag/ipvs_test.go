@@ -7,7 +7,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/diag/denied"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

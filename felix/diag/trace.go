@@ -10,9 +10,9 @@ import (
 
 	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
-	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/enforce"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
 )

@@ -3,8 +3,8 @@ package dnspolicy
 import (
 	"context"
 
-	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/policy/enforce"
 )
 
 // Wrap implements enforce.Names.

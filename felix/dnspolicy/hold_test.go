@@ -15,9 +15,9 @@ import (
 
 	"github.com/causeway-net/causeway/felix/dnspolicy/capture"
 	"github.com/causeway-net/causeway/felix/dnspolicy/parser"
-	"github.com/causeway-net/causeway/felix/enforce"
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/policy/enforce"
 	"github.com/causeway-net/causeway/internal/match/domain"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
 	"github.com/causeway-net/causeway/felix/dnspolicy/capture"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 )
 
 const (

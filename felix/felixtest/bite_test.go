@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"
 )

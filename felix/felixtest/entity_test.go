@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"
 )

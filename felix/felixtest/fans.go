@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 )
 
 // checkFans fails if a fan would skip a chain that has matched the packet. The tracer ignores fans, and the kernel tests

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

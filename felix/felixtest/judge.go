@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 )
 
 // Trial runs an engine and the golden model through the same history.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/policy/frame"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

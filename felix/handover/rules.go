@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
-	"github.com/causeway-net/causeway/felix/nftables"
 	"github.com/causeway-net/causeway/felix/policy"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
+	"github.com/causeway-net/causeway/felix/policy/nftables"
 	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/felix/workload/limits"
 )

@@ -18,7 +18,7 @@ import (
 
 	"github.com/causeway-net/causeway/cni-plugin/veth"
 	"github.com/causeway-net/causeway/felix"
-	"github.com/causeway-net/causeway/felix/nftables"
+	"github.com/causeway-net/causeway/felix/policy/nftables"
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/model"

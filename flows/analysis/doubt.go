@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gaissmai/bart"
 
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/internal/match/domain"
 	"github.com/causeway-net/causeway/internal/model"

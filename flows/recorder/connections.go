@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/test/sandbox"
 )

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/internal/kernel/sysctl"
 )

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/flows/store"
 	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/match/domain"
@@ -22,7 +22,7 @@ import (
 	"github.com/causeway-net/causeway/internal/status"
 )
 
-// Policy is the node's applied policy; see felix/enforce.
+// Policy is the node's applied policy; see felix/policy/enforce.
 type Policy interface {
 	Programmed() <-chan struct{}
 	ObservePods(func(model.PolicyEndpointID, []model.PolicyEndpoint))
@@ -32,7 +32,7 @@ type Policy interface {
 	WrittenIndex(policy.ChainID, int) int
 }
 
-// Names has the DNS answers that local pods and the host have received; see felix/enforce.
+// Names has the DNS answers that local pods and the host have received; see felix/policy/enforce.
 type Names interface {
 	ReadsDNS(client netip.Addr) bool
 	Resolved(client, addr netip.Addr) domain.Resolutions

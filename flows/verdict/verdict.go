@@ -1,9 +1,9 @@
-// Package verdict converts the result of felix/trace to the decisions of a flow record.
+// Package verdict converts the result of felix/policy/trace to the decisions of a flow record.
 package verdict
 
 import (
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/flows"
 )
 

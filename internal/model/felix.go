@@ -51,7 +51,7 @@ type Felix struct {
 	IPTables string `json:"IPTables"`
 	// NFTables has policy, NAT and the guard of encapsulation done by nftables (nftablesMode Enabled) and not by iptables.
 	NFTables bool `json:"NFTables"`
-	// NFTablesDisabled is nftablesMode Disabled. If neither is set the mode is Auto, and felix/packetfilter chooses.
+	// NFTablesDisabled is nftablesMode Disabled. If neither is set the mode is Auto, and felix/policy/packetfilter chooses.
 	NFTablesDisabled bool `json:"NFTablesDisabled"`
 	// FlowOffload forwards established connections through a flowtable (nftablesFlowTableOffload All). FlowOffloadLinks
 	// is a regular expression for the host's interfaces that join the pods and tunnels in it

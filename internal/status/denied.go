@@ -38,7 +38,7 @@ type DeniedFlow struct {
 	First  time.Time `json:"first"`
 	Last   time.Time `json:"last"`
 
-	Place    string `json:"place,omitempty"`    // felix/trace.Point
+	Place    string `json:"place,omitempty"`    // felix/policy/trace.Point
 	Endpoint string `json:"endpoint,omitempty"` // endpoint whose policies denied the flow: "Pod NAMESPACE/NAME" or "HostEndpoint NAME"
 	Tier     string `json:"tier,omitempty"`
 	Policy   string `json:"policy,omitempty"` // kind and name of the denying policy; empty if no rule matched

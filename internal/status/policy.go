@@ -238,11 +238,11 @@ type Answer struct {
 
 // Stage is a place on the packet's way, and what happened there.
 type Stage struct {
-	Place     string `json:"place"`              // felix/trace.Point
+	Place     string `json:"place"`              // felix/policy/trace.Point
 	Endpoint  string `json:"endpoint,omitempty"` // "Pod NAMESPACE/NAME" or "HostEndpoint NAME"
 	Interface string `json:"interface,omitempty"`
 	Decision  string `json:"decision"`       // allow, deny, or "go on"
-	Reason    string `json:"reason"`         // felix/trace.Reason
+	Reason    string `json:"reason"`         // felix/policy/trace.Reason
 	Tier      string `json:"tier,omitempty"` // that decided
 	Hits      []Hit  `json:"rules,omitempty"`
 }

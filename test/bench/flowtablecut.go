@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/topology/fabric"
 )

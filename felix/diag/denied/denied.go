@@ -1,5 +1,5 @@
 // Package denied records the flows that policy recently denied on this node, and the rule that denied each. The kernel
-// sends a rate-limited sample of denied packets over NFLOG, and felix/trace finds the rule for each. Flows that staged
+// sends a rate-limited sample of denied packets over NFLOG, and felix/policy/trace finds the rule for each. Flows that staged
 // policies would deny are recorded too.
 package denied
 
@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -3,7 +3,7 @@ package denied
 import (
 	"encoding/binary"
 
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/causeway-net/causeway/felix/kernel/nft"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 )
 
 // InAmbientMesh reports whether a local pod is in Istio's ambient mesh. istio-cni keeps the addresses of these pods in an

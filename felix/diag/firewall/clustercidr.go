@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/kernel/nft"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
 )
 
 // maxServiceChains limits the chains of Services that ClusterCIDR reads in one table. Nearly each has the rule.

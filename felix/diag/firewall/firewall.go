@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/kernel/nft"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 )
 
 // Finding is a base chain that drops or may drop a packet.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/iptables"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
 	"github.com/causeway-net/causeway/internal/numbers"
 )
 

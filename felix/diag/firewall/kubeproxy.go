@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/kernel/nft"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
 )
 
 // HasKubeProxyRules reports whether the kernel has the rules that kube-proxy writes in each sync, for one address

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/iptables"
 	"github.com/causeway-net/causeway/felix/kernel/nft"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 )
 
 // Backend is a possible DNAT destination of a connection to a Service.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/iptables"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

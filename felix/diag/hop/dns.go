@@ -5,7 +5,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/diag/dnscause"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 )
 
 const placeDNS = "DNS"

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/felixtest"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -23,7 +23,7 @@ var (
 	seed        = flag.Uint64("kernel-seed", sandbox.Seed(), "seed of its first random cluster")
 )
 
-// Backend is what brings policy into the kernel: felix/iptables and felix/nftables.
+// Backend is what brings policy into the kernel: felix/policy/iptables and felix/policy/nftables.
 type Backend interface {
 	Apply(*policy.Delta)
 	InSync()

@@ -25,7 +25,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 

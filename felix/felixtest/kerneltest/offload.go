@@ -15,13 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/felixtest"
 	"github.com/causeway-net/causeway/felix/flowtable"
-	"github.com/causeway-net/causeway/felix/frame"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/frame"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/task"
 	"github.com/causeway-net/causeway/test/sandbox"
@@ -140,7 +140,7 @@ func (r *offloadRun) run() {
 	}
 }
 
-// apply programs the engine's changes in the order of felix/enforce.
+// apply programs the engine's changes in the order of felix/policy/enforce.
 func (r *offloadRun) apply() {
 	ctx, cancel := context.WithTimeout(r.Context(), 5*time.Minute)
 	defer cancel()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 )
 
 // earlier holds the target's entries from before a session. Some are of an earlier stay or a failed migration, and

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 )
 
 // pin replaces the masquerading of connections to the guest, as through a NodePort, by the same fixed SNAT. The kernel

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

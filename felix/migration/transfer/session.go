@@ -18,8 +18,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/internal/numbers"
 )
 

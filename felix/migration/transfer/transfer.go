@@ -15,9 +15,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
 	"github.com/causeway-net/causeway/felix/dnspolicy/cache"
-	"github.com/causeway-net/causeway/felix/trace"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"
 )
@@ -29,7 +29,7 @@ const (
 	maxRefresh = 15 * time.Second
 )
 
-// Policy is the node's policy. felix/enforce implements it.
+// Policy is the node's policy. felix/policy/enforce implements it.
 type Policy interface {
 	Programmed() <-chan struct{}
 	Cut() uint64

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/felix/conntrack"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 )
 
 // ForgetTranslated deletes the connections of IPIP that the kernel gave another source: those

@@ -15,12 +15,12 @@ import (
 
 	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
-	"github.com/causeway-net/causeway/felix/nftables"
+	"github.com/causeway-net/causeway/felix/policy/nftables"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
-// Backend puts guards in force; IPTables and felix/nftables.Policy are ones.
+// Backend puts guards in force; IPTables and felix/policy/nftables.Policy are ones.
 type Backend interface {
 	// Guard returns when the guards of IPv4 and IPv6 are in force, or with the reason why they are not. host are IPIP
 	// devices of others on this node, whose packets pass.

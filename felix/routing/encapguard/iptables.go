@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/ipset"
-	"github.com/causeway-net/causeway/felix/iptables"
+	"github.com/causeway-net/causeway/felix/policy/ipset"
+	"github.com/causeway-net/causeway/felix/policy/iptables"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

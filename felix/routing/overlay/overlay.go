@@ -1,6 +1,6 @@
 // Package overlay owns the order in which encapsulation changes on a node. What is wanted it
 // asks of felix/routing/dataplane.Overlay; devices are felix/routing/tunnel's, routes felix/routing/route's, the
-// guard felix/iptables', addresses ipam's. Each change goes one way: guard and addresses
+// guard felix/policy/iptables', addresses ipam's. Each change goes one way: guard and addresses
 // first, then the devices, then the routes onto them, and last what nothing leads through
 // any more. So no packet meets a device half made, and none is decapsulated unguarded.
 //

@@ -24,7 +24,7 @@ func endpointOf(pod *Pod) model.PolicyEndpoint {
 	}
 }
 
-// SetPod adds or changes the object of a pod of this node. What is told of it is what the object says; felix/enforce
+// SetPod adds or changes the object of a pod of this node. What is told of it is what the object says; felix/policy/enforce
 // joins that with what is attached.
 func (p *Policies) SetPod(pod *Pod) {
 	defer p.lock()()

@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/causeway-net/causeway/felix/felixtest"
+	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/felix/routing/dataplane"
-	"github.com/causeway-net/causeway/felix/trace"
 	"github.com/causeway-net/causeway/internal/calico/meaning"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/datastore/watch/file"

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/frame"
+	"github.com/causeway-net/causeway/felix/policy/frame"
 	"github.com/causeway-net/causeway/flows"
 	"github.com/causeway-net/causeway/test/lab"
 )

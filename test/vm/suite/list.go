@@ -13,11 +13,11 @@ var List = []Entry{
 	{Package: "felix/routing/link"},
 	{Package: "felix/capacity"}, // newer kernels do not repeat a table in a dump
 	// Both backends; the modules are what iptables-legacy and what iptables-nft use.
-	{Package: "felix/iptables", Slow: 5, Timeout: 40 * time.Minute, Modules: []string{
+	{Package: "felix/policy/iptables", Slow: 5, Timeout: 40 * time.Minute, Modules: []string{
 		"ip_tables", "ip6_tables", "iptable_raw", "ip6table_raw", "iptable_nat", "ip6table_nat", "nf_tables", "nft_compat", "ip_vs"},
 		Shows: []string{"this kernel has ipip, and tunl0 sends"}},
 	// What needs IPVS or a flowtable; all else of this package any kernel shows.
-	{Package: "felix/nftables", Run: "TestPolicyScenarios/IPVS|TestOffloadAgainstGoldenModel", Timeout: 20 * time.Minute,
+	{Package: "felix/policy/nftables", Run: "TestPolicyScenarios/IPVS|TestOffloadAgainstGoldenModel", Timeout: 20 * time.Minute,
 		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
 	{Package: "felix/kernel/nft", Run: "TestFeatures", Modules: []string{"nft_queue"}},
 	{Package: "felix/kernel/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
