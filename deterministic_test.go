@@ -13,7 +13,7 @@ import (
 )
 
 // simulatedClocks lists the files whose durations are computed, or measured on the clock of testing/synctest.
-var simulatedClocks = []string{"felix/egress/choice_test.go"}
+var simulatedClocks = []string{"felix/features/egress/choice_test.go"}
 
 // tierPackages have only tests that run in a tier, on an idle machine.
 var tierPackages = regexp.MustCompile(`^test/(cluster(/(apiaddress|ipvs|manual|suite|takeover|tunnels|kubernetes/.*))?|vm|containerlab|upgrade)$`)

@@ -52,7 +52,7 @@ var exact = []rule{
 	{"bgp/sanitize", []string{"*"}, []string{"std"}, "pure"},
 	{"felix/routing/dataplane", []string{"*"}, []string{"std", "internal/model", "internal/match/selector"}, "pure"},
 	{"internal/match/domain", []string{"*"}, []string{"std"}, "pure"},
-	{"felix/dnspolicy/cache", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
+	{"felix/features/dnspolicy/cache", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
 	{"felix/policy", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "internal/match/selector"}, "pure"},
 	{"felix/policy/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
 	{"felix/policy/trace", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
@@ -66,7 +66,7 @@ var soleImporters = map[string][]string{
 	"github.com/osrg/gobgp":         {"bgp/gobgp", "bgp/speaker", "test"},
 	"k8s.io/client-go":              {"internal/datastore/kubeapi", "internal/ctl/fleet", "internal/ctl/helmhook", "internal/ctl/installed", "internal/ctl/uninstall", "internal/datastore/watch/kube", "ipam/kube", "internal/datastore/node", "ipam/controller", "internal/controller", "takeover", "flows/query", "flows/policycmd", "cmd/causeway", "cmd/causewayctl", "test"},
 	"github.com/coreos/go-iptables": {"felix/policy/iptables", "test"},
-	"golang.zx2c4.com/wireguard":    {"felix/wireguard", "test"},
+	"golang.zx2c4.com/wireguard":    {"felix/features/wireguard", "test"},
 }
 
 // restricted lists, for a directory of this module, the only packages outside of it that may import from it.

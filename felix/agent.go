@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/migration"
+	"github.com/causeway-net/causeway/felix/features/migration"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"

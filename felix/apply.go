@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/features/balancer"
 	"github.com/causeway-net/causeway/felix/routing/dataplane"
 	"github.com/causeway-net/causeway/felix/routing/tunnel"
 	"github.com/causeway-net/causeway/internal/datastore/watch"

@@ -1,6 +1,6 @@
 package felix
 
-import "github.com/causeway-net/causeway/felix/dnspolicy/parser"
+import "github.com/causeway-net/causeway/felix/features/dnspolicy/parser"
 
 // DNSParserCommand is the subcommand for which the agent's binary must call ServeDNSParser.
 const DNSParserCommand = parser.Command

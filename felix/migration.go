@@ -4,7 +4,7 @@ import (
 	"maps"
 	"net/netip"
 
-	"github.com/causeway-net/causeway/felix/migration"
+	"github.com/causeway-net/causeway/felix/features/migration"
 	"github.com/causeway-net/causeway/felix/routing/dataplane"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -3,7 +3,7 @@ package felix
 import (
 	"context"
 
-	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/felix/features/egress"
 	"github.com/causeway-net/causeway/internal/model"
 )
 

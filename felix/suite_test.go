@@ -37,7 +37,7 @@ type featureCase struct {
 
 // featureCases has a case for each feature, by its name.
 var featureCases = map[string]featureCase{
-	"migration": {provedBy: "felix/migration.TestScripts; the feature has no objects of its own in the kernel"},
+	"migration": {provedBy: "felix/features/migration.TestScripts; the feature has no objects of its own in the kernel"},
 	"flowtable": {provedBy: "felix/kernel/owned.TestRepair and the tests of its package; a stopping agent deletes the table on purpose"},
 	"wireguard": {
 		enable: func(in *suiteInput) {

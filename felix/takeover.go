@@ -4,9 +4,9 @@ import (
 	"context"
 	"os"
 
+	"github.com/causeway-net/causeway/felix/features/wireguard"
 	"github.com/causeway-net/causeway/felix/handover"
 	"github.com/causeway-net/causeway/felix/policy"
-	"github.com/causeway-net/causeway/felix/wireguard"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"
 	"github.com/causeway-net/causeway/internal/process/rundir"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/causeway-net/causeway/felix/migration"
+	"github.com/causeway-net/causeway/felix/features/migration"
 	"github.com/causeway-net/causeway/felix/routing/dataplane"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/balancer"
-	"github.com/causeway-net/causeway/felix/egress"
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/migration"
-	"github.com/causeway-net/causeway/felix/wireguard"
+	"github.com/causeway-net/causeway/felix/features/balancer"
+	"github.com/causeway-net/causeway/felix/features/egress"
+	"github.com/causeway-net/causeway/felix/features/migration"
+	"github.com/causeway-net/causeway/felix/features/wireguard"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )

@@ -97,7 +97,7 @@ func samplePod(pods []model.Endpoint, family int) (*model.Endpoint, netip.Addr) 
 }
 
 // bypassedWireGuard describes a foreign rule that routes a pod's packets to another node before WireGuard's rule, or
-// returns "". That needs a configured priority, or a foreign one below 2: otherwise felix/wireguard moves its rule ahead.
+// returns "". That needs a configured priority, or a foreign one below 2: otherwise felix/features/wireguard moves its rule ahead.
 func bypassedWireGuard(k *lookup.Kernel, rules []*lookup.Rule, snap *model.Snapshot, self string, f lookup.Flow) string {
 	earlier := hop.BeforeWireGuard(rules)
 	if !snap.Felix.WireGuard.Device(model.FamilyIndex(f.From.Is6())).Enabled || len(earlier) == 0 {

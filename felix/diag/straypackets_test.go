@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// TestStrayPackets checks the warnings. TestHostRules_Slow of felix/balancer sends traffic through such rules.
+// TestStrayPackets checks the warnings. TestHostRules_Slow of felix/features/balancer sends traffic through such rules.
 func TestStrayPackets(t *testing.T) {
 	if !sandbox.ReexecTest(t) {
 		return

@@ -9,8 +9,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/features/wireguard"
 	"github.com/causeway-net/causeway/felix/routing/tunnel"
-	"github.com/causeway-net/causeway/felix/wireguard"
 )
 
 // maxPasses limits how often the routes are read and relabelled. A pass can fail because a link was deleted during it.

@@ -8,14 +8,14 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/features/limits"
+	"github.com/causeway-net/causeway/felix/features/wireguard"
 	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/felix/policy/iptables"
 	"github.com/causeway-net/causeway/felix/policy/nftables"
-	"github.com/causeway-net/causeway/felix/wireguard"
-	"github.com/causeway-net/causeway/felix/workload/limits"
 )
 
 // Marks are the bits that Causeway's rules use beside Felix's. With the default bits, each side would skip policies

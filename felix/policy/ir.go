@@ -161,7 +161,7 @@ type Rule struct {
 	ICMP, NotICMP *ICMPMatch
 	Src, Dst      Peer
 	// Confirmed matches only the later packets of a connection whose first packet has passed (IPS_CONFIRMED). Of
-	// those, only packets without a reply reach a policy. felix/dnspolicy sets it.
+	// those, only packets without a reply reach a policy. felix/features/dnspolicy sets it.
 	Confirmed bool
 }
 
@@ -191,7 +191,7 @@ type Peer struct {
 	// Kind SetIPPort. They may stand without Protocol.
 	InPort, NotInPort []SetID
 	// Domains matches if the source has resolved one of the names to the address. Only a destination has it.
-	// felix/dnspolicy replaces it by sets of addresses. A backend omits a rule that still has it.
+	// felix/features/dnspolicy replaces it by sets of addresses. A backend omits a rule that still has it.
 	Domains *domain.Set
 }
 

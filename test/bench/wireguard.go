@@ -185,7 +185,7 @@ func (s *joinSide) join(ctx context.Context) (float64, error) {
 	return milliseconds(after - before), err
 }
 
-// wireGuardJoin measures the whole agent, including its work on the snapshot. BenchmarkJoin in felix/wireguard measures
+// wireGuardJoin measures the whole agent, including its work on the snapshot. BenchmarkJoin in felix/features/wireguard measures
 // that package alone.
 func (b *bench) wireGuardJoin(ctx context.Context) error {
 	l, err := b.up(ctx, "test/bench/wireguard/wireguard.clab.yml", "cwb-wgjoin", func(o *lab.Options) { o.NoAgents = true })

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/causeway-net/causeway/felix/balancer"
 	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/features/balancer"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 )
@@ -27,7 +27,7 @@ const (
 	noTrackBalancer = "the balancer"
 )
 
-// balance evaluates the rules of felix/balancer, which precede kube-proxy's.
+// balance evaluates the rules of felix/features/balancer, which precede kube-proxy's.
 func (p *packet) balance(ctx context.Context) error {
 	if p.cfg.Balancer == nil || p.isReply() || p.In == "" || p.from != nil {
 		return nil

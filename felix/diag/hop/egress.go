@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/felix/features/egress"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"
@@ -40,7 +40,7 @@ const (
 	clientReply              // the client's node delivers the reply
 )
 
-// steer determines the node's egress role, and stops the packets that felix/egress drops.
+// steer determines the node's egress role, and stops the packets that felix/features/egress drops.
 func (p *packet) steer(context.Context) error {
 	switch q := &p.q; {
 	case p.cfg.Egress == nil:

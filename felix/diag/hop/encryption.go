@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/causeway-net/causeway/felix/diag/lookup"
-	"github.com/causeway-net/causeway/felix/wireguard"
+	"github.com/causeway-net/causeway/felix/features/wireguard"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"
@@ -31,7 +31,7 @@ func (p *packet) wireGuard() model.WireGuardDevice {
 	return p.cfg.Snapshot().Felix.WireGuard.Device(p.family())
 }
 
-// inPodPool reports whether felix/wireguard treats the address as a pod's. That includes the blocks of deleted pools.
+// inPodPool reports whether felix/features/wireguard treats the address as a pod's. That includes the blocks of deleted pools.
 func (p *packet) inPodPool(a netip.Addr) bool {
 	snap := p.cfg.Snapshot()
 	return slices.ContainsFunc(snap.Pools, func(pool model.Pool) bool { return pool.CIDR.Contains(a) && snap.IsPodPool(&pool) }) ||
@@ -46,7 +46,7 @@ func (p *packet) wireGuardAddr(node string) netip.Addr {
 	return netip.Addr{}
 }
 
-// bypassesWireGuard reports whether the rules of felix/wireguard give the packet numbers.WireGuardMark. The cases have the
+// bypassesWireGuard reports whether the rules of felix/features/wireguard give the packet numbers.WireGuardMark. The cases have the
 // order of those rules.
 func (p *packet) bypassesWireGuard() bool {
 	d, fromPod := p.wireGuard(), strings.HasPrefix(p.In, model.WorkloadPrefix)
@@ -72,7 +72,7 @@ func (p *packet) arrivedClear() bool {
 	return p.In != "" && !strings.HasPrefix(p.In, model.WorkloadPrefix) && p.In != p.wireGuard().Name && p.inPodPool(p.q.From)
 }
 
-// wireGuardMark returns the bits that the rules of felix/wireguard set before the packet is routed.
+// wireGuardMark returns the bits that the rules of felix/features/wireguard set before the packet is routed.
 func (p *packet) wireGuardMark() (uint32, error) {
 	switch {
 	case p.bypassesWireGuard():

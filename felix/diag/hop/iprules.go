@@ -8,7 +8,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/diag/firewall"
 	"github.com/causeway-net/causeway/felix/diag/lookup"
-	"github.com/causeway-net/causeway/felix/egress"
+	"github.com/causeway-net/causeway/felix/features/egress"
 	"github.com/causeway-net/causeway/internal/kernel/listener"
 )
 

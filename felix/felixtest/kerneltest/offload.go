@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/features/flowtable"
 	"github.com/causeway-net/causeway/felix/felixtest"
-	"github.com/causeway-net/causeway/felix/flowtable"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/felix/policy/frame"

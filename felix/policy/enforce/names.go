@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-net/causeway/internal/match/domain"
 )
 
-// Names learns the addresses of DNS names. felix/dnspolicy implements it.
+// Names learns the addresses of DNS names. felix/features/dnspolicy implements it.
 type Names interface {
 	// Wrap returns a backend that replaces the names in rules by learned addresses. It works behind the gate, so
 	// addresses are also learned while the datastore is unreachable.

@@ -82,7 +82,7 @@ func (f *Frame) ipvsDefer(has Features) Chain {
 		rules = append(rules, r.then(Return, 0))
 	}
 	return Chain{shared(IPVSDefer), append(rules,
-		// felix/egress translates the source of these packets in the input hook, before IPVSInput.
+		// felix/features/egress translates the source of these packets in the input hook, before IPVSInput.
 		Rule{In: EgressLinks, Do: Return},
 		Rule{Protocols: ipvsProtocols, NotFromLocal: true, Do: Goto, To: shared(IPVSMarkHost)},
 	)}

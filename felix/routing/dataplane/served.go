@@ -9,7 +9,7 @@ import (
 
 // ServiceRoutes returns a blackhole route for each advertised Service range, so that packets to unused addresses do not
 // loop back to the router. It is for hosts without a service proxy, where the addresses in use have more specific
-// routes. Hosts with a service proxy need felix/serviceguard instead: the kernel routes locally generated packets
+// routes. Hosts with a service proxy need felix/features/serviceguard instead: the kernel routes locally generated packets
 // before DNAT, so the blackhole would drop them.
 func ServiceRoutes(served []netip.Prefix) []model.Route {
 	var out []model.Route
