@@ -71,7 +71,7 @@ var soleImporters = map[string][]string{
 
 // restricted lists, for a directory of this module, the only packages outside of it that may import from it.
 var restricted = map[string][]string{
-	"felix/diag":          {"felix", "felix/felixtest/kerneltest"},
+	"felix/diagnostics":   {"felix", "felix/felixtest/kerneltest"},
 	"internal/ctl":        {"cmd/causewayctl", "flows/query", "flows/flowscmd", "flows/policycmd", "flows/servicemap"},
 	"flows":               {"cmd/causeway", "cmd/causewayctl"},
 	"bgp/controlplane":    {"cmd/causeway"},
@@ -182,7 +182,7 @@ func TestImportRulesBite(t *testing.T) {
 		"internal/datastore/node":  module + "ipam",
 		"ipam/kube":                module + "test/sandbox",
 		"cmd/causeway":             module + "felix/routing/route",
-		"felix/policy/enforce":     module + "felix/diag/denied",
+		"felix/policy/enforce":     module + "felix/diagnostics/denied",
 		"internal/status":          module + "internal/ctl/fleet",
 		"felix":                    module + "internal/datastore/watch/kube",
 		"cni-plugin/veth":          "k8s.io/client-go/rest",

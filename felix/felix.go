@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-net/causeway/felix/capacity"
-	"github.com/causeway-net/causeway/felix/diag"
-	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/diagnostics"
+	"github.com/causeway-net/causeway/felix/diagnostics/capacity"
+	"github.com/causeway-net/causeway/felix/diagnostics/firewall"
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/features/balancer"
 	"github.com/causeway-net/causeway/felix/features/dnspolicy"
@@ -152,7 +152,7 @@ type Dataplane struct {
 	workloads *workloads
 	sources   *peering.Sources
 	tables    *capacity.Monitor
-	diag      *diag.Diagnostics
+	diag      *diagnostics.Diagnostics
 
 	agent      *agent
 	features   *features.Runner
@@ -233,7 +233,7 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 	if err != nil {
 		return err
 	}
-	d.diag = diag.New(diag.Config{Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: d.agent, DNS: d.names, Marks: marks})
+	d.diag = diagnostics.New(diagnostics.Config{Log: cfg.Log, Node: cfg.Node, Policy: d.policy, Routes: d.routes, Tables: d.tables, Host: d.agent, DNS: d.names, Marks: marks})
 	filter := packetfilter.Config{
 		Log: cfg.Log, Policy: d.policy, Marks: marks, Resync: cfg.Resync, StateDir: cfg.StateDir,
 		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.diag.HasNFLOG(), Calico: cfg.Takeover,

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/causeway-net/causeway/felix/diag/denied"
-	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/diagnostics/denied"
+	"github.com/causeway-net/causeway/felix/diagnostics/firewall"
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/policy/enforce"
 	"github.com/causeway-net/causeway/internal/model"

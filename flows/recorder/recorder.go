@@ -38,7 +38,7 @@ type Names interface {
 	Resolved(client, addr netip.Addr) domain.Resolutions
 }
 
-// Denials is the source of denied packets; see felix/diag/denied.
+// Denials is the source of denied packets; see felix/diagnostics/denied.
 type Denials interface {
 	Observe(func(trace.Denial))
 	Err() error

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/diag/denied"
+	"github.com/causeway-net/causeway/felix/diagnostics/denied"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 )

@@ -170,7 +170,7 @@ const (
 	Next        Action = iota // continue with the next rule
 	Accept                    // accept the packet and skip the rest of the base chain
 	Drop                      // drop the packet
-	Deny                      // drop the packet as denied by policy, and report it by NFLOG to felix/diag/denied
+	Deny                      // drop the packet as denied by policy, and report it by NFLOG to felix/diagnostics/denied
 	NFLOGStaged               // report by NFLOG that a staged policy may deny the packet, then continue
 	Return                    // return to the calling chain
 	Jump                      // call the chain To

@@ -2,7 +2,7 @@ package frame
 
 import "github.com/causeway-net/causeway/internal/numbers"
 
-// NFLOG parameters for reporting denied packets to felix/diag/denied. NFLOG costs nothing without a listener. Both
+// NFLOG parameters for reporting denied packets to felix/diagnostics/denied. NFLOG costs nothing without a listener. Both
 // backends apply the rate limits. The total limit bounds the agent's load, and the per-source limit keeps one source
 // from using all of it.
 const (

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/causeway-net/causeway/felix/diag/firewall"
+	"github.com/causeway-net/causeway/felix/diagnostics/firewall"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/policy/iptables"
 	"github.com/causeway-net/causeway/felix/policy/nftables"

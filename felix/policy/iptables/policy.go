@@ -98,7 +98,7 @@ type PolicyConfig struct {
 	Workloads string
 	// Marks are the bits to use. Optional: those of policy.DefaultMarkMask.
 	Marks policy.Marks
-	// NFLOG reports denied packets by NFLOG to felix/diag/denied. Optional.
+	// NFLOG reports denied packets by NFLOG to felix/diagnostics/denied. Optional.
 	NFLOG bool
 	// Known are interfaces of workloads that an earlier agent made rules for: those stay until a
 	// delta has the endpoint, or InSync. Other workloads' interfaces let nothing pass until then. Host

@@ -17,7 +17,7 @@ import (
 type dialect struct {
 	family Family
 	marks  policy.Marks
-	nflog  bool // report denied packets by NFLOG to felix/diag/denied
+	nflog  bool // report denied packets by NFLOG to felix/diagnostics/denied
 }
 
 // Chains that set the mark of a verdict. A rule goes to them, and does not call them: at

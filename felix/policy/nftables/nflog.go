@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy/frame"
 )
 
-// Chains that report packets by NFLOG to felix/diag/denied. Deny rules go to denyChain, which logs and drops the
+// Chains that report packets by NFLOG to felix/diagnostics/denied. Deny rules go to denyChain, which logs and drops the
 // packet. Deny rules of staged policies go to stagedChain, which logs the packet and returns to the policy's caller.
 // Each chain has one dynamic set per family for the per-source rate limit.
 const (

@@ -13,7 +13,7 @@ import (
 // dialect is what rules of policy need to know to become rules of nftables.
 type dialect struct {
 	marks policy.Marks
-	nflog bool // report denied packets by NFLOG to felix/diag/denied
+	nflog bool // report denied packets by NFLOG to felix/diagnostics/denied
 }
 
 func setBits(bits uint32) string   { return fmt.Sprintf("meta mark set meta mark or %#x", bits) }

@@ -38,7 +38,7 @@ type Config struct {
 	IPTables iptables.Backend
 	Resync   time.Duration // resync interval of iptables, ipsets and nftables; 0 uses their defaults
 	Known    []string      // interfaces of the pods that a previous agent attached
-	NFLOG    bool          // report denied packets by NFLOG to felix/diag/denied
+	NFLOG    bool          // report denied packets by NFLOG to felix/diagnostics/denied
 	// StateDir is the directory of StateFile. If it is empty, kube-proxy's mode is not saved.
 	StateDir string
 	// Calico is set while the cluster is being taken over from Calico. It selects nftables, because only that backend can

@@ -11,7 +11,7 @@ import (
 var List = []Entry{
 	{Package: "felix/routing/route"},
 	{Package: "felix/routing/link"},
-	{Package: "felix/capacity"}, // newer kernels do not repeat a table in a dump
+	{Package: "felix/diagnostics/capacity"}, // newer kernels do not repeat a table in a dump
 	// Both backends; the modules are what iptables-legacy and what iptables-nft use.
 	{Package: "felix/policy/iptables", Slow: 5, Timeout: 40 * time.Minute, Modules: []string{
 		"ip_tables", "ip6_tables", "iptable_raw", "ip6table_raw", "iptable_nat", "ip6table_nat", "nf_tables", "nft_compat", "ip_vs"},
