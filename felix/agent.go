@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/felix/features/migration"
+	"github.com/causeway-net/causeway/felix/features/wireguard"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/numbers"
@@ -34,6 +35,10 @@ func (a *agent) ReconsiderCut(addr netip.Addr)      { a.d.policy.ReconsiderCut(a
 func (a *agent) Resume()                            { a.d.policy.Resume() }
 func (a *agent) FlushOffload()                      { a.d.offload.Flush() }
 func (a *agent) RequestAddresses(t []model.Tunnel)  { a.d.addresses.of(byWireGuard)(t) }
+
+func (a *agent) EncryptsInUserspace() bool {
+	return wireguard.InUserspace(&a.Snapshot().Felix.WireGuard)
+}
 
 func (a *agent) SetPodRoute(key model.AttachmentKey, r migration.Route) {
 	a.d.workloads.SetRoute(key, r)

@@ -37,13 +37,6 @@ func (f *fault) changeKey(ctx context.Context, scripts ...string) error {
 
 var podRanges = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:244::/64")}
 
-// followRoutes makes wireguard-go follow the routes, as the kernel's module does. It otherwise sends on the interface of
-// the peer's last packet, also if a drain has removed that route. The changed DSCP causes a new route lookup.
-const followRoutes = `chain output {
-  type route hook output priority 0
-  udp sport 51820 ip dscp set cs1
-}`
-
 // startEncryption provides the devices, and starts a capture on each ToR before any agent runs.
 func (b *testbed) startEncryption(ctx context.Context) error {
 	if !b.WireGuard {
@@ -57,11 +50,6 @@ func (b *testbed) startEncryption(ctx context.Context) error {
 	for _, h := range b.hosts {
 		if err := h.node.ProvideWireGuard(ctx, "wireguard.cali", "wg-v6.cali"); err != nil {
 			return err
-		}
-		if b.wireGuardGo && b.Links {
-			if err := h.addOwnedTable(ctx, "follow-routes", followRoutes); err != nil {
-				return err
-			}
 		}
 	}
 	if b.has(optionalEncryption) {

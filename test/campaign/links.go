@@ -24,7 +24,8 @@ func drainUplink(ctx context.Context, f *fault) error {
 	defer f.host.linkMu.Unlock()
 	command := fmt.Sprint("causewayctl drain --uplink eth", f.variant%2+1)
 	defer f.begin(ctx, f.host, "%s", command)()
-	if err := await(ctx, "drain of an uplink", func() error { return allow(f.run(ctx, command), "strict rp_filter") }); err != nil {
+	drain := func() error { return allow(allow(f.run(ctx, command), "strict rp_filter"), "wireguard-go") }
+	if err := await(ctx, "drain of an uplink", drain); err != nil {
 		return err
 	}
 	sleep(ctx, f.length(2*time.Second))

@@ -22,8 +22,12 @@ import (
 func TestMain(m *testing.M) { sandbox.Main(m, sandbox.Node()) }
 
 // agent has no sessions, and records the left ones.
-type agent struct{ left []netip.Addr }
+type agent struct {
+	left      []netip.Addr
+	userspace bool
+}
 
+func (a *agent) EncryptsInUserspace() bool          { return a.userspace }
 func (*agent) Addresses() map[string][]netip.Addr   { return nil }
 func (*agent) ProbeSize() int                       { return 0 }
 func (*agent) Routers() []model.Router              { return nil }

@@ -115,6 +115,7 @@ func TestRefusals(t *testing.T) {
 		{"ambiguous", "not certain", func(r *leaveRig) { r.links.Faults[0].Alternatives = make([]status.LinkCause, 1) }},
 		{"same address", "link-local", func(r *leaveRig) { r.links.Uplinks = append(r.links.Uplinks, twin) }},
 		{"strict", "rp_filter", (*leaveRig).setStrict},
+		{"wireguard-go", "kernel module", func(r *leaveRig) { r.userspace = true }},
 		{"masquerading", "natOutgoing", func(r *leaveRig) { r.masquerades = true }},
 		{"other loses dead flows", "no other uplink", func(r *leaveRig) { r.links.Uplinks[1].In.Lost = 300 }},
 		{"unknown uplink is lossy", "no other uplink", func(r *leaveRig) { r.lose(uplinkCause(""), 1) }},

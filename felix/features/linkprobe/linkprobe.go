@@ -47,6 +47,8 @@ type Agent interface {
 	Routers() []model.Router
 	// LeaveRouters gives the paths of some sessions the lowest preference, in both directions.
 	LeaveRouters([]netip.Addr)
+	// EncryptsInUserspace reports whether a program such as wireguard-go provides a WireGuard device.
+	EncryptsInUserspace() bool
 }
 
 // Config holds a Prober's dependencies.

@@ -68,6 +68,9 @@ func (l *leaver) obstacle(name string, sessions map[string][]netip.Addr, remaini
 	if len(sessions[name]) == 0 {
 		return "it has no BGP session"
 	}
+	if l.cfg.Agent.EncryptsInUserspace() { // it sends on the interface of the peer's last packet, and the probes cannot see that loss
+		return "wireguard-go would keep sending on it; install the kernel module wireguard"
+	}
 	for _, own := range sessions[name] {
 		if !slices.ContainsFunc(remaining, func(o netip.Addr) bool { return o.Zone() != "" || o.Is6() == own.Is6() }) {
 			return "no other uplink has a BGP session of the same family as " + own.String()

@@ -6,7 +6,10 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl"
 
+	"github.com/vishvananda/netlink"
+
 	"github.com/causeway-net/causeway/felix/kernel/rtnl"
+	"github.com/causeway-net/causeway/internal/model"
 )
 
 // Peer is the receiver of a packet that enters a device.
@@ -33,4 +36,17 @@ func PeerOf(device string, to netip.Addr) (out Peer, err error) {
 		return nil
 	})
 	return out, err
+}
+
+// InUserspace reports whether an enabled device is a TUN device, which a program such as wireguard-go provides.
+func InUserspace(w *model.WireGuard) bool {
+	for family, device := range w.Devices {
+		if !device.Enabled {
+			continue
+		}
+		if l, err := netlink.LinkByName(w.Device(family).Name); err == nil && l.Type() == "tuntap" {
+			return true
+		}
+	}
+	return false
 }
