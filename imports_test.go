@@ -39,6 +39,9 @@ var rules = []rule{
 	{"cmd/causeway", []string{"internal/datastore/watch"}, []string{"internal/datastore/watch/source"}, "internal/datastore/watch/source is the datastore's front"},
 	{"bgp/controlplane", []string{"internal/datastore/watch", "internal/datastore/node"}, nil, "BGP works from the snapshot"},
 	{"felix", []string{"internal/datastore/watch/*", "internal/datastore/node"}, nil, "the dataplane works from snapshots and policy updates"},
+	{"felix/kernel", []string{"felix/features", "felix/policy"}, nil, "the writers know no feature"},
+	{"felix/routing", []string{"felix/features"}, nil, "features are optional"},
+	{"felix/policy", []string{"felix/features"}, nil, "features are optional"},
 	{"cni-plugin", []string{"internal/datastore/watch", "internal/datastore/kubeapi"}, nil, "a CNI ADD gets the pod's metadata through one function"},
 	{"cni-plugin/wire", []string{"*"}, []string{"std", "cni-plugin/wire"}, "linked into the plugin"},
 	{"cni-plugin/client", []string{"*"}, []string{"std", "cni-plugin/wire"}, "linked into the plugin"},
@@ -52,10 +55,10 @@ var exact = []rule{
 	{"bgp/sanitize", []string{"*"}, []string{"std"}, "pure"},
 	{"felix/routing/dataplane", []string{"*"}, []string{"std", "internal/model", "internal/match/selector"}, "pure"},
 	{"internal/match/domain", []string{"*"}, []string{"std"}, "pure"},
-	{"felix/features/dnspolicy/cache", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
+	{"felix/features/dnspolicy/cache", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy$"}, "pure"},
 	{"felix/policy", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "internal/match/selector"}, "pure"},
-	{"felix/policy/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy"}, "pure"},
-	{"felix/policy/trace", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy"}, "pure"},
+	{"felix/policy/frame", []string{"*"}, []string{"std", "internal/model", "felix/policy$"}, "pure"},
+	{"felix/policy/trace", []string{"*"}, []string{"std", "internal/match/domain", "internal/model", "felix/policy$"}, "pure"},
 	{"internal/datastore/watch/egressresolver", []string{"*"}, []string{"std", "internal/model", "internal/match/selector"}, "pure"},
 	{"internal/kernel/nodeaddr", []string{"*"}, []string{"std"}, "pure"},
 	{"internal/text/plural", []string{"*"}, []string{"std"}, "pure"},
@@ -97,6 +100,9 @@ func (r rule) broken(imp string) bool {
 			return true
 		case "std":
 			return !local && isStd(imp)
+		}
+		if pkg, alone := strings.CutSuffix(path, "$"); alone {
+			return local && in == pkg
 		}
 		if parent, below := strings.CutSuffix(path, "/*"); below {
 			return local && strings.HasPrefix(in, parent+"/")
