@@ -82,7 +82,7 @@ func TestMissingRouteIsReported_Slow(t *testing.T) {
 			for _, f := range families {
 				ip(t, l.a.ns, "address add %s dev eth0; route add throw %s", virtual[f], c.unrouted[f])
 			}
-			p.dialUntil(c.target, l.a.Warnings, "no route to "+c.unrouted[ipv4].String(), "no route to "+c.unrouted[ipv6].String())
+			p.dialUntil(c.target, func() []string { return l.a.Faults().Messages() }, "no route to "+c.unrouted[ipv4].String(), "no route to "+c.unrouted[ipv6].String())
 			ip(t, l.a.ns, "route delete throw %s; route delete throw %s", c.unrouted[ipv4], c.unrouted[ipv6])
 			p.wantSource(serverAddr, first)
 			l.a.awaitWarning("")
