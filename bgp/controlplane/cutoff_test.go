@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 func TestCutOff(t *testing.T) {
@@ -29,7 +30,7 @@ func TestCutOff(t *testing.T) {
 }
 
 func TestCutOffFollowsBalancer(t *testing.T) {
-	c := new(ControlPlane)
+	c := &ControlPlane{cutOffTask: task.NewOnDemand(nil)}
 	on := model.BGPConfig{Balancer: model.Balancer{Ranges: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}}}
 	off, invalid := model.BGPConfig{}, model.BGPConfig{Unknown: true}
 	for i, step := range []struct {

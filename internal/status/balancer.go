@@ -26,8 +26,6 @@ var (
 	descBalancerUnreachable = desc("balancer_unreachable_nodes", "Nodes with an endpoint that do not reply through the balancer's tunnel.")
 	descBalancerPackets     = desc("balancer_packets_total", "Packets that the balancer has sent, received or searched for.", "event")
 	descBalancerDropped     = desc("balancer_dropped_total", "Packets that the balancer has dropped.", "reason")
-
-	balancerDescs = []*prometheus.Desc{descBalancerActive, descBalancerAddresses, descBalancerUnreachable, descBalancerPackets, descBalancerDropped}
 )
 
 func collectBalancer(ch chan<- prometheus.Metric, b *Balancer) {

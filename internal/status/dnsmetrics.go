@@ -13,10 +13,6 @@ var (
 	descDNSEvicted     = desc("dns_evicted_total", "Allowed resolutions that a limit has ended or refused.")
 	descDNSOverruns    = desc("dns_overruns_total", "Times that DNS packets passed unread because the agent was too slow.")
 	descDNSRejected    = desc("dns_rejected_total", "Ignored packets of trusted DNS servers.", "reason")
-
-	dnsDescs = []*prometheus.Desc{
-		descDNSLearning, descDNSClients, descDNSResolutions, descDNSAnswers, descDNSHeld, descDNSLate, descDNSEvicted, descDNSOverruns, descDNSRejected,
-	}
 )
 
 func collectDNSPolicy(ch chan<- prometheus.Metric, d *DNSPolicy) {

@@ -15,8 +15,6 @@ var (
 	descEgressClients   = desc("egress_clients", "Pods of this node that use the egress address.", "address", "gateway")
 	descEgressBlocked   = desc("egress_blocked_pods", "Pods of this node whose packets are dropped because they have no usable egress gateway.")
 	descEgressDropped   = desc("egress_dropped_total", "Packets that the rules for egress addresses have dropped.", "reason")
-
-	egressDescs = []*prometheus.Desc{descEgressActive, descEgressReachable, descEgressChanges, descEgressClients, descEgressBlocked, descEgressDropped}
 )
 
 func collectEgress(ch chan<- prometheus.Metric, node string, e *Egress) {

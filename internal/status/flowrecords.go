@@ -51,8 +51,6 @@ var (
 	descFlowConnections = desc("flow_connections_total", "Connections of local pods.", "namespace", "direction", "action")
 	descFlowPackets     = desc("flow_packets_total", "Packets of these connections, with replies.", "namespace", "direction", "action")
 	descFlowBytes       = desc("flow_bytes_total", "Bytes of these connections, with replies.", "namespace", "direction", "action")
-
-	flowDescs = []*prometheus.Desc{descFlowRecording, descFlowStored, descFlowLost, descFlowConnections, descFlowPackets, descFlowBytes}
 )
 
 func collectFlowRecords(ch chan<- prometheus.Metric, f *FlowRecords) {

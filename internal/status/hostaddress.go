@@ -20,8 +20,6 @@ type HostAddress struct {
 var (
 	descHostAddressHealthy = desc("host_address_healthy", "1 while the health check of a host address passes and the address is local.", "address")
 	descHostAddressPeers   = desc("host_address_peers", "BGP peers to which the host address is advertised.", "address")
-
-	hostAddressDescs = []*prometheus.Desc{descHostAddressHealthy, descHostAddressPeers}
 )
 
 func collectHostAddresses(ch chan<- prometheus.Metric, addresses []HostAddress) {

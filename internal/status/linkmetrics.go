@@ -21,10 +21,6 @@ var (
 	descUplinkLoss      = desc("uplink_loss_ratio", "Lost share of the recent probes through the interface, on their whole paths.", "interface", "direction")
 	descUplinkRoundTrip = desc("uplink_round_trip_seconds", "Median round-trip time to other nodes through the interface.", "interface")
 	descUplinkLeft      = desc("uplink_left", "1 while the node avoids the uplink because of packet loss.", "interface")
-
-	linkDescs = []*prometheus.Desc{
-		descLinkFault, descDeadPaths, descProbesUp, descProbePeers, descProbesSent, descProbesDiscarded, descUplinkLoss, descUplinkRoundTrip, descUplinkLeft,
-	}
 )
 
 func collectLinks(ch chan<- prometheus.Metric, l *Links) {

@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,8 +14,17 @@ type collector struct {
 	policy func(context.Context) PolicyDetail // nil: none
 }
 
+// descs has the descriptions of all metrics of the agent.
+var descs []*prometheus.Desc
+
+func register(name, help string, labels ...string) *prometheus.Desc {
+	d := prometheus.NewDesc(name, help, labels, nil)
+	descs = append(descs, d)
+	return d
+}
+
 func desc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("causeway_"+name, help, labels, nil)
+	return register("causeway_"+name, help, labels...)
 }
 
 var (
@@ -51,16 +59,7 @@ var (
 )
 
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReady, descWarnings, descFaults, descProblems, descEndpoints, descBlocks, descAddresses, descRoutes,
-		descUnresolved, descConflicts, descLeftOut, descRouteErrs, descRestarts, descSourceUp, descNetwork, descMoved, descDropped, descPeerUp, descPeerHeld, descTunnelUp, descTunnelGone, descTunnelErrs, descStrangers, descServices, descDrained, descPeerRoutes,
-		descWeighted, descSelected, descMigrationPods,
-		descBFDUp, descBFDLosses, descBFDDetection} {
-		ch <- d
-	}
-	for _, d := range []*prometheus.Desc{descTableEntries, descTableLimit, descTableFull} {
-		ch <- d
-	}
-	for _, d := range slices.Concat(policyDescs, wireGuardDescs, egressDescs, balancerDescs, flowDescs, dnsDescs, hostAddressDescs, linkDescs) {
+	for _, d := range descs {
 		ch <- d
 	}
 }

@@ -37,12 +37,6 @@ var (
 	descAnnouncePods    = desc("announce_pods_total", "Pods in address notifications, by direction: sent or received.", "direction")
 	descAnnounceGrams   = desc("announce_datagrams_total", "Datagrams of pod address notifications, by outcome: sent, failed or received.", "outcome")
 	descAnnounceRefused = desc("announce_refused_total", "Rejected notification datagrams and pod entries, by reason.", "reason")
-
-	policyDescs = []*prometheus.Desc{
-		descPolicyBackend, descPolicySynced, descPolicyWaiting, descPolicyFailing, descPolicyEndpoints, descPolicyPolicies, descPolicyChains, descPolicySets,
-		descPolicyMembers, descPolicyChanges, descPolicyLast, descPolicyPackets, descPolicyCounted, descCutRounds, descCutFailures, descCut, descCutRestored,
-		descCutHeld, descCutDelay, descAnnouncePeers, descAnnounceListens, descAnnounceTrouble, descAnnouncePods, descAnnounceGrams, descAnnounceRefused,
-	}
 )
 
 func collectPolicy(ch chan<- prometheus.Metric, p Policy) {

@@ -15,15 +15,11 @@ var (
 	descHandshake     = calicoDesc("wireguard_latest_handshake_seconds", "Unix time of the last handshake with the peer, or 0.", "peer_key", "peer_endpoint")
 	descBytesSent     = calicoDesc("wireguard_bytes_sent", "Bytes sent to the peer.", "peer_key", "peer_endpoint")
 	descBytesReceived = calicoDesc("wireguard_bytes_rcvd", "Bytes received from the peer.", "peer_key", "peer_endpoint")
-
-	wireGuardDescs = []*prometheus.Desc{
-		descEncryptionRequired, descEncryptionUp, descEncryptionNodes, descWireGuardMeta, descHandshake, descBytesSent, descBytesReceived,
-	}
 )
 
 // calicoDesc describes a metric that has Calico's name and labels.
 func calicoDesc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, append([]string{"hostname", "public_key"}, labels...), nil)
+	return register(name, help, append([]string{"hostname", "public_key"}, labels...)...)
 }
 
 func collectWireGuard(ch chan<- prometheus.Metric, node string, w *WireGuard) {

@@ -71,7 +71,7 @@ func TestIgnoredTopology(t *testing.T) {
 		b := &Balancer{in: input{snap: &model.Snapshot{}}, inKernel: true, session: &session{stacks: []*stack{{plan: p}}}}
 		b.in.snap.BGP.Balancer = p.view.config
 
-		warnings, summary := strings.Join(b.Faults().Messages(), "\n"), b.ExplainService(s.ID, addr)
+		warnings, summary := strings.Join(b.serviceFaults().Messages(), "\n"), b.ExplainService(s.ID, addr)
 		if strings.Contains(warnings, "shop/port-80 has "+c.want) != (c.want != "") || strings.Contains(summary, "ignores "+c.want) != (c.want != "") {
 			t.Errorf("%+v: %q, %q", c, warnings, summary)
 		}

@@ -82,7 +82,7 @@ func TestMissingRouteIsReported_Slow(t *testing.T) {
 			for _, f := range families {
 				ip(t, l.a.ns, "address add %s dev eth0; route add throw %s", virtual[f], c.unrouted[f])
 			}
-			p.dialUntil(c.target, func() []string { return l.a.Faults().Messages() }, "no route to "+c.unrouted[ipv4].String(), "no route to "+c.unrouted[ipv6].String())
+			p.dialUntil(c.target, l.a.faultMessages, "no route to "+c.unrouted[ipv4].String(), "no route to "+c.unrouted[ipv6].String())
 			ip(t, l.a.ns, "route delete throw %s; route delete throw %s", c.unrouted[ipv4], c.unrouted[ipv6])
 			p.wantSource(serverAddr, first)
 			l.a.awaitWarning("")
@@ -107,7 +107,7 @@ func TestAddressWithoutReplies_Slow(t *testing.T) {
 				}
 			}
 			reject("add")
-			p.dialUntil(serverAddr, l.a.Warnings, "10.2.0.1, and no server replies", "fd00:2::1, and no server replies")
+			p.dialUntil(serverAddr, l.a.faultMessages, "10.2.0.1, and no server replies", "fd00:2::1, and no server replies")
 			reject("delete")
 			p.wantSource(serverAddr, first)
 			l.a.awaitWarning("")

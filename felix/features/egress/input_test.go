@@ -52,19 +52,19 @@ func TestFaultAffects(t *testing.T) {
 	refused := errors.New("refused")
 	steered, plain := &pod{rules: via(first)[:1]}, &pod{}
 	for name, c := range map[string]struct {
-		fault  fault
-		pod    *pod
-		family family
-		want   bool
+		failure failure
+		pod     *pod
+		family  family
+		want    bool
 	}{
-		"no fault":             {fault{}, steered, ipv4, false},
-		"outdated table":       {fault{err: refused}, plain, ipv4, true},
-		"guards, steered pod":  {fault{refused, true}, steered, ipv4, true},
-		"guards, other family": {fault{refused, true}, steered, ipv6, false},
-		"guards, plain pod":    {fault{refused, true}, plain, ipv4, false},
-		"guards, deleted pod":  {fault{refused, true}, nil, ipv4, false},
+		"no fault":             {failure{}, steered, ipv4, false},
+		"outdated table":       {failure{err: refused}, plain, ipv4, true},
+		"guards, steered pod":  {failure{refused, true}, steered, ipv4, true},
+		"guards, other family": {failure{refused, true}, steered, ipv6, false},
+		"guards, plain pod":    {failure{refused, true}, plain, ipv4, false},
+		"guards, deleted pod":  {failure{refused, true}, nil, ipv4, false},
 	} {
-		if got := c.fault.affects(c.pod, c.family); got != c.want {
+		if got := c.failure.affects(c.pod, c.family); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
 		}
 	}

@@ -228,6 +228,8 @@ func (n *node) SetEgress(holds []model.EgressHold) {
 	n.holds = append([]model.EgressHold{}, holds...)
 }
 
+func (n *node) faultMessages() []string { return n.Faults().Messages() }
+
 func (n *node) advertised() []model.EgressHold {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-net/causeway/felix/features"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/reconcile"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -139,7 +140,7 @@ func TestIsolated(t *testing.T) {
 		"a reply is pending": {2, map[string]time.Time{"a": old, "b": time.Now().Add(time.Hour)}, false},
 		"all":                {2, map[string]time.Time{"a": old, "b": old}, true},
 	} {
-		var e Encryption
+		e := Encryption{loop: new(reconcile.Loop).Init()}
 		e.reports[1].Peers, e.reports[1].silent = c.peers, c.silent
 		if err := e.Isolated(); (err != nil) != c.want {
 			t.Errorf("%s: %v", name, err)

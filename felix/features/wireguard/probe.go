@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 	"github.com/causeway-net/causeway/internal/kernel/sockfilter"
 )
 
@@ -124,12 +125,7 @@ func probePacket(from, to netip.Addr, kind byte, size int) []byte {
 	payload[0] = kind
 	b = append(append(b, from.AsSlice()...), to.AsSlice()...)
 	if from.Is4() {
-		sum := uint32(0)
-		for i := 0; i < len(b); i += 2 {
-			sum += uint32(binary.BigEndian.Uint16(b[i:]))
-		}
-		sum = sum&0xffff + sum>>16
-		binary.BigEndian.PutUint16(b[10:], ^uint16(sum+sum>>16))
+		binary.BigEndian.PutUint16(b[10:], checksum.Internet(b))
 	}
 	return append(b, payload...)
 }

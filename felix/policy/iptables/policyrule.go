@@ -49,10 +49,8 @@ func unmarked(bits uint32) []string { return []string{"-m", "mark", "--mark", he
 // hexMask0 is a zero under a mask as iptables prints it.
 func hexMask0(mask uint32) string { return fmt.Sprintf("0x0/%#x", mask) }
 
-func setBits(bits uint32) Action   { return Target("MARK", "--set-xmark", hexMask(bits, bits)) }
-func clearBits(bits uint32) Action { return Target("MARK", "--set-xmark", hexMask0(bits)) }
-
-func state(s string) []string { return []string{"-m", "conntrack", "--ctstate", s} }
+func setBits(bits uint32) Action { return Target("MARK", "--set-xmark", hexMask(bits, bits)) }
+func state(s string) []string    { return []string{"-m", "conntrack", "--ctstate", s} }
 
 const established = "RELATED,ESTABLISHED"
 

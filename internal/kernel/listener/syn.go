@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/causeway-net/causeway/internal/kernel/checksum"
 )
 
 // Flags of the TCP header (RFC 9293, section 3.1).
@@ -97,15 +99,7 @@ func syn(from, to netip.AddrPort, sequence uint32) []byte {
 	header[12], header[13] = 5<<4, tcpSYN
 	binary.BigEndian.PutUint16(header[14:], 1024) // the window
 	// The pseudo-headers of both families have the same sum: the addresses, the protocol and the length.
-	sum := uint32(unix.IPPROTO_TCP + len(header))
-	for _, part := range [][]byte{from.Addr().AsSlice(), to.Addr().AsSlice(), header} {
-		for i := 0; i < len(part); i += 2 {
-			sum += uint32(binary.BigEndian.Uint16(part[i:]))
-		}
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	binary.BigEndian.PutUint16(header[16:], ^uint16(sum))
+	rest := []byte{0, unix.IPPROTO_TCP, 0, byte(len(header))}
+	binary.BigEndian.PutUint16(header[16:], checksum.Internet(from.Addr().AsSlice(), to.Addr().AsSlice(), rest, header))
 	return header
 }

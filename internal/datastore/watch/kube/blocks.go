@@ -258,9 +258,6 @@ func metadataOf(c *kubeapi.Clients, resource schema.GroupVersionResource, narrow
 		})
 }
 
-// all narrows nothing.
-func all(*metav1.ListOptions) {}
-
 // restTime is how long such words stay as they are.
 const restTime = time.Minute
 
