@@ -89,7 +89,7 @@ func NewConflist(dir, socket string, ready func() error, log *slog.Logger) *Conf
 
 func (c *Conflist) String() string { return "conflist" }
 
-// Faults says what keeps the runtime from using the configuration.
+// Faults returns the reasons for which the runtime may not use the configuration.
 func (c *Conflist) Faults() (out fault.List) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

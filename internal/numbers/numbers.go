@@ -1,7 +1,7 @@
 // Package numbers is the registry of the marks, routing tables, rule priorities, ports and other numbers that Causeway
 // shares with the host's other software. Released numbers must stay.
 //
-// Each constant needs an entry in registry.go. The test fails if two entries overlap, and with -update it writes
+// Each constant needs an entry in Registry. The test fails if two entries overlap, and with -update it writes
 // docs/reference/numbers.md.
 package numbers
 
@@ -75,3 +75,41 @@ const (
 	LinkProbePort   = 7181
 	WireGuardPort   = 51820 // IPv6 has the next one
 )
+
+// Registry has all numbers.
+var Registry = []Entry{
+	{Mark, TakeoverMarks, 0, "policy, after a takeover and until a reboot", ""},
+	{Mark, PolicyMarks, 0, "policy; the highest bit is also in the mark of forbidden connections", ""},
+	{Mark, WireGuardMark, 0, "WireGuard: packets that stay out of the tunnel", ""},
+	{Mark, ExemptMark, 0, "tunnel packets and probes of egress addresses and of the balancer; packets that WireGuard relays", ""},
+	{Mark, EgressMarks, 0, "the egress address of a packet and of its connection", ""},
+	{Table, WireGuardTable, 0, "WireGuard", ""},
+	{Table, BalancerTable, 0, "the balancer", ""},
+	{Table, FirstEgressTable, LastEgressTable, "egress addresses", ""},
+	{Priority, WireGuardPriority - 1, WireGuardPriority, "WireGuard; without the setting, its rules move ahead of foreign ones", "wireguardRoutingRulePriority"},
+	{Priority, EgressPriority, 0, "egress addresses", "egressIPRoutingRulePriority"},
+	{Priority, BalancerPriority, 0, "the balancer", ""},
+	{Protocol, RouteProtocol, 0, "the agent's routes and routing rules", ""},
+	{Protocol, GatewayProtocol, 0, "the route to the pods' gateway", ""},
+	{Protocol, HostAddressProtocol, 0, "the API server's address", ""},
+	{Zone, OneWayZone, 0, "live migration", ""},
+	{Zone, FirstEgressTable, LastEgressTable, "egress addresses", ""},
+	{Group, DeniedGroup, 0, "packets that a policy denies, or a staged one would deny", ""},
+	{Group, DNSGroup, 0, "DNS queries", ""},
+	{Group, LinkProbeGroup, 0, "link probes", ""},
+	{Queue, DNSQueue, 0, "DNS answers", ""},
+	{TCP, BGPPort, 0, "BGP", "listenPort"},
+	{TCP, PodStreamPort, 0, "the controller's pod stream", "--pod-stream-address"},
+	{TCP, MigrationPort, 0, "live migration", ""},
+	{TCP, MetricsPort, 0, "the agent's metrics", "prometheusMetricsPort"},
+	{TCP, ControllerHealthPort, 0, "the controller's health checks", "--health-address"},
+	{TCP, AgentHealthPort, 0, "the agent's health checks", "--health-address"},
+	{UDP, BFDPort, 0, "BFD", ""},
+	{UDP, BFDMultihopPort, 0, "multihop BFD", ""},
+	{UDP, VXLANPort, 0, "VXLAN", "vxlanPort"},
+	{UDP, EgressPort, 0, "the tunnel of egress addresses", "egressIPVXLANPort"},
+	{UDP, AnnouncePort, 0, "pod address notifications", "--announce-port"},
+	{UDP, BalancerPort, 0, "the balancer's tunnel", "causeway-net.github.io/balance-port"},
+	{UDP, LinkProbePort, 0, "link probes", ""},
+	{UDP, WireGuardPort, WireGuardPort + 1, "WireGuard for IPv4 and IPv6", "wireguardListeningPort"},
+}

@@ -56,7 +56,7 @@ func TestEachConstantIsRegistered(t *testing.T) {
 	if len(constants) < len(Registry) {
 		t.Errorf("%d constants for %d entries", len(constants), len(Registry))
 	}
-	registry := read(t, "registry.go")
+	_, registry, _ := strings.Cut(read(t, "numbers.go"), "var Registry")
 	for _, c := range constants {
 		if !strings.Contains(registry, " "+c[1]+",") {
 			t.Errorf("%s has no entry in Registry", c[1])
