@@ -80,13 +80,18 @@ kind: NetworkPolicy
 metadata: {name: closed, namespace: %s}
 spec: {podSelector: {}, policyTypes: [Ingress]}
 `, ns)
-	eventually(t, time.Minute, func() error {
+	isDenied := func() error {
 		if _, err := get(t.Context(), pair[0], pair[1].Addr(false).String(), 8080, "/"); err == nil {
 			return errors.New("the policy is not applied yet")
 		}
 		return nil
-	})
+	}
+	eventually(t, time.Minute, isDenied)
 	awaitOutput("does not arrive", "explain", client, server)
+	// The policy may have cut the last connection after its handshake, which is no denial.
+	if err := isDenied(); err != nil {
+		t.Fatal(err)
+	}
 	awaitOutput(server[:len(server)-len(":8080")], "denied", client)
 
 	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
