@@ -26,13 +26,21 @@ type filteredConn struct {
 	confirm  lateConfirm
 	rejected atomic.Pointer[sanitize.Error]
 	closed   atomic.Bool
+	// notified is true after a NOTIFICATION was written. The socket then outlives Close for up to lingerTimeout.
+	notified      atomic.Bool
+	lingerTimeout time.Duration
 	// established is called once, by the next LocalAddr. Only GoBGP's server goroutine uses it.
 	established func()
 }
 
 // newFilteredConn wraps c. accepted is true if the peer opened the connection.
 func newFilteredConn(c net.Conn, accepted bool) *filteredConn {
-	return &filteredConn{Conn: c, in: bufio.NewReaderSize(c, sanitize.MaxLength), confirm: lateConfirm{conn: c, waiting: accepted}}
+	return &filteredConn{
+		Conn:          c,
+		in:            bufio.NewReaderSize(c, sanitize.MaxLength),
+		confirm:       lateConfirm{conn: c, waiting: accepted},
+		lingerTimeout: lingerTimeout,
+	}
 }
 
 func (c *filteredConn) Read(p []byte) (int, error) {
@@ -79,11 +87,15 @@ func (c *filteredConn) Write(msg []byte) (int, error) {
 		return len(msg), nil
 	}
 	out := c.session.Send(msg)
-	if e := c.rejected.Load(); e != nil && msg[sanitize.HeaderLength-1] == bgp.BGP_MSG_NOTIFICATION {
+	notification := msg[sanitize.HeaderLength-1] == bgp.BGP_MSG_NOTIFICATION
+	if e := c.rejected.Load(); e != nil && notification {
 		out = e.Notification()
 	}
 	if _, err := c.Conn.Write(out); err != nil {
 		return 0, err
+	}
+	if notification {
+		c.notified.Store(true)
 	}
 	return len(msg), nil
 }
@@ -111,6 +123,9 @@ func (c *filteredConn) LocalAddr() net.Addr {
 func (c *filteredConn) Close() error {
 	if c.closed.Swap(true) {
 		return nil
+	}
+	if c.notified.Load() {
+		linger(c.Conn, c.lingerTimeout)
 	}
 	return c.Conn.Close()
 }

@@ -84,6 +84,7 @@ func Run(ctx context.Context, opts Options) error {
 	case err := <-word:
 		if err == nil {
 			err = srv.StopBgp(ctx, &api.StopBgpRequest{})
+			lingering.Wait()
 		}
 		return err
 	}

@@ -54,6 +54,7 @@
 //   - filter.go, conn.go: the parser crashes, accepts attributes that must be ignored (bgp/sanitize), and does not log a
 //     NOTIFICATION before Established. A hold time of 0 fails every write.
 //   - confirm.go: an abandoned connection ends the peer's graceful restart.
+//   - linger.go: a peer that is still sending misses a NOTIFICATION.
 //   - ownroutes.go: a restart also defers the node's own routes.
 //   - queue.go, encoding.go: an UPDATE that is too long is dropped, or causes a panic.
 //   - tap.go: WatchEvent is slow. Only this file, filter.go, ownroutes.go, queue.go and encoding.go use unexported names.

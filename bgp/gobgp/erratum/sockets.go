@@ -80,6 +80,9 @@ func (s *Sessions) connections(depth scan, a netip.Addr, p *peerState) iter.Seq2
 		if remote.Addr() != a.WithZone("") || remote.Port() != p.port && localAddr(fd).Port() != s.port {
 			return false
 		}
+		if shutDown(fd) {
+			return false
+		}
 		// A socket on an unknown link counts for this peer: the link may have been renamed.
 		link, _ := unix.GetsockoptString(fd, unix.SOL_SOCKET, unix.SO_BINDTODEVICE)
 		other := a.WithZone(link)
@@ -92,6 +95,12 @@ func (s *Sessions) connections(depth scan, a netip.Addr, p *peerState) iter.Seq2
 			}
 		}
 	}
+}
+
+// shutDown reports whether the speaker has ended the socket's session, and only waits for the peer to close it.
+func shutDown(fd int) bool {
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err == nil && (info.State == unix.BPF_TCP_FIN_WAIT1 || info.State == unix.BPF_TCP_FIN_WAIT2)
 }
 
 func localAddr(fd int) netip.AddrPort {
