@@ -152,7 +152,9 @@ func (w *walk) compareTunnels(ctx context.Context, n *lab.Node, all allocations)
 	}
 	want := map[netip.Addr]string{}
 	for t := range model.Tunnel(model.AddressedTunnels) {
-		needed := slices.ContainsFunc(w.pools, func(p *pool) bool { return w.carries(p, t) }) || t >= model.Tunnels && w.encrypted
+		// WireGuard has a device for each family with a pool, or with a block of a deleted pool.
+		hasBlock := slices.ContainsFunc(slices.Collect(maps.Keys(all.owners)), func(b netip.Prefix) bool { return b.Addr().Is4() == t.Is4() })
+		needed := slices.ContainsFunc(w.pools, func(p *pool) bool { return w.carries(p, t) }) || t >= model.Tunnels && w.encrypted && hasBlock
 		count := 0
 		for a, handle := range all.handles {
 			if handle != ipam.TunnelHandle(t, n.Name()) {
