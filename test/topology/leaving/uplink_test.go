@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/lab"
+	"github.com/causeway-net/causeway/test/sandbox"
 	"github.com/causeway-net/causeway/test/topology/operator"
 	"github.com/causeway-net/causeway/test/topology/scenario"
 )
@@ -79,11 +80,24 @@ func (c lossyCase) run(t *testing.T) {
 	}
 	run(t, f.Node(c.device), "nft", fmt.Sprintf(loss, c.port))
 	began := time.Now()
-	if c.strictRPFilter {
+	awaitRefusal := func(reason string) {
+		t.Helper()
 		awaitLinks(t, n1, "a refusal", func(l *status.Links) bool {
-			return len(l.Faults) > 0 && strings.Contains(l.Faults[0].NotLeft, "rp_filter")
+			return len(l.Faults) > 0 && strings.Contains(l.Faults[0].NotLeft, reason)
 		})
+	}
+	if c.strictRPFilter {
+		awaitRefusal("rp_filter")
 		run(t, n1, "sysctl", "-w", "net.ipv4.conf.all.rp_filter=2")
+	}
+	native, err := n1.HasWireGuard()
+	must(t, err)
+	if c.wireGuard && !native {
+		awaitRefusal("wireguard-go")
+		run(t, f.Node(c.device), "nft", "delete table netdev loss")
+		lossEnds()
+		sandbox.SkipFeature(t, "WireGuard")
+		return
 	}
 	awaitLinks(t, n1, "the uplink is left", c.left)
 	t.Logf("left after %s", time.Since(began).Round(time.Second))
