@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// Reports as Go 1.26 writes them.
+// Reports as Go 1.27 writes them.
 const (
 	labelled = `panic: runtime error: invalid memory address or nil pointer dereference
 [signal SIGSEGV: segmentation violation code=0x1 addr=0x8 pc=0xb1a2c3]
 
-goroutine 83 [running labels:{"peer": "fe80::1%eth0"}]:
+goroutine 83 [running] {peer: "fe80::1%eth0"}:
 github.com/osrg/gobgp/v3/pkg/server.(*fsmHandler).handlingError(0xc000102000, 0x0)
 	/src/fsm.go:917 +0x24
 created by github.com/osrg/gobgp/v3/pkg/server.(*fsmHandler).established in goroutine 80
@@ -26,7 +26,7 @@ goroutine 12 [running]:
 github.com/osrg/gobgp/v3/pkg/server.(*BgpServer).handleFSMMessage(0xc000102000, 0x0)
 	/src/server.go:1917 +0x24
 
-goroutine 13 [running labels:{"peer": "10.0.0.9"}]:
+goroutine 13 [running] {peer: 10.0.0.9}:
 main.other()
 `
 	byCall = `panic: boom
@@ -35,7 +35,7 @@ goroutine 12 [running]:
 github.com/osrg/gobgp/v3/pkg/server.(*BgpServer).handleMGMTOp(...)
 	/src/server.go:317 +0x24
 
-goroutine 13 [running labels:{"peer": "10.0.0.9"}]:
+goroutine 13 [running] {peer: 10.0.0.9}:
 github.com/osrg/gobgp/v3/pkg/server.(*fsmHandler).established(0xc000102000, 0x0)
 `
 	quit = `SIGQUIT: quit
@@ -55,6 +55,7 @@ func TestAccuse(t *testing.T) {
 		order []netip.Addr
 	}{
 		"the label is exact":                  {labelled, both, b, []netip.Addr{b, a}},
+		"an unquoted label":                   {strings.Replace(labelled, `"fe80::1%eth0"`, "10.0.0.1", 1), nil, a, []netip.Addr{a}},
 		"a label without a connection":        {labelled, nil, b, []netip.Addr{b}},
 		"without one, who spoke last":         {unlabelled, both, a, []netip.Addr{a, b}},
 		"nobody was there":                    {unlabelled, nil, netip.Addr{}, nil},

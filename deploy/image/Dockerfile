@@ -3,7 +3,7 @@
 # `make image` makes the same without Docker and without a registry: both run the scripts
 # next to this file, programs and rootfs.
 ARG VERSION=v0.6.0
-ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
+ARG GO_IMAGE=docker.io/library/golang:1.27-bookworm
 ARG DEBIAN_IMAGE=docker.io/library/debian:bookworm-slim
 
 FROM ${GO_IMAGE} AS programs

@@ -56,18 +56,18 @@ func landlock(exe, dir *os.File, ports Ports) error {
 	if abi == 0 {
 		return errNoLandlock
 	}
-	attr := unix.LandlockRulesetAttr{Access_fs: accessAll}
+	attr := unix.LandlockRulesetAttr{Handled_access_fs: accessAll}
 	if abi >= 2 {
-		attr.Access_fs |= unix.LANDLOCK_ACCESS_FS_REFER
+		attr.Handled_access_fs |= unix.LANDLOCK_ACCESS_FS_REFER
 	}
 	if abi >= 3 {
-		attr.Access_fs |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
+		attr.Handled_access_fs |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
 	}
 	if abi >= 5 {
-		attr.Access_fs |= unix.LANDLOCK_ACCESS_FS_IOCTL_DEV
+		attr.Handled_access_fs |= unix.LANDLOCK_ACCESS_FS_IOCTL_DEV
 	}
 	if abi >= abiPorts && !ports.Any() {
-		attr.Access_net = unix.LANDLOCK_ACCESS_NET_BIND_TCP | unix.LANDLOCK_ACCESS_NET_CONNECT_TCP
+		attr.Handled_access_net = unix.LANDLOCK_ACCESS_NET_BIND_TCP | unix.LANDLOCK_ACCESS_NET_CONNECT_TCP
 	}
 	if abi >= abiScopes {
 		attr.Scoped = unix.LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET | unix.LANDLOCK_SCOPE_SIGNAL
@@ -95,7 +95,7 @@ func landlock(exe, dir *os.File, ports Ports) error {
 			return err
 		}
 	}
-	if attr.Access_net != 0 {
+	if attr.Handled_access_net != 0 {
 		if err := ports.allow(fd); err != nil {
 			return err
 		}

@@ -52,6 +52,12 @@ var kinds = map[string]struct {
 	watch.KindEgressPolicy:    {apiV3, func() metav1.Object { return &v3.EgressGatewayPolicy{} }},
 }
 
+// The two API versions of ClusterNetworkPolicy have the same fields. All releases of the CRD serve v1alpha2.
+const (
+	apiClusterPolicy     = "policy.networking.k8s.io/v1alpha2"
+	apiClusterPolicyBeta = "policy.networking.k8s.io/v1beta1"
+)
+
 // policyKinds are those that are read where policy is acted on, by the name that their objects
 // have in problems: one of them is not the kind that manifests say.
 var policyKinds = map[string]struct {
@@ -59,7 +65,7 @@ var policyKinds = map[string]struct {
 	make       func() metav1.Object
 }{
 	string(model.PolicyKubernetes):       {"networking.k8s.io/v1", func() metav1.Object { return &networkingv1.NetworkPolicy{} }},
-	string(model.PolicyCluster):          {"policy.networking.k8s.io/v1alpha2", func() metav1.Object { return &cnpv1alpha2.ClusterNetworkPolicy{} }},
+	string(model.PolicyCluster):          {apiClusterPolicy, func() metav1.Object { return &cnpv1alpha2.ClusterNetworkPolicy{} }},
 	string(model.PolicyNamespaced):       {apiV3, func() metav1.Object { return &v3.NetworkPolicy{} }},
 	string(model.PolicyGlobal):           {apiV3, func() metav1.Object { return &v3.GlobalNetworkPolicy{} }},
 	string(model.PolicyStagedKubernetes): {apiV3, func() metav1.Object { return &v3.StagedKubernetesNetworkPolicy{} }},
@@ -305,6 +311,9 @@ func syntaxMessage(raw rawDocument, err error) string {
 // read takes one object, or a list of them, from the document. The items of a typed list have
 // the kind and apiVersion of listOf without saying so.
 func (d *document) read(m map[string]any, prefix, item string, listOf typeMeta, opt watch.Options) {
+	if m["apiVersion"] == apiClusterPolicyBeta {
+		m["apiVersion"] = apiClusterPolicy
+	}
 	apiVersion, _ := m["apiVersion"].(string)
 	kind, _ := m["kind"].(string)
 	if listOf.kind != "" && kind == "" && apiVersion == "" {

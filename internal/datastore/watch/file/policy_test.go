@@ -180,6 +180,8 @@ func TestPolicyKinds(t *testing.T) {
 		{with, "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: a, namespace: b}, spec: {podSelector: {}}}", "KubernetesNetworkPolicy b/a"},
 		{with, "{apiVersion: projectcalico.org/v3, kind: NetworkPolicy, metadata: {name: a, namespace: b}, spec: {}}", "NetworkPolicy b/a"},
 		{with, "{apiVersion: policy.networking.k8s.io/v1alpha2, kind: ClusterNetworkPolicy, metadata: {name: a}, spec: {tier: Admin, priority: 1, subject: {namespaces: {}}}}", "ClusterNetworkPolicy a"},
+		{with, "{apiVersion: policy.networking.k8s.io/v1beta1, kind: ClusterNetworkPolicy, metadata: {name: a}, spec: {tier: Admin, priority: 1, subject: {namespaces: {}}}}", "ClusterNetworkPolicy a"},
+		{with, "{apiVersion: policy.networking.k8s.io/v1beta1, kind: ClusterNetworkPolicyList, items: [{metadata: {name: a}, spec: {tier: Admin, priority: 1, subject: {namespaces: {}}}}]}", "ClusterNetworkPolicy a"},
 		{with, "{apiVersion: networking.k8s.io/v2, kind: NetworkPolicy, metadata: {name: a, namespace: b}}", `is "networking.k8s.io/v2"; must be "networking.k8s.io/v1"`},
 		{with, "{apiVersion: x/v1, kind: NetworkPolicy, metadata: {name: a, namespace: b}}", `is "x/v1"; must be "projectcalico.org/v3"`},
 		{with, "{apiVersion: networking.k8s.io/v1, kind: KubernetesNetworkPolicy, metadata: {name: a, namespace: b}}", "which is not known"},

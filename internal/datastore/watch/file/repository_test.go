@@ -53,6 +53,11 @@ func TestCheckRepository(t *testing.T) {
 			files: map[string]string{"pool.yaml": pool + "---\n" + strings.Replace(pool, "projectcalico.org/v3", "whereabouts.cni.cncf.io/v1alpha1", 1)},
 			want:  "IPPool pods; map[IPPool:1]",
 		},
+		"a ClusterNetworkPolicy of v1beta1": {
+			stdin: "{apiVersion: policy.networking.k8s.io/v1beta1, kind: ClusterNetworkPolicy, metadata: {name: a}," +
+				" spec: {tier: Admin, priority: 1, subject: {namespaces: {}}}}\n",
+			want: "ClusterNetworkPolicy a; map[]",
+		},
 		"a pool that needs Kubernetes": {
 			stdin: strings.Replace(pool, "/16", "/16, allowedUses: [LoadBalancer]", 1),
 			want:  "IPPool pods; map[]",

@@ -27,7 +27,7 @@ func noted(i int, generation int64, rest string) *metav1.PartialObjectMetadata {
 		Name: v3.BlockName(netip.MustParsePrefix(cidr)), Generation: generation, CreationTimestamp: metav1.Unix(100, 0),
 		UID: types.UID(fmt.Sprintf("9f1b1c52-60ac-4b2e-8f0e-%012d", i)), ResourceVersion: fmt.Sprint(1000 + i),
 		Labels:        map[string]string{"causeway-net.github.io/ip-family": "4", "causeway-net.github.io/block-size": "26"},
-		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "causeway", FieldsV1: &metav1.FieldsV1{Raw: make([]byte, 500)}}},
+		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "causeway", FieldsV1: metav1.NewFieldsV1(string(make([]byte, 500)))}},
 	}}
 	if rest != "" {
 		m.Annotations = map[string]string{blockroutes.Annotation: fmt.Sprintf("1 %d %s %s", generation, cidr, rest)}

@@ -167,7 +167,7 @@ func fullPod(i int) *corev1.Pod {
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
 		Name: fmt.Sprintf("deployment-5d4f8c7b9-%05d", i), Namespace: "namespace-" + fmt.Sprint(i%10), UID: types.UID(fmt.Sprintf("9f1b1c52-60ac-4b2e-8f0e-%012d", i)),
 		ResourceVersion: fmt.Sprint(i), Labels: map[string]string{}, Annotations: map[string]string{"prometheus.io/scrape": "true"},
-		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "kubelet", FieldsV1: &metav1.FieldsV1{Raw: make([]byte, 2000)}}},
+		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "kubelet", FieldsV1: metav1.NewFieldsV1(string(make([]byte, 2000)))}},
 	}}
 	for j := range 6 {
 		p.Labels[fmt.Sprintf("app.kubernetes.io/label-%d", j)] = strings.Repeat("v", 20)

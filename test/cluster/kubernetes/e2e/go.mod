@@ -1,6 +1,6 @@
 module github.com/causeway-net/causeway/test/cluster/kubernetes/e2e
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/onsi/ginkgo/v2 v2.32.0

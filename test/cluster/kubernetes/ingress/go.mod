@@ -1,6 +1,6 @@
 module github.com/causeway-net/causeway/test/cluster/kubernetes/ingress
 
-go 1.26.0
+go 1.27.0
 
 require github.com/zalando/skipper v0.22.104
 

@@ -1,6 +1,6 @@
 module github.com/causeway-net/causeway/test/cluster/kubernetes/kubernetes
 
-go 1.26.0
+go 1.27.0
 
 require k8s.io/kubernetes v1.37.2
 
