@@ -82,7 +82,7 @@ func TestLinkMetrics(t *testing.T) {
 		`causeway_uplink_loss_ratio{direction="in",interface="eth1"} 0.05`:                      1,
 		`causeway_uplink_loss_ratio{direction="out"`:                                            0,
 		`causeway_uplink_left{interface="eth1"} 1`:                                              1,
-		`causeway_warnings 0`:                                                                   1,
+		`causeway_warnings 0`: 1,
 	} {
 		if got := strings.Count(rec.Body.String(), text); got != want {
 			t.Errorf("%s occurs %d times, want %d", text, got, want)

@@ -45,7 +45,7 @@ func compare(t *testing.T, what string, documented, actual map[string]string) {
 
 var (
 	flagRow     = regexp.MustCompile("(?m)^\\| `--([a-z0-9-]+)` \\|([^|]*)\\|")
-	flagLine    = regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z0-9-]+) .*$`)
+	flagLine    = regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z0-9-]+)[ [].*$`)
 	flagDefault = regexp.MustCompile(`\(default ("[^"]*"|[^" ]+)\)$`)
 	subcommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) `)
 	commandRow  = regexp.MustCompile("(?m)^\\| `([a-z][a-z -]*)` \\|")

@@ -231,11 +231,11 @@ func (w *world) attach(ep model.Endpoint) error {
 func pod(name, addr string) (model.Endpoint, *watch.Pod) {
 	a := netip.MustParseAddr(addr)
 	return model.Endpoint{
-			Key: model.AttachmentKey{ContainerID: "c-" + name, IfName: "eth0"}, Namespace: "default", Pod: name, PodUID: "u-" + name,
-			HostInterface: "cali" + name, Addresses: []netip.Addr{a},
-		}, &watch.Pod{
-			Namespace: "default", Name: name, UID: "u-" + name, Node: "n1", Labels: map[string]string{"app": name}, Addresses: []netip.Addr{a},
-		}
+		Key: model.AttachmentKey{ContainerID: "c-" + name, IfName: "eth0"}, Namespace: "default", Pod: name, PodUID: "u-" + name,
+		HostInterface: "cali" + name, Addresses: []netip.Addr{a},
+	}, &watch.Pod{
+		Namespace: "default", Name: name, UID: "u-" + name, Node: "n1", Labels: map[string]string{"app": name}, Addresses: []netip.Addr{a},
+	}
 }
 
 // only is a policy that lets nothing in to pods of an app but from pods of another.
