@@ -2,6 +2,7 @@ package flows
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"sort"
@@ -48,9 +49,7 @@ func newResolver(segments []*Segment, dir Directory) *resolver {
 	}
 	var all []Lease
 	for _, s := range segments {
-		for id, identity := range s.Identities {
-			r.identities[id] = identity
-		}
+		maps.Copy(r.identities, s.Identities)
 		for _, p := range s.Pools {
 			r.pools.Insert(p)
 		}

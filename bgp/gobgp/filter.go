@@ -103,7 +103,7 @@ func (f filterConfig) effectOf(peer string, export bool) any {
 		normal [2]int
 	}{filterGroup: x}
 	effect.names = ""
-	for _, name := range strings.Split(x.names, ",") {
+	for name := range strings.SplitSeq(x.names, ",") {
 		filter := f.speaker.Filter(name)
 		effect.exists = append(effect.exists, filter != nil)
 		if filter == nil {
@@ -181,7 +181,7 @@ func reject() *api.Actions { return &api.Actions{RouteAction: api.RouteAction_RE
 func (w *policyBuilder) addGroup(x filterGroup) {
 	w.accepted = false
 	peers := w.set(api.DefinedType_NEIGHBOR, append([]string{nobody}, x.peers...))
-	for _, name := range strings.Split(x.names, ",") {
+	for name := range strings.SplitSeq(x.names, ",") {
 		filter := w.speaker.Filter(name)
 		if filter == nil {
 			c := &api.Conditions{NeighborSet: matchAny(peers)}

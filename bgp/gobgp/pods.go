@@ -31,7 +31,7 @@ func (l *life) withRemovedPods(want *bgp.Speaker, pods []string) []string {
 // from eBGP peers, including pods, to p.
 func filtersAllowTransit(s *bgp.Speaker, p bgp.Peer) bool {
 	accept := func(r model.FilterRule) bool { return r.Accept }
-	for _, name := range strings.Split(p.Filters, ",") {
+	for name := range strings.SplitSeq(p.Filters, ",") {
 		f := s.Filter(name)
 		if f != nil && slices.ContainsFunc(families(p.Addr), func(of *api.Family) bool {
 			return slices.ContainsFunc(f.Rules(true, of.Afi == api.Family_AFI_IP6), accept)

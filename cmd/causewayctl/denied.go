@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -95,9 +96,7 @@ func clusterDenied(cmd *cobra.Command, f *fleet.Fleet, _, args []string) (*clust
 		names = map[netip.Addr]string{}
 	)
 	out, err := queryAll(cmd, f, "NODE\t"+deniedHead, []string{"--json", "denied"}, func(node string, d status.Denied, add func(int, string)) {
-		for addr, name := range d.Pods {
-			names[addr] = name
-		}
+		maps.Copy(names, d.Pods)
 		for _, x := range d.Flows {
 			all = append(all, flow{x, node})
 		}

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
@@ -97,7 +95,7 @@ func (d Defaults) families() []poolFamily {
 // pool builds the family's default pool and validates it with the agents' rules.
 func (f poolFamily) pool(cidr string) (*v3.IPPool, error) {
 	p := &v3.IPPool{
-		TypeMeta: metav1.TypeMeta{APIVersion: v3.SchemeGroupVersion.String(), Kind: v3.KindIPPool}, ObjectMeta: metav1.ObjectMeta{Name: f.name},
+		APIVersion: v3.SchemeGroupVersion.String(), Kind: v3.KindIPPool, Name: f.name,
 		Spec: v3.IPPoolSpec{
 			CIDR: cidr, BlockSize: f.o.BlockSize, NATOutgoing: f.o.NATOutgoing, DisableBGPExport: f.o.DisableBGPExport,
 			IPIPMode: v3.EncapMode(cmp.Or(f.o.IPIP, string(v3.EncapNever))), VXLANMode: v3.EncapMode(cmp.Or(f.o.VXLAN, string(v3.EncapNever))),

@@ -141,17 +141,15 @@ func (s *assignment) family(ctx context.Context, v6 bool, held []netip.Addr) ([]
 		if len(keep) >= want || slices.Contains(held, a) || slices.Contains(keep, a) {
 			continue
 		}
-		var refused refusal
 		if err := s.allocateExact(ctx, a); err == nil {
 			keep = append(keep, a)
-		} else if !errors.As(err, &refused) {
+		} else if _, ok := errors.AsType[refusal](err); !ok {
 			return nil, err
 		}
 	}
 	for len(keep) < want && len(pools) > 0 {
-		var refused refusal
 		a, err := s.allocateAny(ctx, pools)
-		if errors.As(err, &refused) {
+		if _, ok := errors.AsType[refusal](err); ok {
 			s.problems.add(reasonNoFreeAddress, "%d of %d %s addresses are missing: %v", want-len(keep), replicas, serviceaddr.Family(pools[0].CIDR.Addr()), err)
 			break
 		} else if err != nil {

@@ -119,7 +119,7 @@ func (r *request) deleteBlock() (*http.Response, error) {
 	if err := r.removeMarked(o); err != nil && !r.objectMissing(err) && (!errors.As(err, &refused) || refused.code != http.StatusConflict) {
 		return nil, err
 	}
-	return r.respondJSON(http.StatusOK, metav1.Status{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusSuccess})
+	return r.respondJSON(http.StatusOK, metav1.Status{APIVersion: "v1", Kind: "Status", Status: metav1.StatusSuccess})
 }
 
 // finishDeletion tries to delete a marked block, whose writer may have crashed, and returns NotFound. Calico's readers
@@ -131,7 +131,7 @@ func (r *request) finishDeletion(marked *unstructured.Unstructured) error {
 
 func (r *request) removeMarked(marked *unstructured.Unstructured) error {
 	data, err := json.Marshal(metav1.DeleteOptions{
-		TypeMeta:      metav1.TypeMeta{APIVersion: "v1", Kind: "DeleteOptions"},
+		APIVersion: "v1", Kind: "DeleteOptions",
 		Preconditions: metav1.NewUIDPreconditions(string(marked.GetUID())),
 	})
 	if err == nil {

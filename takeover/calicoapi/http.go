@@ -157,14 +157,12 @@ func (r *request) respondJSON(code int, value any) (*http.Response, error) {
 
 // fail returns the response for a refusal or an API error. Any other error stays a failed request.
 func (r *request) fail(err error) (*http.Response, error) {
-	var refused *refusal
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*refusal](err); ok {
 		resp := r.respond(refused.code, io.NopCloser(bytes.NewReader(refused.body)))
 		resp.Header = refused.header
 		return resp, nil
 	}
-	var own *apierrors.StatusError
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		return r.respondJSON(cmp.Or(int(own.ErrStatus.Code), http.StatusInternalServerError), statusOf(own))
 	}
 	return nil, err

@@ -122,7 +122,7 @@ func informer[T any](t *controller.Term, client dynamic.Interface, resource sche
 func labelledNodes(t *controller.Term) cache.SharedIndexInformer {
 	nameOnly := func(o any) (any, error) {
 		if n, ok := o.(*corev1.Node); ok {
-			return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n.Name, ResourceVersion: n.ResourceVersion}}, nil
+			return &corev1.Node{Name: n.Name, ResourceVersion: n.ResourceVersion}, nil
 		}
 		return o, nil
 	}

@@ -92,9 +92,9 @@ func (f *finisher) grantSecrets(ctx context.Context, manifest []*unstructured.Un
 		owner := metav1.OwnerReference{APIVersion: rbacv1.SchemeGroupVersion.String(), Kind: "ClusterRole", Name: role.Name, UID: role.UID}
 		for _, namespace := range f.secrets.grant {
 			_, err := f.core.RbacV1().RoleBindings(namespace).Create(ctx, &rbacv1.RoleBinding{
-				ObjectMeta: metav1.ObjectMeta{Name: role.Name, Labels: role.Labels, OwnerReferences: []metav1.OwnerReference{owner}},
-				RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: owner.Kind, Name: role.Name},
-				Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: calicov1.Name, Namespace: f.cfg.Namespace}},
+				Name: role.Name, Labels: role.Labels, OwnerReferences: []metav1.OwnerReference{owner},
+				RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: owner.Kind, Name: role.Name},
+				Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: calicov1.Name, Namespace: f.cfg.Namespace}},
 			}, metav1.CreateOptions{})
 			isGone := apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
 			if err != nil && !isGone && !apierrors.IsAlreadyExists(err) {

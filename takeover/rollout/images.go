@@ -58,13 +58,11 @@ func (r *Rollout) pullImages(ctx context.Context, node string) error {
 func pullPod(ds *appsv1.DaemonSet, node string) *corev1.Pod {
 	of, sum := ds.Spec.Template.Spec, sha256.Sum256([]byte(node))
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: fmt.Sprintf("causeway-image-pull-%x", sum[:5]), Namespace: ds.Namespace,
-			Labels: map[string]string{"app.kubernetes.io/name": "causeway", "app.kubernetes.io/component": "image-pull"},
-		},
+		Name: fmt.Sprintf("causeway-image-pull-%x", sum[:5]), Namespace: ds.Namespace,
+		Labels: map[string]string{"app.kubernetes.io/name": "causeway", "app.kubernetes.io/component": "image-pull"},
 		Spec: corev1.PodSpec{
 			NodeName: node, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever, PriorityClassName: of.PriorityClassName,
-			ImagePullSecrets: of.ImagePullSecrets, ServiceAccountName: of.ServiceAccountName, AutomountServiceAccountToken: ptr.To(false),
+			ImagePullSecrets: of.ImagePullSecrets, ServiceAccountName: of.ServiceAccountName, AutomountServiceAccountToken: new(false),
 			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
 		},
 	}

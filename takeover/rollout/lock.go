@@ -36,10 +36,10 @@ func (r *Rollout) acquire(ctx context.Context, holder string) error {
 	var seen string // the other command's resourceVersion
 	var since time.Time
 	return r.retrier.Wait(ctx, 2*r.cfg.LockDuration, func() (string, error) {
-		spec := coordinationv1.LeaseSpec{HolderIdentity: &holder, RenewTime: ptr.To(metav1.NowMicro())}
+		spec := coordinationv1.LeaseSpec{HolderIdentity: &holder, RenewTime: new(metav1.NowMicro())}
 		lease, err := leases.Get(ctx, lockName, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			_, err = leases.Create(ctx, &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: lockName}, Spec: spec}, metav1.CreateOptions{})
+			_, err = leases.Create(ctx, &coordinationv1.Lease{Name: lockName, Spec: spec}, metav1.CreateOptions{})
 			if apierrors.IsAlreadyExists(err) {
 				return "another command has just started", nil
 			}
@@ -81,7 +81,7 @@ func (r *Rollout) renew(ctx context.Context) error {
 	if err != nil || ptr.Deref(lease.Spec.HolderIdentity, "") != r.holder {
 		return fmt.Errorf("another command has taken the lock; see %s, and run this command again", r.hint("status"))
 	}
-	lease.Spec.RenewTime = ptr.To(metav1.NowMicro())
+	lease.Spec.RenewTime = new(metav1.NowMicro())
 	if _, err = leases.Update(ctx, lease, metav1.UpdateOptions{}); err == nil {
 		r.renewed = time.Now()
 	}

@@ -52,7 +52,7 @@ func (r *Rollout) outdatedCopy(ctx context.Context, name string) (*corev1.Secret
 	own, err := r.core.CoreV1().Secrets(r.cfg.Namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		own = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{copiedFrom: r.calico.Namespace}}}
+		own = &corev1.Secret{Name: name, Labels: map[string]string{copiedFrom: r.calico.Namespace}}
 	case err != nil:
 		return nil, err
 	case maps.EqualFunc(own.Data, original.Data, bytes.Equal):

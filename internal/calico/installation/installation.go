@@ -176,7 +176,7 @@ func (c *converter) bgp() {
 		c.report(networkField+".bgp", "is Disabled, which has no equivalent for pools without VXLAN: the node-to-node mesh stays on; open TCP port 179 between the nodes")
 	default:
 		c.out.Objects = append(c.out.Objects, &v3.BGPConfiguration{
-			TypeMeta: typeMeta(v3.KindBGPConfiguration), ObjectMeta: metav1.ObjectMeta{Name: "default"},
+			TypeMeta: typeMeta(v3.KindBGPConfiguration), Name: "default",
 			Spec: v3.BGPConfigurationSpec{NodeToNodeMeshEnabled: new(false)},
 		})
 	}
@@ -186,7 +186,7 @@ func (c *converter) bgp() {
 // Causeway derives the pods' MTU from the tunnel devices that pools use.
 func (c *converter) felix() {
 	n := &c.spec.CalicoNetwork
-	f := &v3.FelixConfiguration{TypeMeta: typeMeta(v3.KindFelixConfiguration), ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	f := &v3.FelixConfiguration{TypeMeta: typeMeta(v3.KindFelixConfiguration), Name: "default"}
 	used := false
 	switch dataplane := c.enum(networkField+".linuxDataplane", n.LinuxDataplane, "Iptables", "Iptables", "Nftables", "BPF", "VPP"); dataplane {
 	case "Iptables":

@@ -6,8 +6,6 @@ import (
 	"net/netip"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 )
@@ -85,7 +83,7 @@ func (c *converter) pool(field string, p *pool, cidr netip.Prefix) {
 		}
 	}
 	encapsulation = c.enum(field+".encapsulation", p.Encapsulation, encapsulation, "IPIP", "IPIPCrossSubnet", "VXLAN", "VXLANCrossSubnet", "None")
-	out := &v3.IPPool{TypeMeta: typeMeta(v3.KindIPPool), ObjectMeta: metav1.ObjectMeta{Name: p.Name}, Spec: v3.IPPoolSpec{
+	out := &v3.IPPool{TypeMeta: typeMeta(v3.KindIPPool), Name: p.Name, Spec: v3.IPPoolSpec{
 		CIDR: cidr.String(), IPIPMode: encapsulations[encapsulation][0], VXLANMode: encapsulations[encapsulation][1],
 		NATOutgoing: c.enabled(field+".natOutgoing", p.NATOutgoing, cidr.Addr().Is4()),
 		BlockSize:   int(cmp.Or(p.BlockSize, blockSize)), NodeSelector: cmp.Or(p.NodeSelector, "all()"),

@@ -49,8 +49,8 @@ func (k *keyCreator) apply(ctx context.Context, _ bool) error {
 	key := make([]byte, announce.MinKey)
 	rand.Read(key) // never fails
 	_, err = secrets.Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: announce.SecretName, Namespace: k.term.Namespace, Labels: map[string]string{"app.kubernetes.io/name": "causeway"}},
-		Type:       corev1.SecretTypeOpaque, Data: map[string][]byte{announce.SecretKey: key},
+		Name: announce.SecretName, Namespace: k.term.Namespace, Labels: map[string]string{"app.kubernetes.io/name": "causeway"},
+		Type: corev1.SecretTypeOpaque, Data: map[string][]byte{announce.SecretKey: key},
 	}, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		return nil

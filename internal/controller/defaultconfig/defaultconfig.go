@@ -34,7 +34,7 @@ const defaultObject = "default"
 // where Causeway supports them. Every value equals the built-in default.
 func defaultFelix() *v3.FelixConfiguration {
 	return &v3.FelixConfiguration{
-		TypeMeta: typeMeta(v3.KindFelixConfiguration), ObjectMeta: metav1.ObjectMeta{Name: defaultObject},
+		TypeMeta: typeMeta(v3.KindFelixConfiguration), Name: defaultObject,
 		Spec: v3.FelixConfigurationSpec{LogSeverityScreen: "Info", ReportingInterval: &metav1.Duration{}},
 	}
 }
@@ -43,7 +43,7 @@ func defaultFelix() *v3.FelixConfiguration {
 func defaultBGP() *v3.BGPConfiguration {
 	on := true
 	return &v3.BGPConfiguration{
-		TypeMeta: typeMeta(v3.KindBGPConfiguration), ObjectMeta: metav1.ObjectMeta{Name: defaultObject},
+		TypeMeta: typeMeta(v3.KindBGPConfiguration), Name: defaultObject,
 		Spec: v3.BGPConfigurationSpec{NodeToNodeMeshEnabled: &on},
 	}
 }
@@ -51,14 +51,14 @@ func defaultBGP() *v3.BGPConfiguration {
 func defaultIPAM() *v3.IPAMConfiguration {
 	auto := true
 	return &v3.IPAMConfiguration{
-		TypeMeta: typeMeta(v3.KindIPAMConfiguration), ObjectMeta: metav1.ObjectMeta{Name: defaultObject},
+		TypeMeta: typeMeta(v3.KindIPAMConfiguration), Name: defaultObject,
 		Spec: v3.IPAMConfigurationSpec{AutoAllocateBlocks: &auto},
 	}
 }
 
 func defaultKubeControllers() *v3.KubeControllersConfiguration {
 	return &v3.KubeControllersConfiguration{
-		TypeMeta: typeMeta(v3.KindKubeControllersConfiguration), ObjectMeta: metav1.ObjectMeta{Name: defaultObject},
+		TypeMeta: typeMeta(v3.KindKubeControllersConfiguration), Name: defaultObject,
 		Spec: v3.KubeControllersConfigurationSpec{
 			LogSeverityScreen: "Info", HealthChecks: v3.Enabled,
 			Controllers: v3.ControllersConfig{

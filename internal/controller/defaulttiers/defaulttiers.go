@@ -64,9 +64,9 @@ func (c *creator) apply(ctx context.Context, _ bool) error {
 	var errs []error
 	for _, t := range tiers {
 		_, err := c.client.Create(ctx, &v3.Tier{
-			TypeMeta:   metav1.TypeMeta{APIVersion: v3.SchemeGroupVersion.String(), Kind: v3.KindTier},
-			ObjectMeta: metav1.ObjectMeta{Name: t.name},
-			Spec:       v3.TierSpec{Order: &t.order, DefaultAction: &t.action},
+			APIVersion: v3.SchemeGroupVersion.String(), Kind: v3.KindTier,
+			Name: t.name,
+			Spec: v3.TierSpec{Order: &t.order, DefaultAction: &t.action},
 		}, metav1.CreateOptions{})
 		switch {
 		case err == nil:

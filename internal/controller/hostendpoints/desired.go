@@ -46,7 +46,7 @@ func parseNode(o any) (any, error) {
 	if !ok {
 		return o, nil
 	}
-	out := &node{ObjectMeta: metav1.ObjectMeta{Name: n.Name}}
+	out := &node{Name: n.Name}
 	if json.Unmarshal([]byte(n.Annotations[calicoLabels]), &out.Labels) != nil || out.Labels == nil {
 		out.Labels = map[string]string{}
 	}
@@ -117,9 +117,9 @@ func (s *settings) desired(n *node) (out []*v3.HostEndpoint, complete bool) {
 
 func hostEndpoint(name string, n *node, t *autohep.Template, interfaceName string, addresses []netip.Addr) *v3.HostEndpoint {
 	h := &v3.HostEndpoint{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v3.SchemeGroupVersion.String(), Kind: v3.KindHostEndpoint},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: maps.Clone(n.Labels), Annotations: maps.Clone(t.Annotations)},
-		Spec:       v3.HostEndpointSpec{Node: n.Name, InterfaceName: interfaceName, Profiles: []string{autohep.Profile}},
+		APIVersion: v3.SchemeGroupVersion.String(), Kind: v3.KindHostEndpoint,
+		Name: name, Labels: maps.Clone(n.Labels), Annotations: maps.Clone(t.Annotations),
+		Spec: v3.HostEndpointSpec{Node: n.Name, InterfaceName: interfaceName, Profiles: []string{autohep.Profile}},
 	}
 	maps.Copy(h.Labels, t.Labels)
 	h.Labels[autohep.LabelCreatedBy] = autohep.CreatedBy

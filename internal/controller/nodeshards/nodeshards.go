@@ -84,7 +84,7 @@ func (p *publisher) watchNames(resource schema.GroupVersionResource) cache.Share
 
 func nameOnly(obj any) (any, error) {
 	if m, ok := obj.(*metav1.PartialObjectMetadata); ok {
-		return &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name, ResourceVersion: m.ResourceVersion}}, nil
+		return &metav1.PartialObjectMetadata{Namespace: m.Namespace, Name: m.Name, ResourceVersion: m.ResourceVersion}, nil
 	}
 	return obj, nil
 }

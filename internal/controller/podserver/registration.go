@@ -18,7 +18,6 @@ import (
 	"github.com/causeway-net/causeway/internal/controller/nodeshards"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/nodeshard"
-	"github.com/causeway-net/causeway/internal/datastore/podstream"
 )
 
 const (
@@ -48,7 +47,7 @@ func (c shardCache) get(name string) (o nodeshard.Object) {
 		return o
 	}
 	if data, err := cached.MarshalJSON(); err != nil || json.Unmarshal(data, &o) != nil {
-		o = nodeshard.Object{ObjectMeta: metav1.ObjectMeta{ResourceVersion: cached.GetResourceVersion()}}
+		o = nodeshard.Object{ResourceVersion: cached.GetResourceVersion()}
 	}
 	return o
 }
@@ -91,7 +90,7 @@ func (r *registration) update(ctx context.Context, address string) error {
 	r.unchangedSince = since
 	r.published = slices.ContainsFunc(o.Replicas, func(e nodeshard.Replica) bool { return r.isOwn(e) && e.Address == address })
 	if address != "" {
-		want = append(want, nodeshard.Replica{Replica: podstream.Replica{Address: address, Key: r.key}, RenewTime: metav1.NewTime(now)})
+		want = append(want, nodeshard.Replica{Address: address, Key: r.key, RenewTime: metav1.NewTime(now)})
 	}
 	if len(want) == len(o.Replicas) && (address == "" || r.published && now.Sub(r.renewed) < renewInterval) {
 		return nil
@@ -131,6 +130,6 @@ func (r *registration) withdraw(ctx context.Context) error {
 }
 
 func (r *registration) write(ctx context.Context, version string, replicas []nodeshard.Replica) error {
-	_, _, err := nodeshards.Write(ctx, r.shards.clients, nodeshard.Object{ObjectMeta: metav1.ObjectMeta{Name: nodeshard.ReplicasName, ResourceVersion: version}, Replicas: replicas})
+	_, _, err := nodeshards.Write(ctx, r.shards.clients, nodeshard.Object{Name: nodeshard.ReplicasName, ResourceVersion: version, Replicas: replicas})
 	return err
 }

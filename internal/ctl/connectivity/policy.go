@@ -21,7 +21,7 @@ func NetworkPolicy() *networkingv1.NetworkPolicy {
 	port := intstr.FromInt32(probe.Port)
 	ports := []networkingv1.NetworkPolicyPort{{Protocol: new(corev1.ProtocolTCP), Port: &port}, {Protocol: new(corev1.ProtocolUDP), Port: &port}}
 	return &networkingv1.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: objectName},
+		Name: objectName,
 		Spec: networkingv1.NetworkPolicySpec{
 			PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{Label: "true"}},
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},

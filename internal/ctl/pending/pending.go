@@ -51,8 +51,7 @@ func Explain(in Input) []Reason {
 		}}
 	}
 	req, err := serviceaddr.Parse(in.Service)
-	var malformed *serviceaddr.Error
-	if errors.As(err, &malformed) {
+	if malformed, ok := errors.AsType[*serviceaddr.Error](err); ok {
 		return []Reason{{malformed.Cause, malformed.Remedy}}
 	}
 	var out []Reason

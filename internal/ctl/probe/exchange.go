@@ -85,8 +85,7 @@ func exchangeTCP(ctx context.Context, to netip.AddrPort) error {
 
 // withoutAddresses removes the addresses from a socket error, so that equal errors have equal texts.
 func withoutAddresses(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err
 	}
 	return err

@@ -64,7 +64,7 @@ func ReadBackup(ctx context.Context, api *rest.Config) (*Backup, error) {
 		return nil, errors.New("the cluster does not have Causeway's CRDs; for Calico's objects, use `kubectl causeway export`")
 	}
 	config, _ := p.sortObjects()
-	return &Backup{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "List"}, Items: config}, nil
+	return &Backup{APIVersion: "v1", Kind: "List", Items: config}, nil
 }
 
 // Write writes the objects as YAML documents.
@@ -137,7 +137,7 @@ func (p *Plan) backup(context.Context) error {
 func applicable(o *unstructured.Unstructured) map[string]any {
 	out := o.DeepCopy().Object
 	delete(out, "status")
-	for _, field := range strings.Fields("uid resourceVersion generation creationTimestamp deletionTimestamp deletionGracePeriodSeconds managedFields finalizers ownerReferences") {
+	for field := range strings.FieldsSeq("uid resourceVersion generation creationTimestamp deletionTimestamp deletionGracePeriodSeconds managedFields finalizers ownerReferences") {
 		unstructured.RemoveNestedField(out, "metadata", field)
 	}
 	return out

@@ -125,7 +125,7 @@ func (p *Plan) createJobs(ctx context.Context, nodes map[string]*corev1.Node) er
 		}
 		spec.NodeName = name
 		_, err := p.core.BatchV1().Jobs(p.namespace).Create(ctx, &batchv1.Job{
-			ObjectMeta: metav1.ObjectMeta{Name: p.jobName(name), Labels: componentLabels("cleanup")},
+			Name: p.jobName(name), Labels: componentLabels("cleanup"),
 			Spec: batchv1.JobSpec{
 				BackoffLimit: &retries,
 				Template:     corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: componentLabels("cleanup")}, Spec: spec},

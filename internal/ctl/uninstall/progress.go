@@ -159,8 +159,8 @@ func (p *Plan) saveProgress(ctx context.Context) error {
 	switch {
 	case apierrors.IsNotFound(err):
 		_, err = configMaps.Create(ctx, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: progressName, Labels: componentLabels("uninstall")},
-			Data:       map[string]string{progressKey: string(data)},
+			Name: progressName, Labels: componentLabels("uninstall"),
+			Data: map[string]string{progressKey: string(data)},
 		}, metav1.CreateOptions{})
 	case err == nil && record.Data[progressKey] != string(data):
 		record.Data = map[string]string{progressKey: string(data)}

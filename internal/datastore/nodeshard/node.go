@@ -76,8 +76,8 @@ func NodeOf(obj metav1.Object) Node {
 // Object is the inverse of NodeOf.
 func (n *Node) Object() *corev1.Node {
 	return &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: n.Name, UID: n.UID, Labels: n.Labels, Annotations: n.Annotations},
-		Status:     corev1.NodeStatus{Addresses: n.Addresses},
+		Name: n.Name, UID: n.UID, Labels: n.Labels, Annotations: n.Annotations,
+		Status: corev1.NodeStatus{Addresses: n.Addresses},
 	}
 }
 

@@ -75,7 +75,7 @@ func podOf(p *corev1.Pod) Pod {
 		}
 	}
 	out := Pod{
-		Node: p.Spec.NodeName, template: t, status: status{terminating: p.DeletionTimestamp != nil},
+		Node: p.Spec.NodeName, template: t, terminating: p.DeletionTimestamp != nil,
 		identity: identity{strings.Clone(p.Name[cut:]), strings.Clone(model.ShortUID(string(p.UID))), p.CreationTimestamp.Unix()},
 	}
 	for i, ip := range p.Status.PodIPs[:min(len(p.Status.PodIPs), len(out.addresses))] {
@@ -94,10 +94,8 @@ func (p *Pod) Has(a netip.Addr) bool { return p.addresses[0] == a || p.addresses
 func (p *Pod) Object() *corev1.Pod {
 	t := p.template
 	out := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: t.Namespace, Name: t.NamePrefix + p.nameSuffix, UID: types.UID(p.uid), CreationTimestamp: metav1.Unix(p.created, 0),
-			Labels: t.Labels, Annotations: t.Annotations,
-		},
+		Namespace: t.Namespace, Name: t.NamePrefix + p.nameSuffix, UID: types.UID(p.uid), CreationTimestamp: metav1.Unix(p.created, 0),
+		Labels: t.Labels, Annotations: t.Annotations,
 		Spec: corev1.PodSpec{NodeName: p.Node, ServiceAccountName: t.ServiceAccount},
 	}
 	if len(t.Ports) > 0 {

@@ -94,7 +94,7 @@ func felixOverrides(env map[string]string) (fields map[string]any, notes []strin
 
 // checkField validates one field as an agent does. ignored is the reason why a valid value has no effect.
 func checkField(name string, value any) (ignored string, err error) {
-	f := &v3.FelixConfiguration{ObjectMeta: metav1.ObjectMeta{Name: defaultName}}
+	f := &v3.FelixConfiguration{Name: defaultName}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(map[string]any{name: value}, &f.Spec); err != nil {
 		return "", fmt.Errorf("cannot have this value: %w", err)
 	}

@@ -66,13 +66,13 @@ func (c *Cluster) Start(t testing.TB) string {
 	mux.HandleFunc("/api/v1/namespaces/kube-system/pods/{pod}/exec", c.exec)
 	mux.HandleFunc("GET /api/v1/namespaces/kube-system/pods/{pod}/log", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("previous") == "true" {
-			writeJSON(w, http.StatusBadRequest, metav1.Status{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusFailure, Code: http.StatusBadRequest})
+			writeJSON(w, http.StatusBadRequest, metav1.Status{APIVersion: "v1", Kind: "Status", Status: metav1.StatusFailure, Code: http.StatusBadRequest})
 			return
 		}
 		fmt.Fprintf(w, "log of %s, password=hunter2\n", r.PathValue("pod"))
 	})
 	mux.HandleFunc("GET /apis/projectcalico.org/v3/ipamblocks", func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, http.StatusOK, v3.IPAMBlockList{TypeMeta: metav1.TypeMeta{APIVersion: "projectcalico.org/v3", Kind: "IPAMBlockList"}, Items: c.Blocks})
+		writeJSON(w, http.StatusOK, v3.IPAMBlockList{APIVersion: "projectcalico.org/v3", Kind: "IPAMBlockList", Items: c.Blocks})
 	})
 	mux.HandleFunc("GET /apis/projectcalico.org/v3/ippools", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, v3.IPPoolList{Items: c.Pools})
@@ -131,12 +131,12 @@ func serveObject[T any, P interface {
 		}
 	}
 	writeJSON(w, http.StatusNotFound, metav1.Status{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusFailure, Reason: metav1.StatusReasonNotFound, Code: http.StatusNotFound,
+		APIVersion: "v1", Kind: "Status", Status: metav1.StatusFailure, Reason: metav1.StatusReasonNotFound, Code: http.StatusNotFound,
 	})
 }
 
 func (c *Cluster) slices(w http.ResponseWriter, r *http.Request) {
-	list := discoveryv1.EndpointSliceList{TypeMeta: metav1.TypeMeta{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSliceList"}}
+	list := discoveryv1.EndpointSliceList{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSliceList"}
 	for _, s := range c.Slices {
 		if s.Namespace == r.PathValue("namespace") && r.URL.Query().Get("labelSelector") == discoveryv1.LabelServiceName+"="+s.Labels[discoveryv1.LabelServiceName] {
 			list.Items = append(list.Items, s)
@@ -147,7 +147,7 @@ func (c *Cluster) slices(w http.ResponseWriter, r *http.Request) {
 
 func (c *Cluster) fullNodes() (out []corev1.Node) {
 	for _, name := range c.Nodes {
-		n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		n := corev1.Node{Name: name}
 		for _, a := range c.Addresses[name] {
 			n.Status.Addresses = append(n.Status.Addresses, corev1.NodeAddress{Type: corev1.NodeInternalIP, Address: a})
 		}
@@ -161,21 +161,21 @@ func (c *Cluster) nodes(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusOK, corev1.NodeList{Items: c.fullNodes()})
 		return
 	}
-	list := metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadataList"}}
+	list := metav1.PartialObjectMetadataList{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadataList"}
 	for _, n := range c.Nodes {
 		if selected(r, "metadata.name", n) {
 			meta := metav1.ObjectMeta{Name: n}
 			if c.Meta != nil {
 				c.Meta(&meta)
 			}
-			list.Items = append(list.Items, metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata"}, ObjectMeta: meta})
+			list.Items = append(list.Items, metav1.PartialObjectMetadata{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata", ObjectMeta: meta})
 		}
 	}
 	writeJSON(w, http.StatusOK, list)
 }
 
 func (c *Cluster) pods(w http.ResponseWriter, r *http.Request) {
-	list := corev1.PodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}}
+	list := corev1.PodList{APIVersion: "v1", Kind: "PodList"}
 	selector, err := labels.Parse(r.URL.Query().Get("labelSelector"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -183,7 +183,7 @@ func (c *Cluster) pods(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, n := range c.Nodes {
 		p := corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: "agent-" + n, Namespace: "kube-system"}, Spec: corev1.PodSpec{NodeName: n, Containers: []corev1.Container{{Name: "agent"}}},
+			Name: "agent-" + n, Namespace: "kube-system", Spec: corev1.PodSpec{NodeName: n, Containers: []corev1.Container{{Name: "agent"}}},
 			Status: corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{{
 				Name: "agent", Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 			}}},
@@ -207,14 +207,14 @@ func (c *Cluster) exec(w http.ResponseWriter, r *http.Request) {
 	node := strings.TrimPrefix(r.PathValue("pod"), "agent-")
 	if c.Forbidden || !slices.Contains(c.Nodes, node) {
 		writeJSON(w, http.StatusForbidden, metav1.Status{
-			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusFailure, Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden,
+			APIVersion: "v1", Kind: "Status", Status: metav1.StatusFailure, Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden,
 			Message: fmt.Sprintf("pods %q is forbidden: User \"me\" cannot get resource \"pods/exec\" in API group \"\"", r.PathValue("pod")),
 		})
 		return
 	}
 	if slices.Contains(c.Unreached, node) {
 		writeJSON(w, http.StatusInternalServerError, metav1.Status{
-			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusFailure, Code: http.StatusInternalServerError,
+			APIVersion: "v1", Kind: "Status", Status: metav1.StatusFailure, Code: http.StatusInternalServerError,
 			Message: "error dialing backend: dial tcp 192.0.2.1:10250: connect: connection refused",
 		})
 		return

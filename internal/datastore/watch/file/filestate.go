@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -134,9 +135,7 @@ func (b *evaluation) decide() {
 		if f.err != nil {
 			b.note(model.Object{}, f.name, model.Problem{Message: fmt.Sprintf("cannot be read: %v; its objects stay applied", f.err)})
 		}
-		for k, h := range b.before.held {
-			b.next[k] = h
-		}
+		maps.Copy(b.next, b.before.held)
 		return
 	}
 	for i, raw := range f.raw {

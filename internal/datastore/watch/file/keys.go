@@ -44,8 +44,8 @@ func publish(folder, kind, node string, annotations map[string]string) error {
 		return nil
 	}
 	text, err := yaml.Marshal(metav1.PartialObjectMetadata{
-		TypeMeta:   metav1.TypeMeta{APIVersion: keysAPIVersion, Kind: kind},
-		ObjectMeta: metav1.ObjectMeta{Name: node, Annotations: annotations},
+		APIVersion: keysAPIVersion, Kind: kind,
+		Name: node, Annotations: annotations,
 	})
 	if err != nil {
 		return err
