@@ -28,6 +28,10 @@ linters:
       checks: ["SA*", "-SA9003", "S1*"] # SA9003 reports empty branches
   exclusions:
     presets: [std-error-handling] # errcheck ignores Close, Flush, Print and os.Remove
+    rules:
+      # Kubernetes still serves these deprecated fields, and users set them.
+      - linters: [staticcheck]
+        text: 'SA1019: .*\.(LoadBalancerIP|DeprecatedServiceAccount) is deprecated'
     # The Go files of release 3af8cfb are exempt, including lines that were changed later. All other files are checked in
     # full. Never add a file: TestLintExemptions compares this list with that commit. `make lint` still runs gofmt and
     # go vet on all files.

@@ -254,7 +254,7 @@ func TestPersistentHandOff(t *testing.T) {
 		n1.client.Faults(0, 0, false)
 		done := make(chan error)
 		go func() { done <- n1.Run(t.Context()) }()
-		t.Cleanup(func() { <-done })
+		t.Cleanup(func() { n1.ok(<-done) })
 		start := time.Now()
 		n2.gets(replica("b"), addrs)
 		t.Logf("the next pod waited %s", time.Since(start))

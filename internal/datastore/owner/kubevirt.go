@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/model"
@@ -138,7 +138,7 @@ func (m *machine) readMigrations(ctx context.Context, api *kubeapi.Clients) (met
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var options metav1.ListOptions
-	if len(m.owner.Name) <= validation.LabelValueMaxLength {
+	if len(m.owner.Name) <= content.LabelValueMaxLength {
 		options.LabelSelector = labelInstance + "=" + m.owner.Name
 	}
 	client := api.Dynamic.Resource(migrations).Namespace(m.pod.Namespace)

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -12,7 +13,7 @@ import (
 // would refuse the watch of its EndpointSlices, and the node's policy would wait for that watch.
 func (c *checker) checkServiceReference(field string, e *model.EntityRule) {
 	switch id := e.Service; {
-	case len(validation.IsValidLabelValue(id.Name)) > 0:
+	case len(content.IsLabelValue(id.Name)) > 0:
 		c.ignored(field+".name", "is %q, which matches nothing; must be the name of a Service, without its namespace", id.Name)
 	case len(validation.IsDNS1123Label(id.Namespace)) > 0:
 		c.ignored(field+".namespace", "is %q, which matches nothing; must be the name of a namespace", id.Namespace)

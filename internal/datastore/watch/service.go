@@ -9,8 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/model"
@@ -52,7 +52,7 @@ func (c *checker) serviceRanges(b *v3.BGPConfiguration) model.ServiceRanges {
 	}
 	for name := range strings.SplitSeq(names, ",") {
 		name = strings.TrimSpace(name)
-		if len(validation.IsValidLabelValue(name)) > 0 {
+		if len(content.IsLabelValue(name)) > 0 {
 			c.ignored(annotation(AnnotationProxyNames), "has %q; must be values of the label %s, separated by commas", name, LabelProxyName)
 		} else if name != "" {
 			out.ProxyNames = append(out.ProxyNames, name)

@@ -26,7 +26,7 @@ func probesUnderDefaultDeny(t *testing.T, from, to *pod) {
 	ended := c.launch(echo)
 	defer func() {
 		c.must(echo.Process.Kill())
-		<-ended
+		<-ended //nolint:errcheck // the error of a killed process
 	}()
 	for _, p := range []*pod{from, to} {
 		patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:"true"}}}`, connectivity.Label)

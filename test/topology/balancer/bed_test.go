@@ -125,8 +125,8 @@ func (b *bed) addService(t *testing.T, policy corev1.ServiceExternalTrafficPolic
 	s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: strings.ToLower(string(policy))}}
 	s.Spec.ExternalTrafficPolicy = policy
 	s.Spec.Ports = []corev1.ServicePort{
-		{Name: "tcp", Protocol: corev1.ProtocolTCP, Port: 80, TargetPort: intstr.FromInt(targetPort)},
-		{Name: "udp", Protocol: corev1.ProtocolUDP, Port: 80, TargetPort: intstr.FromInt(targetPort)},
+		{Name: "tcp", Protocol: corev1.ProtocolTCP, Port: 80, TargetPort: intstr.FromInt32(targetPort)},
+		{Name: "udp", Protocol: corev1.ProtocolUDP, Port: 80, TargetPort: intstr.FromInt32(targetPort)},
 	}
 	s, err := b.kube.CreateLoadBalancer(b.labContext(), s, addresses[:]...)
 	must(t, err)
