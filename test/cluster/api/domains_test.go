@@ -208,7 +208,7 @@ func TestClusterDomainNames(t *testing.T) {
 	check("Accept", "a.test", "at least 1 properties")
 	install("experimental")
 	check("Accept", "*.Example.org.", "created")
-	check("Accept", "^a.test", `domainNames: "^a.test" must be a DNS name`)
+	check("Accept", strings.Repeat("a", 64)+".test", "must consist of labels with 1 to 63 characters")
 	check("Accept", "192.0.2.1", "list addresses as networks")
 	check("Deny", "a.test", "only in Accept rules")
 }

@@ -118,7 +118,7 @@ func TestClusterNetworkPolicy(t *testing.T) {
 	defer func() { c.must(c.V3.Delete().AbsPath(path).Do(c.ctx).Error()) }()
 	form := `{"apiVersion":"policy.networking.k8s.io/v1alpha2","kind":"ClusterNetworkPolicy","metadata":{"name":%q},"spec":{"tier":"Admin","priority":1,"subject":{"namespaces":{}},"egress":[{"action":"Accept","to":[%s]}]}}`
 	create(fmt.Sprintf(form, "good", `{"namespaces":{}}`))
-	create(fmt.Sprintf(form, "names", `{"domainNames":["example.org.","^.example.org"]}`))
+	create(fmt.Sprintf(form, "names", `{"domainNames":["example.org.","192.0.2.1"]}`))
 	c.replica()
 	for name, reason := range map[string]string{"good": "Active", "names": "PartlyActedOn"} {
 		c.until(func() error {
