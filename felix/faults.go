@@ -12,7 +12,7 @@ var (
 		"The kernel refuses policy. Running pods keep their last rules, and new pods wait.", "Install the module that the message names.").HasAlert("CausewayPolicyFailing")
 	faultPolicyWaits = fault.Declare("policy-waiting", fault.Warning,
 		"Changes of policy wait for objects that were not read. New pods wait too.",
-		"Check the API server, and the agent's rights for the objects in the message.").CausedBy("datastore-unavailable").HasAlert("CausewayPolicyWaiting")
+		"Check the API server, and the agent's rights for the objects in the message.").CausedBy("datastore-unavailable", "credentials-rejected").HasAlert("CausewayPolicyWaiting")
 	faultConntrack = fault.Declare("conntrack-unsupported", fault.Critical,
 		"The kernel cannot list its connections, so no pod can be attached.", "Install the kernel module nf_conntrack_netlink.")
 	faultTunnels = fault.Declare("tunnel-not-programmed", fault.Critical,

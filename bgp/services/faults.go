@@ -9,7 +9,7 @@ var (
 	faultForeignAddress = fault.Declare("service-address-foreign", fault.Warning,
 		"A Service has another Service's address in externalIPs.", "Give the Service its own address.")
 	faultUnread = fault.Declare("services-unread", fault.Warning,
-		"The node advertises no Service, because it has not read them.", "Check the agent's rights for Services and EndpointSlices.").CausedBy("datastore-unavailable")
+		"The node advertises no Service, because it has not read them.", "Check the agent's rights for Services and EndpointSlices.").CausedBy("datastore-unavailable", "credentials-rejected")
 	faultProxy = fault.Declare("service-proxy-unhealthy", fault.Warning,
 		"The node withholds Service routes, because its service proxy does not serve them.", "Check kube-proxy on the node.")
 	faultDeletion = fault.Declare("node-marked-for-deletion", fault.Info,

@@ -44,6 +44,16 @@ func TestFaultDeclarations(t *testing.T) {
 	}
 }
 
+// TestFaultsOfUnreadDatastore checks that a fault that follows from an outage also follows from a rejected token. The
+// agent reports only one of the two.
+func TestFaultsOfUnreadDatastore(t *testing.T) {
+	for _, k := range fault.Kinds() {
+		if slices.Contains(k.Causes, "datastore-unavailable") && !slices.Contains(k.Causes, "credentials-rejected") {
+			t.Errorf("%s is not folded under credentials-rejected", k.Code)
+		}
+	}
+}
+
 // TestFaultAlerts checks that each fault that needs an operator has one alert: its own, or that of its severity.
 func TestFaultAlerts(t *testing.T) {
 	alerts := readFile(t, "../../deploy/monitoring/alerts.yaml")

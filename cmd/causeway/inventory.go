@@ -98,7 +98,7 @@ func (v *inventory) faults(allocator *ipam.Allocator) (out fault.List) {
 
 var (
 	faultNotInJournal = fault.Declare("pod-not-in-journal", fault.Warning,
-		"A running pod is missing from the agent's journal, and keeps its rules.", "Check that the agent can read the datastore.").CausedBy("datastore-unavailable")
+		"A running pod is missing from the agent's journal, and keeps its rules.", "Check that the agent can read the datastore.").CausedBy("datastore-unavailable", "credentials-rejected")
 	faultUnknownLink = fault.Declare("pod-unknown", fault.Critical,
 		"A link belongs to no known pod, so its traffic is dropped.", "Restart the pod, or delete the link.")
 )

@@ -9,7 +9,7 @@ var (
 	faultNotLearning = fault.Declare("dns-not-learning", fault.Critical,
 		"Rules with DNS names allow no new address.", "Install the kernel module that the message names. The agent retries.").HasAlert("CausewayDNSNotLearning")
 	faultServers = fault.Declare("dns-servers-unread", fault.Warning,
-		"The Services of dnsTrustedServers were not read.", "Check the agent's rights for Services and EndpointSlices.").CausedBy("datastore-unavailable")
+		"The Services of dnsTrustedServers were not read.", "Check the agent's rights for Services and EndpointSlices.").CausedBy("datastore-unavailable", "credentials-rejected")
 	faultMissed = fault.Declare("dns-answers-missed", fault.Warning,
 		"DNS answers have passed before their addresses were allowed.", "Check the agent's CPU limit, and the pods' query rates.")
 	faultNotSaved = fault.Declare("dns-addresses-not-saved", fault.Warning,

@@ -60,8 +60,13 @@ func (n *node) reportsUnauthorized() {
 			return fmt.Sprintf("livez: %d %s", code, body)
 		}
 		st, err := n.status()
-		if err != nil || len(st.Problems) != 1 || strings.Contains(fmt.Sprint(st.Warnings), "Unauthorized") {
-			return fmt.Sprintf("%v; problems %v; warnings %q", err, st.Problems, st.Warnings)
+		if err != nil || len(st.Problems) != 1 || !strings.Contains(fmt.Sprint(st.Faults), "[credentials-rejected]") {
+			return fmt.Sprintf("%v; problems %v; faults %v", err, st.Problems, st.Faults)
+		}
+		for _, f := range st.Faults {
+			if f.Code != "credentials-rejected" && strings.Contains(f.Message, "Unauthorized") {
+				return "this fault is not folded under the problem: " + f.String()
+			}
 		}
 		if text := st.Problems[0].Message; !strings.Contains(text, "401") || !strings.Contains(text, "kubectl -n kube-system rollout restart daemonset/causeway-agent") {
 			return text

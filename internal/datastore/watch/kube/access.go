@@ -18,6 +18,7 @@ import (
 // 80 % of its hour. A restart of the container would not renew it, so the liveness probe must not fail.
 func (s *Source) UnauthorizedProblem() model.Problem {
 	return model.Problem{
+		Code:   faultUnauthorized.Code,
 		Object: model.Object{Kind: "Watch", Name: "kubernetes"},
 		Message: "the API server rejects the agent's credentials (401 Unauthorized), as after a replacement of the service-account key. " +
 			"Running pods keep their rules; new pods fail or are blocked. The kubelet renews a pod's token within an hour. " +
