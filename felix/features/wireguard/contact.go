@@ -17,6 +17,10 @@ const (
 	// graceTime is how long a key, a handshake or a reply may be missing before it is reported. WireGuard repeats a
 	// handshake after 5 s.
 	graceTime = 6 * time.Second
+	// firstQueryDelay lets the node with the lower address start the first handshake. Two nodes receive each other's keys
+	// at the same time. If their handshakes cross, wireguard-go can deliver the probe and then drop all packets for 15 s.
+	// A node that already routes to the peer does not wait, because its pods' packets need the handshake.
+	firstQueryDelay = 400 * time.Millisecond
 )
 
 // contact tracks the probes to one peer.
@@ -57,6 +61,9 @@ func (t *tunnel) exchangeProbes(confirmed map[string]bool) (err error) {
 		if c == nil {
 			c = &contact{}
 			t.contacts[q.key] = c
+			if q.addr.Less(p.addr) && !p.required && !t.sending[node] {
+				c.due = now.Add(firstQueryDelay)
+			}
 		}
 		if q.standby {
 			c.awaiting = earliest(c.awaiting, now)
