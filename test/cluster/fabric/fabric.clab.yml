@@ -34,6 +34,9 @@ topology:
     sw2: {kind: bridge, sysctls: {net.bridge.bridge-nf-call-iptables: "0", net.bridge.bridge-nf-call-ip6tables: "0"}}
     outside:
       image: host
+      # While the routers converge, a packet can return from a ToR to the spine. Linux then redirects this neighbour to
+      # the ToR's link-local address, which is on another link. The client would be cut off for 15 s.
+      sysctls: {net.ipv6.conf.default.accept_redirects: "0"}
       exec:
         - ip address add 172.31.0.10/24 dev eth1
         - ip address add fd31::10/64 dev eth1 nodad
