@@ -18,7 +18,7 @@ var writers = []struct {
 }{
 	{
 		regexp.MustCompile(`\bnft\.(Run|Open)\b`),
-		[]string{"felix/kernel/", "felix/policy/nftables/", "felix/features/flowtable/", "felix/handover/"},
+		[]string{"felix/kernel/", "felix/policy/nftables/", "felix/features/offload/flowtable/", "felix/handover/"},
 		"declare the table in package owned",
 	},
 	{
@@ -27,7 +27,7 @@ var writers = []struct {
 			"felix/kernel/rtnl/",
 			"felix/routing/route/", "felix/routing/tunnel/", // the main table, and the tunnels of pools
 			"felix/handover/", "felix/features/wireguard/handover.go", "felix/links.go", // Calico's objects, and the cleanup of the main table
-			"felix/features/flowtable/neighbours.go",               // it only makes the kernel resolve dynamic entries
+			"felix/features/offload/flowtable/neighbours.go",       // it only makes the kernel resolve dynamic entries
 			"felix/diagnostics/", "felix/features/linkprobe/host/", // they only parse such messages
 			"felix/felixtest/",
 		},

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/features/flowtable"
+	"github.com/causeway-net/causeway/felix/features/offload/flowtable"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"

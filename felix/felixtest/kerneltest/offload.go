@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/features/flowtable"
+	"github.com/causeway-net/causeway/felix/features/offload/flowtable"
 	"github.com/causeway-net/causeway/felix/felixtest"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/policy/conntrack"

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/features/flowtable"
 	"github.com/causeway-net/causeway/felix/features/limits"
 	"github.com/causeway-net/causeway/felix/features/linkprobe"
+	"github.com/causeway-net/causeway/felix/features/offload/flowtable"
 	"github.com/causeway-net/causeway/felix/features/serviceguard"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
