@@ -45,7 +45,8 @@ func TestKernelOffload(t *testing.T) {
 		Policy:    onePod(n.pod(0)),
 		Forbidden: 1,
 	})
-	offload.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: ".*"}})
+	enabled := model.Felix{FlowOffload: true, FlowOffloadLinks: ".*"}
+	offload.Set(&model.Snapshot{Felix: enabled})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = offload.Run(ctx) })
@@ -58,7 +59,7 @@ func TestKernelOffload(t *testing.T) {
 		return strings.Count(l.sh(n.ns, "cat /proc/net/nf_conntrack"), "[OFFLOAD]")
 	}
 	wait.Until(t, "the offload", func() bool { return offloaded() == len(connections) })
-	offload.SetBalanced(l.snap.BGP.Balancer.Ranges)
+	offload.Set(&model.Snapshot{Felix: enabled, BGP: l.snap.BGP})
 	wait.Until(t, "a flowtable without the connections", func() bool {
 		return strings.Contains(l.sh(n.ns, "nft list ruleset inet"), "ct original ip6 daddr") && offloaded() == 0
 	})

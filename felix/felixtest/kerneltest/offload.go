@@ -91,10 +91,10 @@ type offloadRun struct {
 	connections []*connection
 }
 
-// Endpoints implements flowtable.Policy.
+// Endpoints implements members.Policy.
 func (r *offloadRun) Endpoints() []policy.Endpoint { return *r.endpoints.Load() }
 
-// Limits implements flowtable.Policy.
+// Limits implements members.Policy.
 func (r *offloadRun) Limits() (map[string]model.Limits, bool) { return nil, r.endpoints.Load() != nil }
 
 func newOffloadRun(t *testing.T, l *Lab, b Backend, seed uint64, total *offloadCounts) *offloadRun {

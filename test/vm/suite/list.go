@@ -21,7 +21,7 @@ var List = []Entry{
 		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
 	{Package: "felix/kernel/nft", Run: "TestFeatures", Modules: []string{"nft_queue"}},
 	{Package: "felix/kernel/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
-	{Package: "felix/features/offload/flowtable", Newest: true, Slow: 3, Timeout: 15 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
+	{Package: "felix/features/offload", Newest: true, Slow: 3, Timeout: 15 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
 	{Package: "felix", OnDemand: true, Run: "TestMissingModules", Slow: 5, Timeout: 30 * time.Minute},
 	{Package: "felix/routing/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},
 	{Package: "felix/routing/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},

@@ -14,15 +14,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/netip"
 	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/features/offload/members"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
-	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/internal/kernel/drift"
 	"github.com/causeway-net/causeway/internal/model"
@@ -40,17 +39,10 @@ const (
 	maxTries = 3
 )
 
-// Policy is the part of enforce.Enforcer that this package uses.
-type Policy interface {
-	Endpoints() []policy.Endpoint
-	// Limits returns the pods' limits by interface. known is false until the datastore was read.
-	Limits() (limits map[string]model.Limits, known bool)
-}
-
 // Config holds the dependencies of an Offload. A field is required unless it is marked optional.
 type Config struct {
 	features.Env
-	Policy Policy
+	Policy members.Policy
 	// Forbidden is the conntrack mark of connections that policy forbids (policy.Marks.Forbidden).
 	Forbidden uint32
 	// Steered has the bits of the packet mark that are set for the clients of egress addresses. Optional.
@@ -61,19 +53,6 @@ type Config struct {
 	// pattern. Optional.
 	Always bool
 }
-
-// settings are the parts of the configuration that affect the table.
-type settings struct {
-	enabled   bool
-	pattern   string
-	detect    bool // the uplinks are members without a pattern
-	vxlanPort int
-	encrypted bool
-	dnsPorts  []uint16 // sorted
-	balanced  []netip.Prefix
-}
-
-func (s settings) equal(other settings) bool { return reflect.DeepEqual(s, other) }
 
 // Offload reconciles the flowtable.
 type Offload struct {
@@ -87,19 +66,19 @@ type Offload struct {
 	batching atomic.Bool // a timer will poke the loop
 
 	mu           sync.Mutex // guards the fields below
-	settings     settings
+	settings     members.Settings
 	state        status.FlowOffload
 	neighbourErr error
 	devices      map[int]string // the flowtable's links by index; it is replaced, and not changed
 
 	// The remaining fields belong to the goroutine of Run.
 	table        *owned.Reconciler // writes the scripts, and reports the changes of other programs
-	applied      settings
-	pods         *pods  // the last known input; nil before the datastore was read
-	created      string // contents.layout of the table that this process created; empty if there is none
-	synced       bool   // the table matches applied and pods
-	fib          bool   // rules.fib of that table
-	selectors    string // the result of readSelectorRules at its creation
+	applied      members.Settings
+	pods         *members.Pods // the last known input; nil before the datastore was read
+	created      string        // contents.layout of the table that this process created; empty if there is none
+	synced       bool          // the table matches applied and pods
+	fib          bool          // rules.fib of that table
+	selectors    string        // the result of readSelectorRules at its creation
 	unsupported  bool
 	deleted      time.Time
 	watcher      drift.Watcher
@@ -113,9 +92,7 @@ func New(cfg Config) *Offload {
 		cfg.Multipath = func() []string { return nil }
 	}
 	o := &Offload{cfg: cfg, log: cfg.Log.With("reconciler", "flowtable"), flows: conntrack.NewTableIn(cfg.Within)}
-	o.state.Inactive = awaitingPolicy
-	o.settings.dnsPorts = dnsPorts(model.DNSServers{})
-	o.applied = o.settings
+	o.state.Inactive = members.AwaitingPolicy
 	o.loop = (&reconcile.Loop{Name: "flowtable", Log: cfg.Log, Apply: o.apply, Resync: cfg.Resync, MaxBackoff: 5 * time.Second}).Init()
 	o.table = owned.New(owned.Flowtable, o.log, o.kernelChanged)
 	o.watcher = drift.Watcher{Log: o.log, Kinds: drift.Link | drift.Qdisc | drift.Rule, Concerns: func(drift.Change) bool { return true }, Repair: o.kernelChanged}
@@ -124,31 +101,17 @@ func New(cfg Config) *Offload {
 
 func (o *Offload) String() string { return "flowtable" }
 
-// Set implements features.Configured. A configuration that may lack the operator's pattern detects no uplinks, because
-// their connections would bypass the host's firewall.
+// Set implements features.Configured.
 func (o *Offload) Set(snap *model.Snapshot) {
-	o.SetBalanced(snap.BGP.Balancer.Ranges)
-	o.SetDNSServers(snap.DNSServers)
-	incomplete := snap.FelixUnknown && !snap.Saved
-	o.set(snap.Felix, o.cfg.Always && !incomplete)
-}
-
-func (o *Offload) set(f model.Felix, detect bool) {
-	var s settings
-	if f.FlowOffload || o.cfg.Always {
-		s = settings{enabled: true, pattern: f.FlowOffloadLinks, vxlanPort: f.VXLANPort, encrypted: f.WireGuard.Enabled()}
-		s.detect = detect && s.pattern == ""
-	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	s.balanced = o.settings.balanced
-	if s.dnsPorts = o.settings.dnsPorts; !s.equal(o.settings) {
+	if s := o.settings.Next(snap, o.cfg.Always); !s.Equal(o.settings) {
 		o.settings = s
 		o.loop.Poke()
 	}
 }
 
-func (o *Offload) wanted() settings {
+func (o *Offload) wanted() members.Settings {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.settings
@@ -156,7 +119,7 @@ func (o *Offload) wanted() settings {
 
 // PodsChanged schedules a reconciliation, because pods, their limits or host endpoints may have changed. It does not block.
 func (o *Offload) PodsChanged() {
-	if o.wanted().enabled && o.batching.CompareAndSwap(false, true) {
+	if o.wanted().Enabled && o.batching.CompareAndSwap(false, true) {
 		time.AfterFunc(batchDelay, func() {
 			o.batching.Store(false)
 			o.loop.Poke()
@@ -200,7 +163,7 @@ func (o *Offload) reconcile(ctx context.Context, resync bool) error {
 	if err := o.removeOutdated(ctx, s, resync); err != nil {
 		return err
 	}
-	if !s.enabled {
+	if !s.Enabled {
 		o.unwatch()
 		o.pods = nil
 		return nil
@@ -209,14 +172,14 @@ func (o *Offload) reconcile(ctx context.Context, resync bool) error {
 		return nil
 	}
 	// The last known pods stay while the datastore is unreachable (I4).
-	if now, known := readPods(o.cfg.Policy, s.encrypted); known && !reflect.DeepEqual(now, o.pods) {
+	if now := members.ReadPods(o.cfg.Policy); now != nil && !reflect.DeepEqual(now, o.pods) {
 		o.pods, o.synced = now, false
 	}
 	if o.outdated.Swap(false) || resync {
 		o.synced = false
 	}
 	if o.pods == nil {
-		o.setInactive(awaitingPolicy)
+		o.setInactive(members.AwaitingPolicy)
 		return nil
 	}
 	if o.synced || time.Since(o.deleted) < holdDown {
@@ -247,10 +210,10 @@ func (o *Offload) reconcile(ctx context.Context, resync bool) error {
 }
 
 // removeOutdated deletes the table after Flush, after a change of the settings, and if this process did not create it.
-func (o *Offload) removeOutdated(ctx context.Context, s settings, resync bool) error {
+func (o *Offload) removeOutdated(ctx context.Context, s members.Settings, resync bool) error {
 	var reason string
 	switch flush := o.flush.Swap(false); {
-	case !s.equal(o.applied):
+	case !s.Equal(o.applied):
 		reason = "the configuration changed"
 	case flush && o.created != "":
 		reason = "policy forbids an established connection"
@@ -263,7 +226,7 @@ func (o *Offload) removeOutdated(ctx context.Context, s settings, resync bool) e
 		o.flush.Store(true)
 		return err
 	}
-	if !s.equal(o.applied) {
+	if !s.Equal(o.applied) {
 		o.applied, o.unsupported = s, false
 	}
 	return nil
@@ -291,11 +254,11 @@ func (o *Offload) remove(ctx context.Context, reason string) error {
 // sync creates or updates the table. It deletes the table if a connection may have to leave it.
 func (o *Offload) sync(ctx context.Context) error {
 	// The table is read last. A pod that was deleted meanwhile is then absent from it, and causes no deletion.
-	links, err := readLinks()
+	links, err := members.ReadLinks()
 	if err != nil {
 		return err
 	}
-	want, excluded, err := selectMembers(o.pods, links, o.applied)
+	want, err := selectDevices(o.pods, links, o.applied)
 	if err != nil {
 		return err
 	}
@@ -319,26 +282,26 @@ func (o *Offload) sync(ctx context.Context) error {
 			return err
 		}
 		o.selectors = selectors
-		o.log.Info("flowtable created", "interfaces", len(want.devices))
+		o.log.Info("flowtable created", "interfaces", len(want.Devices))
 	}
 	want.multipath = o.multipathLinks(want)
 	for name := range want.multipath {
-		want.indexes[links[name].index] = true
+		want.indexes[links[name].Index] = true
 	}
 	if have.gainsMultipath(want) {
 		return o.remove(ctx, "an uplink has joined the multipath routes")
 	}
-	if err := errors.Join(o.acceptResets(), update(ctx, o.table, have.members, want)); err != nil {
+	if err := errors.Join(o.acceptResets(), update(ctx, o.table, have.devices, want)); err != nil {
 		return err
 	}
 	o.synced, o.unsupported = true, false
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.state = status.FlowOffload{Excluded: excluded, Flushes: o.state.Flushes}
+	o.state = status.FlowOffload{Excluded: want.Excluded, Flushes: o.state.Flushes}
 	setDevices(&o.state, want)
-	o.devices = make(map[int]string, len(want.devices))
-	for name := range want.devices {
-		o.devices[links[name].index] = name
+	o.devices = make(map[int]string, len(want.Devices))
+	for name := range want.Devices {
+		o.devices[links[name].Index] = name
 	}
 	return nil
 }
@@ -347,7 +310,7 @@ func (o *Offload) sync(ctx context.Context) error {
 // without them.
 func (o *Offload) create(ctx context.Context) error {
 	o.created = ""
-	r := rules{settings: o.applied, forbidden: o.cfg.Forbidden, steered: o.cfg.Steered, fib: true}
+	r := rules{Settings: o.applied, forbidden: o.cfg.Forbidden, steered: o.cfg.Steered, fib: true}
 	err := createTable(ctx, o.table, r)
 	if errors.Is(err, errUnsupported) {
 		r.fib = false

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/features/offload/members"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
 
@@ -48,14 +49,14 @@ type neighbourPlan struct {
 func (p *neighbourPlan) next(states map[neighbour]uint16, devices map[int]string) (resolve, remove []neighbour) {
 	others := 0
 	for n := range states {
-		if !isPod(devices[n.index]) {
+		if !members.IsPod(devices[n.index]) {
 			others++
 		}
 	}
 	probed := map[neighbour]bool{}
 	for n, state := range states {
 		switch {
-		case state == unix.NUD_NONE, state == unix.NUD_STALE && (others <= maxRefreshed || isPod(devices[n.index])):
+		case state == unix.NUD_NONE, state == unix.NUD_STALE && (others <= maxRefreshed || members.IsPod(devices[n.index])):
 			resolve, probed[n] = append(resolve, n), true
 		case !p.probed[n] || state == unix.NUD_REACHABLE:
 		case state == unix.NUD_FAILED:

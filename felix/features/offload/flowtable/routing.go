@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/features/offload/members"
 	"github.com/causeway-net/causeway/felix/routing/route"
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 )
@@ -35,13 +36,13 @@ func (o *Offload) watchMultipath(ctx context.Context) {
 //
 // The kernel then routes the pod's packets without their mark, ports and input interface. A routing rule that selects
 // by those would be bypassed, so such a rule leaves the result empty.
-func (o *Offload) multipathLinks(m members) map[string]bool {
+func (o *Offload) multipathLinks(m devices) map[string]bool {
 	out := map[string]bool{}
 	if !o.fib || o.selectors != "" {
 		return out
 	}
 	for _, name := range o.cfg.Multipath() {
-		if m.others[name] && !isTunnel(name) {
+		if m.Others[name] && !members.IsTunnel(name) {
 			out[name] = true
 		}
 	}

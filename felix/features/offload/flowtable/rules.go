@@ -1,11 +1,9 @@
 package flowtable
 
 import (
-	"cmp"
-
 	"golang.org/x/sys/unix"
 
-	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/felix/features/offload/members"
 )
 
 // One packet starts the offload of both directions. Its own direction keeps its route. For the other direction the
@@ -15,7 +13,7 @@ import (
 
 // rules are the parameters of the table's chains.
 type rules struct {
-	settings
+	members.Settings
 	forbidden, steered uint32 // see Config
 	// fib is set if the kernel can look up routes in the forward hook.
 	fib bool
@@ -66,7 +64,7 @@ func (r rules) writeMultipath(s *script) {
 	s.line("add chain", "to-pod")
 	s.line("add rule", "from-pod oifname @%s meta mark & %#x == 0 return", setMultipath, r.steered)
 	s.line("add rule", "forward iifname @%s meta mark & %#x == 0 goto to-pod", setMultipath, r.steered)
-	s.line("add rule", "to-pod meta l4proto %d th sport %d return", unix.IPPROTO_UDP, r.tunnelPort())
+	s.line("add rule", "to-pod meta l4proto %d th sport %d return", unix.IPPROTO_UDP, r.VXLANPort)
 	s.line("add rule", "to-pod oifname . ip daddr @%s fib saddr . iif oif != 0 goto add-flow", setPods4)
 	// With "iif", the IPv6 lookup of older kernels compares only one next hop. nft(8) cannot load "oifname @set" here.
 	s.line("add rule", "to-pod oifname . ip6 daddr @%s fib saddr oif @%s goto add-flow", setPods6, setIndexes)
@@ -77,13 +75,17 @@ func (r rules) writeMultipath(s *script) {
 // VXLAN packets stay out because the encapsulation guard must see each of them. DNS connections stay out because policy
 // by name must see each answer. Their original port counts, because a Service may translate it.
 func (r rules) writeAddFlow(s *script) {
-	s.line("add rule", "add-flow meta l4proto %d th dport %d return", unix.IPPROTO_UDP, r.tunnelPort())
-	r.writeBalanced(s)
-	for _, port := range r.dnsPorts {
+	s.line("add rule", "add-flow meta l4proto %d th dport %d return", unix.IPPROTO_UDP, r.VXLANPort)
+	for _, p := range r.Balanced {
+		family := "ip"
+		if p.Addr().Is6() {
+			family = "ip6"
+		}
+		s.line("add rule", "add-flow ct original %s daddr %s return", family, p)
+	}
+	for _, port := range r.DNSPorts {
 		s.line("add rule", "add-flow meta l4proto %d ct original proto-dst %d return", unix.IPPROTO_TCP, port)
 		s.line("add rule", "add-flow meta l4proto %d ct original proto-dst %d return", unix.IPPROTO_UDP, port)
 	}
 	s.line("add rule", "add-flow meta l4proto { %d, %d } ct mark & %#x == 0 flow add @%s", unix.IPPROTO_TCP, unix.IPPROTO_UDP, r.forbidden, flowtableName)
 }
-
-func (r rules) tunnelPort() int { return cmp.Or(r.vxlanPort, model.DefaultVXLANPort) }

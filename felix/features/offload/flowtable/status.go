@@ -13,13 +13,10 @@ import (
 	"github.com/causeway-net/causeway/internal/status"
 )
 
-const awaitingPolicy = "waiting for the datastore"
-
 // setDevices fills the fields that describe the flowtable's devices.
-func setDevices(st *status.FlowOffload, m members) {
+func setDevices(st *status.FlowOffload, m devices) {
 	st.Multipath = slices.Sorted(maps.Keys(m.multipath))
-	st.Interfaces = slices.DeleteFunc(slices.Sorted(maps.Keys(m.devices)), isPod)
-	st.Pods = len(m.devices) - len(st.Interfaces)
+	m.Describe(st)
 }
 
 func (o *Offload) setInactive(reason string) {
@@ -33,7 +30,7 @@ func (o *Offload) Status() *status.FlowOffload {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch err := o.loop.Err(); {
-	case !o.settings.enabled:
+	case !o.settings.Enabled:
 		return nil
 	case err != nil:
 		return &status.FlowOffload{Inactive: err.Error(), Flushes: o.state.Flushes}
@@ -55,7 +52,7 @@ func (o *Offload) ReadStatus(ctx context.Context) *status.FlowOffload {
 	case have.layout == "":
 		return &status.FlowOffload{Inactive: "the table was deleted; it returns at the next resync", Flushes: st.Flushes}
 	}
-	setDevices(st, have.members)
+	setDevices(st, have.devices)
 	if n, err := o.flows.CountOffloaded(ctx); err == nil {
 		st.Connections = &n
 	}
@@ -67,7 +64,7 @@ func (o *Offload) Err() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch err := o.loop.Err(); {
-	case err != nil || !o.settings.enabled:
+	case err != nil || !o.settings.Enabled:
 		return err
 	case o.state.Inactive == errUnsupported.Error():
 		return fmt.Errorf("nftablesFlowTableOffload has no effect: %w", errUnsupported)

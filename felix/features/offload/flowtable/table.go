@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/felix/features/offload/members"
 	"github.com/causeway-net/causeway/felix/kernel/nft"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
 )
@@ -59,15 +60,15 @@ func createTable(ctx context.Context, to *owned.Reconciler, r rules) error {
 const devicesPerMessage = 128
 
 // update adds the missing members and deletes the other set elements. The kernel removes deleted devices itself.
-func update(ctx context.Context, to *owned.Reconciler, have, want members) error {
+func update(ctx context.Context, to *owned.Reconciler, have, want devices) error {
 	var s script
-	var devices []string
-	for _, name := range slices.Sorted(maps.Keys(want.devices)) {
-		if !have.devices[name] {
-			devices = append(devices, `"`+name+`"`)
+	var added []string
+	for _, name := range slices.Sorted(maps.Keys(want.Devices)) {
+		if !have.Devices[name] {
+			added = append(added, `"`+name+`"`)
 		}
 	}
-	for some := range slices.Chunk(devices, devicesPerMessage) {
+	for some := range slices.Chunk(added, devicesPerMessage) {
 		s.line("add flowtable", "%s { hook ingress priority 0 ; devices = { %s } ; counter ; }", flowtableName, strings.Join(some, ", "))
 	}
 	s.elements("delete element", have, want)
@@ -79,9 +80,9 @@ func update(ctx context.Context, to *owned.Reconciler, have, want members) error
 }
 
 // elements appends a command for each set element that is in m and not in except.
-func (s *script) elements(command string, m, except members) {
-	for name := range m.others {
-		if !except.others[name] {
+func (s *script) elements(command string, m, except devices) {
+	for name := range m.Others {
+		if !except.Others[name] {
 			s.line(command, `%s { "%s" }`, setOthers, name)
 		}
 	}
@@ -95,13 +96,13 @@ func (s *script) elements(command string, m, except members) {
 			s.line(command, "%s { %d }", setIndexes, index)
 		}
 	}
-	for a := range m.pods {
+	for a := range m.Pods {
 		set := setPods4
-		if a.addr.Is6() {
+		if a.Addr.Is6() {
 			set = setPods6
 		}
-		if !except.pods[a] {
-			s.line(command, `%s { "%s" . %s }`, set, a.link, a.addr)
+		if !except.Pods[a] {
+			s.line(command, `%s { "%s" . %s }`, set, a.Link, a.Addr)
 		}
 	}
 }
@@ -113,13 +114,13 @@ func linkVanished(err error) bool {
 
 // contents is the table in the kernel.
 type contents struct {
-	members
+	devices
 	// layout serializes everything except the members, for comparison only. It is empty if the table does not exist.
 	layout string
 }
 
 func read() (contents, error) {
-	c := contents{members: newMembers()}
+	c := contents{devices: newDevices(members.NewSet())}
 	err := nft.With(func(conn *nft.Conn) error {
 		found, err := conn.Query(table.Family, unix.NFT_MSG_GETTABLE, 0, map[uint16]string{unix.NFTA_TABLE_NAME: table.Name})
 		if errors.Is(err, unix.ENOENT) || nft.Unsupported(err) {
@@ -135,7 +136,7 @@ func read() (contents, error) {
 		flowtables, flowtablesErr := conn.Flowtables(table)
 		fmt.Fprintln(&layout, slices.Sorted(maps.Keys(flowtables)))
 		for _, name := range flowtables[flowtableName] {
-			c.devices[name] = true
+			c.Devices[name] = true
 		}
 		c.layout = layout.String()
 		return errors.Join(chainsErr, rulesErr, flowtablesErr, c.readSets(conn))
@@ -146,7 +147,7 @@ func read() (contents, error) {
 	return c, nil
 }
 
-func (m members) readSets(conn *nft.Conn) error {
+func (m devices) readSets(conn *nft.Conn) error {
 	for _, set := range []string{setOthers, setMultipath, setIndexes, setPods4, setPods6} {
 		elements, err := conn.Elements(table, set)
 		if err != nil && !errors.Is(err, unix.ENOENT) { // a missing set has changed the rules too
@@ -160,11 +161,11 @@ func (m members) readSets(conn *nft.Conn) error {
 			padded := e.Key[:min(len(e.Key), unix.IFNAMSIZ)]
 			name := string(bytes.TrimRight(padded, "\x00"))
 			if addr, ok := netip.AddrFromSlice(e.Key[len(padded):]); ok {
-				m.pods[podAddress{name, addr}] = true
+				m.Pods[members.PodAddress{Link: name, Addr: addr}] = true
 			} else if set == setMultipath {
 				m.multipath[name] = true
 			} else {
-				m.others[name] = true
+				m.Others[name] = true
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-package flowtable_test
+package offload_test
 
 import (
 	"context"
@@ -25,7 +25,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// openPods implements flowtable.Policy for pods without policies and limits.
+// openPods implements members.Policy for pods without policies and limits.
 type openPods []*host
 
 func (p openPods) Limits() (map[string]model.Limits, bool) { return nil, true }
@@ -51,6 +51,8 @@ const hostRules = `table inet host {
 	chain source { type nat hook postrouting priority 100; meta mark 0x4000 masquerade; }
 }`
 
+var enabled = model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"}
+
 // startOffload runs an Offload on a node with three pods. It returns nil in the parent of the test's own process.
 func startOffload(t *testing.T, change ...func(*flowtable.Config)) (o *flowtable.Offload, pods openPods, remote *host) {
 	if !kerneltest.HasFlowtable() {
@@ -72,7 +74,7 @@ func startOffload(t *testing.T, change ...func(*flowtable.Config)) (o *flowtable
 		f(&cfg)
 	}
 	o = flowtable.New(cfg)
-	o.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"}})
+	o.Set(&model.Snapshot{Felix: enabled})
 	runTask(t, o.Run)
 	return o, pods, remote
 }

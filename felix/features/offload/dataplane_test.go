@@ -1,4 +1,4 @@
-package flowtable_test
+package offload_test
 
 import (
 	"context"

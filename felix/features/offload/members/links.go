@@ -1,7 +1,6 @@
-package flowtable
+package members
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -10,11 +9,21 @@ import (
 
 	"github.com/causeway-net/causeway/internal/kernel/nlmsg"
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
-	"github.com/causeway-net/causeway/internal/model"
 )
 
-// readLinks returns the kernel's interfaces by name.
-func readLinks() (map[string]link, error) {
+// Link is an interface in the kernel.
+type Link struct {
+	Index                    int
+	Up, Loopback, BridgePort bool
+	Ethernet                 bool
+	Uplink                   bool     // see isUplink
+	Qdisc                    string   // the kind of a qdisc that can limit bandwidth, or ""
+	Filters                  bool     // it has the qdisc ingress or clsact
+	VLANParents              []string // of a bridge: the links below its VLAN ports
+}
+
+// ReadLinks returns the kernel's interfaces by name.
+func ReadLinks() (map[string]Link, error) {
 	all, err := nlmsg.RetryDump(netlink.LinkList)
 	if err != nil {
 		return nil, fmt.Errorf("list links: %w", err)
@@ -23,11 +32,15 @@ func readLinks() (map[string]link, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list qdiscs: %w", err)
 	}
-	// The CNI plugin `bandwidth` adds a tbf or an ingress qdisc. clsact only holds BPF programs, which run in any case.
-	shaped := map[int]string{}
+	// The CNI plugin `bandwidth` adds a tbf or an ingress qdisc. clsact only holds filters.
+	shaped, filtered := map[int]string{}, map[int]bool{}
 	for _, q := range qdiscs {
-		if kind := q.Type(); kind != "noqueue" && kind != "clsact" {
-			shaped[q.Attrs().LinkIndex] = kind
+		kind, index := q.Type(), q.Attrs().LinkIndex
+		if kind != "noqueue" && kind != "clsact" {
+			shaped[index] = kind
+		}
+		if kind == "ingress" || kind == "clsact" {
+			filtered[index] = true
 		}
 	}
 	bridges := map[int]bool{}
@@ -37,14 +50,21 @@ func readLinks() (map[string]link, error) {
 		bridges[a.Index] = l.Type() == "bridge"
 		described[i] = nodeaddr.Link{Name: a.Name, Index: a.Index, Kind: l.Type(), Master: a.MasterIndex}
 	}
-	out := make(map[string]link, len(all))
+	out := make(map[string]Link, len(all))
 	for i, l := range all {
 		a := l.Attrs()
-		x := link{index: a.Index, up: a.Flags&net.FlagUp != 0, loopback: a.Flags&net.FlagLoopback != 0, bridgePort: bridges[a.MasterIndex], qdisc: shaped[a.Index]}
-		x.bypassed = x.up && a.Name == model.TunnelIPIP.Device() && bypassesIPIP()
-		x.uplink = isUplink(described[i], described)
+		x := Link{
+			Index:      a.Index,
+			Up:         a.Flags&net.FlagUp != 0,
+			Loopback:   a.Flags&net.FlagLoopback != 0,
+			BridgePort: bridges[a.MasterIndex],
+			Ethernet:   a.EncapType == "ether",
+			Uplink:     isUplink(described[i], described),
+			Qdisc:      shaped[a.Index],
+			Filters:    filtered[a.Index],
+		}
 		if bridges[a.Index] {
-			x.vlanParents = vlanParents(a.Index, all)
+			x.VLANParents = vlanParents(a.Index, all)
 		}
 		out[a.Name] = x
 	}
@@ -79,33 +99,4 @@ func isUplink(l nodeaddr.Link, all []nodeaddr.Link) bool {
 		return false
 	}
 	return slices.Contains(uplinkKinds, l.Kind) && !nodeaddr.Internal(l, all)
-}
-
-// watch starts the goroutines that only an enabled flowtable needs, unless they run.
-func (o *Offload) watch(ctx context.Context) error {
-	if o.stopWatchers != nil {
-		return nil
-	}
-	if err := o.watcher.Start(); err != nil {
-		return err
-	}
-	socket, err := openNeighbours()
-	if err != nil {
-		return err
-	}
-	ctx, o.stopWatchers = context.WithCancel(ctx)
-	o.watchers.Go(func() { o.keepNeighbours(ctx, socket) })
-	o.watchers.Go(func() { o.watchMultipath(ctx) })
-	o.watchers.Go(func() { o.restoreTimeouts(ctx) })
-	return nil
-}
-
-func (o *Offload) unwatch() {
-	o.table.Close()
-	o.watcher.Stop()
-	if o.stopWatchers != nil {
-		o.stopWatchers()
-		o.watchers.Wait()
-		o.stopWatchers = nil
-	}
 }

@@ -1,4 +1,4 @@
-package flowtable_test
+package offload_test
 
 import (
 	"net/netip"
@@ -27,12 +27,12 @@ func TestDNS(t *testing.T) {
 	}
 	check(standard, slices.Concat(custom, other))
 	for _, servers := range []model.DNSServers{{Trusted: []netip.AddrPort{netip.AddrPortFrom(service[0], 5300)}}, {Pending: true}} {
-		o.SetDNSServers(servers)
+		o.Set(&model.Snapshot{Felix: enabled, DNSServers: servers})
 		check(slices.Concat(standard, custom), other)
 	}
 	if st := o.Status(); st.Flushes != 1 {
 		t.Errorf("status %+v, want one flush", st)
 	}
-	o.SetDNSServers(model.DNSServers{})
+	o.Set(&model.Snapshot{Felix: enabled})
 	check(standard, custom)
 }
