@@ -11,11 +11,11 @@ import (
 	"github.com/causeway-net/causeway/felix/features/linkprobe"
 	"github.com/causeway-net/causeway/felix/features/migration"
 	"github.com/causeway-net/causeway/felix/features/migration/transfer"
-	"github.com/causeway-net/causeway/felix/features/offload/flowtable"
+	"github.com/causeway-net/causeway/felix/features/offload"
 	"github.com/causeway-net/causeway/felix/features/peering"
 	"github.com/causeway-net/causeway/felix/features/serviceguard"
 	"github.com/causeway-net/causeway/felix/features/wireguard"
-	"github.com/causeway-net/causeway/internal/numbers"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 )
 
 // feature is an entry of featureList.
@@ -81,9 +81,9 @@ func newServiceGuard(d *Dataplane, env features.Env) features.Feature {
 }
 
 func newOffload(d *Dataplane, env features.Env) features.Feature {
-	d.offload = flowtable.New(flowtable.Config{
-		Env: env, Policy: d.policy, Forbidden: d.policy.Marks().Forbidden, Steered: numbers.EgressMarks,
-		Multipath: d.routes.MultipathLinks, Always: d.cfg.FlowOffload,
+	d.offload = offload.New(offload.Config{
+		Env: env, Mode: d.cfg.FlowOffload, Policy: d.policy, Forbidden: d.policy.Marks().Forbidden, Multipath: d.routes.MultipathLinks,
+		Bypassed: func(b conntrack.Bypass) { d.to.Bypassed(b) },
 	})
 	return d.offload
 }

@@ -20,9 +20,10 @@ import (
 	"github.com/causeway-net/causeway/felix/features/egress"
 	"github.com/causeway-net/causeway/felix/features/linkprobe"
 	"github.com/causeway-net/causeway/felix/features/migration"
-	"github.com/causeway-net/causeway/felix/features/offload/flowtable"
+	"github.com/causeway-net/causeway/felix/features/offload"
 	"github.com/causeway-net/causeway/felix/features/peering"
 	"github.com/causeway-net/causeway/felix/features/wireguard"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/felix/policy/enforce"
 	"github.com/causeway-net/causeway/felix/policy/iptables"
 	"github.com/causeway-net/causeway/felix/policy/packetfilter"
@@ -51,8 +52,8 @@ type Config struct {
 	IPTablesBackend string
 	// IPv4 and IPv6 select how the node's addresses are detected. Optional: the Node object has them.
 	IPv4, IPv6 nodeaddr.Method
-	// FlowOffload enables the flowtable on detected uplinks. Optional: FelixConfiguration decides.
-	FlowOffload bool
+	// FlowOffload enables the offload on detected uplinks. Optional: FelixConfiguration decides.
+	FlowOffload OffloadMode
 	// ServiceProxy is set if a proxy such as kube-proxy translates the addresses of Services on this node.
 	ServiceProxy bool
 	// Unidentified reports whether a restored endpoint belongs to an unknown pod, whose traffic is dropped. Optional.
@@ -67,6 +68,9 @@ type Config struct {
 	Holders  migration.Holders
 	Machines migration.Machines
 }
+
+// OffloadMode selects the path of the flow offload.
+type OffloadMode = offload.Mode
 
 // IPAM is the address allocator.
 type IPAM interface {
@@ -133,6 +137,8 @@ type Consumers struct {
 	Node NodeAnnotations
 	// Attached is called when a pod's routes and policy are in the kernel. Optional.
 	Attached func(model.Endpoint)
+	// Bypassed receives the offloaded packets that conntrack has not counted. It is required with Config.FlowOffload.
+	Bypassed func(conntrack.Bypass)
 }
 
 // Dataplane programs the node's kernel.
@@ -161,7 +167,7 @@ type Dataplane struct {
 	balancer   *balancer.Balancer
 	prober     *linkprobe.Prober
 	names      *dnspolicy.Learner
-	offload    *flowtable.Offload
+	offload    offload.Path
 	peering    *peering.Addresses
 	migrations *migration.Migrations
 

@@ -38,7 +38,7 @@ type featureCase struct {
 // featureCases has a case for each feature, by its name.
 var featureCases = map[string]featureCase{
 	"migration": {provedBy: "felix/features/migration.TestScripts; the feature has no objects of its own in the kernel"},
-	"flowtable": {provedBy: "felix/kernel/owned.TestRepair and the tests of its package; a stopping agent deletes the table on purpose"},
+	"flowtable": {provedBy: "felix/kernel/owned.TestRepair and the tests of felix/features/offload; a stopping agent removes the table or the programs on purpose"},
 	"wireguard": {
 		enable: func(in *suiteInput) {
 			in.snap.Felix.WireGuard = model.WireGuard{Required: true, Devices: [2]model.WireGuardDevice{{Enabled: true, Name: suiteTunnel}}}

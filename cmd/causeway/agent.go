@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-net/causeway/bgp/bfd/control"
 	"github.com/causeway-net/causeway/bgp/child"
 	"github.com/causeway-net/causeway/cni-plugin/install"
+	"github.com/causeway-net/causeway/felix"
 	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/process/flagenv"
@@ -52,7 +53,7 @@ type options struct {
 	proxyHealth      string
 	podForwarding    bool
 	podAnnotations   bool
-	flowOffload      bool
+	flowOffload      felix.OffloadMode
 
 	yield        bool
 	cleanup      bool // remove everything instead
@@ -135,7 +136,7 @@ func newAgentCommand() (*options, *cobra.Command) {
 	f.StringVar(&o.proxyHealth, "service-proxy-health", "auto",
 		"kube-proxy's health check; Services are advertised only while it passes. A URL, none for no check, or auto: "+kubeProxyHealth+" with Kubernetes, none with a directory")
 	f.BoolVar(&o.podForwarding, "allow-ip-forwarding", false, "let new pods forward packets, unless container_settings.allow_ip_forwarding of the network configuration is false")
-	f.BoolVar(&o.flowOffload, "flow-offload", false, "forward established connections through a flowtable, and detect its uplinks")
+	f.VarPF(&o.flowOffload, "flow-offload", "", "forward established connections past netfilter: true prefers a flowtable, and ebpf the eBPF path").NoOptDefVal = "true"
 	f.BoolVar(&o.podAnnotations, "pod-annotations", false, "write Calico's annotations podIP, podIPs and containerID to this node's pods")
 	f.BoolVar(&o.yield, "yield", false, "exit with status 3 when another agent starts on this host, such as the DaemonSet's after a boot")
 	f.BoolVar(&o.cleanup, "cleanup", false, "remove Causeway's links, routes, rules and files from this host, including pods' links, and exit; drain the node first")

@@ -70,6 +70,7 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 	})
 	a.metrics = status.NewExporter(log, o.metricsAddress)
 	consumers := felix.Consumers{BGP: a.bgp, Publisher: data, Snapshots: []func(*model.Snapshot){a.ipam.Set, a.bgp.Set, a.metrics.Set, a.flows.Set, processLevel.Set}}
+	consumers.Bypassed = a.flows.AddBypass
 	subscriber := source.Subscriber{Dataplane: a.felix, Services: []source.Services{a.felix.Balancer(), a.bgp}}
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)

@@ -1,23 +1,33 @@
 package status
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
-// FlowOffload is the flowtable as the kernel has it.
+// The paths of the offload.
+const (
+	OffloadFlowtable = "flowtable"
+	OffloadEBPF      = "eBPF"
+)
+
+// FlowOffload is the offload as the kernel has it.
 type FlowOffload struct {
-	// Inactive is the reason why the kernel has no flowtable of the agent. The next four fields are then empty.
+	Path string `json:"path,omitempty"` // empty from an agent before 0.7.0, which has only the flowtable
+	// Inactive is the reason why the kernel has neither a flowtable nor programs of the agent. The next four fields are then empty.
 	Inactive   string   `json:"inactive,omitempty"`
-	Pods       int      `json:"pods"`                 // pod interfaces in the flowtable
+	Pods       int      `json:"pods"`                 // pod interfaces with the offload
 	Interfaces []string `json:"interfaces,omitempty"` // its tunnels and data interfaces
 	// Multipath has the interfaces on which a connection sends where it receives, so that both directions are offloaded.
 	Multipath []string `json:"multipath,omitempty"`
 	// Connections counts the offloaded conntrack entries. It is nil if they were not counted.
 	Connections *int `json:"connections,omitempty"`
-	// Excluded maps the interfaces that are kept out of the flowtable to the reason.
+	// Excluded maps the interfaces that are kept out of the offload to the reason.
 	Excluded map[string]string `json:"excluded,omitempty"`
+	// Packets counts the packets that the eBPF path has forwarded since the agent started.
+	Packets uint64 `json:"packets,omitempty"`
 	// Flushes counts how often all connections returned to the normal path since the agent started.
 	Flushes uint64 `json:"flushes"`
 }
@@ -35,8 +45,11 @@ func formatFlowOffload(st *Status) []string {
 	if f.Connections != nil {
 		text = plural.Count(*f.Connections, "connection", "connections") + "; " + text
 	}
+	if f.Path == OffloadEBPF {
+		text = plural.Count(int(f.Packets), "packet", "packets") + ", " + text
+	}
 	if len(f.Excluded) > 0 {
 		text += "; " + plural.Count(len(f.Excluded), "interface", "interfaces") + " excluded (--json has the reasons)"
 	}
-	return row("%s", text)
+	return row("%s: %s", cmp.Or(f.Path, OffloadFlowtable), text)
 }

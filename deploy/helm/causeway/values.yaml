@@ -34,7 +34,7 @@ agent:
   ip6AutodetectionMethod: ""
   calicoCNIFile: "" # such as 10-calico.conflist: that file and the plugin calico lead to Causeway, for Multus after a takeover
   allowIPForwarding: false # pods may forward packets, as with Calico's allow_ip_forwarding
-  flowOffload: false # recommended: established connections bypass netfilter (docs/reference/offload.md)
+  flowOffload: false # recommended: true, or ebpf; established connections bypass netfilter (docs/reference/offload.md)
   podAnnotations: false # write Calico's annotations cni.projectcalico.org/podIP, podIPs and containerID to pods
   # Mounts /run/netns, so that explain sees the sockets of pods, also those of UDP. The host's /run must be a shared mount.
   mountNetNS: false

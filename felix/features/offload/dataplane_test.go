@@ -18,8 +18,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/causeway-net/causeway/felix"
+	"github.com/causeway-net/causeway/felix/features"
+	"github.com/causeway-net/causeway/felix/features/offload"
+	"github.com/causeway-net/causeway/felix/features/offload/fastpath"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
+	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
 	"github.com/causeway-net/causeway/internal/explain"
 	"github.com/causeway-net/causeway/internal/model"
@@ -33,6 +37,7 @@ import (
 type agent struct {
 	*felix.Dataplane
 	nftables bool
+	mode     felix.OffloadMode
 	pods     []*host
 	policies *watch.Policies
 	stop     func()
@@ -71,9 +76,9 @@ func (a *agent) start(t *testing.T, objects ...*watch.Object) {
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	dir, err := rundir.Lock(t.TempDir(), log)
 	must(t, err)
-	a.Dataplane, err = felix.New(felix.Config{Log: log, Node: "a", RunDir: dir, StateDir: t.TempDir(), IPAM: a, Datastore: a})
+	a.Dataplane, err = felix.New(felix.Config{Log: log, Node: "a", RunDir: dir, StateDir: t.TempDir(), IPAM: a, Datastore: a, FlowOffload: a.mode})
 	must(t, err)
-	a.Connect(felix.Consumers{BGP: noBGP{}})
+	a.Connect(felix.Consumers{BGP: noBGP{}, Bypassed: func(conntrack.Bypass) {}})
 	a.policies = watch.NewPolicies(options, a.SetPolicy, func() {})
 	a.policies.SetNamespace(model.Namespace{Name: "default"})
 	for _, p := range a.pods {
@@ -230,8 +235,9 @@ func testDataplane(t *testing.T, nftables bool) {
 	}
 }
 
-// spoof sends datagrams of a UDP connection from another pod, and fails the test if the server receives one.
-func spoof(t *testing.T, from *host, c *conn) {
+// spoof sends datagrams of a UDP connection from another pod, and fails the test if the server receives one. It
+// calls prepare when the other pod is ready.
+func spoof(t *testing.T, from *host, c *conn, prepare ...func()) {
 	t.Helper()
 	source := c.LocalAddr().(*net.UDPAddr)
 	ip(t, from.ns, "address add %s dev lo nodad", source.IP)
@@ -242,6 +248,9 @@ func spoof(t *testing.T, from *host, c *conn) {
 		return err
 	}))
 	defer socket.Close()
+	for _, f := range prepare {
+		f()
+	}
 	before := c.received.Load()
 	wait.Consistently(t, 500*time.Millisecond, func() error {
 		if c.received.Load() != before {
@@ -268,5 +277,82 @@ func withoutFlowtable(t *testing.T, a *agent, server *host, forbidden, allowed [
 	a.configure(false)
 	if st, warnings := a.status().FlowOffload, strings.Join(a.Faults().Messages(), "\n"); st != nil || strings.Contains(warnings, "flowtable") {
 		t.Errorf("disabled: status %+v, warnings %q", st, warnings)
+	}
+}
+
+func TestEBPFWithNFTables_Slow(t *testing.T) { testEBPFDataplane(t, true) }
+func TestEBPFWithIPTables_Slow(t *testing.T) { testEBPFDataplane(t, false) }
+
+// testEBPFDataplane checks the eBPF path with policy.
+func testEBPFDataplane(t *testing.T, nftables bool) {
+	needEBPF(t)
+	if !sandbox.ReexecTest(t) {
+		return
+	}
+	remote := newNode(t)
+	a := &agent{nftables: nftables, mode: offload.PreferEBPF}
+	a.start(t)
+	client, server, other := a.addPod(t, 1), a.addPod(t, 2), a.addPod(t, 3)
+	forbidden, allowed := dial(t, client, server), dial(t, other, remote)
+	awaitLeases(t, slices.Concat(forbidden, allowed)...)
+	a.explains(t, client, server, forbidden[0], "offloaded: 1 connection")
+	stop := keepSending(t, allowed...)
+
+	t.Log("another pod sends with the addresses and ports of an offloaded connection")
+	for _, c := range []*conn{forbidden[1], forbidden[3]} {
+		spoof(t, other, c, func() { awaitLeases(t, c) })
+	}
+
+	t.Log("no packet passes after policy has marked the connection")
+	udp := forbidden[1]
+	awaitLeases(t, forbidden...)
+	a.policies.Set(isolate(server))
+	for a.status().Policy.Connections.Cut < uint64(len(forbidden)) {
+		_ = udp.echo(8, 5*time.Millisecond) // keeps the lease current
+	}
+	if udp.echo(8, 100*time.Millisecond) == nil {
+		t.Errorf("%s passes", udp.name)
+	}
+	awaitCut(t, forbidden...)
+	a.policies.Set(isolate(client))
+	awaitOpen(t, forbidden...)
+	awaitLeases(t, forbidden...)
+
+	t.Log("the server gets a limit, and loses it")
+	a.setPod(server, map[string]string{"qos.projectcalico.org/ingressBandwidth": "1G"})
+	awaitNoLeases(t, forbidden...)
+	a.explains(t, client, server, forbidden[0], "not offloaded: cali2 is excluded: the pod has bandwidth, packet or connection limits")
+	a.setPod(server, nil)
+	awaitLeases(t, forbidden...)
+
+	t.Log("the agent restarts")
+	a.stop()
+	a.start(t)
+	awaitLeases(t, forbidden...)
+
+	t.Log("the client is deleted, and a new pod gets its addresses")
+	ip(t, self, "link delete %s", client.link)
+	must(t, a.Detach(t.Context(), client.endpoint()))
+	a.policies.Set(isolate(server))
+	spoof(t, a.addPod(t, 1), udp)
+	stop()
+	awaitLeases(t, allowed...)
+}
+
+// TestSelection checks the path of each mode on this kernel.
+func TestSelection(t *testing.T) {
+	if !sandbox.ReexecTest(t) {
+		return
+	}
+	flowtable, ebpf := kerneltest.HasFlowtable(), fastpath.Check() == nil
+	for text, wantEBPF := range map[string]bool{"false": false, "true": ebpf && !flowtable, "1": ebpf && !flowtable, "ebpf": ebpf} {
+		cfg := offload.Config{Env: features.Env{Log: slog.New(slog.DiscardHandler)}}
+		must(t, cfg.Mode.Set(text))
+		if path := offload.New(cfg).String(); (path == status.OffloadEBPF) != wantEBPF {
+			t.Errorf("%s selects the %s; the kernel has a flowtable: %v, tcx: %v", text, path, flowtable, ebpf)
+		}
+	}
+	if err := new(offload.Mode).Set("bpf"); !strings.Contains(fmt.Sprint(err), "true, false or ebpf") {
+		t.Errorf("an unknown mode: %v", err)
 	}
 }

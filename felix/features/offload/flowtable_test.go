@@ -19,37 +19,10 @@ import (
 	"github.com/causeway-net/causeway/felix/features/offload/flowtable"
 	"github.com/causeway-net/causeway/felix/felixtest/kerneltest"
 	"github.com/causeway-net/causeway/felix/kernel/owned"
-	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/policy/conntrack"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
-
-// openPods implements members.Policy for pods without policies and limits.
-type openPods []*host
-
-func (p openPods) Limits() (map[string]model.Limits, bool) { return nil, true }
-
-func (p openPods) Endpoints() (out []policy.Endpoint) {
-	for _, pod := range p {
-		out = append(out, policy.Endpoint{Interface: pod.link, Addresses: pod.addrs})
-	}
-	return out
-}
-
-// hostRules drops invalid packets as policy does, and has two Services as kube-proxy has: one to a local pod, and one
-// to the remote host with masquerade.
-const hostRules = `table inet host {
-	chain forward { type filter hook forward priority 0; ct state invalid drop; }
-	chain services {
-		type nat hook prerouting priority -100;
-		ip daddr 10.96.0.1 dnat ip to 10.0.0.2
-		ip6 daddr fd96::1 dnat ip6 to fd00::2
-		ip daddr 10.96.0.2 meta mark set 0x4000 dnat ip to 10.9.0.1
-		ip6 daddr fd96::2 meta mark set 0x4000 dnat ip6 to fd09::1
-	}
-	chain source { type nat hook postrouting priority 100; meta mark 0x4000 masquerade; }
-}`
 
 var enabled = model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"}
 
@@ -61,13 +34,7 @@ func startOffload(t *testing.T, change ...func(*flowtable.Config)) (o *flowtable
 	if !sandbox.ReexecTest(t) {
 		return nil, nil, nil
 	}
-	remote = newNode(t)
-	for n := 1; n <= 3; n++ {
-		p := newPod(t, n)
-		ip(t, self, "route add %s dev %[3]s\nroute add %[2]s dev %[3]s", p.addrs[0], p.addrs[1], p.link)
-		pods = append(pods, p)
-	}
-	feed(t, self, hostRules, "nft", "-f", "-")
+	pods, remote = newOpenNode(t)
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	cfg := flowtable.Config{Env: features.Env{Log: log, Resync: 2 * time.Second}, Policy: pods, Forbidden: 1 << 20}
 	for _, f := range change {

@@ -3,6 +3,7 @@ package nft
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -37,6 +38,7 @@ var (
 	Limit       = Feature{" limit rate ", "nft_limit", "limit rate 1/second burst 1 packets"}
 	Reject      = Feature{" reject ", "nft_reject_$family", "reject with tcp reset"}
 	Queue       = Feature{" queue num ", "nft_queue", "queue num 1 bypass"}
+	FlowAdd     = Feature{" flow add ", "nf_flow_table_$family or nft_flow_offload", "flow add @probe"}
 	CompatQueue = Feature{" xt target NFQUEUE ", "nft_compat or xt_NFQUEUE", "xt target NFQUEUE num 1 bypass"}
 )
 
@@ -82,6 +84,9 @@ func (f Feature) try(c *Conn, family Family) (module string, err error) {
 	lines := []string{"add table " + table, "add chain " + table + " probe", "add rule " + table + " probe " + words.Replace(f.probe)}
 	if strings.HasPrefix(f.probe, "type ") {
 		lines[2] = fmt.Sprintf("add chain %s base { %s ; }", table, f.probe)
+	}
+	if f == FlowAdd {
+		lines = slices.Insert(lines, 1, "add flowtable "+table+" probe { hook ingress priority 0 ; }")
 	}
 	b, err := c.compile(lines)
 	if err == nil {

@@ -51,17 +51,26 @@ func (ed *Editor) Close() { ed.socket.Close() }
 // Lookup returns, for each entry, the kernel's entry that matches its original tuple in either direction, or nil.
 func (ed *Editor) Lookup(ctx context.Context, entries []Entry) ([]*Entry, error) {
 	out := make([]*Entry, len(entries))
+	err := ed.Visit(ctx, entries, func(i int, f *Flow) {
+		entry, _ := f.Entry() // the tuples are always set
+		out[i] = &entry
+	})
+	return out, err
+}
+
+// Visit is Lookup with a call for each flow that exists. each must not keep the Flow, and must not use the Editor.
+func (ed *Editor) Visit(ctx context.Context, entries []Entry, each func(i int, f *Flow)) error {
 	encode := func(e *encoder, seq uint32, i int) { e.edit(seq, get, &entries[i]) }
 	found := func(i int, body []byte) error {
 		var f Flow
-		err := f.parse(body)
-		entry, _ := f.Entry() // the tuples are always set
-		out[i] = &entry
-		return err
+		if err := f.parse(body); err != nil {
+			return err
+		}
+		each(i, &f)
+		return nil
 	}
 	// The kernel refuses a malformed tuple again when it is written.
-	err := ed.socket.commands(ctx, len(entries), encode, found, func(int, error) {})
-	return out, err
+	return ed.socket.commands(ctx, len(entries), encode, found, func(int, error) {})
 }
 
 // Apply runs the edits in order. It returns the number of failed edits, and one of their errors.

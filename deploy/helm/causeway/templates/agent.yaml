@@ -95,7 +95,9 @@ spec:
             {{- if .Values.agent.allowIPForwarding }}
             - --allow-ip-forwarding
             {{- end }}
-            {{- if .Values.agent.flowOffload }}
+            {{- if eq (toString .Values.agent.flowOffload) "ebpf" }}
+            - --flow-offload=ebpf
+            {{- else if .Values.agent.flowOffload }}
             - --flow-offload
             {{- end }}
             {{- if .Values.agent.podAnnotations }}

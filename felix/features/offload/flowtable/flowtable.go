@@ -52,6 +52,8 @@ type Config struct {
 	// Always enables the offload regardless of the FelixConfiguration. The uplinks are then detected, unless that has a
 	// pattern. Optional.
 	Always bool
+	// WithoutEBPF is the reason why the other path is not used. It is reported if the kernel has no flowtable. Optional.
+	WithoutEBPF error
 }
 
 // Offload reconciles the flowtable.

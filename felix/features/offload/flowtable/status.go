@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-net/causeway/felix/features/offload/members"
 	"github.com/causeway-net/causeway/internal/fault"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/status"
@@ -67,7 +68,7 @@ func (o *Offload) Err() error {
 	case err != nil || !o.settings.Enabled:
 		return err
 	case o.state.Inactive == errUnsupported.Error():
-		return fmt.Errorf("nftablesFlowTableOffload has no effect: %w", errUnsupported)
+		return errors.Join(fmt.Errorf("nftablesFlowTableOffload has no effect: %w", errUnsupported), o.cfg.WithoutEBPF)
 	case o.state.Excluded[model.TunnelIPIP.Device()] == ipipExcluded:
 		return errors.Join(errors.New("nftablesFlowTableOffload has no effect on IPIP: "+ipipExcluded), o.neighbourErr)
 	}
@@ -76,7 +77,7 @@ func (o *Offload) Err() error {
 
 // Faults implements features.Feature.
 func (o *Offload) Faults() (out fault.List) {
-	out.AddErr(faultInactive, "flowtable: ", o.Err())
+	out.AddErr(members.FaultInactive, "flowtable: ", o.Err())
 	return out
 }
 
@@ -88,8 +89,7 @@ func (o *Offload) AddStatus(st *status.Status, detailed bool) {
 		defer cancel()
 		st.FlowOffload = o.ReadStatus(ctx)
 	}
+	if st.FlowOffload != nil {
+		st.FlowOffload.Path = status.OffloadFlowtable
+	}
 }
-
-var faultInactive = fault.Declare("offload-inactive", fault.Warning,
-	"Flow offload is enabled, and some or all connections take the normal path.",
-	"Install the module that the message names, or disable the offload.")

@@ -31,6 +31,9 @@ const (
 
 var errUnsupported = errors.New("the kernel has no flowtable (modules nf_flow_table_inet and nft_flow_offload)")
 
+// Supported reports whether the kernel has flowtables. It changes nothing.
+func Supported() bool { return nft.FlowAdd.Check(table.Family) == nil }
+
 // script is a transaction on the table, in the language of nft(8).
 type script struct{ strings.Builder }
 
