@@ -11,13 +11,11 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/prometheus/client_golang/prometheus"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/events"
-	"k8s.io/client-go/tools/leaderelection"
-	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
 	"k8s.io/klog/v2"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/events"
 	"github.com/causeway-net/causeway/internal/process/task"
 )
 
@@ -37,7 +35,7 @@ type Config struct {
 	// chooses the clients and loops, and may change them without releasing the Lease. The default runs Clients and Loops.
 	Lead func(ctx context.Context, run RunFunc) error
 
-	// Leader election timing, as in client-go's LeaderElectionConfig; default 21 s, 10 s and 1 s. The leader
+	// Leader election timing, with the meaning that Kubernetes' own controllers give it; default 21 s, 10 s and 1 s. The leader
 	// then writes the Lease every 8 s.
 	LeaseDuration, RenewDeadline, RetryPeriod time.Duration
 
@@ -75,6 +73,9 @@ func (c *Config) defaults() error {
 			*d.v = d.def
 		}
 	}
+	if c.LeaseDuration <= c.RenewDeadline || c.RenewDeadline <= c.RetryPeriod || c.RetryPeriod < 0 {
+		return errors.New("controller: LeaseDuration must exceed RenewDeadline, which must exceed RetryPeriod")
+	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -88,12 +89,10 @@ func (c *Config) defaults() error {
 type Controller struct {
 	cfg      Config
 	log      *slog.Logger
-	watchdog *leaderelection.HealthzAdaptor
+	election *election
 
-	mu        sync.Mutex
-	term      *Term // nil unless this replica is the leader
-	leaseRead bool  // the Lease was read at least once
-	won       bool  // this replica holds the Lease; term is set or about to be
+	mu   sync.Mutex
+	term *Term // nil unless this replica is the leader
 }
 
 // New returns a replica. It sends no API request.
@@ -101,11 +100,8 @@ func New(cfg Config) (*Controller, error) {
 	if err := cfg.defaults(); err != nil {
 		return nil, err
 	}
-	return &Controller{
-		cfg: cfg, log: cfg.Log.With("component", "controller"),
-		// The liveness check fails if the leader keeps running this long after its Lease expired.
-		watchdog: leaderelection.NewLeaderHealthzAdaptor(cfg.LeaseDuration),
-	}, nil
+	log := cfg.Log.With("component", "controller")
+	return &Controller{cfg: cfg, log: log, election: &election{cfg: cfg, log: log}}, nil
 }
 
 func (c *Controller) String() string { return "controller" }
@@ -115,8 +111,10 @@ func (c *Controller) String() string { return "controller" }
 func (c *Controller) Run(ctx context.Context) error {
 	// Send client-go's log output to our logger.
 	ctx = klog.NewContext(ctx, logr.FromSlogHandler(c.cfg.Log.With("component", "client-go").Handler()))
-	client := newLeases(c.cfg.Clients.Core.CoordinationV1().Leases(c.cfg.Namespace), c.cfg)
-	informer := NewQuietInformer(c.log, &coordinationv1.Lease{}, nil, kubeapi.Named(client, Name))
+	api := c.cfg.Clients.Core.CoordinationV1().Leases(c.cfg.Namespace)
+	client := newLeases(api, c.cfg)
+	c.election.client = client
+	informer := NewQuietInformer(c.log, &coordinationv1.Lease{}, nil, kubeapi.Named(api, Name))
 	if err := OnChange(informer, client.observe); err != nil {
 		return err
 	}
@@ -124,7 +122,10 @@ func (c *Controller) Run(ctx context.Context) error {
 		task.Func("watch lease", func(ctx context.Context) error { informer.RunWithContext(ctx); return nil }),
 		task.Func("election", func(ctx context.Context) (err error) {
 			for err == nil && ctx.Err() == nil {
-				err = c.runElection(ctx, client)
+				err = c.election.run(ctx, func(held context.Context) error { return c.lead(ctx, held) })
+			}
+			if ctx.Err() != nil {
+				return nil
 			}
 			return err
 		}),
@@ -135,95 +136,28 @@ func (c *Controller) Run(ctx context.Context) error {
 	return task.Run(ctx, c.log, tasks...)
 }
 
-// runElection waits for the Lease and then leads until the Lease is lost or ctx is cancelled.
-func (c *Controller) runElection(ctx context.Context, client *leases) error {
-	// The election's context outlives ctx. The Lease is released only after the loops have stopped, so two leaders
-	// never write at once.
-	lease, release := context.WithCancel(context.WithoutCancel(ctx))
-	defer release()
-	var (
-		led     = make(chan struct{})
-		leading sync.Once
-		started bool
-		failure error
-	)
-	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
-		Name: Name,
-		Lock: &resourcelock.LeaseLock{
-			LeaseMeta:  metav1.ObjectMeta{Namespace: c.cfg.Namespace, Name: Name},
-			Client:     client,
-			LockConfig: resourcelock.ResourceLockConfig{Identity: c.cfg.Identity},
-		},
-		LeaseDuration: c.cfg.LeaseDuration, RenewDeadline: c.cfg.RenewDeadline, RetryPeriod: c.cfg.RetryPeriod,
-		WatchDog: c.watchdog, ReleaseOnCancel: true,
-		Callbacks: leaderelection.LeaderCallbacks{
-			OnStartedLeading: func(held context.Context) {
-				// This callback can run after elector.Run has returned, if the Lease was lost immediately.
-				leading.Do(func() {
-					started = true
-					defer close(led)
-					failure = c.lead(ctx, held)
-					release()
-				})
-			},
-			OnStoppedLeading: func() {
-				c.mu.Lock()
-				c.won = false
-				c.mu.Unlock()
-			},
-			OnNewLeader: func(id string) {
-				c.mu.Lock()
-				c.leaseRead, c.won = true, id == c.cfg.Identity
-				c.mu.Unlock()
-				c.log.Info("leader", "identity", id, "self", id == c.cfg.Identity)
-			},
-		},
-	})
-	if err != nil {
-		return fmt.Errorf("lease %s/%s: %w", c.cfg.Namespace, Name, err)
-	}
-	c.watchdog.SetLeaderElection(elector)
-	stop := context.AfterFunc(ctx, func() {
-		c.mu.Lock()
-		idle := c.term == nil
-		c.mu.Unlock()
-		if idle {
-			release()
-		}
-	})
-	defer stop()
-	elector.Run(lease)
-	leading.Do(func() { close(led) }) // never became leader
-	<-led
-	if started && failure != nil && ctx.Err() == nil {
-		return failure
-	}
-	return nil
-}
-
 // lead runs the loops until ctx is cancelled or held, the context of the Lease, is done.
 func (c *Controller) lead(ctx, held context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(held, cancel)()
-	broadcaster := events.NewBroadcaster(&events.EventSinkImpl{Interface: c.cfg.Clients.Core.EventsV1()})
-	defer broadcaster.Shutdown()
-	if err := broadcaster.StartRecordingToSinkWithContext(ctx); err != nil {
-		return fmt.Errorf("record events: %w", err)
-	}
-	recorder := broadcaster.NewRecorder(kubeapi.Scheme, Name)
+	recorder := events.New(c.cfg.Clients.Core, c.log, Name)
+	var recording sync.WaitGroup
+	recording.Go(func() { recorder.Run(ctx) })
 	err := c.cfg.Lead(ctx, func(ctx context.Context, clients *kubeapi.Clients, loops []Loop) error {
 		cfg := c.cfg
 		cfg.Clients, cfg.Loops = clients, loops
 		return c.runTerm(ctx, cfg, recorder)
 	})
+	cancel()
+	recording.Wait()
 	if held.Err() != nil {
 		c.log.Warn("lease lost; another replica is the leader, or the API server is unreachable")
 	}
 	return err
 }
 
-func (c *Controller) runTerm(ctx context.Context, cfg Config, recorder events.EventRecorder) error {
+func (c *Controller) runTerm(ctx context.Context, cfg Config, recorder *events.Recorder) error {
 	t, err := newTerm(cfg, recorder)
 	if err != nil {
 		return err
@@ -240,7 +174,7 @@ func (c *Controller) runTerm(ctx context.Context, cfg Config, recorder events.Ev
 }
 
 // Live returns an error if this replica still acts as leader although its Lease expired. Only a restart fixes that.
-func (c *Controller) Live() error { return c.watchdog.Check(nil) }
+func (c *Controller) Live() error { return c.election.live() }
 
 // Ready returns the reason why this replica is not ready, or nil. A standby replica is ready once it has read the
 // Lease.
@@ -250,15 +184,12 @@ func (c *Controller) Ready() error {
 			return err
 		}
 	}
-	c.mu.Lock()
-	t, leaseRead, won := c.term, c.leaseRead, c.won
-	c.mu.Unlock()
-	switch {
+	switch t := c.current(); {
 	case t != nil:
 		return t.ready()
-	case won:
+	case c.election.renewed.Load() != nil:
 		return fmt.Errorf("lease %s/%s was just acquired; the caches have not synced yet", c.cfg.Namespace, Name)
-	case !leaseRead:
+	case c.election.leader.Load() == nil:
 		return fmt.Errorf("lease %s/%s has not been read yet", c.cfg.Namespace, Name)
 	}
 	return nil

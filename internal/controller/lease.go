@@ -7,18 +7,24 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/utils/ptr"
 )
 
-// leases is the Lease client of the leader election. client-go has one period for three things: the leader's renewals,
+// leaseClient has the requests of the election.
+type leaseClient interface {
+	Get(context.Context, string, metav1.GetOptions) (*coordinationv1.Lease, error)
+	Create(context.Context, *coordinationv1.Lease, metav1.CreateOptions) (*coordinationv1.Lease, error)
+	Update(context.Context, *coordinationv1.Lease, metav1.UpdateOptions) (*coordinationv1.Lease, error)
+}
+
+// leases is the Lease client of the leader election. The election has one period for three things: the leader's renewals,
 // their retries, and the reads of a standby replica. This client keeps the retries and the takeover of a released Lease
 // quick, and omits most other requests.
 //
 // Invariant: the leader gives up at most renewInterval + RetryPeriod + RenewDeadline after the start of its last write,
 // which is before the Lease expires.
 type leases struct {
-	coordination.LeaseInterface
+	leaseClient
 	identity      string
 	renewInterval time.Duration // renewals within this time of a successful write are not sent
 	watchedFor    time.Duration // how long a watch event replaces reads
@@ -29,17 +35,14 @@ type leases struct {
 	watchedAt time.Time
 }
 
-func newLeases(client coordination.LeaseInterface, cfg Config) *leases {
+func newLeases(client leaseClient, cfg Config) *leases {
 	// Two RetryPeriods remain as the margin before the Lease expires.
 	interval := cfg.LeaseDuration - cfg.RenewDeadline - 3*cfg.RetryPeriod
 	return &leases{
-		LeaseInterface: client, identity: cfg.Identity,
+		leaseClient: client, identity: cfg.Identity,
 		renewInterval: interval, watchedFor: interval + 2*cfg.RetryPeriod,
 	}
 }
-
-// Leases implements coordination.LeasesGetter.
-func (l *leases) Leases(string) coordination.LeaseInterface { return l }
 
 // observe records a watch event. now is nil for a deletion.
 func (l *leases) observe(_, now *coordinationv1.Lease) {
@@ -67,7 +70,7 @@ func (l *leases) Get(ctx context.Context, name string, o metav1.GetOptions) (*co
 	if recent && holder(lease) != "" && holder(lease) != l.identity {
 		return lease.DeepCopy(), nil
 	}
-	return l.LeaseInterface.Get(ctx, name, o)
+	return l.leaseClient.Get(ctx, name, o)
 }
 
 // Update omits a renewal that is not due.
@@ -79,7 +82,7 @@ func (l *leases) Update(ctx context.Context, lease *coordinationv1.Lease, o meta
 	if !due {
 		return lease, nil
 	}
-	written, err := l.LeaseInterface.Update(ctx, lease, o)
+	written, err := l.leaseClient.Update(ctx, lease, o)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.writtenAt = start; err != nil || !own {

@@ -9,12 +9,11 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 )
 
 // countingLeases counts the requests that reach the API server.
 type countingLeases struct {
-	coordination.LeaseInterface
+	leaseClient
 	requests int
 	err      error
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,9 +14,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/events"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/events"
 	"github.com/causeway-net/causeway/internal/process/task"
 )
 
@@ -46,7 +45,7 @@ type Term struct {
 	Log       *slog.Logger
 	Now       func() time.Time
 
-	recorder        events.EventRecorder
+	recorder        *events.Recorder
 	informers       map[string]cache.SharedIndexInformer // by resource
 	nodeAnnotations []string                             // keys that the Node cache keeps
 	tasks           []task.Task
@@ -55,7 +54,7 @@ type Term struct {
 	collectors      []func(chan<- prometheus.Metric)
 }
 
-func newTerm(cfg Config, recorder events.EventRecorder) (*Term, error) {
+func newTerm(cfg Config, recorder *events.Recorder) (*Term, error) {
 	t := &Term{
 		Clients: cfg.Clients, Namespace: cfg.Namespace, Log: cfg.Log, Now: cfg.Now,
 		recorder: recorder, informers: map[string]cache.SharedIndexInformer{},
@@ -83,12 +82,9 @@ func (t *Term) AddMetrics(collect func(chan<- prometheus.Metric)) {
 	t.collectors = append(t.collectors, collect)
 }
 
-// maxEventNote is the API server's limit for the note of an event, in bytes.
-const maxEventNote = 1024
-
 // Event records a Kubernetes event about an object. It truncates a note that is too long.
 func (t *Term) Event(about corev1.ObjectReference, eventType, reason, action, note string) {
-	t.recorder.Eventf(&about, nil, eventType, reason, action, "%s", truncateNote(note))
+	t.recorder.Record(about, eventType, reason, action, note)
 }
 
 // EventNow is Event for a namespaced object, but returns after the API server has responded. Event writes in the
@@ -99,20 +95,13 @@ func (t *Term) EventNow(ctx context.Context, about corev1.ObjectReference, event
 	event := &eventsv1.Event{
 		ObjectMeta: metav1.ObjectMeta{GenerateName: about.Name + "-"},
 		EventTime:  metav1.NewMicroTime(t.Now()), ReportingController: Name, ReportingInstance: Name,
-		Regarding: about, Type: eventType, Reason: reason, Action: action, Note: truncateNote(note),
+		Regarding: about, Type: eventType, Reason: reason, Action: action, Note: events.Note(note),
 	}
 	_, err := t.Clients.Core.EventsV1().Events(about.Namespace).Create(request, event, metav1.CreateOptions{})
 	// A namespace that is being deleted accepts no events.
 	if err != nil && ctx.Err() == nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		t.Log.Warn("cannot record an event", "object", about.Namespace+"/"+about.Name, "note", event.Note, "error", err)
 	}
-}
-
-func truncateNote(note string) string {
-	if len(note) <= maxEventNote {
-		return note
-	}
-	return strings.ToValidUTF8(note[:maxEventNote-3], "") + "..."
 }
 
 // ready returns an error while a shared informer has not synced or a loop's ready check fails.

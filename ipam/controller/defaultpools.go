@@ -17,13 +17,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/tools/cache"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
@@ -37,7 +37,7 @@ const clusterInformation = "default"
 type poolCreator struct {
 	*reconcile.Loop
 	defaults Defaults
-	core     kubernetes.Interface
+	core     *builtin.Client
 	metadata metadata.Interface
 	log      *slog.Logger
 	nodes    cache.SharedIndexInformer

@@ -17,10 +17,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -39,7 +39,7 @@ const (
 type assigner struct {
 	*controller.Worker
 	log        *slog.Logger
-	core       kubernetes.Interface
+	core       *builtin.Client
 	allocator  allocator
 	blockCache *blockCache
 	services   serviceCache

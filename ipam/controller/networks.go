@@ -11,8 +11,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/yaml"
+
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 )
 
 // rangeSettings are the pod and Service ranges in the configuration of a Kubernetes distribution.
@@ -31,8 +32,8 @@ func (s *rangeSettings) addServices(source, text string) {
 }
 
 // readRangeSettings reads one source after the other, until one has a pod range.
-func readRangeSettings(ctx context.Context, core kubernetes.Interface) (s rangeSettings, err error) {
-	for _, read := range []func(context.Context, kubernetes.Interface) error{s.readConfigMaps, s.readControllerManagers, s.readK3sServers} {
+func readRangeSettings(ctx context.Context, core *builtin.Client) (s rangeSettings, err error) {
+	for _, read := range []func(context.Context, *builtin.Client) error{s.readConfigMaps, s.readControllerManagers, s.readK3sServers} {
 		if err := read(ctx, core); err != nil || len(s.pods) > 0 {
 			return s, err
 		}
@@ -41,7 +42,7 @@ func readRangeSettings(ctx context.Context, core kubernetes.Interface) (s rangeS
 }
 
 // readConfigMaps reads the settings of kubeadm, which kind and Kubespray use too.
-func (s *rangeSettings) readConfigMaps(ctx context.Context, core kubernetes.Interface) error {
+func (s *rangeSettings) readConfigMaps(ctx context.Context, core *builtin.Client) error {
 	var kubeadm struct {
 		Networking struct {
 			PodSubnet     string `json:"podSubnet"`
@@ -72,7 +73,7 @@ func (s *rangeSettings) readConfigMaps(ctx context.Context, core kubernetes.Inte
 }
 
 // readControllerManagers reads the flags of the static pods of kube-controller-manager, as RKE2 and Talos run them.
-func (s *rangeSettings) readControllerManagers(ctx context.Context, core kubernetes.Interface) error {
+func (s *rangeSettings) readControllerManagers(ctx context.Context, core *builtin.Client) error {
 	list, err := core.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "component=kube-controller-manager"})
 	if err != nil {
 		return fmt.Errorf("list the pods of kube-controller-manager: %w", err)
@@ -101,7 +102,7 @@ var k3sDefaults = []struct{ pods, services netip.Prefix }{
 }
 
 // readK3sServers reads the arguments of k3s, whose control plane has no pods.
-func (s *rangeSettings) readK3sServers(ctx context.Context, core kubernetes.Interface) error {
+func (s *rangeSettings) readK3sServers(ctx context.Context, core *builtin.Client) error {
 	list, err := core.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: "node-role.kubernetes.io/control-plane"})
 	if err != nil {
 		return fmt.Errorf("list the Nodes of the control plane: %w", err)
@@ -146,7 +147,7 @@ func flagValues(args []string, flag string) string {
 
 // serviceCIDRs returns the ranges of cluster IPs. Kubernetes before 1.33 has no ServiceCIDR objects, and the ranges
 // then come from the distribution's settings.
-func serviceCIDRs(ctx context.Context, core kubernetes.Interface) ([]netip.Prefix, error) {
+func serviceCIDRs(ctx context.Context, core *builtin.Client) ([]netip.Prefix, error) {
 	var settings rangeSettings
 	switch list, err := core.NetworkingV1().ServiceCIDRs().List(ctx, metav1.ListOptions{}); {
 	case apierrors.IsNotFound(err):

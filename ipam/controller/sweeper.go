@@ -12,11 +12,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 	"github.com/causeway-net/causeway/ipam"
 )
 
@@ -33,7 +33,7 @@ const recheckClaims = 30 * time.Second
 type sweeper struct {
 	*controller.Worker
 	log        *slog.Logger
-	core       kubernetes.Interface
+	core       *builtin.Client
 	api        *kubeapi.Clients // reads KubeVirt's objects; nil during a takeover
 	blocks     blockClient
 	blockCache *blockCache

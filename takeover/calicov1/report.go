@@ -9,11 +9,10 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover/convert"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -34,7 +33,7 @@ type Report struct {
 }
 
 // ReadReport returns the state of the copier in a namespace.
-func ReadReport(ctx context.Context, core kubernetes.Interface, namespace string) (Report, error) {
+func ReadReport(ctx context.Context, core *builtin.Client, namespace string) (Report, error) {
 	if _, err := core.AppsV1().Deployments(namespace).Get(ctx, Name, metav1.GetOptions{}); err != nil {
 		return Report{}, admin.IgnoreNotFound(err)
 	}
@@ -74,8 +73,8 @@ func renewedAt(lease *coordinationv1.Lease) time.Time {
 }
 
 // serverTime returns the time in the header Date of the API server. Each user may read /version.
-func serverTime(ctx context.Context, core kubernetes.Interface) (time.Time, error) {
-	client := core.Discovery().RESTClient().(*rest.RESTClient)
+func serverTime(ctx context.Context, core *builtin.Client) (time.Time, error) {
+	client := core.CoreV1().RESTClient()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, client.Get().AbsPath("/version").URL().String(), nil)
 	if err != nil {
 		return time.Time{}, err

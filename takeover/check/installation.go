@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/version"
+	apiversion "k8s.io/apimachinery/pkg/version"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/calico/installation"
@@ -80,8 +81,8 @@ func daemonSets(names []string) (out []string) {
 var crds = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
 
 func (c *checker) checkKubernetes(ctx context.Context) error {
-	info, err := c.client.Core.Discovery().ServerVersion()
-	if err != nil {
+	var info apiversion.Info
+	if err := c.client.Core.GetInto(ctx, &info, "/version"); err != nil {
 		return fmt.Errorf("get the version of Kubernetes: %w", err)
 	}
 	v, err := version.ParseGeneric(info.GitVersion)

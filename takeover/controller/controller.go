@@ -154,7 +154,7 @@ func (c Config) read(ctx context.Context) (takeover.State, error) {
 
 func (c Config) servesBlocks(ctx context.Context, groupVersion string) (bool, error) {
 	var list metav1.APIResourceList
-	err := c.Normal.Clients.Core.Discovery().RESTClient().Get().AbsPath("/apis", groupVersion).Do(ctx).Into(&list)
+	err := c.Normal.Clients.Core.GetInto(ctx, &list, "/apis", groupVersion)
 	if err != nil && !apierrors.IsNotFound(err) {
 		return false, fmt.Errorf("discover %s: %w", groupVersion, err)
 	}

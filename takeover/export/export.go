@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
@@ -28,7 +29,8 @@ func Read(ctx context.Context, cfg *rest.Config) ([]*unstructured.Unstructured, 
 	if err != nil {
 		return nil, err
 	}
-	served, err := client.Core.Discovery().ServerResourcesForGroupVersion(convert.Stored.String())
+	var served metav1.APIResourceList
+	err = client.Core.GetInto(ctx, &served, "/apis", convert.Stored.String())
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}

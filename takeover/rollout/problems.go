@@ -34,7 +34,7 @@ func Problems(ctx context.Context, api *rest.Config, namespace string) []model.P
 }
 
 func (r *Rollout) problems(ctx context.Context) ([]model.Problem, error) {
-	err := r.core.Discovery().RESTClient().Get().AbsPath("/apis", convert.Stored.String()).Do(ctx).Error()
+	err := r.core.Get("/apis", convert.Stored.String()).Do(ctx).Error()
 	if admin.IgnoreNotFound(err) != nil {
 		return nil, err
 	}

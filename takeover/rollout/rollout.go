@@ -15,11 +15,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 )
 
 const command = "kubectl causeway takeover"
@@ -42,7 +42,7 @@ type Config struct {
 type Rollout struct {
 	cfg     Config
 	api     *rest.Config
-	core    kubernetes.Interface
+	core    *builtin.Client
 	dynamic dynamic.Interface
 	retrier admin.Retrier // renews the lock before each attempt
 

@@ -19,12 +19,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/apimachinery/pkg/watch"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
 	"github.com/causeway-net/causeway/internal/calico/takeover"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 	agentnode "github.com/causeway-net/causeway/internal/datastore/node"
 )
 
@@ -119,7 +119,7 @@ func requestOf(n *corev1.Node) takeover.Request {
 
 // api watches the Node, its pods and the ConfigMap, and writes the Node's status annotation.
 type api struct {
-	core            kubernetes.Interface
+	core            *builtin.Client
 	node, namespace string
 	log             *slog.Logger
 	changed, poke   chan struct{} // capacity 1: for the machine; for the writer
@@ -136,7 +136,7 @@ type api struct {
 	wanted          *takeover.NodeStatus
 }
 
-func newAPI(core kubernetes.Interface, node, namespace string, log *slog.Logger) *api {
+func newAPI(core *builtin.Client, node, namespace string, log *slog.Logger) *api {
 	never := func() bool { return false }
 	return &api{
 		core: core, node: node, namespace: namespace, log: log, changed: make(chan struct{}, 1), poke: make(chan struct{}, 1),

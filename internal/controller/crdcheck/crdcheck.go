@@ -62,7 +62,7 @@ type checker struct {
 func (c *checker) apply(ctx context.Context, _ bool) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeapi.RequestTimeout)
 	defer cancel()
-	api := c.clients.Core.Discovery().RESTClient()
+	api := c.clients.Core.CoreV1().RESTClient()
 	documents, err := documentURLs(ctx, api)
 	if err != nil {
 		return err

@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/utils/ptr"
 )
 
 // Log identifies a container's log. Node is empty for the controller.
@@ -38,8 +40,9 @@ const tailLines = 5000
 // Tail writes the end of a container's log, preceded by that of its previous instance if it has restarted.
 func (f *Fleet) Tail(ctx context.Context, l Log, to io.Writer) error {
 	read := func(previous bool) error {
-		tail := int64(tailLines)
-		in, err := f.clients.Core.CoreV1().Pods(f.Namespace(ctx)).GetLogs(l.Pod, &corev1.PodLogOptions{Container: l.Container, Previous: previous, TailLines: &tail}).Stream(ctx)
+		request := f.CoreV1().RESTClient().Get().Namespace(f.Namespace(ctx)).Resource("pods").Name(l.Pod).SubResource("log")
+		options := &corev1.PodLogOptions{Container: l.Container, Previous: previous, TailLines: ptr.To[int64](tailLines)}
+		in, err := request.VersionedParams(options, scheme.ParameterCodec).Stream(ctx)
 		if err != nil {
 			return err
 		}

@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 
-	typedv1 "k8s.io/client-go/kubernetes/typed/core/v1"
-
 	"github.com/causeway-net/causeway/internal/ctl/probe"
 	"github.com/causeway-net/causeway/internal/ctl/reach"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 	"github.com/causeway-net/causeway/internal/status"
 )
 
@@ -77,7 +76,7 @@ func NodeAddresses(st status.Status) (out []netip.Addr) {
 func IsForbidden(err error) bool { return err != nil && err.Error() == errForbidden.Error() }
 
 // CoreV1 returns the client for the core API group.
-func (f *Fleet) CoreV1() typedv1.CoreV1Interface { return f.clients.Core.CoreV1() }
+func (f *Fleet) CoreV1() builtin.CoreV1 { return f.clients.Core.CoreV1() }
 
 // AgentPod returns the namespace and the name of a node's agent pod.
 func (f *Fleet) AgentPod(n Node) (namespace, name string) { return n.agent.namespace, n.agent.pod }

@@ -14,11 +14,11 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi/admin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
@@ -27,7 +27,7 @@ type Plan struct {
 	cfg     Config
 	server  string
 	client  *admin.Client
-	core    kubernetes.Interface
+	core    *builtin.Client
 	retrier admin.Retrier
 
 	namespace string

@@ -17,13 +17,13 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/gentype"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/causeway-net/causeway/api/egress"
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 )
 
 // Scheme knows the kinds of projectcalico.org/v3, and EgressGateway.
@@ -64,11 +64,11 @@ func Load(kubeconfig, userAgent string) (*rest.Config, error) {
 
 // Clients are the clients of one process; they share their connections.
 type Clients struct {
-	Core     kubernetes.Interface // protobuf
-	Metadata metadata.Interface   // objects' metadata only, of any kind, as protobuf
-	Dynamic  dynamic.Interface    // any kind, JSON
-	V3       rest.Interface       // projectcalico.org/v3, JSON
-	Egress   rest.Interface       // causeway-net.github.io/v1, JSON
+	Core     *builtin.Client    // protobuf
+	Metadata metadata.Interface // objects' metadata only, of any kind, as protobuf
+	Dynamic  dynamic.Interface  // any kind, JSON
+	V3       rest.Interface     // projectcalico.org/v3, JSON
+	Egress   rest.Interface     // causeway-net.github.io/v1, JSON
 	// CalicoMinor is the minor version of Calico 3 whose objects the clients present during a takeover, or 0.
 	CalicoMinor int
 }
@@ -86,7 +86,7 @@ func newWith(cfg *rest.Config, h *http.Client) (*Clients, error) {
 	proto := rest.CopyConfig(cfg)
 	proto.ContentType = runtime.ContentTypeProtobuf
 	proto.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
-	core, err := kubernetes.NewForConfigAndClient(proto, h)
+	core, err := builtin.New(proto, h)
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes API: %w", err)
 	}

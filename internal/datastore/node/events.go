@@ -1,19 +1,15 @@
 package node
 
 import (
-	"context"
 	"log/slog"
-	"strings"
 	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
-	eventsv1 "k8s.io/api/events/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/flowcontrol"
+
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/events"
 )
 
 // Events beyond a burst of eventBurst pass at eventsPerSecond; the others are counted and
@@ -21,52 +17,17 @@ import (
 const (
 	eventBurst      = 25
 	eventsPerSecond = 0.5
-	maxNote         = 1024 // bytes (noteLengthLimit, k8s.io/kubernetes/pkg/apis/core/validation/events.go)
 )
 
-// recorder sends events. Repetitions of one event are counted up in one object by client-go.
+// recorder limits the rate of events.
 type recorder struct {
-	broadcaster events.EventBroadcaster
-	to          events.EventRecorder
-	limit       flowcontrol.PassiveRateLimiter
-	drops       atomic.Int64
+	*events.Recorder
+	limit flowcontrol.PassiveRateLimiter
+	drops atomic.Int64
 }
 
-func newRecorder(c kubernetes.Interface, log *slog.Logger) *recorder {
-	b := events.NewBroadcaster(&sink{EventSink: &events.EventSinkImpl{Interface: c.EventsV1()}, log: log})
-	return &recorder{broadcaster: b, to: b.NewRecorder(scheme.Scheme, FieldManager), limit: flowcontrol.NewTokenBucketPassiveRateLimiter(eventsPerSecond, eventBurst)}
-}
-
-// sink logs what client-go would in a form of its own: the first of a row of failures.
-type sink struct {
-	events.EventSink
-	log     *slog.Logger
-	failing atomic.Bool
-}
-
-// Create is EventSink's.
-func (s *sink) Create(ctx context.Context, e *eventsv1.Event) (*eventsv1.Event, error) {
-	out, err := s.EventSink.Create(ctx, e)
-	s.note(e, err)
-	return out, err
-}
-
-// Patch is EventSink's.
-func (s *sink) Patch(ctx context.Context, e *eventsv1.Event, data []byte) (*eventsv1.Event, error) {
-	out, err := s.EventSink.Patch(ctx, e, data)
-	s.note(e, err)
-	return out, err
-}
-
-func (s *sink) note(e *eventsv1.Event, err error) {
-	if failed := err != nil && !apierrors.IsNotFound(err); s.failing.Swap(failed) != failed && failed {
-		s.log.Warn("cannot send events", "about", e.Regarding.Kind+" "+e.Regarding.Name, "reason", e.Reason, "error", err)
-	}
-}
-
-// start sends what comes until ctx is cancelled.
-func (r *recorder) start(ctx context.Context) error {
-	return r.broadcaster.StartRecordingToSinkWithContext(ctx)
+func newRecorder(c *builtin.Client, log *slog.Logger) *recorder {
+	return &recorder{Recorder: events.New(c, log, FieldManager), limit: flowcontrol.NewTokenBucketPassiveRateLimiter(eventsPerSecond, eventBurst)}
 }
 
 func (r *recorder) dropped() int { return int(r.drops.Load()) }
@@ -76,10 +37,7 @@ func (r *recorder) send(about *corev1.ObjectReference, kind, reason, action, not
 		r.drops.Add(1)
 		return
 	}
-	if len(note) > maxNote {
-		note = strings.ToValidUTF8(note[:maxNote-3], "") + "..."
-	}
-	r.to.Eventf(about, nil, kind, reason, action, "%s", note)
+	r.Record(*about, kind, reason, action, note)
 }
 
 // NodeEvent sends an event about this Node; kind is corev1.EventTypeNormal or

@@ -131,9 +131,6 @@ func (r *Reporter) Status() status.Network {
 // ends nothing.
 func (r *Reporter) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, logr.Discard()) // what fails is said here, and by the datastore's watch
-	if err := r.events.start(ctx); err != nil {
-		return fmt.Errorf("node: events: %w", err)
-	}
 	seen := func(n *corev1.Node) {
 		r.show(n)
 		if n != nil && r.cfg.ShutsDown != nil {
@@ -154,6 +151,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 	})
 	var watching sync.WaitGroup
 	watching.Go(func() { informer.RunWithContext(ctx) })
+	watching.Go(func() { r.events.Run(ctx) })
 	defer watching.Wait()
 
 	tick := time.NewTicker(r.cfg.Every)

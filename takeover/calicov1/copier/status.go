@@ -13,9 +13,9 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/takeover/calicov1"
 )
@@ -26,14 +26,14 @@ const maxProblems, maxMessage = 50, 600
 // status publishes the problems in the copier's Lease.
 type status struct {
 	log  *slog.Logger
-	core kubernetes.Interface
+	core *builtin.Client
 	self model.Object
 
 	mu       sync.Mutex
 	problems map[string][]model.Problem
 }
 
-func newStatus(log *slog.Logger, core kubernetes.Interface, namespace string) *status {
+func newStatus(log *slog.Logger, core *builtin.Client, namespace string) *status {
 	return &status{log: log, core: core, self: model.Object{Kind: "Deployment", Namespace: namespace, Name: calicov1.Name}, problems: map[string][]model.Problem{}}
 }
 
