@@ -224,3 +224,14 @@ func TestImportRulesBite(t *testing.T) {
 		}
 	}
 }
+
+// TestAgentLinksNoClientset checks the rule of package builtin, also for the imports of libraries.
+func TestAgentLinksNoClientset(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", "./cmd/causeway").Output()
+	if err != nil || !strings.Contains(string(out), "k8s.io/client-go/rest") {
+		t.Fatalf("go list: %v", err)
+	}
+	if strings.Contains(string(out), "k8s.io/client-go/kubernetes") {
+		t.Error("cmd/causeway links all API groups of Kubernetes; use internal/datastore/kubeapi/builtin")
+	}
+}

@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	v3 "github.com/causeway-net/causeway/api/v3"
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 )
 
 // namespaceServer serves the Namespace "ns" with the label team. It refuses all requests if team is empty.
-func namespaceServer(t *testing.T, team string) kubernetes.Interface {
+func namespaceServer(t *testing.T, team string) *builtin.Client {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if team == "" || r.URL.Path != "/api/v1/namespaces/ns" {
 			w.WriteHeader(http.StatusForbidden)
@@ -26,7 +26,11 @@ func namespaceServer(t *testing.T, team string) kubernetes.Interface {
 		fmt.Fprintf(w, `{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "ns", "labels": {"team": %q}}}`, team)
 	}))
 	t.Cleanup(server.Close)
-	return kubernetes.NewForConfigOrDie(&rest.Config{Host: server.URL})
+	client, err := builtin.New(&rest.Config{Host: server.URL}, server.Client())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
 }
 
 func TestPoolsOfANamespace(t *testing.T) {

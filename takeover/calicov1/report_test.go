@@ -8,8 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi/builtin"
 )
 
 // TestReportUsesTheServersClock gives the API server, the copier and this process three different clocks.
@@ -28,7 +29,11 @@ func TestReportUsesTheServersClock(t *testing.T) {
 					fmt.Fprint(w, `{"kind": "Deployment", "apiVersion": "apps/v1"}`)
 				}
 			}))
-			report, err := ReadReport(t.Context(), kubernetes.NewForConfigOrDie(&rest.Config{Host: server.URL}), "kube-system")
+			client, err := builtin.New(&rest.Config{Host: server.URL}, http.DefaultClient)
+			if err != nil {
+				t.Fatal(err)
+			}
+			report, err := ReadReport(t.Context(), client, "kube-system")
 			server.Close()
 			if err != nil || report.Running != running || running != (len(report.Problems) == 0) {
 				t.Errorf("skew %v, renewed %v ago: %+v, %v", skew, age, report, err)

@@ -48,7 +48,6 @@ func TestMoveEndsTheBackoff(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer r.events.broadcaster.Shutdown()
 		moveTo := func(address string) {
 			n := &corev1.Node{}
 			n.Name = "n1"

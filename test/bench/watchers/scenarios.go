@@ -96,7 +96,7 @@ func measureCluster(ctx context.Context, o options, n int) (*figures, error) {
 		return nil, err
 	}
 	if !o.flowControl {
-		if err := b.clients.Core.FlowcontrolV1().FlowSchemas().Delete(ctx, "causeway-agent-watches", metav1.DeleteOptions{}); err != nil {
+		if err := apiserver.Clientset(b.clients).FlowcontrolV1().FlowSchemas().Delete(ctx, "causeway-agent-watches", metav1.DeleteOptions{}); err != nil {
 			return nil, err
 		}
 	}

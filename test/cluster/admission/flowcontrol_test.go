@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -23,7 +24,7 @@ func TestFlowControl(t *testing.T) {
 		blocks + "/one":        "workload-high",
 		"/apis/kubevirt.io/v1/namespaces/a/virtualmachineinstancemigrations": "workload-high",
 	} {
-		level, err := c.admin.Core.FlowcontrolV1().PriorityLevelConfigurations().Get(t.Context(), name, metav1.GetOptions{})
+		level, err := apiserver.Clientset(c.admin).FlowcontrolV1().PriorityLevelConfigurations().Get(t.Context(), name, metav1.GetOptions{})
 		must(t, err)
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, config.Host+path, nil)
 		must(t, err)

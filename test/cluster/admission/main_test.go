@@ -151,7 +151,7 @@ func agentClients(t *testing.T, admin *kubeapi.Clients, node string) *kubeapi.Cl
 // tokenClients are clients with a token of a ServiceAccount of kube-system.
 func tokenClients(t *testing.T, admin *kubeapi.Clients, account string, req *authenticationv1.TokenRequest) *kubeapi.Clients {
 	t.Helper()
-	got, err := admin.Core.CoreV1().ServiceAccounts("kube-system").CreateToken(t.Context(), account, req, metav1.CreateOptions{})
+	got, err := apiserver.Clientset(admin).CoreV1().ServiceAccounts("kube-system").CreateToken(t.Context(), account, req, metav1.CreateOptions{})
 	must(t, err)
 	cfg := rest.AnonymousClientConfig(config)
 	cfg.QPS, cfg.Burst = 1000, 2000

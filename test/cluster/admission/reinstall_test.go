@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-net/causeway/internal/controller"
 	"github.com/causeway-net/causeway/internal/controller/autodetection"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
 )
 
 // runController runs the controller's autodetection loop, with the controller's token, until the end of the test.
@@ -61,7 +62,7 @@ func TestReinstall(t *testing.T) {
 	must(t, c.admin.Core.AppsV1().DaemonSets("kube-system").Delete(t.Context(), "causeway-agent", metav1.DeleteOptions{}))
 	ours := metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=causeway"}
 	policiesInstalled = false
-	admission := c.admin.Core.AdmissionregistrationV1()
+	admission := apiserver.Clientset(c.admin).AdmissionregistrationV1()
 	must(t, admission.ValidatingAdmissionPolicyBindings().DeleteCollection(t.Context(), metav1.DeleteOptions{}, ours))
 	must(t, admission.ValidatingAdmissionPolicies().DeleteCollection(t.Context(), metav1.DeleteOptions{}, ours))
 	comes(t, "writes without admission policies", func() error { return errors.Join(foreignAddress(), createPolicy()) })

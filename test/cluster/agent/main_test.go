@@ -182,7 +182,7 @@ func (n *node) writeKubeconfig() {
 	}, metav1.CreateOptions{})
 	n.must(err)
 	hours := int64(7200)
-	token, err := core.ServiceAccounts("kube-system").CreateToken(ctx, "causeway-agent", &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{
+	token, err := apiserver.Clientset(n.clients).CoreV1().ServiceAccounts("kube-system").CreateToken(ctx, "causeway-agent", &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{
 		ExpirationSeconds: &hours, BoundObjectRef: &authenticationv1.BoundObjectReference{Kind: "Pod", APIVersion: "v1", Name: pod.Name, UID: pod.UID},
 	}}, metav1.CreateOptions{})
 	n.must(err)

@@ -319,7 +319,7 @@ func TestEgressHolders(t *testing.T) {
 
 	label(neighbour[first], "no")
 	c.gatewayHas("a", "TooFewNodes: only 1 of 2 nodes", e0)
-	_, err := c.Core.CoreV1().Nodes().PatchStatus(c.ctx, first, []byte(`{"status":{"conditions":[{"type":"Ready","status":"Unknown"}]}}`))
+	_, err := apiserver.Clientset(c.Clients).CoreV1().Nodes().PatchStatus(c.ctx, first, []byte(`{"status":{"conditions":[{"type":"Ready","status":"Unknown"}]}}`))
 	c.must(err)
 	c.gatewayHas("a", "NodesNotReady: "+first, e0)
 	label(first, "no")

@@ -86,7 +86,7 @@ func TestCompare(t *testing.T) {
 	must(err)
 	admin, err := kubeapi.New(config)
 	must(err)
-	token, err := admin.Core.CoreV1().ServiceAccounts("kube-system").CreateToken(ctx, "a", &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
+	token, err := apiserver.Clientset(admin).CoreV1().ServiceAccounts("kube-system").CreateToken(ctx, "a", &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
 	must(err)
 	cfg := rest.AnonymousClientConfig(config)
 	cfg.BearerToken = token.Status.Token

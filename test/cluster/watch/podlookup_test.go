@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
 )
 
 const poolsAnnotation = "cni.projectcalico.org/ipv4pools"
@@ -136,7 +137,7 @@ func TestPodLookupPriority(t *testing.T) {
 			apply(t, doc)
 		}
 	}
-	queue, err := clients(t, server.Config).Core.FlowcontrolV1().PriorityLevelConfigurations().Get(t.Context(), "causeway-agent-watches", metav1.GetOptions{})
+	queue, err := apiserver.Clientset(clients(t, server.Config)).FlowcontrolV1().PriorityLevelConfigurations().Get(t.Context(), "causeway-agent-watches", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/causeway-net/causeway/test/cluster/apiserver"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/lab/kubelab"
 	"github.com/causeway-net/causeway/test/topology/scenario"
@@ -59,7 +60,7 @@ func (s *shop) templates(t *testing.T) map[string]template {
 	for _, w := range daemons.Items {
 		out[w.Name] = template{"DaemonSet", w.Spec.Template}
 	}
-	jobs, err := s.clients.Core.BatchV1().CronJobs(s.namespace).List(t.Context(), all)
+	jobs, err := apiserver.Clientset(s.clients).BatchV1().CronJobs(s.namespace).List(t.Context(), all)
 	must(t, err)
 	for _, w := range jobs.Items {
 		out[w.Name] = template{"CronJob", w.Spec.JobTemplate.Spec.Template}
