@@ -75,6 +75,7 @@ func newAgent(o options, log *slog.Logger, run *rundir.Dir, stopping <-chan stru
 	if data.clients != nil {
 		consumers.Node, consumers.Attached, consumers.Snapshots = a.node, a.announce.Announce, append(consumers.Snapshots, a.announce.Set)
 		consumers.Publisher = a.node
+		subscriber.OwnNode = a.node.SetNode
 		subscriber.AnnotatedPod = a.announce.Annotated
 		subscriber.AnnounceKey = func(key []byte) {
 			a.announce.SetKey(key)
@@ -225,7 +226,7 @@ func (a *agent) stages() [][]task.Task {
 	rest := slices.Concat(a.felix.Tasks(), a.bgp.Tasks(), a.data.Tasks(), a.statusTasks(), []task.Task{task.Func("ipam", a.ipam.Run), a.run, a.flows})
 	if a.data.clients != nil {
 		rest = append(rest, a.node, a.announce, nodestatus.New(nodestatus.Config{
-			Clients: a.data.clients, Node: a.o.nodeName, Log: a.log, Facts: a.nodeStatusFacts, Event: a.node.WarningEvent,
+			Clients: a.data.clients, Node: a.o.nodeName, Log: a.log, Facts: a.nodeStatusFacts, Event: a.node.WarningEvent, WhileUsed: a.data.WhileUsed,
 		}))
 	}
 	if a.annotate != nil {

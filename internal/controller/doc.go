@@ -37,6 +37,10 @@
 //	  projectcalico.org    ippools/status                     patch
 //	  projectcalico.org    ipamblocks                         list, watch, create, update, delete
 //	  projectcalico.org    bfdconfigurations                  list, watch
+//	  projectcalico.org    bgpfilters                         list, watch
+//	  projectcalico.org    caliconodestatuses                 list, watch
+//	  projectcalico.org    globalnetworksets                  list, watch
+//	  projectcalico.org    networksets                        list, watch
 //	  projectcalico.org    bgpconfigurations                  list, watch, create
 //	  projectcalico.org    bgpconfigurations default          patch
 //	  projectcalico.org    felixconfigurations                list, watch, create

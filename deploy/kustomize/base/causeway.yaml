@@ -98,6 +98,9 @@ rules:
   - apiGroups: [projectcalico.org]
     resources: [bfdconfigurations, bgpconfigurations, felixconfigurations, ipamconfigurations, ipreservations, kubecontrollersconfigurations]
     verbs: [list, watch]
+  - apiGroups: [projectcalico.org] # whether any exist, so that agents need not watch them
+    resources: [bgpfilters, caliconodestatuses, globalnetworksets, networksets]
+    verbs: [list, watch]
   - apiGroups: [projectcalico.org] # the objects "default"
     resources: [bgpconfigurations, felixconfigurations, ipamconfigurations, kubecontrollersconfigurations]
     verbs: [create]

@@ -16,12 +16,8 @@ import (
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
-	apiwatch "k8s.io/apimachinery/pkg/watch"
-	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
@@ -70,11 +66,12 @@ type Config struct {
 
 // Reporter keeps the Node object up to date.
 type Reporter struct {
-	cfg    Config
-	log    *slog.Logger
-	events *recorder
-	health health
-	wake   chan struct{} // buffered: there is something to look at
+	cfg      Config
+	log      *slog.Logger
+	events   *recorder
+	health   health
+	wake     chan struct{}     // buffered: there is something to look at
+	versions chan *corev1.Node // has the last argument of SetNode
 
 	grievance grievance // Run's
 
@@ -112,7 +109,8 @@ func New(cfg Config) (*Reporter, error) {
 	}
 	return &Reporter{
 		cfg: cfg, log: cfg.Log.With("task", "node"), events: newRecorder(cfg.Clients.Core, cfg.Log), wake: make(chan struct{}, 1),
-		health: health{grace: cfg.Grace, restarted: cfg.Restarted, afterCalico: cfg.AfterCalico},
+		versions: make(chan *corev1.Node, 1),
+		health:   health{grace: cfg.Grace, restarted: cfg.Restarted, afterCalico: cfg.AfterCalico},
 	}, nil
 }
 
@@ -127,30 +125,12 @@ func (r *Reporter) Status() status.Network {
 	return st
 }
 
-// Run watches the Node and writes to it until ctx is cancelled. An API server that is away
+// Run writes to the Node until ctx is cancelled. An API server that is away
 // ends nothing.
 func (r *Reporter) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, logr.Discard()) // what fails is said here, and by the datastore's watch
-	seen := func(n *corev1.Node) {
-		r.show(n)
-		if n != nil && r.cfg.ShutsDown != nil {
-			r.cfg.ShutsDown(ShutsDown(n))
-		}
-		if n != nil && r.cfg.Uninstalling != nil {
-			r.cfg.Uninstalling(uninstalling(n))
-		}
-		r.poke()
-	}
-	_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
-		ListerWatcher: r.source(), ObjectType: &corev1.Node{}, Transform: slim,
-		Handler: cache.ResourceEventHandlerFuncs{
-			AddFunc:    func(o any) { seen(o.(*corev1.Node)) },
-			UpdateFunc: func(_, o any) { seen(o.(*corev1.Node)) },
-			DeleteFunc: func(any) { seen(nil) },
-		},
-	})
 	var watching sync.WaitGroup
-	watching.Go(func() { informer.RunWithContext(ctx) })
+	watching.Go(func() { r.follow(ctx) })
 	watching.Go(func() { r.events.Run(ctx) })
 	defer watching.Wait()
 
@@ -207,26 +187,10 @@ func (r *Reporter) poke() {
 	}
 }
 
-// source lists and watches the one Node.
-func (r *Reporter) source() *kubeapi.ListWatch {
-	nodes := r.cfg.Clients.Core.CoreV1().Nodes()
-	one := fields.OneTermEqualSelector(metav1.ObjectNameField, r.cfg.Node).String()
-	return kubeapi.NewListWatch(
-		func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			o.FieldSelector = one
-			return nodes.List(ctx, o)
-		},
-		func(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {
-			o.FieldSelector = one
-			return nodes.Watch(ctx, o)
-		})
-}
-
 // slim keeps what this package reads of a Node.
-func slim(o any) (any, error) {
-	n, ok := o.(*corev1.Node)
-	if !ok {
-		return o, nil
+func slim(n *corev1.Node) *corev1.Node {
+	if n == nil {
+		return nil
 	}
 	return &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: n.Name, UID: n.UID, ResourceVersion: n.ResourceVersion, Annotations: n.Annotations},
@@ -235,7 +199,7 @@ func slim(o any) (any, error) {
 			Addresses: n.Status.Addresses, Conditions: n.Status.Conditions,
 			NodeInfo: corev1.NodeSystemInfo{ContainerRuntimeVersion: n.Status.NodeInfo.ContainerRuntimeVersion},
 		},
-	}, nil
+	}
 }
 
 // step compares the Node with what it should say, and writes the difference.
@@ -318,10 +282,7 @@ func (r *Reporter) show(n *corev1.Node) {
 // older than what is known: the watch comes behind our own writes, and what it shows then must
 // not be written again. Nil means that the Node is gone.
 func (r *Reporter) take(n *corev1.Node) {
-	if n != nil {
-		o, _ := slim(n)
-		n = o.(*corev1.Node)
-	}
+	n = slim(n)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n != nil && r.node != nil && n.UID == r.node.UID && older(n.ResourceVersion, r.node.ResourceVersion) {

@@ -12,11 +12,7 @@ func TestContainerRuntime(t *testing.T) {
 		t.Error("known before the Node was read")
 	}
 	const want = "containerd://1.7.27"
-	n, err := slim(&corev1.Node{Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{ContainerRuntimeVersion: want}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.node = n.(*corev1.Node)
+	r.node = slim(&corev1.Node{Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{ContainerRuntimeVersion: want}}})
 	if got, known := r.ContainerRuntime(); got != want || !known {
 		t.Errorf("got %q, %v", got, known)
 	}

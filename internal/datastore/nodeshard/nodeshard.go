@@ -36,9 +36,13 @@ const (
 // Resource is the resource of the objects.
 var Resource = schema.GroupVersionResource{Group: "causeway-net.github.io", Version: "v1", Resource: "nodeshards"}
 
-// OnDemand lists the resources of projectcalico.org that Index.Empty may name. None of them allows or denies a packet,
-// so an agent that reads one late keeps I2.
-var OnDemand = []string{"bfdconfigurations", "stagedglobalnetworkpolicies", "stagedkubernetesnetworkpolicies", "stagednetworkpolicies"}
+// OnDemand lists the resources of projectcalico.org that Index.Empty may name. An agent that reads one late keeps I2,
+// because none of them allows or denies a packet by itself. An agent ignores the index for a resource to which its
+// peers or policies may refer.
+var OnDemand = []string{
+	"bfdconfigurations", "bgpfilters", "caliconodestatuses", "globalnetworksets", "networksets",
+	"stagedglobalnetworkpolicies", "stagedkubernetesnetworkpolicies", "stagednetworkpolicies",
+}
 
 // Object is a NodeShard. It has one of Index, Nodes and Replicas.
 type Object struct {

@@ -30,7 +30,7 @@ func TestReportedInterfaces(t *testing.T) {
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- r.Run(ctx) }()
+	go func() { ended <- runReporter(ctx, c.agent, r) }()
 	defer func() {
 		cancel()
 		must(t, <-ended)

@@ -45,7 +45,8 @@ func TestNodeStatus(t *testing.T) {
 
 	events := make(chan string, 10)
 	r := nodestatus.New(nodestatus.Config{
-		Clients: c.agent, Node: own, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		WhileUsed: func(ctx context.Context, _ string, watch func(context.Context)) { watch(ctx) },
+		Clients:   c.agent, Node: own, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Facts: func(_ context.Context, classes []v3.NodeStatusClass) (*nodestatus.Facts, error) {
 			f := fullFacts()
 			if !slices.Contains(classes, v3.NodeStatusClassRoutes) {

@@ -15,9 +15,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/node"
+	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
 	"github.com/causeway-net/causeway/internal/kernel/nodeaddr"
 	"github.com/causeway-net/causeway/internal/model"
+	"github.com/causeway-net/causeway/internal/process/task"
 )
 
 // TestReporter runs the part of an agent that writes its Node, with the agent's rights: all
@@ -51,7 +54,7 @@ func TestReporter(t *testing.T) {
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- r.Run(ctx) }()
+	go func() { ended <- runReporter(ctx, c.agent, r) }()
 	defer func() {
 		cancel()
 		must(t, <-ended)
@@ -128,4 +131,14 @@ func events(t *testing.T, c *cluster, name string) string {
 		}
 	}
 	return strings.Join(out, "\n")
+}
+
+// runReporter runs a Reporter with the watch of its Node, as the agent does.
+func runReporter(ctx context.Context, clients *kubeapi.Clients, r *node.Reporter) error {
+	log := slog.New(slog.DiscardHandler)
+	source, err := kube.New(kube.Config{Clients: clients, Node: own, Log: log, Publish: func(*model.Snapshot) {}, OwnNode: r.SetNode})
+	if err != nil {
+		return err
+	}
+	return task.Run(ctx, log, source, r)
 }

@@ -259,7 +259,8 @@ func TestNodeStatus(t *testing.T) {
 	}
 	var updates atomic.Int32
 	run(t, nodestatus.New(nodestatus.Config{
-		Clients: clients(t, takeover.Calico{}), Node: "n1", Log: quiet, Event: func(*corev1.ObjectReference, string, string) {},
+		WhileUsed: func(ctx context.Context, _ string, watch func(context.Context)) { watch(ctx) },
+		Clients:   clients(t, takeover.Calico{}), Node: "n1", Log: quiet, Event: func(*corev1.ObjectReference, string, string) {},
 		Facts: func(context.Context, []v3.NodeStatusClass) (*nodestatus.Facts, error) {
 			return &nodestatus.Facts{Version: fmt.Sprint(updates.Add(1))}, nil
 		},

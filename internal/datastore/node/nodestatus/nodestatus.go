@@ -46,6 +46,8 @@ type Config struct {
 	Log     *slog.Logger
 	// Facts collects the state for the given classes, or returns ErrStarting.
 	Facts func(ctx context.Context, classes []v3.NodeStatusClass) (*Facts, error)
+	// WhileUsed calls watch while the resource may have objects, until ctx is cancelled.
+	WhileUsed func(ctx context.Context, resource string, watch func(context.Context))
 	// Event records a warning event about an object. It must not block.
 	Event func(about *corev1.ObjectReference, reason, logListError string)
 }
@@ -85,16 +87,8 @@ func (r *Responder) String() string { return "nodestatus" }
 // Run watches and updates the objects until ctx is cancelled.
 func (r *Responder) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, logr.Discard()) // logListError reports failures instead
-	_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
-		ListerWatcher: r.source(), ObjectType: &metav1.PartialObjectMetadata{}, Transform: strip,
-		Handler: cache.ResourceEventHandlerFuncs{
-			AddFunc:    func(o any) { r.schedule(o.(*metav1.PartialObjectMetadata)) },
-			UpdateFunc: func(_, o any) { r.schedule(o.(*metav1.PartialObjectMetadata)) },
-			DeleteFunc: r.forget,
-		},
-	})
 	var watching sync.WaitGroup
-	watching.Go(func() { informer.RunWithContext(ctx) })
+	watching.Go(func() { r.cfg.WhileUsed(ctx, resource, r.watch) })
 	defer watching.Wait()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -116,6 +110,22 @@ func (r *Responder) Run(ctx context.Context) error {
 			timer.Reset(time.Until(next))
 		}
 	}
+}
+
+// watch schedules the objects until ctx is cancelled, and then forgets them.
+func (r *Responder) watch(ctx context.Context) {
+	_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
+		ListerWatcher: r.source(), ObjectType: &metav1.PartialObjectMetadata{}, Transform: strip,
+		Handler: cache.ResourceEventHandlerFuncs{
+			AddFunc:    func(o any) { r.schedule(o.(*metav1.PartialObjectMetadata)) },
+			UpdateFunc: func(_, o any) { r.schedule(o.(*metav1.PartialObjectMetadata)) },
+			DeleteFunc: r.forget,
+		},
+	})
+	informer.RunWithContext(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.requests)
 }
 
 // source lists and watches the metadata of this node's objects. The field is one of the CRD's selectableFields.

@@ -56,7 +56,8 @@ type feed struct {
 	sample    runtime.Object         // of the type that arrives
 	strip     func(any) (any, error) // cuts an object to what is used; may be nil
 	contents  contents
-	onChange  func() // after a change of contents; also of health for whoever waits; the mutex is held
+	onChange  func()    // after a change of contents; also of health for whoever waits; the mutex is held
+	observer  func(any) // receives each version of the feed's only object, or nil; optional
 	lastWait  time.Duration
 	demand    *demand       // nil for a feed that always runs
 	podSource *podSource    // nil unless the objects can also come from the controller
@@ -431,6 +432,7 @@ func (f *feed) put(obj any) error {
 	if len(f.deleted) > 0 {
 		delete(f.deleted, rowKey(o.GetNamespace(), o.GetName()))
 	}
+	f.observe(obj)
 	if !f.ended && f.contents.set(o) {
 		f.onChange()
 	}
@@ -443,6 +445,7 @@ func (f *feed) Delete(obj any) error {
 	defer f.s.mu.Unlock()
 	o := obj.(metav1.Object)
 	f.reached(o.GetResourceVersion())
+	f.observe()
 	if isSynced(o) {
 		f.removeLater(o)
 	} else {
@@ -461,6 +464,10 @@ func (f *feed) Replace(objs []any, version string) error {
 	}
 	f.reached(version)
 	f.deleted = nil
+	if f.demand != nil {
+		f.demand.assumed = false
+	}
+	f.observe(objs...)
 	changed := f.contents.replace(objs)
 	if f.gap.open {
 		f.gap.open, changed = false, true
@@ -484,4 +491,15 @@ func (f *feed) Transformer() cache.TransformFunc {
 		return nil
 	}
 	return f.strip
+}
+
+// observe passes the object, or nil without one, to the observer. s.mu is held.
+func (f *feed) observe(objs ...any) {
+	switch {
+	case f.observer == nil:
+	case len(objs) == 0:
+		f.observer(nil)
+	default:
+		f.observer(objs[0])
+	}
 }

@@ -65,11 +65,17 @@ func (s *Source) addFeeds() {
 		s.feeds = append(s.feeds, f)
 		return f
 	}
-	add(&feed{
+	self := add(&feed{
 		name: "this node", resource: "nodes", needed: true,
-		source: kubeapi.Typed(core.Nodes(), byField("metadata.name", s.cfg.Node)), sample: &corev1.Node{}, strip: stripNode,
+		source: kubeapi.Typed(core.Nodes(), byField("metadata.name", s.cfg.Node)), sample: &corev1.Node{},
 		contents: entries(watch.KindNode, s.opt),
 	})
+	if s.cfg.OwnNode != nil {
+		self.observer = func(obj any) {
+			n, _ := obj.(*corev1.Node)
+			s.cfg.OwnNode(n)
+		}
+	}
 	calico := func(kind, resource, part string, make func() metav1.Object, narrow func(*metav1.ListOptions)) *feed {
 		resource, plural := resource+"."+v3.GroupName, resource
 		return add(&feed{

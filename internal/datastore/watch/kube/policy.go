@@ -25,6 +25,9 @@ import (
 // any more: reading them anew costs more than following them for a while.
 const podsLinger = 5 * time.Minute
 
+// selectingSets are the kinds whose rules can deny by a network set.
+var selectingSets = []model.PolicyKind{model.PolicyNamespaced, model.PolicyGlobal}
+
 // policyFeeds are the watches of what concerns policy.
 type policyFeeds struct {
 	policies *watch.Policies
@@ -137,6 +140,9 @@ func (s *Source) addPolicy(publish func(*watch.PolicyUpdate)) {
 	add := func(x *feed, kind string) {
 		contents := entries(kind, s.opt)
 		contents.moved = func(_ string, old, now *entry) {
+			if old == nil && slices.Contains(selectingSets, model.PolicyKind(kind)) {
+				s.require("networksets", "globalnetworksets")
+			}
 			f.object(old, now)
 			if f.note(old, now) {
 				s.changed()

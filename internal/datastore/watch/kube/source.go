@@ -16,6 +16,8 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/podstream"
@@ -63,6 +65,9 @@ type Config struct {
 	// call back.
 	Service      func(model.ServiceID, *model.Service)
 	ServicesRead func()
+	// OwnNode is called with each version of this node's Node, and with nil while there is none. It must not block, call
+	// back or change the object. Optional.
+	OwnNode func(*corev1.Node)
 	// LocalPodsChanged is called when the result of LocalPods may have changed. It must not block or call back. Optional.
 	LocalPodsChanged func()
 	// AnnotatedPod is called with the addresses in Calico's annotations of another node's pod, while its status has none.
@@ -112,6 +117,8 @@ type Source struct {
 	urgedAt   time.Time     // of the last call of Workload
 	urged     chan struct{} // closed at the next one
 
+	indexChanged        chan struct{} // closed when mayHaveObjects may have another result
+	filtersNamed        bool          // a peer or the mesh has named a BGPFilter
 	announceKey         []byte
 	streamingRejectedAt time.Time
 }
@@ -149,6 +156,7 @@ func New(cfg Config) (*Source, error) {
 	s.opt.CalicoMinor = cfg.Clients.CalicoMinor
 	s.publisher = &watch.Publisher{Options: s.opt, Log: s.log, Publish: cfg.Publish, EgressBefore: cfg.EgressBefore}
 	s.offset, s.urged = rand.Float64(), make(chan struct{})
+	s.indexChanged = make(chan struct{})
 	s.turns.token = make(chan struct{}, 1)
 	s.addFeeds()
 	s.nodes = s.newOtherNodes()
@@ -239,6 +247,11 @@ func (s *Source) changedAfter(d time.Duration) { time.AfterFunc(d, s.changed) }
 func (s *Source) update(ctx context.Context, running *sync.WaitGroup) {
 	s.mu.Lock()
 	in, synced := s.input()
+	if !s.filtersNamed && watch.FiltersNeeded(in.Objects) {
+		s.filtersNamed = true
+		s.require("bgpfilters")
+		in, synced = s.input()
+	}
 	s.mu.Unlock()
 	names, known := watch.SecretsNeeded(in.Objects, s.opt)
 	if known {

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/causeway-net/causeway/internal/datastore/announce"
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/watch"
@@ -70,6 +72,8 @@ type Subscriber struct {
 	AnnotatedPod func(node string, p announce.Pod)
 	// LocalPodsChanged is called when the result of LocalPods may have changed. It must not block. Optional.
 	LocalPodsChanged func()
+	// OwnNode receives each version of this node's Node, or nil. It must not block. Optional.
+	OwnNode func(*corev1.Node)
 }
 
 // Source reads one datastore.
@@ -119,6 +123,11 @@ func New(cfg Config) (*Source, error) {
 	}
 	if cfg.CalicoNodes {
 		watches.AnnotatedPod = func(node string, p announce.Pod) { s.to.AnnotatedPod(node, p) }
+	}
+	watches.OwnNode = func(n *corev1.Node) {
+		if s.to.OwnNode != nil {
+			s.to.OwnNode(n)
+		}
 	}
 	var err error
 	if s.kube, err = kube.New(watches); err != nil {
@@ -225,6 +234,11 @@ func (s *Source) PublishEgressPorts(claim string) error {
 // Withdraw removes a node's public WireGuard keys and its claim of source ports from the directory datastore dir.
 func Withdraw(dir, node string) error {
 	return errors.Join(file.PublishKeys(dir, node, [2]model.WireGuardEnd{}), file.PublishEgressPorts(dir, node, ""))
+}
+
+// WhileUsed calls watch while a resource may have objects; see kube.Source.WhileUsed. It needs Kubernetes.
+func (s *Source) WhileUsed(ctx context.Context, resource string, watch func(context.Context)) {
+	s.kube.WhileUsed(ctx, resource, watch)
 }
 
 // LeakGrace returns the configured leakGracePeriod.
