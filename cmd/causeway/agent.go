@@ -70,7 +70,7 @@ type options struct {
 //
 //   - NET_ADMIN: links, routes, rules, sysctls under net
 //   - NET_RAW: legacy iptables, whose programs ask the kernel over a raw socket
-//   - SYS_ADMIN: setns(2) into pods' network namespaces
+//   - SYS_ADMIN: setns(2) into pods' network namespaces, and bpf(2) for the eBPF path of the offload
 //   - SETUID, SETGID, SETPCAP: start the BGP speaker as its own user with nothing but
 //     NET_BIND_SERVICE, which the agent must have for it to be passed on
 //   - CHOWN, FOWNER, DAC_OVERRIDE: the folder with the speaker's socket, which is the speaker's
@@ -243,6 +243,7 @@ func runAgent(ctx context.Context, o options) error {
 	if err := errors.Join(createRunDir(o.runDir), createStateDir(log, o.stateDir)); err != nil {
 		return err
 	}
+	heap.LimitProcs()
 	if os.Getenv("GOGC") == "" {
 		heap.PaceWithin(heap.Limit{Soft: child.AgentShare})
 	}

@@ -2,6 +2,8 @@ package heap
 
 import (
 	"math"
+	"os"
+	"runtime"
 	"runtime/debug"
 )
 
@@ -41,4 +43,14 @@ func (l Limit) above(live int64) int64 {
 		limit = min(limit, max(l.Soft, l.Ceiling-l.Ceiling/8))
 	}
 	return limit
+}
+
+// maxProcs bounds GOMAXPROCS. Each P has caches and a worker of the collector.
+const maxProcs = 4
+
+// LimitProcs lowers GOMAXPROCS on a large machine, unless the environment sets it.
+func LimitProcs() {
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) > maxProcs {
+		runtime.GOMAXPROCS(maxProcs)
+	}
 }
