@@ -51,7 +51,7 @@ test: prepare-test
 
 ## test-slow: run the deterministic tests that take longer, and the seeds of test/seeds.txt
 test-slow: prepare-test
-	@deploy/scripts/deps chromium
+	@deploy/scripts/deps chromium clang-14 llvm-14
 	deploy/scripts/test slow $(ARGS)
 	deploy/scripts/test seeds
 

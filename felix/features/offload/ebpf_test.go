@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/asm"
 	"github.com/cilium/ebpf/link"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/causeway-net/causeway/felix/features/offload/fastpath"
@@ -222,6 +224,11 @@ func TestEBPFExclusions_Slow(t *testing.T) {
 		awaitLeases(t, custom...)
 	}
 
+	t.Log("a conntrack helper")
+	feed(t, self, fmt.Sprintf("table inet helpers {\nct helper ftp { type \"ftp\" protocol tcp; }\n"+
+		"chain in { type filter hook prerouting priority 0; tcp dport %d ct helper set \"ftp\"; }\n}", 7001+lastPort.Load()), "nft", "-f", "-")
+	awaitNoLeases(t, dial(t, n.pods[0], n.pods[1])[0])
+
 	t.Log("another program on an uplink")
 	routed := dial(t, n.pods[0], n.remote)
 	awaitLeases(t, routed...)
@@ -357,5 +364,74 @@ func TestEBPFConntrack_Slow(t *testing.T) {
 		if left := attachedPrograms(t, name); len(left) > 0 {
 			t.Errorf("%s has the programs %v", name, left)
 		}
+	}
+}
+
+// TestEBPFIPsec checks that encrypted connections stay on the normal path, which refuses their clear packets.
+func TestEBPFIPsec(t *testing.T) {
+	const state = "xfrm state add src 10.1.1.%d dst 10.1.1.%d proto esp spi %[1]d mode tunnel enc cipher_null \"\" auth sha256 0x0123456789abcdef\n"
+	const policy = "xfrm policy add src %s dst %s dir %s tmpl src 10.1.1.%d dst 10.1.1.%d proto esp mode tunnel\n"
+	n := startEBPF(t)
+	if n == nil {
+		return
+	}
+	probe := exec.Command("ip", "-batch", "-")
+	probe.Stdin = strings.NewReader(fmt.Sprintf(state, 1, 2))
+	if probe.Run() != nil {
+		sandbox.SkipFeature(t, "ESP")
+		return
+	}
+	const pods, remote = "10.0.0.0/24", "10.9.0.0/24"
+	conns := dial(t, n.pods[0], n.remote, n.remote.addrs[0])
+	awaitLeases(t, conns...)
+	ip(t, self, "%s", fmt.Sprintf(state, 2, 1)+fmt.Sprintf(policy, pods, remote, "out", 1, 2)+fmt.Sprintf(policy, remote, pods, "fwd", 2, 1))
+	ip(t, n.remote.ns, "%s", fmt.Sprintf(state, 1, 2)+fmt.Sprintf(state, 2, 1)+fmt.Sprintf(policy, remote, pods, "out", 2, 1)+fmt.Sprintf(policy, pods, remote, "in", 1, 2))
+	echoAll(t, 8, conns...)
+	awaitNoLeases(t, conns...)
+}
+
+// TestEBPFGuest moves a pod's address behind a bridge, as KubeVirt does. The guest accepts only its own MAC address.
+func TestEBPFGuest(t *testing.T) {
+	n := startEBPF(t)
+	if n == nil {
+		return
+	}
+	pod := n.pods[1]
+	guest := &host{ns: sandbox.NetNS(t), addrs: pod.addrs[:1]}
+	ip(t, pod.ns, "address flush dev eth0\nlink add br0 up type bridge\nlink add tap0 type veth peer eth0 netns %s\n"+
+		"link set tap0 up master br0\nlink set eth0 master br0", guest.ns)
+	ip(t, guest.ns, "link set eth0 up\naddress add %s dev eth0\nroute add default via 169.254.1.1 dev eth0 onlink", guest.addrs[0])
+	conns := slices.Concat(dial(t, n.pods[0], guest), dial(t, n.remote, guest))
+	awaitLeases(t, conns...)
+	echoAll(t, 1400, conns...)
+}
+
+// TestEBPFHost checks that the node's own connections work, and that a pod counts its offloaded packets.
+func TestEBPFHost(t *testing.T) {
+	n := startEBPF(t)
+	if n == nil {
+		return
+	}
+	node := &host{ns: self, addrs: addresses("10.1.1.1", "fd01:1::1")}
+	own := slices.Concat(dial(t, n.pods[0], node), dial(t, node, n.pods[0]), dial(t, n.remote, node))
+	routed := dial(t, n.remote, n.pods[0])
+	awaitLeases(t, routed...)
+	for range 3 {
+		burst(t, own)
+	}
+	received := func() (packets uint64) {
+		must(t, sandbox.Do(n.pods[0].ns, func() error {
+			l, err := netlink.LinkByName("eth0")
+			if err == nil {
+				packets = l.Attrs().Statistics.RxPackets
+			}
+			return err
+		}))
+		return packets
+	}
+	before := received()
+	burst(t, routed)
+	if got, want := received()-before, uint64(burstRounds*len(routed)); got < want {
+		t.Errorf("the pod has counted %d of %d packets", got, want)
 	}
 }

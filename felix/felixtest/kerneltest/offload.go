@@ -16,7 +16,8 @@ import (
 	"time"
 
 	"github.com/causeway-net/causeway/felix/features"
-	"github.com/causeway-net/causeway/felix/features/offload/flowtable"
+	"github.com/causeway-net/causeway/felix/features/offload"
+	"github.com/causeway-net/causeway/felix/features/offload/fastpath"
 	"github.com/causeway-net/causeway/felix/felixtest"
 	"github.com/causeway-net/causeway/felix/policy"
 	"github.com/causeway-net/causeway/felix/policy/conntrack"
@@ -24,6 +25,7 @@ import (
 	"github.com/causeway-net/causeway/felix/policy/trace"
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/internal/process/task"
+	"github.com/causeway-net/causeway/internal/status"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
@@ -53,13 +55,25 @@ func DifferentialOffload(t *testing.T, start func(*testing.T, *Lab) Backend) {
 	if !HasFlowtable() {
 		t.Skip("this kernel has no flowtable; run make test-vm")
 	}
+	differentialOffload(t, start, offload.Off)
+}
+
+// DifferentialEBPF is DifferentialOffload with the eBPF path.
+func DifferentialEBPF(t *testing.T, start func(*testing.T, *Lab) Backend) {
+	if err := fastpath.Check(); err != nil {
+		t.Skipf("%v; run make test-vm", err)
+	}
+	differentialOffload(t, start, offload.PreferEBPF)
+}
+
+func differentialOffload(t *testing.T, start func(*testing.T, *Lab) Backend, mode offload.Mode) {
 	first := *seed
 	var total offloadCounts
 	n := uint64(0)
 	for ; total.cut < *offloadedCuts && n < maxClusters && !t.Failed(); n++ {
 		t.Run(fmt.Sprintf("seed=%d", first+n), func(t *testing.T) {
 			l := New(t, RandomConfig())
-			newOffloadRun(t, l, start(t, l), first+n, &total).run()
+			newOffloadRun(t, l, start(t, l), first+n, &total, mode).run()
 		})
 	}
 	t.Logf("seed %d: %d packets in %d clusters; of the offloaded connections, changes forbade %d and kept %d", first, total.packets, n, total.cut, total.kept)
@@ -74,7 +88,14 @@ type connection struct {
 	offloaded bool
 }
 
-// offloadRun is one random cluster on a host with a backend, the connection check and the flowtable.
+type offloadPath interface {
+	offload.Path
+	features.Configured
+	features.PerPod
+	features.Reporter
+}
+
+// offloadRun is one random cluster on a host with a backend, the connection check and the offload.
 type offloadRun struct {
 	*testing.T
 	lab       *Lab
@@ -86,7 +107,9 @@ type offloadRun struct {
 	flows       *conntrack.Table
 	judge       *conntrack.Judge
 	cutter      *conntrack.Cutter
-	offload     *flowtable.Offload
+	offload     offloadPath
+	ebpf        bool
+	bypassed    sync.Map // has the ends of the connections whose packets the eBPF path has reported
 	endpoints   atomic.Pointer[[]policy.Endpoint]
 	connections []*connection
 }
@@ -97,14 +120,18 @@ func (r *offloadRun) Endpoints() []policy.Endpoint { return *r.endpoints.Load() 
 // Limits implements members.Policy.
 func (r *offloadRun) Limits() (map[string]model.Limits, bool) { return nil, r.endpoints.Load() != nil }
 
-func newOffloadRun(t *testing.T, l *Lab, b Backend, seed uint64, total *offloadCounts) *offloadRun {
+func newOffloadRun(t *testing.T, l *Lab, b Backend, seed uint64, total *offloadCounts, mode offload.Mode) *offloadRun {
 	r := &offloadRun{T: t, lab: l, backend: b, generator: felixtest.NewGenerator(seed), trial: felixtest.NewTrial(), total: total}
 	marks, err := policy.NewMarks(policy.DefaultMarkMask)
 	Must(t, err)
 	log := slog.New(slog.DiscardHandler)
 	r.flows = conntrack.NewTableIn(l.Within)
 	r.judge = conntrack.NewJudge(r.flows.Route)
-	r.offload = flowtable.New(flowtable.Config{Env: features.Env{Log: log, Namespace: l.Within}, Policy: r, Forbidden: marks.Forbidden})
+	r.ebpf = mode == offload.PreferEBPF
+	r.offload = offload.New(offload.Config{
+		Env: features.Env{Log: log, Namespace: l.Within}, Mode: mode, Policy: r, Forbidden: marks.Forbidden,
+		Bypassed: func(b conntrack.Bypass) { r.bypassed.Store([2]netip.AddrPort{b.Source, b.Destination}, true) },
+	}).(offloadPath)
 	r.offload.Set(&model.Snapshot{Felix: model.Felix{FlowOffload: true, FlowOffloadLinks: "^eth"}})
 	r.cutter, err = conntrack.New(conntrack.Config{Log: log, Bit: marks.Forbidden, Verdict: r.judge.Verdict, Kernel: r.flows, Marked: r.offload.Flush})
 	Must(t, err)
@@ -235,19 +262,39 @@ var offloadWait = sandbox.Wait{Interval: 200 * time.Millisecond}
 func (r *offloadRun) awaitOffload() {
 	hosts := slices.DeleteFunc(slices.Clone(r.Endpoints()), func(ep policy.Endpoint) bool { return ep.ID.Kind != model.EndpointHost })
 	untracked := frame.FeaturesOf(hosts).Untracked
+	r.bypassed.Clear()
 	offloadWait.Eventually(r, func() string {
 		r.mustExchange(r.connections)
+		if r.ebpf {
+			r.makeBusy()
+		}
 		offloaded := map[[2]netip.AddrPort]bool{}
 		Must(r, r.flows.Flows(r.Context(), nil, func(f *conntrack.Flow) { offloaded[[2]netip.AddrPort{f.Source, f.Destination}] = f.Offloaded }))
+		for ends := range r.bypassed.Range {
+			offloaded[ends.([2]netip.AddrPort)] = true
+		}
 		for _, c := range r.connections {
 			p := c.packets[0]
 			c.offloaded = offloaded[[2]netip.AddrPort{netip.AddrPortFrom(p.Src, p.SrcPort), netip.AddrPortFrom(p.Dst, p.DstPort)}]
-			if want := c.want[0] && p.DstPort != 53 && (pods(p) == 2 || !untracked); c.offloaded != want {
-				return fmt.Sprintf("%s: offloaded %v; status %+v", p, c.offloaded, r.offload.Status())
+			want := c.want[0] && p.DstPort != 53 && (pods(p) == 2 || !untracked)
+			if c.offloaded != want {
+				r.bypassed.Delete([2]netip.AddrPort{netip.AddrPortFrom(p.Src, p.SrcPort), netip.AddrPortFrom(p.Dst, p.DstPort)}) // it may be a late report
+				var st status.Status
+				r.offload.AddStatus(&st, false)
+				return fmt.Sprintf("%s: offloaded %v; status %+v", p, c.offloaded, st.FlowOffload)
 			}
 		}
 		return ""
 	})
+}
+
+// makeBusy sends enough packets for the admission to the eBPF path.
+func (r *offloadRun) makeBusy() {
+	for some := range slices.Chunk(r.connections, 10) {
+		for range 70 {
+			r.mustExchange(some)
+		}
+	}
 }
 
 // check waits until the connections whose verdict changed follow the model. The others must follow it all the time.

@@ -21,3 +21,7 @@ func TestRandomPolicies(t *testing.T) {
 func TestOffloadAgainstGoldenModel(t *testing.T) {
 	kerneltest.DifferentialOffload(t, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return startPolicy(t, l, iptables.Legacy) })
 }
+
+func TestEBPFAgainstGoldenModel_Slow(t *testing.T) {
+	kerneltest.DifferentialEBPF(t, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return startPolicy(t, l, iptables.Legacy) })
+}

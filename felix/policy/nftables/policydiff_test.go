@@ -21,3 +21,7 @@ func TestPolicyScenarios(t *testing.T) { kerneltest.Scenarios(t, starting) }
 func TestOffloadAgainstGoldenModel(t *testing.T) {
 	kerneltest.DifferentialOffload(t, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return starting(t, l) })
 }
+
+func TestEBPFAgainstGoldenModel_Slow(t *testing.T) {
+	kerneltest.DifferentialEBPF(t, func(t *testing.T, l *kerneltest.Lab) kerneltest.Backend { return starting(t, l) })
+}

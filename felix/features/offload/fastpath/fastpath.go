@@ -8,7 +8,7 @@
 //  4. If it reaches the egress with the expected NAT, the program there stores its links and MAC addresses in the lease.
 //  5. For one second from the stamp, the ingress program repeats that path for later packets. Then step 3 follows again.
 //
-// A change of routes, links, neighbours or nftables ends all leases, and so does Flush. The stamp precedes netfilter's
+// A change of routes, links, neighbours, nftables or IPsec policies ends all leases, and so does Flush. The stamp precedes netfilter's
 // verdict, so a packet that is under way during a change cannot renew a lease.
 package fastpath
 

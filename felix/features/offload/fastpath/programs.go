@@ -19,6 +19,8 @@ import (
 // leaseTime is the time for which the programs repeat one packet's path.
 const leaseTime = time.Second
 
+const groupXFRMPolicy = 4 // XFRMNLGRP_POLICY
+
 // notifications has the netlink groups whose messages end all leases, by protocol.
 var notifications = map[int][]uint{
 	unix.NETLINK_ROUTE: {
@@ -27,6 +29,7 @@ var notifications = map[int][]uint{
 		unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV6_ROUTE, unix.RTNLGRP_IPV6_RULE, unix.RTNLGRP_IPV6_NETCONF,
 	},
 	unix.NETLINK_NETFILTER: {unix.NFNLGRP_NFTABLES},
+	unix.NETLINK_XFRM:      {groupXFRMPolicy},
 }
 
 // programs are the loaded programs and maps. Nothing is pinned, so they end with the process.
@@ -67,7 +70,8 @@ func loadPrograms() (*programs, error) {
 		return nil, fmt.Errorf("load the eBPF programs: %w", err)
 	}
 	for protocol, groups := range notifications {
-		if err := p.subscribe(protocol, groups); err != nil {
+		// A kernel without a protocol has none of its objects.
+		if err := p.subscribe(protocol, groups); err != nil && !errors.Is(err, unix.EPROTONOSUPPORT) {
 			p.close()
 			return nil, fmt.Errorf("subscribe to changes of the kernel: %w", err)
 		}

@@ -47,7 +47,11 @@ func (o *Offload) Faults() (out fault.List) {
 	defer o.mu.Unlock()
 	out.AddErr(members.FaultInactive, prefix, o.loop.Err())
 	if o.table != nil {
-		out.AddErr(members.FaultInactive, prefix, o.table.summary.Load().err)
+		s := o.table.summary.Load()
+		out.AddErr(members.FaultInactive, prefix, s.err)
+		if s.full {
+			out.Addf(faultFull, fault.ThisNode, "%ssome busy connections take the normal path, because the node or their pod has reached its limit", prefix)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.devices.Excluded)) {
 		if reason := o.devices.Excluded[name]; !members.IsPod(name) && (reason == notEthernet || reason == foreignFilter) {
@@ -77,3 +81,7 @@ func (o *Offload) ExplainPacket(_ context.Context, p trace.Packet) string {
 		return "offloaded: " + plural.Count(offloaded, "connection", "connections")
 	}
 }
+
+// A tenant can cause this fault, so it must not alert.
+var faultFull = fault.Declare("offload-full", fault.Info,
+	"The eBPF path has no room for some busy connections. They work, and need more CPU time.", "None is needed. To offload them, spread their pods over more nodes.")

@@ -49,6 +49,7 @@ type scope struct {
 type summary struct {
 	connections int
 	packets     uint64
+	full        bool // a connection has recently found no room
 	err         error
 }
 
@@ -138,9 +139,8 @@ func (t *table) summarize() {
 	s := &summary{connections: len(t.byFlow) / 2, packets: t.packets}
 	if time.Since(t.failed) < faultTime {
 		s.err = t.err
-	} else if time.Since(t.refused) < faultTime {
-		s.err = errors.New("some busy connections take the normal path, because the node or their pod has reached its limit")
 	}
+	s.full = time.Since(t.refused) < faultTime
 	t.summary.Store(s)
 }
 

@@ -31,6 +31,10 @@ struct bpf_spin_lock {
 	u32 val;
 };
 
+struct bpf_xfrm_state {
+	u32 unused[7];
+};
+
 struct __sk_buff {
 	u32 len;
 	u32 pkt_type;
@@ -61,6 +65,7 @@ static long (*const bpf_l4_csum_replace)(struct __sk_buff *skb, u32 offset, u64 
 static long (*const bpf_redirect)(u32 ifindex, u64 flags) = (void *)23;
 static long (*const bpf_csum_diff)(const void *from, u32 from_size, const void *to, u32 to_size, u32 seed) = (void *)28;
 static long (*const bpf_csum_update)(struct __sk_buff *skb, u32 csum) = (void *)40;
+static long (*const bpf_skb_get_xfrm_state)(struct __sk_buff *skb, u32 index, struct bpf_xfrm_state *state, u32 size, u64 flags) = (void *)66;
 static long (*const bpf_spin_lock)(struct bpf_spin_lock *lock) = (void *)93;
 static long (*const bpf_spin_unlock)(struct bpf_spin_lock *lock) = (void *)94;
 static u64 (*const bpf_jiffies64)(void) = (void *)118;

@@ -154,6 +154,11 @@ int causeway_fast(struct __sk_buff *skb)
 // translated as the agent expects.
 INLINE void renew(struct __sk_buff *skb, const struct packet *p, u32 stamp, bool to_pod)
 {
+	// The lease of a packet that IPsec has decrypted would also pass clear packets.
+	struct bpf_xfrm_state state;
+	if (bpf_skb_get_xfrm_state(skb, 0, &state, sizeof(state), 0) == 0)
+		return;
+
 	struct flow *key = bpf_map_lookup_elem(&renewals, &p->flow);
 	if (!key)
 		return;
