@@ -101,7 +101,7 @@ func run(ctx context.Context, args []string) error {
 	state := fs.String("state", "/var/tmp/cwb", "directory for the labs' state; must be on a disk and have a short path")
 	bin := fs.String("bin", "bin", "directory with causeway and the CNI plugins")
 	against := fs.String("against", "", "with --only encap, wireguard or egress: the bin directory of another build to compare with")
-	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress, flows, preview, dns, balancer, links; default: those of the page, which is then written")
+	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, ebpf, wireguard, egress, flows, preview, dns, balancer, links; default: those of the page, which is then written")
 	details := fs.Bool("details", false, "also measure what the page omits: BFD, legacy iptables, 10,000 routes, 100 policies, a flood from one source")
 	update := fs.Bool("update", false, "with --only: replace the results of these parts in the --json file of the same commit, and write the page")
 	backendNames := make([]string, len(backends))
@@ -130,11 +130,11 @@ func run(ctx context.Context, args []string) error {
 	if b.size, ok = sizes[*mode]; !ok || fs.NArg() > 0 {
 		return fmt.Errorf("--size %q %v: want full or short, and nothing more", *mode, fs.Args())
 	}
-	parts := []part{{"attach", b.attachBench}, {"intake", b.intakeBench}, {"memory", b.memoryBench}, {"bfd", b.bfdBench}, {"encap", b.encapBench}, {"connections", b.connectionsBench}, {"policy", b.policyBench}, {"refused", b.refusedBench}, {"services", b.servicesBench}, {"flowtable", b.flowtableBench}, {"wireguard", b.wireGuardBench}, {"egress", b.egressBench}, {"flows", b.flowsBench}, {"preview", b.previewBench}, {"dns", b.dnsBench}, {"balancer", b.balancerBench}, {"links", b.linksBench}}
+	parts := []part{{"attach", b.attachBench}, {"intake", b.intakeBench}, {"memory", b.memoryBench}, {"bfd", b.bfdBench}, {"encap", b.encapBench}, {"connections", b.connectionsBench}, {"policy", b.policyBench}, {"refused", b.refusedBench}, {"services", b.servicesBench}, {"flowtable", b.flowtableBench}, {"ebpf", b.ebpfBench}, {"wireguard", b.wireGuardBench}, {"egress", b.egressBench}, {"flows", b.flowsBench}, {"preview", b.previewBench}, {"dns", b.dnsBench}, {"balancer", b.balancerBench}, {"links", b.linksBench}}
 	chosen := strings.Split(*only, ",")
 	for _, name := range chosen {
 		if name != "" && !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
-			return fmt.Errorf("--only %q: want some of attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, wireguard, egress, flows, preview, dns, balancer, links", *only)
+			return fmt.Errorf("--only %q: want some of attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, ebpf, wireguard, egress, flows, preview, dns, balancer, links", *only)
 		}
 	}
 	if err := b.setOtherBuild(*against, chosen, *update); err != nil {

@@ -19,9 +19,10 @@ const sliceTime = 2 * time.Millisecond
 // side is one of the paths of a comparison.
 type side struct {
 	*wire
-	name    string  // empty for the side that is compared with all others
-	least   float64 // the goal for the ratio of throughputs against this side; 0: none
-	helpers []int   // processes that forward the packets, such as wireguard-go
+	name    string        // empty for the side that is compared with all others
+	least   float64       // the goal for the ratio of throughputs against this side; 0: none
+	helpers []int         // processes that forward the packets, such as wireguard-go
+	warmUp  time.Duration // the time for which a new connection runs before it is measured
 }
 
 // cpuTime returns the CPU time of the calling thread and the helpers. A veth delivers a packet in a softirq of the
@@ -131,8 +132,11 @@ func alternate(sides []side, p pattern, each time.Duration) (turns [][]float64, 
 		}
 		defer open.close()
 		steps[k] = func() error { return p.step(open) }
-		if _, _, err := sides[k].slice(steps[k]); err != nil { // TCP's slow start is not counted
-			return nil, err
+		// The first slice has TCP's slow start.
+		for end, first := time.Now().Add(sides[k].warmUp), true; first || time.Now().Before(end); first = false {
+			if _, _, err := sides[k].slice(steps[k]); err != nil {
+				return nil, err
+			}
 		}
 	}
 	for left := each * time.Duration(len(sides)); left > 0; {

@@ -103,6 +103,7 @@ func Run(ctx context.Context, cfg Config) (totals Totals, err error) {
 			}
 			fmt.Fprintf(b.Out, "round %d took %s; so far %s\n", round, time.Since(began).Round(time.Second), totals)
 		}
+		b.printOffloaded()
 		if len(cfg.Kinds) > 0 && cfg.MaxExcused == 0 {
 			fmt.Fprintln(b.Out, "the excused share has no limit, because -kinds may select only faults with an excuse")
 		} else {

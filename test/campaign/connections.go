@@ -88,10 +88,10 @@ func (b *testbed) checkConnections(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// checkOffload waits until every node has offloaded the long flows between its own pods, if the lab uses the flowtable.
+// checkOffload waits until every node has offloaded the long flows between its own pods, if the lab uses the offload.
 func (b *testbed) checkOffload(ctx context.Context) error {
 	const localFlows = 4 // two servers, two families
-	if !b.FlowOffload {
+	if !b.FlowOffload && !b.EBPF {
 		return nil
 	}
 	return await(ctx, "offloaded connections", func() error {
@@ -100,10 +100,34 @@ func (b *testbed) checkOffload(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if o := st.FlowOffload; o == nil || o.Connections == nil || *o.Connections < localFlows {
+			o := st.FlowOffload
+			if o == nil || o.Connections == nil || *o.Connections < localFlows || b.EBPF && o.Packets == 0 {
 				return fmt.Errorf("%s has fewer than %d: %+v", h, localFlows, o)
 			}
+			h.offloaded.add(o.Packets)
 		}
 		return nil
 	})
+}
+
+// offloadCount adds up the counters of a node's successive agents. It lacks the packets between a reading and a restart.
+type offloadCount struct{ last, sum uint64 }
+
+func (c *offloadCount) add(counter uint64) {
+	if counter < c.last {
+		c.last = 0
+	}
+	c.sum += counter - c.last
+	c.last = counter
+}
+
+// printOffloaded prints the packets that have taken the eBPF path, if the lab uses it.
+func (b *testbed) printOffloaded() {
+	var sum uint64
+	for _, h := range b.hosts {
+		sum += h.offloaded.sum
+	}
+	if b.EBPF {
+		fmt.Fprintf(b.Out, "the nodes have forwarded at least %d packets with eBPF\n", sum)
+	}
 }

@@ -24,6 +24,8 @@ type host struct {
 	health health
 	usage  map[int]usage // the first measurement of each process, by PID
 
+	offloaded offloadCount
+
 	client, server, open *lab.Pod      // the probes' pods
 	endpoint             endpointState // of the server; guarded by testbed.settingsMu
 

@@ -131,6 +131,9 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 	for _, p := range ps.all {
 		// The egress clients of d06be91 keep their ports, and the ranges of upgraded nodes avoid only the ephemeral ones.
 		p.EphemeralPorts = p.steered && b.oldRelease
+		sometimesAllowed := p.alwaysAllowed() || p.Target.Port() == portSwitched
+		eligible := p.local() || !b.WireGuard && !p.steered && !p.balanced
+		p.Busy = b.EBPF && p.Mode == traffic.UDPFlow && sometimesAllowed && eligible
 		if err := ps.prober.Start(ctx, p.Probe); err != nil {
 			return nil, err
 		}

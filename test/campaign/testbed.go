@@ -41,6 +41,8 @@ type Setup struct {
 	AnySource bool              // the policies use no set of prefixes
 	// FlowOffload enables the flowtable on all interfaces. The kernel must have one.
 	FlowOffload bool
+	// EBPF enables the eBPF path of the offload, and makes the long flows busy. The kernel must have tcx.
+	EBPF bool
 	// WireGuard requires encryption, and checks that the ToRs see no clear packet between pods.
 	WireGuard bool
 	// Egress gives the pods egress addresses, and checks the source of the packets that reach a host outside.
@@ -142,6 +144,7 @@ func (b *testbed) writeTopology(dir string) (*lab.Topology, error) {
 	surrounded := len(b.Surroundings) > 0
 	outside := b.Egress || b.PodStream || b.DNS || b.Balancer || b.Persistent || surrounded
 	values["Balancer"] = b.Balancer
+	values["EBPF"] = b.EBPF
 	values["NamedRanges"] = choose(b.DNS, namedRanges, nil)
 	values["Outside"], values["Summaries"], values["Routes"] = outside, surrounded, choose(surrounded, extraRoutes(), nil)
 	// The nodes have no default route, and a reply from a second address needs a route to the egress address (docs/reference/egress.md).

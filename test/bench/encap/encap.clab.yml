@@ -16,6 +16,7 @@ topology:
         - manifests:/etc/causeway/manifests
       env:
         CAUSEWAY_DATASTORE: file:///etc/causeway/manifests?shared=true
+        CAUSEWAY_FLOW_OFFLOAD: ${CAUSEWAY_FLOW_OFFLOAD:-false}
     plain:
       image: alpine:3.20
       sysctls:

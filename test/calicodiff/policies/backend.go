@@ -25,7 +25,8 @@ type Backend struct {
 	guard  encapguard.Backend
 	tables []*iptables.Reconciler // empty for nftables
 	engine *policy.Engine
-	last   *Cluster // nil before the first Program
+	ebpf   *ebpfPath // nil without the offload
+	last   *Cluster  // nil before the first Program
 }
 
 // filter is the part of a backend that has policy and NAT.
@@ -136,5 +137,8 @@ func (b *Backend) Program(t testing.TB, c *Cluster) {
 	kerneltest.Must(t, b.filter.Wait(t.Context()))
 	for _, r := range b.tables {
 		kerneltest.Must(t, r.WaitChains(t.Context(), iptables.NAT))
+	}
+	if b.ebpf != nil {
+		b.ebpf.setEndpoints(t, b.engine.Endpoints())
 	}
 }

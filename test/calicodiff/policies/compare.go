@@ -108,7 +108,11 @@ func (c *comparison) models() []Mismatch {
 func (c *comparison) backend(t testing.TB, b *Backend) []Mismatch {
 	t.Helper()
 	b.Program(t, c.cluster)
-	return c.mismatches(b.Name, b.lab.Send(t, c.probes))
+	got := b.lab.Send(t, c.probes)
+	if b.ebpf != nil {
+		b.repeat(t, c.probes, got)
+	}
+	return c.mismatches(b.Name, got)
 }
 
 func (c *comparison) mismatches(part string, got Verdicts) []Mismatch {

@@ -116,6 +116,9 @@ func TestBackendsAgreeWithCalico(t *testing.T) {
 		t.Run(fmt.Sprint("from seed ", part[0].Seed), func(t *testing.T) {
 			t.Parallel()
 			backends := NewBackends(t)
+			if *withEBPF {
+				useEBPF(t, backends)
+			}
 			for _, s := range part {
 				c := newComparison(t, s, translations)
 				totals.add(c)
@@ -124,6 +127,22 @@ func TestBackendsAgreeWithCalico(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+var withEBPF = flag.Bool("ebpf", false, "send the packets with the eBPF path of the offload, and repeat the UDP connections that pass")
+
+// useEBPF fails the test unless each backend offloads packets.
+func useEBPF(t *testing.T, backends []*Backend) {
+	for _, b := range backends {
+		t.Cleanup(func() { // it follows the last count
+			packets := b.ebpf.packets.Load()
+			t.Logf("%s: %d packets were forwarded with eBPF", b.Name, packets)
+			if packets == 0 {
+				t.Fail()
+			}
+		})
+		b.startEBPF(t)
 	}
 }
 

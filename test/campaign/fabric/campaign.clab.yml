@@ -27,6 +27,9 @@ topology:
         # By default a heap above 16 MiB may grow fivefold between collections, which looks like a leak.
         GOGC: "100"
         CAUSEWAY_RESYNC: {{$.Resync}}
+{{- if $.EBPF}}
+        CAUSEWAY_FLOW_OFFLOAD: ebpf
+{{- end}}
 {{- if $.Balancer}}
         CAUSEWAY_SERVICE_PROXY_HEALTH: none
 {{- end}}

@@ -38,6 +38,8 @@ type Probe struct {
 	OneWay bool
 	// ReplyWait is the longest time by which a missing reply delays the next packet.
 	ReplyWait time.Duration
+	// Busy adds bursts of unrecorded packets to a UDPFlow, so that it is admitted to the eBPF path.
+	Busy bool
 
 	id      int
 	next    time.Time // owned by the sender

@@ -39,6 +39,8 @@ const (
 	// replyWindow is how long a new connection stays open without a reply. It is counted in packets of the probe, so a
 	// stall of this process does not shorten it.
 	replyWindow = 10 * time.Second
+	// A Busy probe sends burstSize packets after one in burstPeriod of its own.
+	burstSize, burstPeriod = 70, 29
 	// pollInterval is the longest pause of a sender without Tick, and the pause of Settle.
 	pollInterval = 10 * time.Millisecond
 )
@@ -204,6 +206,11 @@ func (r *Prober) send(p *Probe, sourcePort int) {
 	}
 	k.Last = time.Now()
 	p.packets = append(p.packets, k)
+	if p.Busy && (k.Number+p.id)%burstPeriod == 0 {
+		for range burstSize {
+			_ = write(p.conns[0], []byte{0}) // only the recorded packets count
+		}
+	}
 }
 
 // sendOnce sends a message from a new socket.

@@ -37,6 +37,7 @@ var (
 	keepGoing = flag.Bool("keep-going", false, "go on after a round with unexcused packets")
 	excused   = flag.Float64("max-excused", 0, "fail if more than this percentage of a lab's packets is under an excuse; 0: only the limits for any seed")
 	offload   = flag.Bool("flow-offload", false, "enable nftablesFlowTableOffload; needs a kernel with a flowtable")
+	ebpf      = flag.Bool("ebpf", false, "offload busy connections with eBPF; needs Linux 6.6")
 	wireGuard = flag.Bool("wireguard", false, "require WireGuard, add its faults, and fail if a ToR sees a clear packet between pods")
 	podStream = flag.Bool("pod-stream", false, "select remote pods that the controller serves, and add the controller's faults; needs Kubernetes")
 	egress    = flag.Bool("egress", false, "use egress addresses, add their faults, and fail if a packet leaves with another source")
@@ -74,7 +75,7 @@ func main() {
 }
 
 // labFlags are the flags that one lab can set for itself.
-var labFlags = []string{"wireguard", "egress", "pod-stream", "flows", "dns", "balancer", "links", "persistent", "flow-offload", "kinds", "except", "surroundings"}
+var labFlags = []string{"wireguard", "egress", "pod-stream", "flows", "dns", "balancer", "links", "persistent", "flow-offload", "ebpf", "kinds", "except", "surroundings"}
 
 // parseLab splits NAME+FLAG+FLAG=VALUE into the name and the flags, which replace those of the command line.
 func parseLab(spec string) (name string, flags []string, err error) {
@@ -190,7 +191,7 @@ func runOne(ctx context.Context) error {
 		Setup: campaign.Setup{
 			Name: fmt.Sprint("campaign-", os.Getpid()), BinDir: *bin, Deploy: "deploy", NFTables: backend == "nftables",
 			LogDir: filepath.Join(*logs, *child), Out: os.Stdout, FlowOffload: *offload, WireGuard: *wireGuard, Egress: *egress, PodStream: *podStream, Flows: *flows, DNS: *dns,
-			Balancer: *balancer, Links: *links, Persistent: *keep,
+			Balancer: *balancer, Links: *links, Persistent: *keep, EBPF: *ebpf,
 		},
 		Seed: *seed, Stream: uint64(slices.Index(allLabs, name)), Faults: *faults, Duration: *duration, KeepGoing: *keepGoing,
 		Kinds: splitList(*kinds), Except: splitList(*except), MaxExcused: *excused,

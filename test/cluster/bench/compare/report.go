@@ -13,27 +13,29 @@ import (
 type row string
 
 const (
-	nodeMemory       row = "memory of a node, MB"
-	clusterMemory    row = "memory of the cluster, MB"
-	restCPU          row = "CPU of the cluster at rest, millicores"
-	cniAdd           row = "ADD of the CNI chain, ms"
-	cniDel           row = "DEL of the CNI chain, ms"
-	firstConnection  row = "sandbox to first connection, ms"
-	podsStart        row = "start of all pods, s"
-	policyEffect     row = "new policy to effect, ms"
-	labelEffect      row = "remote pod's label to effect, ms"
-	connectionTime   row = "a new connection, µs"
-	packetTime       row = "a packet, µs"
-	startRequests    row = "API requests for the start of all pods"
-	restRequests     row = "API requests in 30 s at rest"
-	openWatches      row = "open watches"
-	longTermRequests row = "the same with all watch renewals, computed"
-	uplinkDefault    row = "silent uplink, both without BFD, s"
-	uplinkBFD        row = "silent uplink, Causeway with BFD, s"
+	nodeMemory          row = "memory of a node, MB"
+	clusterMemory       row = "memory of the cluster, MB"
+	restCPU             row = "CPU of the cluster at rest, millicores"
+	cniAdd              row = "ADD of the CNI chain, ms"
+	cniDel              row = "DEL of the CNI chain, ms"
+	firstConnection     row = "sandbox to first connection, ms"
+	podsStart           row = "start of all pods, s"
+	policyEffect        row = "new policy to effect, ms"
+	labelEffect         row = "remote pod's label to effect, ms"
+	connectionTime      row = "a new connection, µs"
+	packetTime          row = "a packet, µs"
+	offloadedConnection row = "a new connection, Causeway with eBPF offload, µs"
+	offloadedPacket     row = "a packet, Causeway with eBPF offload, µs"
+	startRequests       row = "API requests for the start of all pods"
+	restRequests        row = "API requests in 30 s at rest"
+	openWatches         row = "open watches"
+	longTermRequests    row = "the same with all watch renewals, computed"
+	uplinkDefault       row = "silent uplink, both without BFD, s"
+	uplinkBFD           row = "silent uplink, Causeway with BFD, s"
 )
 
 var rows = []row{nodeMemory, clusterMemory, restCPU, cniAdd, cniDel, firstConnection, podsStart, policyEffect, labelEffect,
-	connectionTime, packetTime, startRequests, restRequests, longTermRequests, openWatches, uplinkDefault, uplinkBFD}
+	connectionTime, packetTime, offloadedConnection, offloadedPacket, startRequests, restRequests, longTermRequests, openWatches, uplinkDefault, uplinkBFD}
 
 func median(xs []float64) float64 { return results.Percentile(xs, 50) }
 

@@ -39,6 +39,7 @@ var parts = []struct {
 	{"cni", (*round).measureCNI},
 	{"policy", (*round).measurePolicy},
 	{"traffic", (*round).measureTraffic},
+	{"offload", (*round).measureOffload},
 	{"uplink", (*round).measureUplink},
 }
 

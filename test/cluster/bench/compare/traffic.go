@@ -17,6 +17,30 @@ const (
 // measureTraffic times new connections and packets. One thread serves both ends, and the kernel forwards a packet within
 // the sender's system call, so the time covers the whole path.
 func (r *round) measureTraffic(ctx context.Context) error {
+	return r.timeTraffic(ctx, packetTime, connectionTime)
+}
+
+// measureOffload repeats that with Causeway's eBPF path. Calico stays as it is.
+func (r *round) measureOffload(ctx context.Context) error {
+	if r.product.name != causewayName {
+		return r.timeTraffic(ctx, offloadedPacket, offloadedConnection)
+	}
+	if err := r.cluster.EnableEBPF(ctx); err != nil {
+		return err
+	}
+	if err := r.timeTraffic(ctx, offloadedPacket, offloadedConnection); err != nil {
+		return err
+	}
+	if err := sleep(ctx, 2*time.Second); err != nil { // the agents count once a second
+		return err
+	}
+	if packets, err := r.cluster.OffloadedPackets(ctx); err != nil || packets == 0 {
+		return errors.Join(errors.New("no packet was offloaded"), err)
+	}
+	return r.cluster.SetAgentEnv(ctx, "CAUSEWAY_FLOW_OFFLOAD-")
+}
+
+func (r *round) timeTraffic(ctx context.Context, packetRow, connectionRow row) error {
 	l, err := listen(r.server, openPort)
 	if err != nil {
 		return err
@@ -33,8 +57,8 @@ func (r *round) measureTraffic(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				r.add(packetTime, roundTrip/2)
-				r.add(connectionTime, connection)
+				r.add(packetRow, roundTrip/2)
+				r.add(connectionRow, connection)
 			}
 			return nil
 		})

@@ -61,6 +61,7 @@ func parse(args []string) (options, error) {
 	policies := f.String("policy", "iptables,nftables", "packet `filters` that policy is written to")
 	proxies := f.String("proxy-mode", "nftables,iptables", "`modes` of kube-proxy")
 	wireGuard := f.Bool("wireguard", false, "require WireGuard; needs the kernel's module or wireguard-go")
+	ebpf := f.Bool("ebpf", false, "offload busy connections with eBPF; needs Linux 6.6")
 	f.StringVar(&o.focus, "focus", "", "`regexp` of the specs to run instead of all of one suite's; nothing is recorded")
 	f.BoolVar(&o.short, "short", false, "run about 25 representative specs; nothing is recorded")
 	f.IntVar(&o.atOnce, "at-once", 0, "`number` of specs that run at a time; default what suits the suite")
@@ -85,6 +86,7 @@ func parse(args []string) (options, error) {
 	}
 	for i := range o.combinations {
 		o.combinations[i].wireGuard = *wireGuard
+		o.combinations[i].ebpf = *ebpf
 	}
 	if o.focus != "" && len(o.suites) > 1 {
 		return o, errors.New("-focus: name one suite with -suites")
@@ -140,6 +142,16 @@ func runCombination(ctx context.Context, o options, on combination) (err error) 
 	}
 	if err := c.InstallManifest(ctx); err != nil {
 		return err
+	}
+	if on.ebpf {
+		if err := c.EnableEBPF(ctx); err != nil {
+			return err
+		}
+		defer func() {
+			packets, countErr := c.OffloadedPackets(ctx)
+			fmt.Printf("%s: the nodes have forwarded %d packets with eBPF\n", on, packets)
+			err = errors.Join(err, countErr)
+		}()
 	}
 	if err := awaitPolicyBackend(ctx, c, on.policy); err != nil {
 		return err

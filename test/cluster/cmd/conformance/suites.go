@@ -124,12 +124,16 @@ type combination struct {
 	policy    string // the packet filter of policy: "iptables" or "nftables"
 	proxy     string // mode of kube-proxy: "iptables" or "nftables"
 	wireGuard bool   // in required mode
+	ebpf      bool   // the path of the flow offload
 }
 
 func (c combination) String() string {
 	text := "policy " + c.policy + ", kube-proxy " + c.proxy
 	if c.wireGuard {
 		text += ", WireGuard required"
+	}
+	if c.ebpf {
+		text += ", eBPF offload"
 	}
 	return text
 }
