@@ -13,7 +13,7 @@ var List = []Entry{
 	{Package: "felix/routing/link"},
 	{Package: "felix/diagnostics/capacity"}, // newer kernels do not repeat a table in a dump
 	// Both backends; the modules are what iptables-legacy and what iptables-nft use.
-	{Package: "felix/policy/iptables", Slow: 5, Timeout: 40 * time.Minute, Modules: []string{
+	{Package: "felix/policy/iptables", Skip: "EBPF", Slow: 5, Timeout: 40 * time.Minute, Modules: []string{
 		"ip_tables", "ip6_tables", "iptable_raw", "ip6table_raw", "iptable_nat", "ip6table_nat", "nf_tables", "nft_compat", "ip_vs"},
 		Shows: []string{"this kernel has ipip, and tunl0 sends"}},
 	// What needs IPVS or a flowtable; all else of this package any kernel shows.
@@ -21,7 +21,10 @@ var List = []Entry{
 		Modules: []string{"nf_tables", "ip_vs", "nft_flow_offload"}},
 	{Package: "felix/kernel/nft", Run: "TestFeatures", Modules: []string{"nft_queue"}},
 	{Package: "felix/kernel/owned", Run: "TestRepair", Slow: 5, Modules: []string{"nft_flow_offload", "nf_flow_table_inet"}},
-	{Package: "felix/features/offload", Newest: true, Slow: 3, Timeout: 15 * time.Minute, Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
+	{Package: "felix/features/offload", Skip: "EBPF", Newest: true, Slow: 3, Timeout: 15 * time.Minute,
+		Modules: []string{"nft_flow_offload", "nf_flow_table_inet", "ipip", "vxlan", "ip_vs"}},
+	{Package: "felix/features/offload", Run: "EBPF", NotRelease: true, Slow: 3, Timeout: 20 * time.Minute, Modules: []string{"vxlan", "esp4"}},
+	{Package: "felix/features/offload/fastpath", Run: "TestShares|TestRandomChecksums", NotRelease: true, Slow: 3},
 	{Package: "felix", OnDemand: true, Run: "TestMissingModules", Slow: 5, Timeout: 30 * time.Minute},
 	{Package: "felix/routing/tunnel", Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip, and tunl0 works"}},
 	{Package: "felix/routing/overlay", Slow: 5, Timeout: 12 * time.Minute, Modules: []string{"ipip", "vxlan"}, Shows: []string{"this kernel has ipip; longest interruption"}},

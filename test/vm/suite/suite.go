@@ -28,6 +28,8 @@ type Entry struct {
 	Package string
 	// Run selects tests, as go test -run does; default all.
 	Run string
+	// Skip omits tests, as go test -skip does.
+	Skip string
 	// Timeout is for the tests, each time that they run; default 5 minutes.
 	Timeout time.Duration
 	// Slow stretches the lab's deadlines (lab.SlowVar); default 1.
@@ -49,6 +51,8 @@ type Entry struct {
 	Shows []string
 	// Newest entries run a second time under vm.KernelNewest, unless Config.VM selects a kernel.
 	Newest bool
+	// NotRelease entries need more than vm.KernelRelease has. They run under vm.KernelNewest instead.
+	NotRelease bool
 	// OnDemand entries run only when Config.Only names them.
 	OnDemand bool
 }
@@ -95,10 +99,14 @@ func Run(ctx context.Context, list []Entry, c Config) error {
 
 // kernels returns the values of vm.Config.Kernel under which the entry runs.
 func (e Entry) kernels(selected string) []string {
-	if selected == "" && e.Newest {
+	kernel := cmp.Or(selected, vm.KernelRelease)
+	switch {
+	case selected == "" && e.Newest:
 		return []string{vm.KernelRelease, vm.KernelNewest}
+	case kernel == vm.KernelRelease && e.NotRelease:
+		return []string{vm.KernelNewest}
 	}
-	return []string{cmp.Or(selected, vm.KernelRelease)}
+	return []string{kernel}
 }
 
 // compile builds a package's tests as a static program, which needs nothing inside.
@@ -131,6 +139,9 @@ func (c Config) run(ctx context.Context, e Entry, kernel, binary string) result 
 	out := &judge{result: &r, to: c.Output}
 	m := c.VM
 	m.Args = []string{"/bin/sh", "-c", cmp.Or(e.Setup, "true") + " || exit; " + afterwards, "sh", binary, "-test.v", "-test.timeout=" + e.Timeout.String(), "-test.run=" + e.Run, fmt.Sprint("-test.count=", count)}
+	if e.Skip != "" {
+		m.Args = append(m.Args, "-test.skip="+e.Skip)
+	}
 	if e.Serial {
 		m.Args = append(m.Args, "-test.parallel=1")
 	}
