@@ -209,6 +209,7 @@ func TestEBPFExclusions_Slow(t *testing.T) {
 	for _, snap := range []*model.Snapshot{
 		{DNSServers: model.DNSServers{Trusted: []netip.AddrPort{netip.AddrPortFrom(service[0], 5300)}}},
 		{BGP: model.BGPConfig{Balancer: model.Balancer{Ranges: []netip.Prefix{netip.PrefixFrom(service[0], 32), netip.PrefixFrom(service[1], 128)}}}},
+		{Blocks: []model.Block{{Shared: []model.SharedAddress{{Addr: n.pods[1].addrs[0]}}}}},
 	} {
 		n.Set(snap)
 		awaitNoLeases(t, custom...)

@@ -1,10 +1,15 @@
 package flows
 
 import (
+	"net"
 	"testing"
 	"time"
 
+	"github.com/cilium/ebpf"
+	"github.com/cilium/ebpf/link"
+
 	"github.com/causeway-net/causeway/felix/features/offload/fastpath"
+	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/topology/operator"
 )
 
@@ -49,4 +54,35 @@ func TestEBPF_Slow(t *testing.T) {
 		offload(t, open)
 		c.agree(t, seen)
 	})
+	t.Run("a killed agent", func(t *testing.T) {
+		open := route{from: c.n1.client, to: c.n2.server, port: c.port()}.open(t)
+		offload(t, open)
+		if countPrograms(t, c.n2.Node) == 0 {
+			t.Fatal("no link has a program")
+		}
+		must(t, c.n2.Daemon("agent").Kill(t.Context()))
+		wait.Until(t, "the end of the programs", func() bool {
+			open.exchange(t)
+			return countPrograms(t, c.n2.Node) == 0
+		})
+		open.exchange(t)
+	})
+}
+
+// countPrograms returns the number of tcx programs on a node's links.
+func countPrograms(t *testing.T, n *lab.Node) (count int) {
+	must(t, n.Do(func() error {
+		links, err := net.Interfaces()
+		for _, l := range links {
+			for _, hook := range []ebpf.AttachType{ebpf.AttachTCXIngress, ebpf.AttachTCXEgress} {
+				found, err := link.QueryPrograms(link.QueryOptions{Target: l.Index, Attach: hook})
+				if err != nil {
+					return err
+				}
+				count += len(found.Programs)
+			}
+		}
+		return err
+	}))
+	return count
 }

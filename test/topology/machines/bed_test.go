@@ -144,7 +144,25 @@ func (b *bed) join(t *testing.T, h host) {
 	proxy, err := b.kube.KubeProxy(b.ctx(), n, h.Backend, "10.244.0.0/16,fd00:244::/64")
 	must(t, err)
 	must(t, proxy.Start(b.ctx()))
+	if *withEBPF {
+		n.Spec.Env["CAUSEWAY_FLOW_OFFLOAD"] = "ebpf"
+	}
 	must(t, n.Start(b.ctx()))
+}
+
+// awaitOffload waits until a node forwards a pod's packets with eBPF, if the test uses that.
+func (b *bed) awaitOffload(t *testing.T, node string) {
+	t.Helper()
+	if !*withEBPF {
+		return
+	}
+	before := b.status(t, node).FlowOffload.Packets
+	eventually(t, node+" offloads", func() error {
+		if o := b.status(t, node).FlowOffload; o.Packets == before || len(o.Excluded) > 0 {
+			return fmt.Errorf("%+v", o)
+		}
+		return nil
+	})
 }
 
 func (b *bed) awaitAgent(t *testing.T, node string) {

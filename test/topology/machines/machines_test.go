@@ -18,6 +18,7 @@ var (
 	migrations = flag.Int("migrations", 20, "the number of QEMU's migrations")
 	interval   = flag.Duration("interval", 20*time.Millisecond, "the time between the messages of a measured flow; other flows and probes take five times that")
 	timeout    = flag.Duration("wait", time.Minute, "the timeout of each wait")
+	withEBPF   = flag.Bool("ebpf", false, "offload with eBPF; needs an -interval of at most 10ms")
 	hold       = flag.Duration("hold", 0, "how long the lab of a failed case stays up")
 )
 

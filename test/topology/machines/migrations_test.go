@@ -26,6 +26,7 @@ func tour(t *testing.T, m *machine) {
 		// The address must stay in the peers' selectors without the old Pod.
 		must(t, m.objects.DeletePod(m.ctx(), source))
 		m.awaitNoProblems(t)
+		m.awaitOffload(t, node)
 		m.openIdle(t)
 	}
 	t.Log(m.figures)

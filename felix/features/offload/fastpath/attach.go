@@ -15,6 +15,8 @@ import (
 const (
 	notEthernet   = "the eBPF path needs Ethernet headers; use VXLAN instead of IPIP"
 	foreignFilter = "it has tc filters or programs of other software, which an offloaded packet would bypass"
+	// The source of a migration captures the packets on the pod's link, and an offloaded packet skips that link.
+	migratingMachine = "the virtual machine is migrating, and the migration must see each packet"
 )
 
 var hooks = [2]ebpf.AttachType{ebpf.AttachTCXIngress, ebpf.AttachTCXEgress}
@@ -70,7 +72,7 @@ func (all attachments) prune() {
 }
 
 // unusable returns why the programs must stay off a link, or "".
-func (all attachments) unusable(_ string, l members.Link) string {
+func (all attachments) unusable(l members.Link) string {
 	if !l.Ethernet {
 		return notEthernet
 	}

@@ -16,6 +16,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,11 +49,12 @@ type Offload struct {
 	loop     *reconcile.Loop
 	batching atomic.Bool // a timer will poke the loop
 
-	mu       sync.Mutex // guards the fields below
-	settings members.Settings
-	table    *table // nil while the programs are not loaded
-	devices  members.Set
-	flushes  uint64
+	mu        sync.Mutex // guards the fields below
+	settings  members.Settings
+	migrating []netip.Addr // the addresses of migrating virtual machines; replaced, and not changed
+	table     *table       // nil while the programs are not loaded
+	devices   members.Set
+	flushes   uint64
 
 	// The remaining fields belong to the goroutine of Run.
 	pods     *members.Pods // the last known input
@@ -73,10 +76,17 @@ func (o *Offload) String() string { return "eBPF" }
 
 // Set implements features.Configured.
 func (o *Offload) Set(snap *model.Snapshot) {
+	var migrating []netip.Addr
+	for i := range snap.Blocks {
+		for _, shared := range snap.Blocks[i].Shared {
+			migrating = append(migrating, shared.Addr)
+		}
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if s := o.settings.Next(snap, true); !s.Equal(o.settings) {
+	if s := o.settings.Next(snap, true); !s.Equal(o.settings) || !slices.Equal(migrating, o.migrating) {
 		o.settings = s
+		o.migrating = migrating
 		o.loop.Poke()
 	}
 }
@@ -139,6 +149,7 @@ func (o *Offload) apply(ctx context.Context, resync bool) error {
 		}
 		o.mu.Lock()
 		settings := o.settings
+		migrating := o.migrating
 		o.mu.Unlock()
 		if o.pods == nil || !settings.Enabled {
 			return nil
@@ -146,7 +157,7 @@ func (o *Offload) apply(ctx context.Context, resync bool) error {
 		if err := o.start(ctx); err != nil {
 			return err
 		}
-		return o.syncLinks(ctx, settings)
+		return o.syncLinks(ctx, settings, migrating)
 	})
 }
 
@@ -182,13 +193,18 @@ func (o *Offload) start(ctx context.Context) error {
 }
 
 // syncLinks attaches the programs to the members, and to no other link.
-func (o *Offload) syncLinks(ctx context.Context, settings members.Settings) error {
+func (o *Offload) syncLinks(ctx context.Context, settings members.Settings, migrating []netip.Addr) error {
 	links, err := members.ReadLinks()
 	if err != nil {
 		return err
 	}
 	o.attached.prune()
-	want, err := members.Select(o.pods, links, settings, o.attached.unusable)
+	want, err := members.Select(o.pods, links, settings, func(name string, l members.Link) string {
+		if slices.ContainsFunc(o.pods.Addresses[name], func(a netip.Addr) bool { return slices.Contains(migrating, a) }) {
+			return migratingMachine
+		}
+		return o.attached.unusable(l)
+	})
 	if err != nil {
 		return err
 	}
