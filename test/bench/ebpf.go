@@ -55,32 +55,34 @@ func (b *bench) compareEBPF(ctx context.Context, f *fabric.Fabric, p path, sides
 	ours := side{wire: sides[0].wire, warmUp: admissionTime}
 	normal := side{wire: sides[3].wire, name: normalPath}
 	others := slices.Concat([]side{normal, {wire: sides[1].wire, name: plainRouting}}, sides[4:])
-	type row struct {
-		name string
-		side
-	}
-	rows := []row{{"eBPF, " + p.name, ours}}
-	if p.device == nil {
-		if _, err := f.Node("c1").Exec(ctx, "nft", fmt.Sprintf(clusterIPRule, ours.at)); err != nil {
-			return err
-		}
-		service := &wire{ours.from, ours.to, netip.MustParseAddr(clusterIP)}
-		rows = append(rows, row{"eBPF, ClusterIP", side{wire: service, warmUp: admissionTime}})
-	}
-	for _, r := range rows {
+	compare := func(name string, first side) error {
 		for _, traffic := range []pattern{onePacket, bulk(1)} {
 			err := b.expectOffloaded(ctx, f, func() error {
-				return b.compareSlices(ctx, r.name, append([]side{r.side}, others...), traffic, b.size.sliced)
+				return b.compareSlices(ctx, "eBPF, "+name, append([]side{first}, others...), traffic, b.size.sliced)
 			})
 			if err != nil {
 				return err
 			}
 		}
-	}
-	if p.device != nil {
 		return nil
 	}
-	return b.compareRequests(ctx, []side{ours, normal})
+	if err := compare(p.name, ours); err != nil || p.device != nil {
+		return err
+	}
+	if err := b.compareRequests(ctx, []side{ours, normal}); err != nil {
+		return err
+	}
+	// The other sides have no such table, so it exists only for its own rows.
+	client := f.Node("c1")
+	if _, err := client.Exec(ctx, "nft", fmt.Sprintf(clusterIPRule, ours.at)); err != nil {
+		return err
+	}
+	service := &wire{ours.from, ours.to, netip.MustParseAddr(clusterIP)}
+	if err := compare("ClusterIP", side{wire: service, warmUp: admissionTime}); err != nil {
+		return err
+	}
+	_, err := client.Exec(ctx, "nft", "delete table ip service")
+	return err
 }
 
 // expectOffloaded returns an error unless both nodes apply a policy, and forward packets with eBPF during measure.
