@@ -21,7 +21,9 @@ const (
 	offloadVariable = "CAUSEWAY_FLOW_OFFLOAD"
 	// admissionTime lets the agents admit a busy connection.
 	admissionTime = 200 * time.Millisecond
-	normalPath    = "without the offload"
+	// attachTime lets an agent attach its programs to the pods of a round.
+	attachTime = 3 * time.Second
+	normalPath = "without the offload"
 )
 
 // ebpfBench compares pods with policy on the eBPF path with hosts, with plain routing, and with a lab without the offload.
@@ -47,6 +49,40 @@ func (b *bench) ebpfBench(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
+	return b.compareEBPFCNI(ctx, labs)
+}
+
+// compareEBPFCNI times ADD and DEL on one node of each lab.
+func (b *bench) compareEBPFCNI(ctx context.Context, labs twins) error {
+	var workers [2]*worker
+	for i, f := range labs {
+		w, err := startWorker(ctx, f.Node("c1"))
+		if err != nil {
+			return err
+		}
+		defer w.stop()
+		if _, err := w.do(task{Round: &round{Network: ourNetwork, Pods: 3}}); err != nil { // loads the plugin; not timed
+			return err
+		}
+		workers[i] = w
+	}
+	add := &Comparison{Name: "eBPF, CNI ADD, median", Versus: normalPath, Unit: "ms"}
+	del := &Comparison{Name: "eBPF, CNI DEL, median", Versus: normalPath, Unit: "ms"}
+	for i := range b.size.pairs {
+		var adds, dels [2]float64
+		err := inTurns(i, func(side int) error {
+			got, err := workers[side].do(task{Round: &round{Network: ourNetwork, Pods: b.size.pods, Pause: attachTime}})
+			adds[side] = median(addTimes(got.Pods))
+			dels[side] = median(delTimes(got.Pods))
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		add.add(adds[0], adds[1])
+		del.add(dels[0], dels[1])
+	}
+	b.compare(add, del)
 	return nil
 }
 

@@ -55,11 +55,12 @@ const (
 	dnsMark      = "<!-- results of DNS names: written by make bench -->"
 	balancerMark = "<!-- results of the balancer: written by make bench -->"
 	linksMark    = "<!-- results of link probes: written by make bench -->"
+	ebpfMark     = "<!-- results of the eBPF path: written by make bench -->"
 	endMark      = "<!-- end of results -->"
 )
 
 // sections has the sorted parts that have their own section of the page, by its mark.
-var sections = map[string][]string{flowsMark: {"flows", "preview"}, dnsMark: {"dns"}, balancerMark: {"balancer"}, linksMark: {"links"}}
+var sections = map[string][]string{flowsMark: {"flows", "preview"}, dnsMark: {"dns"}, balancerMark: {"balancer"}, linksMark: {"links"}, ebpfMark: {"ebpf"}}
 
 // markOf returns the mark of the section with a part's results.
 func markOf(part string) string {
@@ -227,7 +228,7 @@ func (r *Report) writeDocs(path string) error {
 		return err
 	}
 	text := string(old)
-	for _, mark := range []string{beginMark, flowsMark, dnsMark, balancerMark, linksMark} {
+	for _, mark := range []string{beginMark, flowsMark, dnsMark, balancerMark, linksMark, ebpfMark} {
 		s := r.summary()
 		elsewhere := func(part string) bool { return markOf(part) != mark }
 		s.Failed = slices.DeleteFunc(slices.Clone(s.Failed), elsewhere)

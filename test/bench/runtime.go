@@ -42,6 +42,7 @@ type round struct {
 	Parallel  bool            `json:"parallel"`  // all at once
 	DAD       bool            `json:"dad"`       // leave the pods duplicate address detection for IPv6
 	HostPorts bool            `json:"hostPorts"` // each pod has one host port
+	Pause     time.Duration   `json:"pause"`     // between the last ADD and the first DEL
 }
 
 // execRound executes programs in turn with CNI_COMMAND=VERSION.
@@ -188,6 +189,7 @@ func (r *containerRuntime) round(ctx context.Context, q round) (answer, error) {
 		}
 		return nil
 	})
+	time.Sleep(q.Pause)
 	var derr error
 	a.DelAll, derr = each(pods, q.Parallel, func(i int) error {
 		start := time.Now()
