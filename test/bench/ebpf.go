@@ -23,7 +23,7 @@ const (
 	admissionTime = 200 * time.Millisecond
 	// attachTime lets an agent attach its programs to the pods of a round.
 	attachTime = 3 * time.Second
-	normalPath = "without the offload"
+	normalPath = "the normal path"
 )
 
 // ebpfBench compares pods with policy on the eBPF path with hosts, with plain routing, and with a lab without the offload.
