@@ -144,14 +144,11 @@ func runCombination(ctx context.Context, o options, on combination) (err error) 
 		return err
 	}
 	if on.ebpf {
-		if err := c.EnableEBPF(ctx); err != nil {
+		var finish func() error
+		if finish, err = startEBPF(ctx, c); err != nil {
 			return err
 		}
-		defer func() {
-			packets, countErr := c.OffloadedPackets(ctx)
-			fmt.Printf("%s: the nodes have forwarded %d packets with eBPF\n", on, packets)
-			err = errors.Join(err, countErr)
-		}()
+		defer func() { err = errors.Join(err, finish()) }()
 	}
 	if err := awaitPolicyBackend(ctx, c, on.policy); err != nil {
 		return err
