@@ -26,6 +26,7 @@ func PaceWithin(l Limit) { paceWithin(l, PercentOfMuch) }
 func PaceRIBWithin(l Limit) { paceWithin(l, PercentOfRIB) }
 
 func paceWithin(l Limit, percent int) {
+	runtime.MemProfileRate = 0 // nothing reads the heap profile, and its table takes over 1 MB
 	pace(window, percent)
 	set := func() { debug.SetMemoryLimit(l.above(Live())) }
 	set()
