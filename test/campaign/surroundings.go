@@ -54,6 +54,9 @@ func ChooseSurroundings(choice string, cfg Config) (names []string, err error) {
 	random := rand.New(rand.NewPCG(cfg.Seed, ^cfg.Stream))
 	for _, s := range allSurroundings {
 		drawn, possible := random.IntN(2) == 0, (cfg.WireGuard || !s.wireGuard) && (cfg.Egress || !s.egress)
+		if s.name == optionalEncryption && cfg.Persistent {
+			drawn = false // only required mode covers a node that has not read the move of an address
+		}
 		if slices.Contains(listed, s.name) && !possible {
 			return nil, fmt.Errorf("surrounding %s: add the flag %s", s.name, choose(s.wireGuard, "wireguard", "egress"))
 		}
