@@ -415,6 +415,11 @@ func TestEBPFHost(t *testing.T) {
 	}
 	node := &host{ns: self, addrs: addresses("10.1.1.1", "fd01:1::1")}
 	own := slices.Concat(dial(t, n.pods[0], node), dial(t, node, n.pods[0]), dial(t, n.remote, node))
+	// Istio's ambient mode gives the kubelet's probes these sources, so their replies need conntrack (cilium#36022).
+	sandbox.Run(t, "nft", "add chain inet host probes { type nat hook postrouting priority srcnat; }; "+
+		"add rule inet host probes oifname cali2 fib saddr type local snat ip to 169.254.7.127; "+
+		"add rule inet host probes oifname cali2 fib saddr type local snat ip6 to fd16:9254:7127:1337:ffff:ffff:ffff:ffff")
+	own = append(own, dial(t, node, n.pods[1])...)
 	routed := dial(t, n.remote, n.pods[0])
 	awaitLeases(t, routed...)
 	for range 3 {
