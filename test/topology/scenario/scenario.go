@@ -186,7 +186,8 @@ func (f *Fabric) report(t *testing.T) {
 			commands = append(commands, []string{"causewayctl", "status"}, []string{"causewayctl", "peers"},
 				[]string{"ip", "-br", "link"}, []string{"bridge", "fdb"}, []string{"ip", "neigh"}, []string{"iptables-save", "-c"})
 		case lab.RoleFRR:
-			commands = append(commands, []string{"vtysh", "-c", "show bgp summary"})
+			commands = append(commands, []string{"vtysh", "-c", "show bgp summary"}, []string{"vtysh", "-c", "show bgp all"},
+				[]string{"vtysh", "-c", "show bgp nexthop"})
 		case lab.RoleBIRD:
 			commands = append(commands, []string{"birdc", "show", "protocols"})
 		}
