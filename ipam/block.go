@@ -121,8 +121,7 @@ type Block struct {
 	Slots     []Slot    // one for each address, in order
 	// Unallocated lists exactly the slots without a handle, longest idle first.
 	Unallocated []int
-	// Waiting are the marks (model.NodeMark) of nodes that have no address in the block and wait
-	// for one, sorted.
+	// Waiting are the marks (model.NodeMark) of nodes that wait for an address of the block, sorted.
 	Waiting []string
 	// Revision is the Store's and opaque: it differs between any two states that a block
 	// of this CIDR ever had.

@@ -55,6 +55,9 @@ func (a *Allocator) writeBlock(ctx context.Context, cidr netip.Prefix, b *Block,
 		a.mu.Lock()
 		settled := a.settle(c)
 		got, err := a.mark(c, m)
+		if got > 0 {
+			delete(a.waits, cidr)
+		}
 		if a.unmark(c) {
 			settled++
 		}

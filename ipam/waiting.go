@@ -211,13 +211,12 @@ func (a *Allocator) endWaits() {
 	}
 }
 
-// hasStaleMark reports whether b has this node's mark although the wait has expired or the node has an address in b.
-// a.mu is held.
+// hasStaleMark reports whether b has this node's mark although the wait has ended. a.mu is held.
 func (a *Allocator) hasStaleMark(b *Block) bool {
 	if len(b.Waiting) == 0 || !slices.Contains(b.Waiting, model.NodeMark(a.cfg.Node)) {
 		return false
 	}
-	return !a.cfg.Now().Before(a.waits[b.CIDR]) || slices.ContainsFunc(b.Slots, func(s Slot) bool { return s.Attrs[AttrNode] == a.cfg.Node })
+	return !a.cfg.Now().Before(a.waits[b.CIDR])
 }
 
 // unmark removes this node's stale mark from b, and reports whether there was one. a.mu is held.

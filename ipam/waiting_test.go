@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
+	"github.com/causeway-net/causeway/ipam/file"
 	"github.com/causeway-net/causeway/ipam/ipamtest"
 	"github.com/causeway-net/causeway/test/sandbox"
 )
@@ -48,7 +50,7 @@ func run(t *testing.T, s ipam.Store, snap *model.Snapshot, nodes ...*box) {
 				now := *snap
 				for _, q := range []ipam.Query{{Owner: b.cfg.Node}, {Borrower: b.cfg.Node}} {
 					list, err := ipam.Collect(s.List(ctx, q))
-					if err != nil {
+					if err != nil && ctx.Err() == nil {
 						t.Error(err)
 					}
 					for _, blk := range list {
@@ -214,6 +216,40 @@ func TestMarkOfDeletedNode(t *testing.T) {
 		run(t, s, &without, n4)
 		n4.add(req("late"))
 	})
+}
+
+// TestBorrowerWaitsAgain checks that a node gets a stashed address of a block in which it already has one. The blocks
+// are files, where a mark is a label.
+func TestBorrowerWaitsAgain(t *testing.T) {
+	s, err := file.New(file.Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	snap := snapshot(pool(t, "a", "10.0.0.0/29", 29))
+	owner := open(t, "n1", s, snap, waitForRelease)
+	borrower := open(t, "n2", s, snap, waitForRelease)
+	named := req("named")
+	named.Addresses = []netip.Addr{netip.MustParseAddr("10.0.0.1")}
+	first := req("first")
+	first.Addresses = []netip.Addr{netip.MustParseAddr("10.0.0.0")}
+	owner.add(first)
+	borrower.add(named)
+	owner.add(req("second"))
+	owner.flush()
+	for cidr, b := range blocks(t, s) {
+		if b.Free() > 0 {
+			t.Fatalf("block %s has %d free addresses, so no node will wait", cidr, b.Free())
+		}
+	}
+	run(t, s, snap, owner, borrower)
+	borrower.add(req("late"))
+	borrower.flush()
+	for cidr, b := range blocks(t, s) {
+		if len(b.Waiting) > 0 {
+			t.Errorf("block %s: marks %v are left", cidr, b.Waiting)
+		}
+	}
 }
 
 // TestLendingIsSteady checks that a node does not refill its stash for a while after releasing it, so that the next

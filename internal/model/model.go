@@ -284,8 +284,8 @@ type Block struct {
 	Node string       `json:"Node"` // the node that owns the block; empty when it has no affinity
 	// Lent are its addresses that other nodes hold, sorted.
 	Lent []Loan `json:"Lent"`
-	// Waiting are the marks (NodeMark) of nodes that have no address in the block and wait for
-	// one: what others have put by in it would do. Known of blocks that are read in full.
+	// Waiting are the marks (NodeMark) of nodes that wait for an address of the block:
+	// what others have put by in it would do. Known of blocks that are read in full.
 	Waiting []string `json:"Waiting"`
 	// Stranger is the generation of the block's object if no agent wrote it, else 0: another client of Calico's
 	// IPAM may have taken or freed addresses. Known of blocks that are read in full.

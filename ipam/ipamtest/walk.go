@@ -600,6 +600,7 @@ func (x *walk) settle() {
 
 // insist repeats an ADD that found nothing free: what other nodes have put by must reach it.
 func (x *walk) insist(n *node, req model.AddressRequest) {
+	var last error
 	for range 12 { // a node asks one block at a time
 		x.watch()
 		for _, o := range x.nodes {
@@ -614,10 +615,11 @@ func (x *walk) insist(n *node, req model.AddressRequest) {
 			}
 			return
 		}
+		last = err
 	}
 	blocks, _ := x.world()
 	if have := PutBy(n.name, blocks, x.snap, req, x.clock()); len(have) > 0 {
-		x.t.Errorf("%s starves, and others have put by %v", n.name, have)
+		x.t.Errorf("%s starves, and others have put by %v: %v", n.name, have, last)
 	}
 }
 

@@ -137,18 +137,19 @@ func (s *Store) encode(b *ipam.Block, old *object, annotate bool) ([]byte, error
 // last, or when it waits no longer.
 func (s *Store) labels(b *ipam.Block, old map[string]string) map[string]string {
 	out := HandleLabels(b)
+	own := model.NodeMark(s.cfg.Node)
 	for k, v := range old {
 		if strings.HasPrefix(k, HandlePrefix) {
 			continue
 		}
-		mark, borrower := strings.CutPrefix(k, BorrowerPrefix)
-		if borrower && (s.cfg.Node == "" || k == BorrowerLabel(s.cfg.Node)) && !slices.Contains(b.Waiting, mark) {
+		mark, borrower := blockroutes.CutMark(k)
+		if borrower && (s.cfg.Node == "" || mark == own) && !slices.Contains(b.Waiting, mark) {
 			continue
 		}
 		out[k] = v
 	}
-	if s.cfg.Node != "" && slices.Contains(b.Waiting, model.NodeMark(s.cfg.Node)) {
-		out[BorrowerLabel(s.cfg.Node)] = BorrowerValue(s.cfg.Node)
+	if s.cfg.Node != "" && slices.Contains(b.Waiting, own) {
+		out[manifest.WaitLabel(b, own)] = BorrowerValue(s.cfg.Node)
 	}
 	for _, node := range b.Borrowers() {
 		if s.cfg.Node == "" || s.cfg.Node == node {

@@ -14,6 +14,7 @@ import (
 
 	v3 "github.com/causeway-net/causeway/api/v3"
 	"github.com/causeway-net/causeway/internal/datastore/blockroutes"
+	"github.com/causeway-net/causeway/internal/model"
 	"github.com/causeway-net/causeway/ipam"
 )
 
@@ -61,7 +62,7 @@ func ToV3(b *ipam.Block, seq uint64) *v3.IPAMBlock {
 	if len(b.Waiting) > 0 {
 		out.Labels = map[string]string{}
 		for _, mark := range b.Waiting {
-			out.Labels[blockroutes.BorrowerPrefix+mark] = ""
+			out.Labels[WaitLabel(b, mark)] = ""
 		}
 	}
 	index := map[string][]int{} // of the attributes with that handle
@@ -166,4 +167,14 @@ func FromV3(in *v3.IPAMBlock) (*ipam.Block, error) {
 		b.Waiting = blockroutes.Waiting(in.Labels, blockroutes.Of(cidr, &in.Spec))
 	}
 	return b, nil
+}
+
+// WaitLabel returns the key of the label which shows that the node with this mark waits in b.
+func WaitLabel(b *ipam.Block, mark string) string {
+	for _, node := range append(b.Borrowers(), b.Node()) {
+		if model.NodeMark(node) == mark {
+			return blockroutes.BorrowerPrefix + mark + blockroutes.WaitSuffix
+		}
+	}
+	return blockroutes.BorrowerPrefix + mark
 }

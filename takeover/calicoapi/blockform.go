@@ -34,7 +34,7 @@ func toStored(o, stored *unstructured.Unstructured, minor int) error {
 	labels, had := o.GetLabels(), stored.GetLabels()
 	waiting := blockroutes.Waiting(labels, blockroutes.Of(cidr, typed))
 	maps.DeleteFunc(labels, func(key, _ string) bool {
-		mark, borrower := strings.CutPrefix(key, blockroutes.BorrowerPrefix)
+		mark, borrower := blockroutes.CutMark(key)
 		_, isStored := had[key]
 		derived := key == blockroutes.LabelFamily || key == blockroutes.LabelSize || strings.HasPrefix(key, ipamkube.HandlePrefix)
 		return !isStored && (derived || borrower && !slices.Contains(waiting, mark))

@@ -22,16 +22,29 @@ func BorrowerValue(node string) string {
 	return node[:62] + "0" // the last character must be a letter or a digit
 }
 
+// WaitSuffix ends the second label of a node that waits in a block that it owns or already has an address in. The
+// borrower label alone cannot show that wait. Older agents read the second label as that of a deleted node.
+const WaitSuffix = ".waits"
+
+// CutMark returns the model.NodeMark in a borrower label, with or without WaitSuffix.
+func CutMark(label string) (mark string, ok bool) {
+	return strings.CutPrefix(strings.TrimSuffix(label, WaitSuffix), BorrowerPrefix)
+}
+
 // Waiting returns the nodes that wait for an address in b, as sorted model.NodeMark values. A node is waiting if it
-// has a borrower label, does not own b, and has no address in b.
+// has a label with WaitSuffix. It also is if it has a borrower label, does not own b, and has no address in b.
 func Waiting(labels map[string]string, b model.Block) []string {
-	var out []string
+	var out, explicit []string
 	for label := range labels {
-		if mark, ok := strings.CutPrefix(label, BorrowerPrefix); ok {
+		mark, ok := CutMark(label)
+		switch {
+		case ok && strings.HasSuffix(label, WaitSuffix):
+			explicit = append(explicit, mark)
+		case ok:
 			out = append(out, mark)
 		}
 	}
-	if len(out) == 0 {
+	if len(out) == 0 && len(explicit) == 0 {
 		return nil
 	}
 	holds := map[string]bool{model.NodeMark(b.Node): true}
@@ -42,9 +55,10 @@ func Waiting(labels map[string]string, b model.Block) []string {
 		holds[model.NodeMark(s.Alternate.Node)] = true
 	}
 	out = slices.DeleteFunc(out, func(mark string) bool { return holds[mark] })
+	out = append(out, explicit...)
 	if len(out) == 0 {
 		return nil
 	}
 	slices.Sort(out)
-	return out
+	return slices.Compact(out)
 }
