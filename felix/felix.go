@@ -245,7 +245,9 @@ func (d *Dataplane) buildPolicy(running []model.Endpoint) error {
 		IPTables: iptables.Backend(cfg.IPTablesBackend), NFLOG: d.diag.HasNFLOG(), Calico: cfg.Takeover,
 	}
 	for _, ep := range running {
-		filter.Known = append(filter.Known, ep.HostInterface)
+		if ep.Wired() { // an interrupted ADD leaves a pod without a link
+			filter.Known = append(filter.Known, ep.HostInterface)
+		}
 	}
 	if d.filter, err = packetfilter.New(filter); err != nil {
 		return err

@@ -79,6 +79,7 @@ type suiteNode struct {
 	t                *testing.T
 	log              *slog.Logger
 	runDir, stateDir string
+	journal          []model.Endpoint
 
 	d        *Dataplane
 	policies *watch.Policies
@@ -87,6 +88,7 @@ type suiteNode struct {
 
 func newSuiteNode(t *testing.T) *suiteNode {
 	n := &suiteNode{t: t, log: slog.New(slog.NewTextHandler(t.Output(), nil)), runDir: t.TempDir(), stateDir: t.TempDir(), stop: func() {}}
+	n.journal = []model.Endpoint{suitePod}
 	n.sh(`echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad
 		ip link add eth0 up type veth peer name tor; ip link add cali1 up type veth peer name pod; ip link set tor up; ip link set pod up
 		ip address add 192.0.2.1/24 dev eth0; ip address add 2001:db8::1/64 dev eth0`)
@@ -94,8 +96,8 @@ func newSuiteNode(t *testing.T) *suiteNode {
 	return n
 }
 
-func (*suiteNode) HasPods() bool               { return true }
-func (*suiteNode) Endpoints() []model.Endpoint { return []model.Endpoint{suitePod} }
+func (*suiteNode) HasPods() bool                 { return true }
+func (n *suiteNode) Endpoints() []model.Endpoint { return n.journal }
 
 func (n *suiteNode) sh(script string) string {
 	n.t.Helper()
