@@ -35,6 +35,7 @@ func TestAgentKilledMidAdd(t *testing.T) {
 			all = append(all, sandboxOf(t, n, "", ""))
 		}
 		st := awaitAgent(t, n, starts[round])
+		awaitAdvertised(t, n)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		var wg sync.WaitGroup
 		errs := make([]error, parallel)
@@ -148,6 +149,24 @@ func awaitAgent(t *testing.T, n *cluster.Node, after time.Time) (s agentState) {
 		return nil
 	})
 	return s
+}
+
+// awaitAdvertised waits until each peer of the node has received its routes. A peer deletes stale routes if the session
+// ends before that (RFC 4724, section 4.2).
+func awaitAdvertised(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	eventually(t, time.Minute, func() error {
+		st, err := agentOf(t.Context(), n)
+		if err == nil && len(st.Peers) == 0 {
+			err = fmt.Errorf("%s has no peer yet", n)
+		}
+		for _, p := range st.Peers {
+			if p.State != "Established" || p.Advertised == 0 {
+				return fmt.Errorf("%s: peer %s is %s, with %d advertised routes", n, p.Address, p.State, p.Advertised)
+			}
+		}
+		return err
+	})
 }
 
 // killAgent ends the agent's process of a node with SIGKILL.
