@@ -127,6 +127,8 @@ func TestElection(t *testing.T) {
 		}
 		stop()
 		expect("old", 3*time.Second)
+		store.mu.Lock()
+		defer store.mu.Unlock()
 		if n := *store.lease.Spec.LeaseTransitions; n != 3 {
 			t.Errorf("%d transitions, want 3", n)
 		}

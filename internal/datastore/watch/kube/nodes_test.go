@@ -115,7 +115,10 @@ func (r *nodeRig) list(objects []any) {
 // step lets time pass, and runs the agent at each timeout that it requests.
 func (r *nodeRig) step(d time.Duration) {
 	end := time.Now().Add(d)
-	if next := r.n.step(time.Now()); !next.IsZero() && !next.After(end) {
+	r.s.mu.Lock()
+	next := r.n.step(time.Now())
+	r.s.mu.Unlock()
+	if !next.IsZero() && !next.After(end) {
 		time.Sleep(time.Until(next))
 		r.step(time.Until(end))
 		return
