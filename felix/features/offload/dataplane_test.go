@@ -319,10 +319,17 @@ func testEBPFDataplane(t *testing.T, nftables bool) {
 	awaitLeases(t, forbidden...)
 
 	t.Log("the server gets a limit, and loses it")
+	awaitQdisc := func(limited bool) { // the kernel drops a link's packets while it replaces the root qdisc
+		sandbox.Until(t, "the root qdisc has changed", func() bool {
+			return strings.Contains(sandbox.Run(t, "tc", "qdisc", "show", "dev", server.link, "root"), "noqueue") != limited
+		})
+	}
 	a.setPod(server, map[string]string{"qos.projectcalico.org/ingressBandwidth": "1G"})
+	awaitQdisc(true)
 	awaitNoLeases(t, forbidden...)
 	a.explains(t, client, server, forbidden[0], "not offloaded: cali2 is excluded: the pod has bandwidth, packet or connection limits")
 	a.setPod(server, nil)
+	awaitQdisc(false)
 	awaitLeases(t, forbidden...)
 
 	t.Log("the agent restarts")
