@@ -35,6 +35,7 @@ const preface = `# Conformance
 
 The cluster has four nodes in two racks, dual stack, eBGP to FRR ToRs, and real Kubernetes, containerd and kube-proxy.
 A combination is Causeway's policy backend (iptables means iptables-nft with ipsets) and kube-proxy's mode.
+With ` + "`ARGS=-ebpf`" + ` the agents use [the eBPF path](offload.md#the-ebpf-path). The suites' connections are too short to be offloaded, so a busy one runs beside them.
 On kernels without SCTP sockets, the SCTP specs send the same packets from raw sockets (` + "`" + `test/cluster/kubernetes/sctp` + "`" + `).
 `
 
