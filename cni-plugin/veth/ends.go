@@ -19,9 +19,6 @@ var (
 	// The host takes no advice from a pod.
 	hostIPv6 = []setting{{"disable_ipv6", ipv6DisableIPv6, 0}, {"accept_ra", ipv6AcceptRA, 0}, {"accept_dad", ipv6AcceptDAD, 0}, {"forwarding", ipv6Forwarding, 1}}
 	podIPv6  = []setting{{"accept_ra", ipv6AcceptRA, 0}, {"accept_dad", ipv6AcceptDAD, 0}}
-	// A node sends a redirect when a pod's packet loops between nodes, as it can while an address moves. TCP accepts it from
-	// any source, and the pod then loses that destination for 11 s. CHECK omits this setting, which older pods lack.
-	noRedirects = setting{"accept_redirects", ipv6Redirects, 0}
 )
 
 // ReversePath is the rp_filter of a link.
@@ -140,7 +137,7 @@ func (w *Wirer) setPod(s *Spec, hostEnd netlink.Link, l *Link) error {
 				return err
 			}
 		}
-		return w.setIPv6(pod, s.PodName, end.Attrs().Index, append(slices.Clip(podIPv6), noRedirects))
+		return w.setIPv6(pod, s.PodName, end.Attrs().Index, podIPv6)
 	})
 	if pod != nil {
 		defer pod.Close()

@@ -47,7 +47,6 @@ const (
 
 	ipv6Forwarding  = 0
 	ipv6AcceptRA    = 3
-	ipv6Redirects   = 4
 	ipv6DisableIPv6 = 26
 	ipv6AcceptDAD   = 27
 )

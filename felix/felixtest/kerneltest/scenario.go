@@ -24,6 +24,7 @@ func Scenarios(t *testing.T, start Start) {
 		{"Link", linkMessages},
 		{"LinkLocal", linkLocal},
 		{"HostLink", hostLink},
+		{"Redirects", redirects},
 		{"Untracked", untracked},
 		{"Tailscale", tailscale},
 		{"Relayed", relayed},

@@ -64,6 +64,7 @@ func (f *Frame) Base(has Features) []Chain {
 		// this hook, are subject to the workload's policies. They are tracked because kube-proxy sets
 		// net.ipv4.vs.conntrack.
 		[]Rule{forbidden, {Out: Workloads, State: New, NotFromLocal: true, Do: Apply, To: shared(WorkloadIngress)}},
+		f.noRedirects(),
 		// An untracked host policy may allow a Service, but the backend pod's own policies still apply.
 		when(has.Untracked, Rule{Out: Workloads, Marked: f.Marks.Untracked, NotFromLocal: true, Do: Apply, To: shared(WorkloadIngress)}, untracked),
 		when(has.Any, f.Encapsulated(Rule{FromLocal: true, ToPeer: true})...),
@@ -120,8 +121,18 @@ var (
 	// neighbour solicitation and neighbour advertisement. Conntrack does not track them.
 	WorkloadMessages = []uint8{130, 131, 132, 133, 135, 136, 143}
 	// routerMessages are router advertisement and redirect. Workloads are not routers and must not send them.
-	routerMessages = []uint8{134, 137}
+	routerMessages = []uint8{134, icmpv6Redirect}
 )
+
+const icmpv6Redirect = 137
+
+// noRedirects returns the rule that drops the host's ICMPv6 redirects to workloads. Linux sends one if a workload's packet
+// returns by an uplink, as it can while an address moves. It names a router on that uplink. The workload's TCP accepts it
+// from any source (tcp_v6_err), and the workload then loses that destination until neighbour discovery has failed.
+func (f *Frame) noRedirects() []Rule {
+	return when(slices.Contains(f.Families, policy.IPv6),
+		Rule{Out: Workloads, Family: policy.IPv6, ICMPv6: []uint8{icmpv6Redirect}, Do: Drop, Comment: "a workload has only one router"})
+}
 
 // ToHost returns the chain for packets from a workload to its host. It calls WorkloadTunnels and WorkloadToHostEnd,
 // which Hosts returns.
