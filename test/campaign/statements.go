@@ -27,7 +27,7 @@ var (
 	statedUnreadAnswers  = statement{"dns-policy.md", "Failures", "allows no new address"}
 	statedTunnelPort     = statement{"ports.md", "Replies to a tunnel's port", "drops a pod's UDP packets to port 4789, also replies"}
 	statedBalancerRepair = statement{"balancer.md", "Failures", "Packets are lost meanwhile"}
-	statedLostMember     = statement{"balancer.md", "Failures", "move to other pods. A flow that its owner has not found yet moves at once. A moved flow can return within 2 minutes"}
+	statedLostMember     = statement{"balancer.md", "Failures", "move to other pods. A flow that its owner has not found yet, or that was idle for 20 s, can move at once. A moved flow can return within 2 minutes"}
 	statedRepeatedSYN    = statement{"balancer.md", "Failures", "while the client repeats its SYN"}
 	statedWorkloadStart  = statement{"persistent-addresses.md", "Routes in the fabric", "until the new route has reached"}
 	statedGuestSwitch    = statement{"live-migration.md", "Failures", "The guest is unreachable until that agent returns"}

@@ -1,7 +1,10 @@
 package balancer
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/causeway-net/causeway/internal/model"
@@ -63,4 +66,41 @@ func TestChangedAddress_Slow(t *testing.T) {
 	}
 	l.settle()
 	l.open(5, "udp")
+}
+
+// TestSkippedMember_Slow uses moved UDP flows while n1 omits their member from searches, and their owner has not noticed
+// that. A search would end without a result, and the owner would give each flow another pod.
+func TestSkippedMember_Slow(t *testing.T) {
+	l := newLab(t, endpoints{"", "", "r", ""})
+	flows := l.open(10, "udp")
+	l.set(endpoints{"r", "u", "t", ""})
+	owner, skipping, member := l.nodes[0], l.nodes[1], l.nodes[2]
+	l.use(flows)
+	owner.stop()
+
+	expired := owner.shortenLocations()
+	l.use(flows)
+	l.sh(member.ns, "sysctl -qw net.ipv4.icmp_echo_ignore_all=1 net.ipv6.icmp.echo_ignore_all=1")
+	wait.Until(t, "n1 reports n2", func() bool { return slices.Contains(skipping.Status(false).Unreachable, member.name) })
+	wait.Until(t, "the end of the locations' time", expired)
+	l.use(flows)
+}
+
+// shortenLocations makes the node's locations expire in one second. expired reports whether that time has passed.
+func (n *node) shortenLocations() (expired func() bool) {
+	l := n.lab
+	element := regexp.MustCompile(`(0x[0-9a-f]+) timeout \S+ expires \S+ : ([0-9a-f.:]+)`)
+	for _, table := range []string{"ip causeway-balancer", "ip6 causeway-balancer"} {
+		elements := element.FindAllStringSubmatch(l.sh(n.ns, "nft list map %s locations", table), -1)
+		if len(elements) == 0 {
+			l.t.Fatalf("the table %s has no locations", table)
+		}
+		script := "flush map " + table + " locations"
+		for _, e := range elements {
+			script += fmt.Sprintf("; add element %s locations { %s timeout 1s : %s }", table, e[1], e[2])
+		}
+		l.sh(n.ns, "nft '%s'", script)
+	}
+	l.sh(n.ns, "nft 'add table ip clock; add set ip clock s { type mark; flags timeout; elements = { 1 timeout 1s }; }'")
+	return func() bool { return !strings.Contains(l.sh(n.ns, "nft list set ip clock s"), "elements") }
 }

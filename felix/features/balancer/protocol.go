@@ -36,6 +36,10 @@ const (
 	phaseFound                            // a copy for the owner, from the member that has the connection
 )
 
+// phaseConfirmed is a copy for the owner, from a member that has received a UDP flow in phaseDirect. It arrives with a TTL
+// that phaseFound also matches, so an agent of 0.6.0 handles it as that phase.
+const phaseConfirmed = phaseFound + 1
+
 // set returns the statement that sets the phase. It must precede each "dup", which decrements the TTL.
 func (p phase) set() string { return fmt.Sprintf("$ttl set %d ", p+1) }
 

@@ -18,7 +18,10 @@ const (
 	resetDelay = 30 * time.Second
 	// locationTimeout is the time for which an owner forwards a moved connection without a new search.
 	locationTimeout = 30 * time.Second
-	// maxMoved limits the elements of mapLocations and of setMovedFlows.
+	// confirmInterval is the time after which a member renews the location of a UDP flow at its owner. An active flow then
+	// needs no further search. A search can skip a member that the owner still reaches, and the flow would get another pod.
+	confirmInterval = locationTimeout / 3
+	// maxMoved limits the elements of each set and map that rules fill.
 	maxMoved = 1 << 18
 )
 
@@ -47,10 +50,11 @@ const (
 	mapAffinity   = "affinity"  // a frontend: the chain that finds the member with the client
 	mapEndpoints  = "endpoints" // a frontend: the chain that translates
 
-	// Rules fill these two. The key of a location is a hash, because nft 1.0.6 cannot load a map with a longer one.
+	// Rules fill these three. The key of a location is a hash, because nft 1.0.6 cannot load a map with a longer one.
 	// A collision costs only a search.
 	mapLocations  = "locations"   // a moved connection: its member
 	setMovedFlows = "moved-flows" // the UDP flows that are on another member
+	setConfirmed  = "confirmed"   // the UDP flows on this member that were confirmed within confirmInterval
 )
 
 var setTypes = map[string][]string{
@@ -75,6 +79,9 @@ var events = []string{"sent", "received", "searched", "found", "search-limited"}
 // setLocationKey stores the key of mapLocations in the packet's mark.
 const setLocationKey = "meta mark set jhash $flow . meta l4proto mod 4294967295 seed 0x1"
 
+// isReport matches a packet of which a member has sent a copy to the owner. The member delivers the original.
+var isReport = phaseFound.through(phaseConfirmed)
+
 var refreshMovedFlow = fmt.Sprintf("update @moved-flows { $flow timeout %s }", udpWindow)
 
 // fixedObjects returns the objects that depend on no Service. strict has the indexes of the links with a strict rp_filter.
@@ -91,9 +98,11 @@ func (d dialect) fixedObjects(v *view, strict []int) []owned.Object {
 			out = append(out, owned.Set(name, d.Replace(typ)))
 		}
 	}
+	flowType := d.Replace("$addr . inet_service . $addr . inet_service")
 	return slices.Concat(out, d.clusterSets(v), []owned.Object{
 		owned.ExpiringSet(mapLocations, d.Replace("mark : $addr"), maxMoved),
-		owned.ExpiringSet(setMovedFlows, d.Replace("$addr . inet_service . $addr . inet_service"), maxMoved),
+		owned.ExpiringSet(setMovedFlows, flowType, maxMoved),
+		owned.ExpiringSet(setConfirmed, flowType, maxMoved),
 	})
 }
 
@@ -205,8 +214,8 @@ func entryChains(strict []int) []chain {
 		// Without a reachable endpoint, kube-proxy rejects a new connection, or the guard drops it.
 		regular("no-owner", "iifname $tunnel return", "$syn accept", "$udp accept"),
 		// The UDP flows of a late owner can be on other members. No other node opens a new one.
-		regular("late-owner", phaseOwner.through(phaseOwnerChanged)+phaseDirect.set()+"return", phaseFound.is()+"accept", "goto drop-no-connection"),
-		regular("sent", phaseFound.is()+"accept", "drop"),
+		regular("late-owner", phaseOwner.through(phaseOwnerChanged)+phaseDirect.set()+"return", isReport+"accept", "goto drop-no-connection"),
+		regular("sent", isReport+"accept", "drop"),
 		// Priority -110 precedes kube-proxy, and the first NAT of a connection is its only one.
 		base("nat", "nat hook prerouting priority -110", "$ip daddr != @addresses accept", "jump internal", "$frontend vmap @endpoints"),
 	}
@@ -243,11 +252,13 @@ func searchChains() []chain {
 		),
 		regular("known",
 			"iifname != $tunnel $tcp accept",
+			"iifname $tunnel $udp "+phaseDirect.is()+"$flow != @confirmed goto confirm",
 			"iifname $tunnel "+phaseOwner.through(phaseDirect)+"accept",
 			// The owner must also learn of a UDP flow that bypasses it. It could not distinguish it from a new flow later.
 			"jump internal",
 			phaseFound.set()+"$frontend vmap @owners",
 		),
+		regular("confirm", fmt.Sprintf("add @confirmed { $flow timeout %s } %s$frontend vmap @owners", confirmInterval, phaseConfirmed.set())),
 		regular("owner",
 			"$midstream goto moved",
 			"$udp $flow @moved-flows "+refreshMovedFlow+" goto moved",
@@ -278,15 +289,20 @@ func searchChains() []chain {
 	}
 }
 
-// peerChains returns the chains that send a search to each member, and the chain that records their reports.
+// peerChains returns the chains that send a search to each member, and the chains that record their reports.
 func peerChains(v *view, names []string) []chain {
 	var out []chain
-	found := regular("found", "jump count-found", "$udp "+refreshMovedFlow, setLocationKey)
+	found := regular("found", "$udp "+refreshMovedFlow, setLocationKey, phaseConfirmed.is()+"goto renew", "jump count-found")
+	renew := regular("renew")
 	for _, name := range names {
 		addr := v.peers[name]
 		out = append(out, regular(objectName("to", addr), fmt.Sprintf("dup to %s $device drop", addr)))
-		found.rules = append(found.rules, fmt.Sprintf("ether saddr %s add @locations { meta mark timeout %s : %s } drop", senderMAC(name), locationTimeout, addr))
+		location := fmt.Sprintf("@locations { meta mark timeout %s : %s } drop", locationTimeout, addr)
+		// "update" keeps the member of an existing element, so the result of a search must not renew an outdated one.
+		found.rules = append(found.rules, fmt.Sprintf("ether saddr %s add %s", senderMAC(name), location))
+		renew.rules = append(renew.rules, fmt.Sprintf("ether saddr %s update %s", senderMAC(name), location))
 	}
 	found.rules = append(found.rules, "drop")
-	return append(out, found)
+	renew.rules = append(renew.rules, "drop")
+	return append(out, found, renew)
 }
