@@ -6,6 +6,9 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/go-logr/logr"
+	"k8s.io/klog/v2"
+
 	"github.com/causeway-net/causeway/internal/model"
 )
 
@@ -16,12 +19,15 @@ type Level struct {
 }
 
 // Logger applies the flag's value, and returns a logger to standard error that follows l. It must precede Set.
+// It also becomes client-go's logger, whose default writes plain text.
 func (l *Level) Logger(flag string) (*slog.Logger, error) {
 	if err := l.flag.UnmarshalText([]byte(flag)); err != nil {
 		return nil, fmt.Errorf("--log-level %q: use debug, info, warn or error", flag)
 	}
 	l.current.Set(l.flag)
-	return slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: &l.current})), nil
+	log := slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: &l.current}))
+	klog.SetLogger(logr.FromSlogHandler(log.With("component", "client-go").Handler()))
+	return log, nil
 }
 
 // Set applies a snapshot's level, unless the flag overrides it. The flag's value info does not, because the manifests
