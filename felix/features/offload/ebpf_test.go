@@ -116,6 +116,33 @@ func TestEBPFRouting(t *testing.T) {
 	}
 }
 
+// TestEBPFStaleNeighbour_Slow gives the next hop an outdated MAC address, without an announcement of the right one. Only the
+// packets that renew the leases can make the kernel probe that entry (cilium#34503).
+func TestEBPFStaleNeighbour_Slow(t *testing.T) {
+	n := startEBPF(t)
+	if n == nil {
+		return
+	}
+	conns := dial(t, n.pods[0], n.remote)
+	awaitLeases(t, conns...)
+	// Without static entries, a request of the other end would correct the node's.
+	uplink, err := netlink.LinkByName("eth1")
+	must(t, err)
+	const replace = "neighbour replace %s dev eth1 lladdr %s nud %s\nneighbour replace %s dev eth1 lladdr %[2]s nud %[3]s"
+	ip(t, n.remote.ns, replace, "10.1.1.1", uplink.Attrs().HardwareAddr, "permanent", "fd01:1::1")
+	ip(t, self, replace, "10.1.1.2", "02:00:00:00:00:09", "stale", "fd01:1::2")
+
+	udp := []*conn{conns[1], conns[3]}
+	echoes := func() error {
+		return errors.Join(udp[0].echo(8, 100*time.Millisecond), udp[1].echo(8, 100*time.Millisecond))
+	}
+	if echoes() == nil {
+		t.Fatal("the outdated entries have no effect")
+	}
+	wait.Succeeds(t, echoes)
+	awaitLeases(t, conns...)
+}
+
 // TestEBPFMultipath checks that the connections keep the uplinks that the kernel's hash selects.
 func TestEBPFMultipath(t *testing.T) {
 	n := startEBPF(t)
