@@ -38,11 +38,17 @@ func namespace(t *testing.T) string {
 	return name
 }
 
-// createNamespace waits if an earlier run's namespace of that name is still terminating.
+// createNamespace returns when the namespace accepts pods. It waits if an earlier one of that name is still terminating.
 func createNamespace(t *testing.T, name string) {
 	t.Helper()
 	eventually(t, time.Minute, func() error {
 		_, err := c.Kubectl(t.Context(), "create", "namespace", name)
+		return err
+	})
+	// After an outage of the API server, kube-controller-manager can take a minute to create the account. Pods are refused
+	// until then, and their controller's back-off would outlast the scenario.
+	eventually(t, 2*time.Minute, func() error {
+		_, err := c.Kubectl(t.Context(), "-n", name, "get", "serviceaccount", "default")
 		return err
 	})
 }
