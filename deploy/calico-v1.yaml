@@ -137,7 +137,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: copier
-          image: ghcr.io/causeway-net/causeway:v0.6.0
+          image: ghcr.io/causeway-net/causeway:v0.7.0
           imagePullPolicy: IfNotPresent
           args:
             - calico-v1

@@ -9289,7 +9289,7 @@ spec:
         seLinuxOptions: {level: s0, type: spc_t}
       initContainers:
         - name: install # the CNI plugins, onto the host
-          image: ghcr.io/causeway-net/causeway:v0.6.0
+          image: ghcr.io/causeway-net/causeway:v0.7.0
           imagePullPolicy: IfNotPresent
           args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin]
           resources: # a ResourceQuota requires them; the pod's total is that of its largest step, so it does not grow
@@ -9307,7 +9307,7 @@ spec:
             - {name: cni-bin, mountPath: /host/opt/cni/bin}
       containers:
         - name: agent
-          image: ghcr.io/causeway-net/causeway:v0.6.0
+          image: ghcr.io/causeway-net/causeway:v0.7.0
           imagePullPolicy: IfNotPresent
           args:
             - agent
@@ -9407,7 +9407,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: controller
-          image: ghcr.io/causeway-net/causeway:v0.6.0
+          image: ghcr.io/causeway-net/causeway:v0.7.0
           imagePullPolicy: IfNotPresent
           args:
             - controller
@@ -10324,7 +10324,7 @@ spec:
 ---
 # Rejects a rule with destination.domains while an agent runs that drops the field. That agent would allow every address.
 #
-# The parameters are the agents' pods without the label below, so normally there is none. Release ef5fdc6 has DNS names
+# The parameters are the agents' pods without the label below, so normally there is none. Release 0.4.0 has DNS names
 # and lacks the label. Its pods differ from all earlier ones in enableServiceLinks.
 #
 # Pod is safe as a parameter: the API server runs its informer for service account tokens (kubernetes/kubernetes#130887).

@@ -28,7 +28,7 @@ spec:
         seLinuxOptions: {level: s0, type: spc_t}
       containers:
         - name: cleanup
-          image: ghcr.io/causeway-net/causeway:v0.6.0
+          image: ghcr.io/causeway-net/causeway:v0.7.0
           imagePullPolicy: IfNotPresent
           args:
             - agent

@@ -1,8 +1,8 @@
 # The image of Causeway: agent, controller, and the CNI plugins to install on the host.
-#   docker build -f deploy/image/Dockerfile -t ghcr.io/causeway-net/causeway:v0.6.0 .
+#   docker build -f deploy/image/Dockerfile -t ghcr.io/causeway-net/causeway:v0.7.0 .
 # `make image` makes the same without Docker and without a registry: both run the scripts
 # next to this file, programs and rootfs.
-ARG VERSION=v0.6.0
+ARG VERSION=v0.7.0
 ARG GO_IMAGE=docker.io/library/golang:1.27-bookworm
 ARG DEBIAN_IMAGE=docker.io/library/debian:bookworm-slim
 

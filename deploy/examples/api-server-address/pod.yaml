@@ -10,7 +10,7 @@ spec:
     seLinuxOptions: {level: s0, type: spc_t}
   containers:
     - name: host-address
-      image: ghcr.io/causeway-net/causeway:v0.6.0
+      image: ghcr.io/causeway-net/causeway:v0.7.0
       args: [host-address, 192.0.2.10]
       resources:
         requests: {cpu: 25m, memory: 32Mi}

@@ -254,7 +254,7 @@ spec:
         seLinuxOptions: {level: s0, type: spc_t}
       initContainers:
         - name: install # the CNI plugins, onto the host
-          image: ghcr.io/causeway-net/causeway:v0.6.0
+          image: ghcr.io/causeway-net/causeway:v0.7.0
           imagePullPolicy: IfNotPresent
           args: [install, --source-dir=/opt/cni/bin, --bin-dir=/host/opt/cni/bin]
           resources: # a ResourceQuota requires them; the pod's total is that of its largest step, so it does not grow
@@ -272,7 +272,7 @@ spec:
             - {name: cni-bin, mountPath: /host/opt/cni/bin}
       containers:
         - name: agent
-          image: ghcr.io/causeway-net/causeway:v0.6.0
+          image: ghcr.io/causeway-net/causeway:v0.7.0
           imagePullPolicy: IfNotPresent
           args:
             - agent
@@ -372,7 +372,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: controller
-          image: ghcr.io/causeway-net/causeway:v0.6.0
+          image: ghcr.io/causeway-net/causeway:v0.7.0
           imagePullPolicy: IfNotPresent
           args:
             - controller

@@ -1,6 +1,6 @@
 # Rejects a rule with destination.domains while an agent runs that drops the field. That agent would allow every address.
 #
-# The parameters are the agents' pods without the label below, so normally there is none. Release ef5fdc6 has DNS names
+# The parameters are the agents' pods without the label below, so normally there is none. Release 0.4.0 has DNS names
 # and lacks the label. Its pods differ from all earlier ones in enableServiceLinks.
 #
 # Pod is safe as a parameter: the API server runs its informer for service account tokens (kubernetes/kubernetes#130887).
