@@ -14,6 +14,7 @@ import (
 
 const (
 	// batchDelay lets events accumulate, and lets the evaluated rules catch up with the kernel's.
+	// Within about 50 ms of a policy change, a record can still name the old rule, the new rule, or neither.
 	batchDelay = 10 * time.Millisecond
 	// After a batch of busyBatch events the next one takes busyDelay, because a wake-up costs more than dozens of events.
 	// The sockets hold that time's events up to 250,000 connections a second.

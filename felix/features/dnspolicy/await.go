@@ -12,7 +12,7 @@ import (
 )
 
 // captureTimeout is the longest time that a delta is held for the capture of a running client's answers. Later deltas are
-// held too.
+// held too, so new pods have no traffic meanwhile. After that time the rule applies, and the answers pass unread.
 const captureTimeout = 10 * time.Second
 
 var errLateCapture = fmt.Errorf("the capture for a new rule with names did not start within %s; %s", captureTimeout, cpuRemedy)

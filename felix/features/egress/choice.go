@@ -18,6 +18,7 @@ const (
 	silentProbes = 16
 	// handoverProbes is the number of replies from other holders after which the previously active holder deletes its
 	// connections. One reply counts in each probeInterval, so the clients' agents have about 5 s to leave it.
+	// If an agent has not, its connections receive nothing until the pod sends again or the agent follows.
 	handoverProbes = 20
 )
 

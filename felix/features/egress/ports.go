@@ -13,6 +13,9 @@ import (
 // translates the pod's address to the alias of that range, so its conntrack table makes the port unique among its pods.
 // A holder replaces the alias with the egress address, and never changes the port. All holders therefore translate a
 // connection alike, and none needs to know the pod to which a port belongs.
+//
+// A deleted pod's UDP ports stay reserved until the server has been silent for two minutes. Protocols without ports have
+// no such range: in a live migration, their replies go to the target's node as soon as its pod exists.
 
 // alias returns the address that identifies a port range in the tunnel. It is part of the protocol between nodes.
 func alias(f family, r ports.Range) netip.Addr {

@@ -203,6 +203,7 @@ func (m *Migrations) activate(vm *machine, log *slog.Logger) {
 		log.Warn("cannot delete the pod's neighbour entries; packets may miss the guest until they expire", "error", err)
 	}
 	close(vm.live)
+	// After this timeout the route is added anyway, so forbidden connections end slightly later.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	m.cfg.Transfers.Arrive(ctx, vm.ep)

@@ -180,7 +180,7 @@ func (d *sharedDevice) copyRouting() error {
 }
 
 // Return removes the nodes' addresses from the peers' allowed IPs. Felix would otherwise replace each list, and the kernel
-// drops the peer's packets meanwhile. The routes stay until Release.
+// drops the peer's packets meanwhile. The routes stay until Release, and the keepalive until Felix changes the peer.
 func Return() error {
 	return eachDevice(nil, func(d *sharedDevice) error {
 		var hosts []netip.Prefix

@@ -13,6 +13,7 @@ const (
 
 // resender delivers the answers that the kernel has dropped from the queue. Linux empties all queues whenever any
 // program removes a netfilter hook, as in a reload of the firewall (nf_queue_nf_hook_drop). The verdict then fails.
+// With the flowtable, each flush and each deletion of a pod removes a hook too.
 //
 // It handles UDP to pods. A queued answer has passed policy and NAT, so it can go directly to the pod's link.
 type resender struct {

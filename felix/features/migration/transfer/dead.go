@@ -9,6 +9,8 @@ import (
 
 // earlier holds the target's entries from before a session. Some are of an earlier stay or a failed migration, and
 // their connections have ended on another node. A new connection from the same port would inherit their NAT.
+//
+// They are deleted only if the agents connect before the guest arrives. Otherwise they stay until they expire.
 type earlier struct {
 	entries []conntrack.Entry
 	copied  map[conntrack.Tuples]bool // by towards

@@ -16,7 +16,8 @@ import (
 
 //go:generate go run github.com/cilium/ebpf/cmd/bpf2go -cc clang-14 -strip llvm-strip-14 -target bpfel -go-package fastpath bpf bpf/programs.c -- -Wall -Werror
 
-// leaseTime is the time for which the programs repeat one packet's path.
+// leaseTime is the time for which the programs repeat one packet's path. It bounds the delay of changes that end no
+// lease: a rule of legacy iptables, or the deletion of a conntrack entry, by which kube-proxy moves a UDP flow.
 const leaseTime = time.Second
 
 const groupXFRMPolicy = 4 // XFRMNLGRP_POLICY

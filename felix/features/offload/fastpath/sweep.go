@@ -75,6 +75,9 @@ func (t *table) count(c *connection) (grown bool, err error) {
 //
 // Conntrack may have seen TCP data without its acknowledgement. It would then expire an idle connection after 5 minutes.
 // It would also compare a RST with an outdated sequence number.
+//
+// A killed agent misses the connections of its last second. One that stays idle can expire, unless the next agent also
+// uses this path.
 func (t *table) refresh(ctx context.Context, used []*connection) error {
 	if len(used) == 0 {
 		return nil

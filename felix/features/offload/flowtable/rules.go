@@ -60,6 +60,14 @@ const (
 //
 // The clients of egress addresses are the exception, because only their own packets show whether a connection may
 // bypass the tunnel.
+//
+// Only the outgoing direction is offloaded if the fabric later moves the incoming packets, or if both ends start the
+// offload at once on different uplinks. That lasts until a route changes or the flow is idle for 30 s. A UDP flow that
+// receives nothing stays out. So does a flow whose route lacks the uplink of its incoming packets; IPv6 then offloads
+// the outgoing direction. If a route has several next hops on the uplink, the node's own hash selects the link.
+//
+// The kernel checks and stores the route in two steps. If the route loses the uplink between them, an IPv4 flow can
+// stall until the next route change. This follows from the kernel's source, and was not observed.
 func (r rules) writeMultipath(s *script) {
 	s.line("add chain", "to-pod")
 	s.line("add rule", "from-pod oifname @%s meta mark & %#x == 0 return", setMultipath, r.steered)
