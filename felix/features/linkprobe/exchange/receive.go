@@ -40,6 +40,8 @@ func (n *Node) Receive(a Arrival, now time.Time) {
 	case m.kind == kindProbe && p.completeTrain(&m):
 	case m.kind == kindProbe && fresh:
 		n.beginTrain(p, &m, &a, now)
+	case m.kind == kindProbe:
+		p.skipTrain(&m)
 	case m.kind == kindReport && fresh:
 		n.receiveReport(p, &m)
 	case m.kind == kindSummary && fresh:

@@ -100,6 +100,16 @@ func (n *Node) beginTrain(p *peer, m *message, a *Arrival, now time.Time) {
 	p.pending = append(p.pending, pendingTrain{train: t, flow: f, time: m.time, epoch: m.epoch, settled: now.Add(settleTime)})
 }
 
+// skipTrain handles a probe whose echo is not fresh. The probe is not counted, but it has arrived. Its sequence number
+// must therefore not become a gap, which would count as a lost train.
+func (p *peer) skipTrain(m *message) {
+	f := p.inbound[m.probe.port]
+	if f == nil || m.time <= f.newest || m.epoch != f.highest.epoch {
+		return // it is replayed, or the flow has no position yet
+	}
+	f.highest.sequence = max(f.highest.sequence, m.probe.sequence)
+}
+
 func (n *Node) receiveSummary(p *peer, m *message, now time.Time) {
 	for _, l := range m.summary {
 		f := n.flowOf(p, &l)
