@@ -32,7 +32,7 @@ linters:
       # Kubernetes still serves these deprecated fields, and users set them.
       - linters: [staticcheck]
         text: 'SA1019: .*\.(LoadBalancerIP|DeprecatedServiceAccount) is deprecated'
-    # The Go files of release 3af8cfb are exempt, including lines that were changed later. All other files are checked in
+    # The Go files of release 0.1.0 are exempt, including lines that were changed later. All other files are checked in
     # full. Never add a file: TestLintExemptions compares this list with that commit. `make lint` still runs gofmt and
     # go vet on all files.
     paths:

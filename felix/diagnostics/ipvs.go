@@ -31,7 +31,7 @@ func (d *Diagnostics) ipvsWarnings() (out fault.List) {
 }
 
 // serviceRules returns a warning for each rule that would have allowed a denied flow without its translation. In IPVS
-// mode, releases up to ef5fdc6 matched the Service's address and port.
+// mode, releases up to 0.4.0 matched the Service's address and port.
 func serviceRules(flows []denied.Flow, evaluate func(trace.Packet) trace.Result) []string {
 	byRule := map[string]string{}
 	for i := range flows {

@@ -76,7 +76,7 @@ type Record struct {
 	// Overridden has the original's values that calico-node's environment overrode. They have no effect until they change.
 	Overridden map[string]any `json:"overridden,omitempty"`
 
-	// Release ef5fdc6 wrote none of the following fields.
+	// Release 0.4.0 wrote none of the following fields.
 
 	// Self is the copy's UID. A restored copy has another one. It is empty until the copy's second write.
 	Self types.UID `json:"self,omitempty"`

@@ -49,7 +49,7 @@ func WithoutOriginal(o *unstructured.Unstructured, crd types.UID, release Releas
 	}
 	dropDumps(o)
 	r.Doubt = string(doubt)
-	r.CRD = "" // release ef5fdc6 then keeps the object too
+	r.CRD = "" // release 0.4.0 then keeps the object too
 	o.SetAnnotations(replace(o.GetAnnotations(), []string{originalAnnotation}, map[string]string{recordAnnotation: encode(r)}))
 	return o, doubt
 }
@@ -79,7 +79,7 @@ func isRestored(o *unstructured.Unstructured) bool {
 	if self := RecordOf(o).Self; self != "" {
 		return self != o.GetUID()
 	}
-	// The copy has just been created, or is from release ef5fdc6. Then the copier is one of its managers.
+	// The copy has just been created, or is from release 0.4.0. Then the copier is one of its managers.
 	return !slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool { return f.Manager == Name })
 }
 

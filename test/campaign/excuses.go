@@ -158,7 +158,7 @@ func excuseFor(e event, others []event) (excuse, bool) {
 	case nameSwitch:
 		return excuse{stated: statedPolicyChange, loss: true, forbidden: true, scope: nameScope, until: ready, grace: repairTime}, true
 	case openingDowngrade:
-		// The agents of 3af8cfb and 0035af7 can open all pods for a moment while they start.
+		// The agents of 0.1.0 and 0.2.0 can open all pods for a moment while they start.
 		return excuse{stated: statedDowngrade, forbidden: true, scope: policyScope, until: converged, grace: repairTime}, true
 	case freshAgent:
 		// The check removes all of the agent's objects from the kernel.

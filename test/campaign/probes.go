@@ -129,7 +129,7 @@ func startProbes(ctx context.Context, b *testbed) (*probes, error) {
 		}
 	}
 	for _, p := range ps.all {
-		// The egress clients of d06be91 keep their ports, and the ranges of upgraded nodes avoid only the ephemeral ones.
+		// The egress clients of 0.3.0 keep their ports, and the ranges of upgraded nodes avoid only the ephemeral ones.
 		p.EphemeralPorts = p.steered && b.oldRelease
 		sometimesAllowed := p.alwaysAllowed() || p.Target.Port() == portSwitched
 		eligible := p.local() || !b.WireGuard && !p.steered && !p.balanced

@@ -65,7 +65,7 @@ func manifests(page string) (out []string) {
 	return out
 }
 
-// TestUpgrade checks that each object of release 3af8cfb is still in the manifest, or that the upgrade guide covers its
+// TestUpgrade checks that each object of release 0.1.0 is still in the manifest, or that the upgrade guide covers its
 // removal.
 func TestUpgrade(t *testing.T) {
 	read := func(name string) string {

@@ -20,6 +20,7 @@ import (
 
 const root = "../.."
 
+// releases are the commits of the releases 0.1.0 to 0.6.0.
 var releases = []string{"3af8cfb", "0035af7", "d06be91", "ef5fdc6", "1930301", "13187ef6"}
 
 var selection = flag.String("releases", "all", "the releases of TestUpgradeAndBack: all, last or earlier")

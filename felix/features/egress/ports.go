@@ -72,7 +72,7 @@ func newClaims(snap *model.Snapshot, self string) claims {
 	return c
 }
 
-// acceptAliases reports whether all holders accept aliases. Agents of release d06be91 do not, and publish no claim.
+// acceptAliases reports whether all holders accept aliases. Agents of release 0.3.0 do not, and publish no claim.
 func acceptAliases(snap *model.Snapshot, holders []string) bool {
 	return !slices.ContainsFunc(holders, func(name string) bool {
 		n := snap.Node(name)

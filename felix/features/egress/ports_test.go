@@ -197,7 +197,7 @@ func TestPortsUpgradeOfClient_Slow(t *testing.T) {
 	p := l.c.addPod(via(first))
 	l.awaitHolder(l.a, l.nodes()...)
 	l.c.stop()
-	for _, f := range families { // release d06be91 has no such chain
+	for _, f := range families { // release 0.3.0 has no such chain
 		run(t, l.c.ns, fmt.Sprintf("flush chain %[1]s %[2]s nat; delete chain %[1]s %[2]s %[3]s", f.table().Family, f.table().Name, chainPorts), "nft", "-f", "-")
 	}
 	l.c.start()

@@ -28,7 +28,7 @@ type stack struct {
 	moves     map[netip.Addr]uint64  // outcome.moves, when the connections were last refreshed
 	handovers map[netip.Addr]uint64  // outcome.handovers, when the zone was last emptied
 
-	// upgrading is set while a node on which release d06be91 has steered pods waits for its first port range.
+	// upgrading is set while a node on which release 0.3.0 has steered pods waits for its first port range.
 	upgrading bool
 
 	hadGuards     bool // at the last read of the kernel

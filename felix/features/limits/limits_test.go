@@ -209,7 +209,7 @@ func TestCounts(t *testing.T) {
 }
 
 // TestExempt checks that UDP does not count as a connection, and that the host's connections to a pod are never
-// limited. It starts with the table of release 0035af7, which counted both.
+// limited. It starts with the table of release 0.2.0, which counted both.
 func TestExempt(t *testing.T) {
 	r := newRig(t)
 	r.listen(r.pod)

@@ -127,7 +127,7 @@ func objects(ranges []netip.Prefix, reject bool) (out []owned.Object) {
 	// Priority 10 follows the filter table (0), where kube-proxy rejects connections to Services without endpoints.
 	chain := owned.Chain("forward", "filter hook forward priority 10", rules...)
 	if !reject {
-		chain = chain.Adopting("") // releases 0035af7 and d06be91 wrote the same rules without comments
+		chain = chain.Adopting("") // releases 0.2.0 and 0.3.0 wrote the same rules without comments
 	}
 	return append(out, chain)
 }

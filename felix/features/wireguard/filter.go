@@ -69,7 +69,7 @@ func (t *tunnel) filterChains(addr netip.Addr, mtu int) []chain {
 		)},
 		// Another program may use the bit. Priority -95 follows the mangle table, and precedes the marks of egress addresses.
 		{"foreign-marks", "filter hook prerouting priority -95", rules("$marked iifname $pod $ip daddr $pods $unmark")},
-		// Priority -90 follows kube-proxy's DNAT and precedes routing. Release d06be91 cannot replace a chain of its own
+		// Priority -90 follows kube-proxy's DNAT and precedes routing. Release 0.3.0 cannot replace a chain of its own
 		// names that has another priority.
 		{"prerouting", "filter hook prerouting priority -90", rules(
 			"iifname != $pod iifname != $device $ip saddr $pods $bypass", // see checkReversePathByMark

@@ -235,7 +235,7 @@ func TestResync(t *testing.T) {
 	}
 }
 
-// TestUpgrade starts features on tables of the releases 0035af7 and d06be91. The counters must continue.
+// TestUpgrade starts features on tables of the releases 0.2.0 and 0.3.0. The counters must continue.
 func TestUpgrade(t *testing.T) {
 	const counter = "counter packets 7 bytes 700"
 	for table, old := range map[owned.Table]string{

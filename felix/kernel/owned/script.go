@@ -20,7 +20,7 @@ const (
 )
 
 // setOptions adds the options that follow from a set's last flag. nft(8) needs auto-merge to add overlapping prefixes,
-// which release 0035af7 does after a downgrade.
+// which release 0.2.0 does after a downgrade.
 var setOptions = strings.NewReplacer(Interval, Interval+" ; auto-merge")
 
 // script returns the transaction that applies changes. A chain that keeps its hook is flushed and not replaced, so each

@@ -293,7 +293,7 @@ func netKey(addr string, f policy.Family) string {
 	return addr + " . ip protocol"
 }
 
-// setName is the kernel's name of a policy's set. Release 3af8cfb has sets of prefixes of another type under the ID
+// setName is the kernel's name of a policy's set. Release 0.1.0 has sets of prefixes of another type under the ID
 // itself; with a name of their own, an upgrade or a rollback replaces them like any other set.
 func setName(id policy.SetID) string {
 	if k, _, _ := policy.KindOf(id); k == policy.SetNet {

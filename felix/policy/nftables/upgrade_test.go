@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// TestUpgradeOfPrefixSets starts on a table that has a prefix set in the format of release 3af8cfb. The set must be
+// TestUpgradeOfPrefixSets starts on a table that has a prefix set in the format of release 0.1.0. The set must be
 // replaced without recreating the table.
 func TestUpgradeOfPrefixSets(t *testing.T) {
 	n, r := node(t)

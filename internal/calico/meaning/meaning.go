@@ -1,4 +1,4 @@
-// Package meaning finds the fields of policy objects whose effect is another than in Calico, or than in release ef5fdc6.
+// Package meaning finds the fields of policy objects whose effect is another than in Calico, or than in release 0.4.0.
 // It is pure. test/calicodiff/policies fails on a difference from Calico that this package does not report.
 package meaning
 

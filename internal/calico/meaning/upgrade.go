@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-net/causeway/internal/model"
 )
 
-// Changes returns the fields of an object that release ef5fdc6 and earlier ones enforced differently.
+// Changes returns the fields of an object that release 0.4.0 and earlier ones enforced differently.
 func Changes(o metav1.Object) []model.Problem {
 	var c changes
 	switch o := o.(type) {

@@ -19,7 +19,7 @@ type remedy struct {
 	before, after string
 	from, to      string // the places of a TCP connection to port 80
 	v6            bool
-	// allowed is the verdict of release ef5fdc6 for before. Now only after has it.
+	// allowed is the verdict of release 0.4.0 for before. Now only after has it.
 	allowed bool
 }
 

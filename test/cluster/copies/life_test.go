@@ -36,7 +36,7 @@ func hasRules(o *unstructured.Unstructured) bool {
 	return len(rules) > 0
 }
 
-// testOldCopies starts the copier on the objects that release ef5fdc6 has stored.
+// testOldCopies starts the copier on the objects that release 0.4.0 has stored.
 func testOldCopies(t *testing.T) {
 	c := newCluster(t)
 	c.stop()

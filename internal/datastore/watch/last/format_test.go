@@ -153,8 +153,8 @@ func TestSnapshotFixtures(t *testing.T) {
 	}
 }
 
-// TestPolicyFixture loads and saves a file that the PolicyKeeper of release 0035af7 wrote. It has one line of each
-// type, with every field set. TestPolicyOfRelease covers release 3af8cfb.
+// TestPolicyFixture loads and saves a file that the PolicyKeeper of release 0.2.0 wrote. It has one line of each
+// type, with every field set. TestPolicyOfRelease covers release 0.1.0.
 func TestPolicyFixture(t *testing.T) {
 	const path = "testdata/policy-0035af7.json"
 	loaded, err := LoadPolicy(path, "n1")

@@ -259,7 +259,7 @@ func TestPolicyKeeperAnswered(t *testing.T) {
 	})
 }
 
-// TestPolicyOfRelease: what release 3af8cfb kept is read, and written again as it was. Its endpoints were those of attached
+// TestPolicyOfRelease: what release 0.1.0 kept is read, and written again as it was. Its endpoints were those of attached
 // pods; what no object stands behind, a further interface and a pod that was not known, is left out.
 func TestPolicyOfRelease(t *testing.T) {
 	const path = "testdata/policy-3af8cfb.json"
