@@ -12,6 +12,8 @@ const (
 	firstHold = 30 * time.Second // doubled with every further death
 	maxHold   = time.Hour
 	quietTime = time.Hour // without another death a suspicion is dropped, once it is free
+	// Without other evidence, blame selects a suspect that returned within probation before the death, or else a peer
+	// whose session was established within freshness.
 	probation = 5 * time.Second
 	freshness = 2 * time.Second
 )

@@ -36,7 +36,9 @@ const (
 func (r reachability) awaited() bool { return r == late || r == starting }
 
 const (
-	probeInterval    = 100 * time.Millisecond
+	probeInterval = 100 * time.Millisecond
+	// After lateAfter probes without a reply, connections avoid a member. Its UDP flows, and its share of new ones, wait
+	// until unreachableAfter, so that a short loss gives them no other pod.
 	lateAfter        = 3
 	unreachableAfter = 30
 	// A node sends at most probesPerInterval probes in each interval. Every node probes each member, so the interval

@@ -18,7 +18,8 @@ const (
 	firstBackOff = 2 * time.Minute
 	maxDoublings = 5
 	forgetAfter  = 24 * time.Hour
-	// maxLoopLoss is the number of lost probes that a clean uplink may have in one window.
+	// maxLoopLoss is the number of lost probes that a clean uplink may have in one window. An uplink that cannot be
+	// measured is not clean, unless it is down or missing and was left over forgetAfter ago.
 	maxLoopLoss = 1
 	deadLoss    = 0.9
 	// settleTime is the time after leaving or returning in which the routes move, and the probes follow them.
