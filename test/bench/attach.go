@@ -77,8 +77,8 @@ func (b *bench) attachBench(ctx context.Context) error {
 // addLatency times one ADD after the other, and one DEL after the other.
 func (b *bench) addLatency(l *lab.Lab, families string, ours, base *worker, ptp json.RawMessage) error {
 	const versus = "ptp + host-local"
-	add := &Comparison{Name: "CNI ADD, " + families + ", median", Versus: versus, Unit: "ms", Goal: 0.5}
-	del := &Comparison{Name: "CNI DEL, " + families + ", median", Versus: versus, Unit: "ms", Goal: 0.7}
+	add := &Comparison{Name: "CNI ADD, " + families + ", median", Versus: versus, Unit: "ms"}
+	del := &Comparison{Name: "CNI DEL, " + families + ", median", Versus: versus, Unit: "ms"}
 	our := round{Network: ourNetwork, Pods: b.size.pods}
 	their := round{Network: ptp, Pods: b.size.pods}
 	// Each side's first ADD loads programs, makes chains and claims a block; it is not timed.

@@ -33,13 +33,12 @@ func (b *bench) balancerBench(ctx context.Context) error {
 	}
 	return b.withBalancerLab(ctx, true, func(ours *balancerLab) error {
 		err := b.withBalancerLab(ctx, false, func(proxy *balancerLab) error {
-			if err := b.compareBalancer(ctx, "pod on another node", ours.wires[1], side{wire: proxy.wires[1], name: proxyCluster, least: 1}); err != nil {
+			if err := b.compareBalancer(ctx, "pod on another node", ours.wires[1], side{wire: proxy.wires[1], name: proxyCluster}); err != nil {
 				return err
 			}
-			if err := b.compareBalancer(ctx, "pod on the receiving node", ours.wires[0], side{wire: proxy.wires[0], name: proxyCluster, least: 1}); err != nil {
+			if err := b.compareBalancer(ctx, "pod on the receiving node", ours.wires[0], side{wire: proxy.wires[0], name: proxyCluster}); err != nil {
 				return err
 			}
-			// It has no goal, because kube-proxy's path has one node less.
 			return b.compareBalancer(ctx, "Local, through the tunnel", ours.local, side{wire: proxy.local, name: proxyLocal})
 		})
 		if err != nil {
@@ -49,7 +48,7 @@ func (b *bench) balancerBench(ctx context.Context) error {
 	})
 }
 
-// compareBalancer applies the goal of proxy to downloads and new connections.
+// compareBalancer compares uploads, downloads and new connections.
 func (b *bench) compareBalancer(ctx context.Context, name string, ours *wire, proxy side) error {
 	sides := []side{{wire: ours}, {wire: proxy.wire, name: proxy.name}}
 	upload := bulk(1)
@@ -60,11 +59,10 @@ func (b *bench) compareBalancer(ctx context.Context, name string, ours *wire, pr
 	download := upload
 	download.name = "download"
 	download.step = func(s streams) error { return upload.step(streams{{from: s[0].to, to: s[0].from}}) }
-	sides[1].least = proxy.least
 	if err := b.compareSlices(ctx, name, sides, download, b.size.sliced/2); err != nil {
 		return err
 	}
-	rate := &Comparison{Name: name + ", new connections", Versus: proxy.name, Unit: "/s", Least: proxy.least}
+	rate := &Comparison{Name: name + ", new connections", Versus: proxy.name, Unit: "/s"}
 	for i := range 4 * b.size.pairs {
 		var rates [2]float64
 		err := inTurns(i, func(k int) (err error) {
@@ -128,7 +126,7 @@ func (b *bench) balancerChanges(ctx context.Context, l *balancerLab) error {
 		{"one local endpoint changes", toggle(0)},
 		{"nothing changes", func() error { time.Sleep(changeWindow); return await() }},
 	} {
-		f := &Figure{Name: fmt.Sprintf("%d balanced Services: CPU time, %s", balancedServices, c.name), Unit: "ms", Goal: 10}
+		f := &Figure{Name: fmt.Sprintf("%d balanced Services: CPU time, %s", balancedServices, c.name), Unit: "ms"}
 		for range 4 * b.size.pairs { // an even number, which leaves the endpoint ready
 			used, err := cpuTimeDuring(ctx, l.Node("w1"), c.change)
 			if err != nil {

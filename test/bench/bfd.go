@@ -70,14 +70,14 @@ func (b *bench) outages(ctx context.Context) error {
 		defer stop()
 	}
 	f.bfd = true
-	usual := &Figure{Name: name + "BFD with 300 ms × 3", Unit: "probes", Goal: 1000}
+	usual := &Figure{Name: name + "BFD with 300 ms × 3", Unit: "probes"}
 	if err := f.measure(ctx, usual, b.size.pairs); err != nil {
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(l.Shared("manifests"), "fast.yaml"), []byte(fastTimers), 0o644); err != nil {
 		return err
 	}
-	fast := &Figure{Name: name + "BFD with 80 ms × 3", Unit: "probes", Goal: 300}
+	fast := &Figure{Name: name + "BFD with 80 ms × 3", Unit: "probes"}
 	err = b.poll(ctx, time.Minute, "the fast timers are negotiated", func() error { return f.detects(ctx, 240*time.Millisecond) })
 	if err != nil {
 		return err

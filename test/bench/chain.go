@@ -21,13 +21,12 @@ func (b *bench) chainLatency(ours, base *worker) error {
 		name, versus string
 		worker       *worker
 		other        round
-		goal         float64
 	}{
-		{"installed chain", threeEntries, ours, round{Network: expanded, Pods: b.size.pods}, 0.5},
-		{"installed chain", ptpChain, base, round{Network: ptp, Pods: b.size.pods}, 0.5},
-		{"installed chain, with a host port", threeEntries, ours, round{Network: expanded, Pods: b.size.pods / 5, HostPorts: true}, 0},
+		{"installed chain", threeEntries, ours, round{Network: expanded, Pods: b.size.pods}},
+		{"installed chain", ptpChain, base, round{Network: ptp, Pods: b.size.pods}},
+		{"installed chain, with a host port", threeEntries, ours, round{Network: expanded, Pods: b.size.pods / 5, HostPorts: true}},
 	} {
-		add := &Comparison{Name: "CNI ADD, IPv4, " + c.name + ", median", Versus: c.versus, Unit: "ms", Goal: c.goal}
+		add := &Comparison{Name: "CNI ADD, IPv4, " + c.name + ", median", Versus: c.versus, Unit: "ms"}
 		del := &Comparison{Name: "CNI DEL, IPv4, " + c.name + ", median", Versus: c.versus, Unit: "ms"}
 		workers, lists := [2]*worker{ours, c.worker}, [2]round{c.other, c.other}
 		lists[0].Network = install.Collapse(expanded)

@@ -18,8 +18,8 @@ import (
 
 // The other sides of the comparisons: pods that plainPods has connected, without and with the rule of track.
 const (
-	plainRouting   = "ip link, ip route"
-	trackedRouting = plainRouting + ", connections tracked"
+	plainRouting   = "a hand-made path without connection tracking"
+	trackedRouting = "a hand-made path"
 )
 
 // connectionsPolicy selects both pods in both directions, and allows only the benchmark's ports.
@@ -118,9 +118,6 @@ func (b *bench) compareConnections(ctx context.Context, name, versus string, sid
 	const connections = 1500 // of one side in one turn
 	rate := &Comparison{Name: name + ", new connections", Versus: versus, Unit: "/s"}
 	cost := &Comparison{Name: name + ", CPU time of a connection", Versus: versus, Unit: "µs"}
-	if versus == trackedRouting {
-		rate.Least = 0.9
-	}
 	for _, w := range sides {
 		err := b.poll(ctx, lab.Slow(30*time.Second), "connections", func() error {
 			_, err := w.connections(connections)

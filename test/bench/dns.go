@@ -171,7 +171,7 @@ func (r *dnsRun) knownAddresses(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	added := &Figure{Name: r.prefix + name + ", added to the median", Unit: "µs", Goal: 500}
+	added := &Figure{Name: r.prefix + name + ", added to the median", Unit: "µs"}
 	for i := range p50.Peer {
 		added.Each = append(added.Each, p50.Causeway[i]-p50.Peer[i])
 	}

@@ -32,15 +32,14 @@ type path struct {
 	keys   []string // pairs of a word in device and the public key that replaces it
 	// offload is the checksum offload of the VXLAN devices on both sides, "on" or "off".
 	offload string
-	least   float64 // the goal for the ratio of throughputs
 }
 
 var paths = []path{
-	{name: "direct", pool: "ipipMode: Never, vxlanMode: Never", mtu: 1500, least: 0.97},
-	{name: "VXLAN", pool: "ipipMode: Never, vxlanMode: Always", mtu: 1450, device: vxlanDevice, offload: "on", least: 0.9},
+	{name: "direct", pool: "ipipMode: Never, vxlanMode: Never", mtu: 1500},
+	{name: "VXLAN", pool: "ipipMode: Never, vxlanMode: Always", mtu: 1450, device: vxlanDevice, offload: "on"},
 	{name: "VXLAN without checksum offload", pool: "ipipMode: Never, vxlanMode: Always", felix: "featureDetectOverride: ChecksumOffloadBroken=true",
 		mtu: 1450, device: vxlanDevice, offload: "off"},
-	{name: "IPIP", pool: "ipipMode: Always, vxlanMode: Never", mtu: 1480, least: 0.97,
+	{name: "IPIP", pool: "ipipMode: Always, vxlanMode: Never", mtu: 1480,
 		device: []string{"ip link add tunnel type ipip remote any local 10.60.OWN.2 ttl 64"}},
 }
 
@@ -103,8 +102,8 @@ func (b *bench) onPath(ctx context.Context, labs twins, p path, compare func(con
 	}
 	sides := []side{
 		{wire: ours[0]},
-		{wire: plain[0], name: plainRouting, least: p.least},
-		{wire: plain[1], name: trackedRouting, least: p.least},
+		{wire: plain[0], name: plainRouting},
+		{wire: plain[1], name: trackedRouting},
 		{wire: ours[1], name: b.twinName()},
 	}
 	if p.device == nil {

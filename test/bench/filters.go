@@ -44,7 +44,7 @@ func (b *bench) filterChanges(ctx context.Context, l *lab.Lab, r receiver) error
 	if err := os.WriteFile(filepath.Join(dir, "filter.yaml"), []byte("apiVersion: projectcalico.org/v3\nkind: BGPFilter\nmetadata: {name: changing}\nspec: {}\n"), 0o644); err != nil {
 		return err
 	}
-	slowest := &Figure{Name: "100,000 routes, BGPFilter change, slowest", Unit: "s", Goal: 2}
+	slowest := &Figure{Name: "100,000 routes, BGPFilter change, slowest", Unit: "s"}
 	half := &Figure{Name: "100,000 routes, BGPFilter change, median", Unit: "s"}
 	peak := &Figure{Name: "100,000 routes, peak RSS after these changes", Unit: "MB"}
 	_, err := b.receive(ctx, src, r, routes, func(w *fibWatch, pids []int) error {

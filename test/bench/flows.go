@@ -103,10 +103,10 @@ func (b *bench) startFlowsSide(ctx context.Context, f *fabric.Fabric, setting st
 
 // pacedFlows measures both sides at flowsRate.
 func (b *bench) pacedFlows(ctx context.Context, sides [2]*flowsSide) error {
-	rate := &Comparison{Name: flowsPaced + "achieved rate", Versus: flowsVersus, Unit: "/s", Least: 0.95}
+	rate := &Comparison{Name: flowsPaced + "achieved rate", Versus: flowsVersus, Unit: "/s"}
 	cost := &Comparison{Name: flowsPaced + "CPU time of a connection with both agents", Versus: flowsVersus, Unit: "µs"}
 	cpu := &Figure{Name: flowsPaced + "added CPU time of an agent for a connection", Unit: "µs"}
-	memory := &Figure{Name: flowsPaced + "added memory of an agent", Unit: "MB", Goal: 30}
+	memory := &Figure{Name: flowsPaced + "added memory of an agent", Unit: "MB"}
 	const count = 2 * flowsRate
 	for i := range 2 * b.size.pairs {
 		var rates, costs, agentTime, agentMemory [2]float64

@@ -143,7 +143,7 @@ func (b *bench) compareOffloadCNI(ctx context.Context, f *fabric.Fabric) error {
 	if _, err := w.do(task{Round: &round{Network: ourNetwork, Pods: 3}}); err != nil { // loads the plugin; not timed
 		return err
 	}
-	add := &Comparison{Name: labelEmulated("CNI ADD, policy and flowtable, median"), Versus: "without the flowtable", Unit: "ms", Goal: 1}
+	add := &Comparison{Name: labelEmulated("CNI ADD, policy and flowtable, median"), Versus: "without the flowtable", Unit: "ms"}
 	del := &Comparison{Name: labelEmulated("CNI DEL, policy and flowtable, median"), Versus: add.Versus, Unit: "ms"}
 	for i := range b.size.pairs {
 		var adds, dels [2]float64
@@ -171,7 +171,7 @@ func (b *bench) compareOffload(wires []*wire) error {
 	var cs []*Comparison
 	for _, name := range []string{"pod to pod", "through a ClusterIP"} {
 		name = labelEmulated(name + ", policy and flowtable, CPU time of one packet")
-		cs = append(cs, &Comparison{Name: name, Versus: "plain routing, no NAT", Unit: "µs", Goal: 1})
+		cs = append(cs, &Comparison{Name: name, Versus: "plain routing, no NAT", Unit: "µs"})
 	}
 	for i := range 2 * b.size.pairs {
 		got := make([]float64, len(wires))

@@ -48,7 +48,7 @@ func (b *bench) compareCuts(ctx context.Context, f *fabric.Fabric, w *wire) erro
 		b.say("flowtable on and off, cut %d: %.0f ms", i+1, got)
 	}
 	b.compare(c)
-	b.figure(&Figure{Name: labelEmulated(fmt.Sprintf("%s, slowest of %d", name, len(c.Causeway))), Unit: "ms", Value: slices.Max(c.Causeway), Goal: 1000})
+	b.figure(&Figure{Name: labelEmulated(fmt.Sprintf("%s, slowest of %d", name, len(c.Causeway))), Unit: "ms", Value: slices.Max(c.Causeway)})
 	return nil
 }
 

@@ -53,26 +53,23 @@ func (b *bench) intakeBench(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, size := range []struct {
-		routes, pairs int
-		goal          float64
-	}{{10_000, b.size.pairs, 0}, {100_000, b.size.pairs, 1.5}} {
-		name := fmt.Sprintf("%d,%03d routes", size.routes/1000, size.routes%1000)
+	for _, routes := range []int{10_000, 100_000} {
+		name := fmt.Sprintf("%d,%03d routes", routes/1000, routes%1000)
 		if isDetail(name) && !b.details {
 			continue
 		}
-		if err := writeRoutes(filepath.Join(l.Shared("src"), "routes.inc"), size.routes); err != nil {
+		if err := writeRoutes(filepath.Join(l.Shared("src"), "routes.inc"), routes); err != nil {
 			return err
 		}
-		took := &Comparison{Name: name + ", until all are in the FIB", Versus: "BIRD 2", Unit: "s", Goal: size.goal}
+		took := &Comparison{Name: name + ", until all are in the FIB", Versus: "BIRD 2", Unit: "s"}
 		first := &Comparison{Name: name + ", first to the last in the FIB", Versus: "BIRD 2", Unit: "s"}
 		cpu := &Comparison{Name: name + ", CPU time", Versus: "BIRD 2", Unit: "s"}
 		pss := &Comparison{Name: name + ", memory", Versus: "BIRD 2", Unit: "MB"}
 		peak := &Comparison{Name: name + ", peak RSS", Versus: "BIRD 2", Unit: "MB"}
-		for i := range size.pairs {
+		for i := range b.size.pairs {
 			var got [2]intake
 			err := inTurns(i, func(side int) (err error) {
-				got[side], err = b.receive(ctx, src, sides[side], size.routes, nil)
+				got[side], err = b.receive(ctx, src, sides[side], routes, nil)
 				return err
 			})
 			if err != nil {
@@ -84,7 +81,7 @@ func (b *bench) intakeBench(ctx context.Context) error {
 			cpu.add((a.use.cpu - a.before.cpu).Seconds(), (p.use.cpu - p.before.cpu).Seconds())
 			pss.add(a.use.pss, p.use.pss)
 			peak.add(a.use.peak, p.use.peak)
-			b.say("%s, pair %d/%d: %.2f s against %.2f s; processor %.2f s against %.2f s", name, i+1, size.pairs, a.established.Seconds(),
+			b.say("%s, pair %d/%d: %.2f s against %.2f s; processor %.2f s against %.2f s", name, i+1, b.size.pairs, a.established.Seconds(),
 				p.established.Seconds(), (a.use.cpu - a.before.cpu).Seconds(), (p.use.cpu - p.before.cpu).Seconds())
 		}
 		b.compare(took, first, cpu, pss, peak)

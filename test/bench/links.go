@@ -83,8 +83,8 @@ func (b *bench) linkCost(ctx context.Context, labs twins, investigating bool) er
 		return err
 	}
 	millicores := func(i int) float64 { return 1000 * (after[i].cpu - before[i].cpu).Seconds() / b.size.settle.Seconds() }
-	cpu := &Figure{Name: "continuous link probes: added CPU", Unit: "millicores", Goal: 5}
-	memory := &Figure{Name: "continuous link probes: added memory", Unit: "MB", Goal: 3}
+	cpu := &Figure{Name: "continuous link probes: added CPU", Unit: "millicores"}
+	memory := &Figure{Name: "continuous link probes: added memory", Unit: "MB"}
 	baseCPU := &Figure{Name: "agent without link probes: CPU", Unit: "millicores"}
 	baseMemory := &Figure{Name: "agent without link probes: memory", Unit: "MB"}
 	figures := []*Figure{baseCPU, baseMemory, cpu, memory}

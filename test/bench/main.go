@@ -95,15 +95,15 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	mode := fs.String("size", "full", "full: all pairs, and docs/reference/benchmarks.md is written; short: a look, in a few minutes")
-	jsonPath := fs.String("json", "", "file for the results as JSON; default: "+savedResults+" if the page is written, else standard output")
+	jsonPath := fs.String("json", "", "file for the results as JSON; default: "+savedResults+" if the whole page is written, else standard output")
 	docs := fs.String("docs", "docs/reference/benchmarks.md", "file whose results a full run replaces")
 	command := fs.String("command", "", "the command line to show in the results; default: this one")
 	state := fs.String("state", "/var/tmp/cwb", "directory for the labs' state; must be on a disk and have a short path")
 	bin := fs.String("bin", "bin", "directory with causeway and the CNI plugins")
 	against := fs.String("against", "", "with --only encap, wireguard or egress: the bin directory of another build to compare with")
 	only := fs.String("only", "", "parts to measure: attach, intake, memory, bfd, encap, connections, policy, refused, services, flowtable, ebpf, wireguard, egress, flows, preview, dns, balancer, links; default: those of the page, which is then written")
-	details := fs.Bool("details", false, "also measure what the page omits: BFD, legacy iptables, 10,000 routes, 100 policies, a flood from one source")
-	update := fs.Bool("update", false, "with --only: replace the results of these parts in the --json file of the same commit, and write the page")
+	details := fs.Bool("details", false, "also measure BFD, legacy iptables, 10,000 routes, 100 policies, a flood from one source")
+	update := fs.Bool("update", false, "with --only: replace the page's sections with these parts")
 	backendNames := make([]string, len(backends))
 	for i, k := range backends {
 		backendNames[i] = k.name
@@ -140,6 +140,14 @@ func run(ctx context.Context, args []string) error {
 	if err := b.setOtherBuild(*against, chosen, *update); err != nil {
 		return fmt.Errorf("--against: %w", err)
 	}
+	if *update {
+		if *only == "" || *mode != "full" {
+			return errors.New("--update needs --only and --size full")
+		}
+		if err := checkWholeSections(chosen); err != nil {
+			return fmt.Errorf("--update: %w", err)
+		}
+	}
 	if err := kubernetesThere(); err != nil && *only == "" {
 		if *mode == "full" {
 			return fmt.Errorf("policy, services and balancer: %w; or measure a part with --only", err)
@@ -165,19 +173,9 @@ func run(ctx context.Context, args []string) error {
 	if b.report.Machine, err = machine(b.stateRoot); err != nil {
 		return err
 	}
-	// The sections on flow records, DNS, the balancer and link probes name their own commits, so they need no earlier results.
-	ownSection := *update && *mode == "full" && slices.Equal(slices.Sorted(slices.Values(chosen)), sections[markOf(chosen[0])])
 	writePage := *mode == "full" && (*only == "" || *update)
-	if writePage && !ownSection && *jsonPath == "" {
+	if writePage && *only == "" && *jsonPath == "" {
 		*jsonPath = savedResults
-	}
-	if *update && !ownSection {
-		if *only == "" || !writePage {
-			return errors.New("--update needs --only and --size full")
-		}
-		if err := b.report.resume(*jsonPath, chosen); err != nil {
-			return fmt.Errorf("--update: %w", err)
-		}
 	}
 	// Labs of a run that was killed.
 	if err := lab.Reap(ctx, b.stateRoot); err != nil {

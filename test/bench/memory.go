@@ -43,7 +43,7 @@ func (b *bench) memoryBench(ctx context.Context) error {
 		return ctx.Err()
 	case <-time.After(b.size.rest):
 	}
-	both := &Figure{Name: "memory at rest", Unit: "MB", Goal: 50}
+	both := &Figure{Name: "memory at rest", Unit: "MB"}
 	agent := &Figure{Name: "of it the agent", Unit: "MB"}
 	speaker := &Figure{Name: "of it the speaker", Unit: "MB"}
 	anon := &Figure{Name: "of it heap and stacks of both", Unit: "MB"}

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// short removes from the names of rows what the page's Method section says once.
+// short removes from the names of rows what the page's text explains.
 var short = strings.NewReplacer(
 	"pod to pod, ", "", "TCP, ", "", "processor time of one packet", "one packet", "VXLAN without checksum offload", "VXLAN, offload off",
 	"CNI ", "", ", until the last is done", "", "kernel's default ", "", "99th percentile of ", "p99 of ", "ptp + host-local", "ptp",
 	" × 20 endpoints", "",
 )
 
-// page returns the results as docs/reference/benchmarks.md shows them. Comparisons are grouped by their other side, and the
+// tables returns the results as docs/reference/benchmarks.md shows them. Comparisons are grouped by their other side, and the
 // policy backends share rows.
-func (r *Report) page() string {
+func (r *Report) tables() string {
 	var used []string // backends that have results
 	for _, k := range backends {
 		named := func(name string) bool { _, of := cutBackend(name); return of == k.name }
@@ -47,16 +47,16 @@ func (r *Report) page() string {
 			compared.add(c.Versus, name, value, number(c.MedianPeer), ratio)
 		}
 	}
-	text := r.heading() + compared.String() + single.String() + byBackend.String()
+	text := compared.String() + single.String() + byBackend.String()
 	if len(r.PolicyChanges) == 0 {
 		return text
 	}
-	changes := newTable("change", "p50", "p99", "API server", "agent CPU", "bytes to the kernel", "growth of p50")
+	changes := newTable("time until a change applies", "median, ms", "p99, ms", "median, relative to 1,000 pods")
 	changes.groupFormat = "*%s*"
 	for _, c := range r.PolicyChanges {
-		changes.add(c.Backend, c.Change, number(c.P50), "**"+number(c.P99)+"**", number(c.Request), number(c.CPU), fmt.Sprint(c.Bytes), number(c.GrowthTime))
+		changes.add(c.Backend, c.Change, number(c.P50), number(c.P99), number(c.GrowthTime))
 	}
-	return text + changesCaption + changes.String()
+	return text + changes.String()
 }
 
 // cutBackend removes the name of a policy backend from the name of a row. backend is empty if the row names none.

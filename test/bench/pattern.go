@@ -19,8 +19,6 @@ const (
 	exchanges = 10
 )
 
-func isThroughput(unit string) bool { return unit == perCore || unit == "Gbit/s" }
-
 // pattern is traffic that one thread both sends and receives.
 type pattern struct {
 	name, unit string

@@ -315,7 +315,7 @@ func (r *policyRun) changes(ctx context.Context, k backend, pods int) error {
 			return fmt.Errorf("%s: %w", ch.name, err)
 		}
 		row := PolicyChange{Backend: k.name, Pods: pods, Change: ch.name, Times: len(cost.total), P50: median(cost.total), P99: percentile(cost.total, 99),
-			Request: median(cost.request), CPU: cost.cpu, Bytes: bytes[ch.name], Goal: changeGoal, Each: cost.total}
+			Request: median(cost.request), CPU: cost.cpu, Bytes: bytes[ch.name], Each: cost.total}
 		if few, ok := r.few[k.name+ch.name]; ok {
 			row.GrowthTime, row.GrowthCPU = row.P50/median(few.total), row.CPU/few.cpu
 		} else {
@@ -364,9 +364,6 @@ func (r *policyRun) bytesOf(ctx context.Context, p *prober, ch change) (int, err
 	return int(median(each)), nil
 }
 
-// changeGoal is the most that the 99th percentile of one change may be, ms.
-const changeGoal = 50
-
 func policyState(k backend) string {
 	return fmt.Sprintf("%d policies × %d pods, %s", tenants*perTenant, manyPods, k.name)
 }
@@ -386,7 +383,7 @@ func (r *policyRun) memory(ctx context.Context, k backend) error {
 	if err != nil {
 		return err
 	}
-	r.figure(&Figure{Name: policyState(k) + ": memory", Unit: "MB", Value: agent.pss + speaker.pss, Goal: 130},
+	r.figure(&Figure{Name: policyState(k) + ": memory", Unit: "MB", Value: agent.pss + speaker.pss},
 		&Figure{Name: "of it heap and stacks of the agent", Unit: "MB", Value: agent.anon},
 		&Figure{Name: "largest resident set of the agent", Unit: "MB", Value: agent.peak})
 	r.say("%s: PSS %.0f MB, heap and stacks of the agent %.0f MB", k.name, agent.pss+speaker.pss, agent.anon)

@@ -24,7 +24,6 @@ type PolicyChange struct {
 	// GrowthTime and GrowthCPU are P50 and CPU against those of the smaller cluster; 0: this is it.
 	GrowthTime float64 `json:"growthTime,omitempty"`
 	GrowthCPU  float64 `json:"growthCPU,omitempty"`
-	Goal       float64 `json:"goal"` // of P99, ms
 
 	Each []float64 `json:"each"` // what P50 and P99 are of, in the order in which it happened
 }

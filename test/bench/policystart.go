@@ -17,7 +17,7 @@ const startEvery = 25 * time.Millisecond
 // pod meets its policies. Nothing of an agent before it is in the kernel, so that all is
 // programmed anew; the pods are known from the journal.
 func (r *policyRun) starts(ctx context.Context, k backend) error {
-	took := &Figure{Name: policyState(k) + ": start", Unit: "s", Goal: 5}
+	took := &Figure{Name: policyState(k) + ": start", Unit: "s"}
 	cpu := &Figure{Name: "processor time of the agent until then", Unit: "s"}
 	for i := range max(3, r.size.pairs/2) {
 		t, c, err := r.start(ctx, i == 0)

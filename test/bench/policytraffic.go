@@ -157,8 +157,8 @@ func (r *policyRun) compareLanes(ctx context.Context, name, versus string, ours,
 		pairs      int
 		measure    func(w *wire) (float64, error)
 	}{
-		{&Comparison{Name: name + ", TCP, 1 stream", Versus: versus, Unit: "Gbit/s", Least: 0.97}, r.size.pairs, func(w *wire) (float64, error) { return w.throughput(ctx, 1, time.Second) }},
-		{&Comparison{Name: name + ", new connections", Versus: versus, Unit: "/s", Least: 0.9}, 3 * r.size.pairs, func(w *wire) (float64, error) { return w.connections(connections) }},
+		{&Comparison{Name: name + ", TCP, 1 stream", Versus: versus, Unit: "Gbit/s"}, r.size.pairs, func(w *wire) (float64, error) { return w.throughput(ctx, 1, time.Second) }},
+		{&Comparison{Name: name + ", new connections", Versus: versus, Unit: "/s"}, 3 * r.size.pairs, func(w *wire) (float64, error) { return w.connections(connections) }},
 	} {
 		c := m.comparison
 		for i := range m.pairs {

@@ -236,7 +236,7 @@ func (b *bench) previewBench(ctx context.Context) error {
 		return err
 	}
 	const name = "policy preview, a week of 500 workloads, "
-	live, offline := &Figure{Name: name + "from received records", Unit: "s", Goal: 5}, &Figure{Name: name + "from an export file", Unit: "s", Goal: 5}
+	live, offline := &Figure{Name: name + "from received records", Unit: "s"}, &Figure{Name: name + "from an export file", Unit: "s"}
 	export := policycmd.Export{Cluster: cluster}
 	for range b.size.pairs {
 		export.Report = nil

@@ -143,9 +143,6 @@ func (b *bench) refuseFlood(ctx context.Context, n, from *lab.Node, web netip.Ad
 	name = "denied packets, " + name + ": "
 	cpuShare := &Figure{Name: name + "additional CPU", Unit: "%", Value: share[1] - share[0]}
 	rss := &Figure{Name: name + "additional memory", Unit: "MB", Value: memory[1] - memory[0]}
-	if rate > 0.9*refusedRate { // the goals apply only if the machine reached the target rate
-		cpuShare.Goal, rss.Goal = 5, 10
-	}
 	b.figure(
 		&Figure{Name: name + fmt.Sprintf("arrived in a second, of %d", refusedRate), Unit: "packets", Value: rate}, cpuShare, rss,
 		&Figure{Name: name + "allowed packets lost", Value: float64(lost)},

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -48,65 +47,15 @@ type Part struct {
 	MS   float64 `json:"ms"`
 }
 
-// Marks in the document between which results stand.
-const (
-	beginMark    = "<!-- results: written by make bench -->"
-	flowsMark    = "<!-- results of flow records: written by make bench -->"
-	dnsMark      = "<!-- results of DNS names: written by make bench -->"
-	balancerMark = "<!-- results of the balancer: written by make bench -->"
-	linksMark    = "<!-- results of link probes: written by make bench -->"
-	ebpfMark     = "<!-- results of the eBPF path: written by make bench -->"
-	endMark      = "<!-- end of results -->"
-)
-
-// sections has the sorted parts that have their own section of the page, by its mark.
-var sections = map[string][]string{flowsMark: {"flows", "preview"}, dnsMark: {"dns"}, balancerMark: {"balancer"}, linksMark: {"links"}, ebpfMark: {"ebpf"}}
-
-// markOf returns the mark of the section with a part's results.
-func markOf(part string) string {
-	for mark, parts := range sections {
-		if slices.Contains(parts, part) {
-			return mark
-		}
-	}
-	return beginMark
-}
-
 // heading names the commit, the machine and the parts that failed.
 func (r *Report) heading() string {
 	m := r.Machine
-	text := fmt.Sprintf("`%s` on commit %s, %d pairs: %s, %d cores, %s, %s, Linux %s, %s.",
-		r.Command, r.Commit, r.Pairs, m.CPU, m.Cores, m.Memory, m.Disk, m.Kernel, m.Go)
+	text := fmt.Sprintf("Measured on commit %s: %s, %d cores, %s, %s, Linux %s, %s.",
+		r.Commit, m.CPU, m.Cores, m.Memory, m.Disk, m.Kernel, m.Go)
 	if len(r.Failed) > 0 {
 		text += " Incomplete, because of an error: " + strings.Join(r.Failed, ", ") + "."
 	}
 	return text + "\n\n"
-}
-
-// resume replaces r by the report at path, without the results of the given parts.
-func (r *Report) resume(path string, parts []string) error {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	var old Report
-	if err := json.Unmarshal(data, &old); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	// The earlier run wrote the page, which makes the tree dirty.
-	if strings.TrimSuffix(old.Commit, "-dirty") != strings.TrimSuffix(r.Commit, "-dirty") {
-		return fmt.Errorf("%s has the results of commit %s, not of %s; run all parts", path, old.Commit, r.Commit)
-	}
-	again := func(part string) bool { return slices.Contains(parts, part) }
-	old.Failed = slices.DeleteFunc(old.Failed, again)
-	old.Comparisons = slices.DeleteFunc(old.Comparisons, func(c Comparison) bool { return again(c.Part) })
-	old.Figures = slices.DeleteFunc(old.Figures, func(f Figure) bool { return again(f.Part) })
-	old.Breakdowns = nil
-	if again("policy") {
-		old.PolicyChanges = nil
-	}
-	*r = old
-	return nil
 }
 
 // Markdown shows the report as tables.
@@ -168,28 +117,6 @@ func stepName(name string) string {
 	return "– – of it `" + name + "`"
 }
 
-// details are parts of the names of rows that the terminal and the JSON show, but the page omits.
-var details = []string{
-	"10,000 routes", "first to the last", "start of causeway-cni", "DELs at once", "pods with 100 policies",
-	"of it ", "until then", "largest resident set of the agent", "arrived in a second", "one source",
-}
-
-func isDetail(name string) bool {
-	return slices.ContainsFunc(details, func(part string) bool { return strings.Contains(name, part) })
-}
-
-// summary returns the part of the report that goes into the page: one figure for each measurement.
-func (r *Report) summary() *Report {
-	s := *r
-	s.Breakdowns = nil
-	s.Comparisons = slices.DeleteFunc(slices.Clone(r.Comparisons), func(c Comparison) bool {
-		return isDetail(c.Name) || c.Versus == natOutgoingIn+equalLab
-	})
-	s.Figures = slices.DeleteFunc(slices.Clone(r.Figures), func(f Figure) bool { return isDetail(f.Name) })
-	s.PolicyChanges = slices.DeleteFunc(slices.Clone(r.PolicyChanges), func(c PolicyChange) bool { return c.GrowthTime == 0 })
-	return &s
-}
-
 // number shows about three digits that count.
 func number(x float64) string {
 	switch {
@@ -219,40 +146,4 @@ func (r *Report) writeJSON(path string) error {
 		return err
 	}
 	return os.WriteFile(path, b, 0o644)
-}
-
-// writeDocs puts the tables between the marks of a document.
-func (r *Report) writeDocs(path string) error {
-	old, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	text := string(old)
-	for _, mark := range []string{beginMark, flowsMark, dnsMark, balancerMark, linksMark, ebpfMark} {
-		s := r.summary()
-		elsewhere := func(part string) bool { return markOf(part) != mark }
-		s.Failed = slices.DeleteFunc(slices.Clone(s.Failed), elsewhere)
-		s.Comparisons = slices.DeleteFunc(s.Comparisons, func(c Comparison) bool { return elsewhere(c.Part) })
-		s.Figures = slices.DeleteFunc(s.Figures, func(f Figure) bool { return elsewhere(f.Part) })
-		if elsewhere("policy") {
-			s.PolicyChanges = nil
-		}
-		if len(s.Failed)+len(s.Comparisons)+len(s.Figures)+len(s.PolicyChanges) == 0 {
-			continue
-		}
-		if text, err = between(text, mark, s.page()); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
-		}
-	}
-	return os.WriteFile(path, []byte(text), 0o644)
-}
-
-// between replaces what stands between the marks of a document.
-func between(document, beginMark, results string) (string, error) {
-	head, rest, ok := strings.Cut(document, beginMark)
-	_, tail, ok2 := strings.Cut(rest, endMark)
-	if !ok || !ok2 {
-		return "", fmt.Errorf("want the lines %q and %q, in this order", beginMark, endMark)
-	}
-	return head + beginMark + "\n\n" + results + endMark + tail, nil
 }

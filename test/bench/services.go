@@ -24,8 +24,6 @@ const (
 	announcedOf  = 5
 	endpointsOf  = 20 // endpoints per Service, each on a different node
 	serviceSpace = "default"
-	// changeGrowth is the goal for the cost of one change with many Services, as a multiple of the cost with few.
-	changeGrowth = 1.25
 )
 
 // servicesObjects make w1 advertise LoadBalancer addresses to the ToR.
@@ -73,7 +71,7 @@ func (b *bench) servicesBench(ctx context.Context) error {
 		return err
 	}
 	for i, f := range many {
-		r.figure(f, &Figure{Name: fmt.Sprintf("the same against %d Services", b.size.services[0]), Unit: "times", Value: f.Value / few[i].Value, Goal: changeGrowth})
+		r.figure(f, &Figure{Name: fmt.Sprintf("the same against %d Services", b.size.services[0]), Unit: "times", Value: f.Value / few[i].Value})
 	}
 	if err := r.memory(ctx); err != nil {
 		return err
@@ -271,7 +269,7 @@ func (r *servicesRun) memory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.figure(&Figure{Name: r.state() + ": memory", Unit: "MB", Value: agent.pss + speaker.pss, Goal: 100},
+	r.figure(&Figure{Name: r.state() + ": memory", Unit: "MB", Value: agent.pss + speaker.pss},
 		&Figure{Name: "of it heap and stacks of the agent", Unit: "MB", Value: agent.anon},
 		&Figure{Name: "largest resident set of the agent", Unit: "MB", Value: agent.peak})
 	r.say("PSS %.0f MB, heap and stacks of the agent %.0f MB", agent.pss+speaker.pss, agent.anon)

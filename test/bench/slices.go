@@ -20,7 +20,6 @@ const sliceTime = 2 * time.Millisecond
 type side struct {
 	*wire
 	name    string        // empty for the side that is compared with all others
-	least   float64       // the goal for the ratio of throughputs against this side; 0: none
 	helpers []int         // processes that forward the packets, such as wireguard-go
 	warmUp  time.Duration // the time for which a new connection runs before it is measured
 }
@@ -111,9 +110,6 @@ func typicalTurn(turns [][]float64) []float64 {
 func (b *bench) compareTurns(name, unit string, sides []side, turns [][]float64) {
 	for k := 1; k < len(sides); k++ {
 		c := &Comparison{Name: name, Versus: sides[k].name, Unit: unit}
-		if isThroughput(unit) {
-			c.Least = sides[k].least
-		}
 		for _, values := range turns {
 			c.add(values[0], values[k])
 		}

@@ -50,10 +50,6 @@ type Comparison struct {
 	Unit     string    `json:"unit"`
 	Causeway []float64 `json:"causeway"` // one figure per pair
 	Peer     []float64 `json:"peer"`     // its partner
-	// Goal is the most that the median of ratios may be; 0: there is no goal.
-	Goal float64 `json:"goal,omitempty"`
-	// Least is the least that the median of ratios may be; 0: there is none.
-	Least float64 `json:"least,omitempty"`
 
 	MedianCauseway float64 `json:"medianCauseway"`
 	MedianPeer     float64 `json:"medianPeer"`
@@ -77,12 +73,11 @@ func (c *Comparison) finish() {
 	c.RatioLow, c.RatioHigh = medianInterval(ratios)
 }
 
-// Figure is one number that is compared with nothing but a goal.
+// Figure is one number that has no other side.
 type Figure struct {
 	Part  string    `json:"part"`
 	Name  string    `json:"name"`
 	Unit  string    `json:"unit"`
 	Value float64   `json:"value"`
 	Each  []float64 `json:"each,omitempty"` // what Value is the median of
-	Goal  float64   `json:"goal,omitempty"` // the most that Value may be; 0: there is no goal
 }

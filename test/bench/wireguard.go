@@ -27,7 +27,7 @@ func (b *bench) wireGuardBench(ctx context.Context) error {
 }
 
 func (b *bench) wireGuardThroughput(ctx context.Context, labs twins) error {
-	p := path{name: "WireGuard", pool: "ipipMode: Never, vxlanMode: Never", felix: "wireguardEnabled: true", mtu: 1440, least: 0.95, device: []string{
+	p := path{name: "WireGuard", pool: "ipipMode: Never, vxlanMode: Never", felix: "wireguardEnabled: true", mtu: 1440, device: []string{
 		"wg set tunnel listen-port 51820 private-key /run/key peer KEYOTHER endpoint 10.60.OTHER.2:51820 allowed-ips 10.61.OTHER.0/24",
 	}}
 	native, err := labs[0].Node("p1").HasWireGuard()
@@ -218,7 +218,7 @@ func (b *bench) wireGuardJoin(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-time.After(b.size.settle):
 	}
-	c := &Comparison{Name: "agent CPU for a node that joins 1,000 WireGuard peers", Versus: "10 peers", Unit: "ms", Goal: 1}
+	c := &Comparison{Name: "agent CPU for a node that joins 1,000 WireGuard peers", Versus: "10 peers", Unit: "ms"}
 	for range 2 * b.size.pairs {
 		large, err1 := many.join(ctx)
 		small, err2 := few.join(ctx)

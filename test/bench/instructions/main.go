@@ -7,12 +7,16 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/causeway-net/causeway/test/bench/publish"
+	"github.com/causeway-net/causeway/test/bench/revision"
 	"github.com/causeway-net/causeway/test/lab"
 	"github.com/causeway-net/causeway/test/vm"
 )
@@ -25,13 +29,18 @@ func main() {
 	vm.Reexec()
 	kernel := flag.String("kernel", vm.KernelRelease, "release, newest, or a Debian `suite`")
 	binDir := flag.String("bin", "bin", "`directory` with the programs to measure")
+	docs := flag.String("docs", "docs/reference/benchmarks.md", "`file` whose section --update replaces")
+	update := flag.Bool("update", false, "write the results into the page")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGINT, unix.SIGTERM)
 	var err error
-	if os.Getenv(guestVariable) == "" {
-		err = boot(ctx, *kernel)
-	} else {
+	switch {
+	case os.Getenv(guestVariable) != "":
 		err = report(ctx, *binDir)
+	case *update:
+		err = updatePage(ctx, *kernel, *docs)
+	default:
+		err = boot(ctx, *kernel, os.Stdout)
 	}
 	stop()
 	if err != nil {
@@ -40,15 +49,26 @@ func main() {
 	}
 }
 
+// updatePage counts the instructions, and writes the table into the page at path.
+func updatePage(ctx context.Context, kernel, path string) error {
+	commit := revision.Describe()
+	var table strings.Builder
+	if err := boot(ctx, kernel, io.MultiWriter(os.Stdout, &table)); err != nil {
+		return err
+	}
+	text := fmt.Sprintf("Measured on commit %s, under QEMU with %s", commit, table.String())
+	return publish.Write(path, publish.Parts("instructions"), text)
+}
+
 // boot runs this program in the virtual machine.
-func boot(ctx context.Context, kernel string) error {
+func boot(ctx context.Context, kernel string, stdout io.Writer) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
 	code, err := vm.Run(ctx, vm.Config{
 		Args: append([]string{self}, os.Args[1:]...), Env: []string{guestVariable + "=1", "CAUSEWAY_TEST_SLOW=5"},
-		Kernel: kernel, CountInstructions: true, Timeout: 30 * time.Minute, Stdout: os.Stdout, Stderr: os.Stderr,
+		Kernel: kernel, CountInstructions: true, Timeout: 30 * time.Minute, Stdout: stdout, Stderr: os.Stderr,
 	})
 	if err == nil && code != 0 {
 		return fmt.Errorf("exit code %d in the virtual machine", code)
@@ -66,7 +86,7 @@ func report(ctx context.Context, binDir string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("Linux %s\n| path | instructions | of the normal path |\n|---|--:|--:|\n", release)
+	fmt.Printf("Linux %s.\n\n| path | instructions | of the normal path |\n|---|--:|--:|\n", strings.TrimSpace(string(release)))
 	var normal float64
 	for i, step := range []struct {
 		name    string

@@ -25,10 +25,15 @@ import (
 
 	"github.com/causeway-net/causeway/internal/datastore/kubeapi"
 	"github.com/causeway-net/causeway/internal/datastore/watch/kube"
+	"github.com/causeway-net/causeway/test/bench/publish"
+	"github.com/causeway-net/causeway/test/bench/revision"
+	"github.com/causeway-net/causeway/test/cluster/bench/results"
 )
 
 // inside marks the process that runs in the namespace.
 const inside = "CAUSEWAY_BENCH_WATCHERS_NETNS"
+
+var marks = publish.Target("bench-watchers")
 
 func main() {
 	var o options
@@ -106,12 +111,13 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	text := report(o, small, large)
+	text := fmt.Sprintf("Measured on commit %s: %s.\n\n", revision.Describe(), results.Machine(os.TempDir()))
+	text += report(o, small, large)
 	fmt.Printf("%s\n%s", large.events, text)
 	if o.write == "" {
 		return nil
 	}
-	return writeResults(o.write, text)
+	return publish.Write(o.write, marks, text)
 }
 
 func size(bytes float64) string {

@@ -2,24 +2,14 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"runtime"
 	"strings"
 	"time"
-
-	"github.com/causeway-net/causeway/test/bench/revision"
 )
 
 // The extrapolated cluster: the limits of Kubernetes, and the kubelet's default nodeStatusReportFrequency.
 const (
 	targetNodes, targetPods = 5000, 150000
 	heartbeatPeriod         = 5 * time.Minute
-)
-
-// The lines of the document between which the results are written.
-const (
-	beginMark = "<!-- results: written by make bench-watchers -->"
-	endMark   = "<!-- end of results of make bench-watchers -->"
 )
 
 func seconds(s float64) string {
@@ -88,13 +78,17 @@ func rows(o options, small, large *figures) []row {
 // report returns the results as Markdown.
 func report(o options, small, large *figures) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "On commit %s, with %d cores. Bytes to one agent / API server CPU time, which includes the writes:\n\n", revision.Describe(), runtime.NumCPU())
 	fmt.Fprintf(&b, "| | %d agents, %d pods | %d agents, %d pods | model: %d agents, %d pods |\n|---|--:|--:|--:|\n",
 		small.agents, o.pods, large.agents, o.pods, targetNodes, targetPods)
-	cell := func(c cost, agents int) string { return size(c.bytes/float64(agents)) + " / " + seconds(c.cpu) }
-	for _, r := range rows(o, small, large) {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", r.name, cell(r.measured(small), small.agents), cell(r.measured(large), large.agents), cell(r.target, targetNodes))
+	group := func(name string, cell func(c cost, agents int) string) {
+		fmt.Fprintf(&b, "| *%s* |\n", name)
+		for _, r := range rows(o, small, large) {
+			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", r.name, cell(r.measured(small), small.agents), cell(r.measured(large), large.agents), cell(r.target, targetNodes))
+		}
 	}
+	group("CPU time of the API server", func(c cost, _ int) string { return seconds(c.cpu) })
+	group("bytes to one agent", func(c cost, agents int) string { return size(c.bytes / float64(agents)) })
+	b.WriteString("| *memory and recovery* |\n")
 	memory := extrapolate(small, large, func(f *figures) cost { return cost{bytes: f.memory} })
 	fmt.Fprintf(&b, "| API server memory for %d watches per agent | %s | %s | %s |\n", large.watches/large.agents, size(small.memory), size(large.memory), size(memory.bytes))
 	measured := func(name string, value func(*figures) string) {
@@ -109,21 +103,8 @@ func report(o options, small, large *figures) string {
 		})
 	}
 	measured("agents that ever requested all Nodes / all pods", func(f *figures) string { return fmt.Sprint(f.watchedNodes, " / ", f.watchedPods) })
-	fmt.Fprintf(&b, "\nThe model extends the cost of one event, or of one agent's start, linearly through both sizes, and multiplies it by the\n"+
-		"number of events or agents. Its restarts keep the measured number of pods. Kubelets report every %.0f minutes.\n"+
-		"The rollout with remote pods is scaled from %d new pods; its model has the large cluster's bytes per pod.\n", heartbeatPeriod.Minutes(), o.pods/selectedShare)
+	fmt.Fprintf(&b, "\nThe model extends the cost of one event, or of one agent's start, linearly through both sizes.\n"+
+		"Its restarts keep the measured number of pods. Kubelets report every %.0f minutes.\n"+
+		"The rollout with remote pods is scaled from %d new pods.\n", heartbeatPeriod.Minutes(), o.pods/selectedShare)
 	return b.String()
-}
-
-// writeResults replaces the text between the marks in the document at path.
-func writeResults(path, results string) error {
-	document, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	begin, end := strings.Index(string(document), beginMark), strings.Index(string(document), endMark)
-	if begin < 0 || end < begin {
-		return fmt.Errorf("%s: want the lines %q and %q, in this order", path, beginMark, endMark)
-	}
-	return os.WriteFile(path, fmt.Appendf(nil, "%s%s\n\n%s\n%s", document[:begin], beginMark, results, document[end:]), 0o644)
 }

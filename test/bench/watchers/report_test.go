@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -15,10 +14,14 @@ func TestModel(t *testing.T) {
 	}
 	text := report(options{pods: 10000}, at(100), at(1000))
 	for _, want := range []string{
-		"| all kubelets report once | 100.0 kB / 500.0 ms | 1.0 MB / 50 s | 5.0 MB / 1250 s |",
-		"| rollout of all pods | 200.0 kB / 40 s | 20.0 kB / 40 s | 60.0 kB / 600 s |",
-		"| 20.2 MB / 50 s | 20.0 MB / 140 s | 300.3 MB / 2 h |",
-		"| all agents start, without pods | 10.0 kB / 1.0 s | 100.0 kB / 10 s | 500.0 kB / 50 s |",
+		"| all kubelets report once | 500.0 ms | 50 s | 1250 s |",
+		"| all kubelets report once | 100.0 kB | 1.0 MB | 5.0 MB |",
+		"| rollout of all pods | 40 s | 40 s | 600 s |",
+		"| rollout of all pods | 200.0 kB | 20.0 kB | 60.0 kB |",
+		"| 50 s | 140 s | 2 h |",
+		"| 20.2 MB | 20.0 MB | 300.3 MB |",
+		"| all agents start, without pods | 1.0 s | 10 s | 50 s |",
+		"| all agents start, without pods | 10.0 kB | 100.0 kB | 500.0 kB |",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in:\n%s", want, text)
@@ -26,24 +29,13 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestWriteResults also checks that the manual has the marks.
-func TestWriteResults(t *testing.T) {
-	document, err := os.ReadFile("../../../docs/reference/benchmarks.md")
+func TestManualHasMarks(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/benchmarks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "benchmarks.md")
-	if err := os.WriteFile(path, document, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, results := range []string{"old\n", "new\n"} {
-		if err := writeResults(path, results); err != nil {
-			t.Fatal(err)
-		}
-	}
-	head, _, _ := strings.Cut(string(document), beginMark)
-	_, tail, _ := strings.Cut(string(document), endMark)
-	if got, _ := os.ReadFile(path); string(got) != head+beginMark+"\n\nnew\n\n"+endMark+tail {
-		t.Errorf("the document is:\n%s", got)
+	_, rest, _ := strings.Cut(string(page), marks.Begin)
+	if !strings.Contains(rest, marks.End) {
+		t.Errorf("the page lacks the marks %q", marks)
 	}
 }

@@ -16,16 +16,20 @@ type Latency struct {
 	Agent float64 // of Causeway's figures the agent's own, median, ms
 }
 
-// Name tells which way that is.
-func (l Latency) Name() string {
-	name := "one every 300 ms"
+// pace describes how the ADDs follow each other.
+func (l Latency) pace() string {
 	if l.Burst {
-		name = fmt.Sprintf("%d at once", parallel)
+		return fmt.Sprintf("%d at once", parallel)
 	}
+	return "one every 300 ms"
+}
+
+// Name describes the way of calling ADD.
+func (l Latency) Name() string {
 	if l.Known {
-		return name + ", a pod of the API"
+		return l.pace() + ", a pod of the API"
 	}
-	return name + ", no pod"
+	return l.pace() + ", no pod"
 }
 
 // gross returns one part of all pairs.
@@ -60,9 +64,12 @@ func (r *Report) Markdown() string {
 		fmt.Fprintf(&b, "Latency of CNI ADD, dual stack, %d pairs, in ms, without the caller's own cost:\n\n", r.Pairs)
 		b.WriteString("| ADD | percentile | Causeway | ptp + host-local | ratio | 95 % interval |\n|---|--:|--:|--:|--:|---|\n")
 		for _, l := range r.Latencies {
+			if !l.Known { // the kubelet adds only pods of the API
+				continue
+			}
 			for _, p := range []float64{50, 99} {
 				x := ratioOf(l.Pairs, p)
-				fmt.Fprintf(&b, "| %s | %v | %s | %s | **%.2f** | %.2f–%.2f |\n", l.Name(), p, results.Number(x.Causeway), results.Number(x.Peer), x.Value, x.Low, x.High)
+				fmt.Fprintf(&b, "| %s | %v | %s | %s | **%.2f** | %.2f–%.2f |\n", l.pace(), p, results.Number(x.Causeway), results.Number(x.Peer), x.Value, x.Low, x.High)
 			}
 		}
 		b.WriteByte('\n')

@@ -29,7 +29,7 @@ func TestMarkdown(t *testing.T) {
 		Costs: []Cost{{Name: "in bursts", Addresses: 10, Requests: requests.Cost{Writes: 1}}}}
 	text := r.Markdown()
 	for _, want := range []string{
-		"| 8 at once, a pod of the API | 50 | 9.00 | 10.0 | **0.90** | 0.90–0.90 |\n",
+		"| 8 at once | 50 | 9.00 | 10.0 | **0.90** | 0.90–0.90 |\n",
 		"| in bursts | 10 | 0.100 | 0.000 | 0 |\n",
 	} {
 		if !strings.Contains(text, want) {

@@ -2,12 +2,11 @@
 package results
 
 import (
-	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
+
+	"github.com/causeway-net/causeway/test/bench/publish"
 )
 
 // Percentile returns the p-th percentile (0 to 100) of xs, interpolated between its two
@@ -36,17 +35,8 @@ func Number(x float64) string {
 	return strconv.FormatFloat(x, 'f', 2, 64)
 }
 
-// Write replaces the text between the markers of a make target in the document at path.
+// Write replaces the text between the markers of a make target in the document at path, and updates the summary
+// of benchmarks.md.
 func Write(path, target, tables string) error {
-	old, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	begin, end := "<!-- results: written by make "+target+" -->", "<!-- end of results of make "+target+" -->"
-	head, rest, _ := strings.Cut(string(old), begin)
-	_, tail, ok := strings.Cut(rest, end)
-	if !ok {
-		return fmt.Errorf("%s: want the lines %q and %q, in this order", path, begin, end)
-	}
-	return os.WriteFile(path, []byte(head+begin+"\n\n"+tables+end+tail), 0o644)
+	return publish.Write(path, publish.Target(target), tables)
 }

@@ -27,7 +27,7 @@ func TestWrite(t *testing.T) {
 	if err := Write(path, "y", "other\n"); err == nil {
 		t.Error("a document without the target's markers was accepted")
 	}
-	if got, err := os.ReadFile(path); err != nil || string(got) != head+"\nnew\n"+tail {
+	if got, err := os.ReadFile(path); err != nil || string(got) != head+"\nnew\n\n"+tail {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
