@@ -27,17 +27,16 @@ type exception struct{ spec, outcome string }
 // results holds the page's content, by suite and then by combination.
 type results map[string]map[string]*result
 
-const preface = `# Conformance
-
-` + "`" + `make conformance` + "`" + ` runs the upstream suites on the test cluster and writes this page. It takes 75 minutes.
-` + "`" + `ARGS='-suites netpol -policy iptables'` + "`" + ` runs and replaces one part. Only an image of an unmodified commit is recorded.
-` + "`" + `ARGS=-short` + "`" + ` runs about 25 of the specs, and records nothing.
-
-The cluster has four nodes in two racks, dual stack, eBGP to FRR ToRs, and real Kubernetes, containerd and kube-proxy.
-A combination is Causeway's policy backend (iptables means iptables-nft with ipsets) and kube-proxy's mode.
-With ` + "`ARGS=-ebpf`" + ` the agents use [the eBPF path](offload.md#the-ebpf-path). The suites' connections are too short to be offloaded, so a busy one runs beside them.
-On kernels without SCTP sockets, the SCTP specs send the same packets from raw sockets (` + "`" + `test/cluster/kubernetes/sctp` + "`" + `).
-`
+// preface is the text of the page before the results.
+const preface = "# Conformance\n\n" +
+	"These are the results of Kubernetes' own test suites for networking and network policy.\n" +
+	"The test cluster has four dual-stack nodes in two racks, with eBGP to FRR routers. It runs real Kubernetes, containerd and kube-proxy.\n\n" +
+	"A combination is Causeway's policy backend and kube-proxy's mode. The backend iptables is iptables-nft with ipsets.\n" +
+	"The suites' connections are too short for [eBPF offload](offload.md#the-ebpf-path), so in that combination a busy connection runs beside them.\n" +
+	"On a kernel without SCTP sockets, the SCTP specs send the same packets from raw sockets.\n\n" +
+	"These commands run the suites and rewrite their rows. They record nothing if the checkout has modified code.\n\n" +
+	"    make conformance    # 75 minutes\n" +
+	"    make conformance ARGS='-ebpf -policy iptables -proxy-mode nftables'\n"
 
 // summarize reduces an outcome to its counts and exceptions.
 func summarize(o *outcome, facts map[string]string) *result {
