@@ -110,22 +110,23 @@ func newAgentCommand() (*options, *cobra.Command) {
 	}
 	hostname, _ := os.Hostname() // without one --node-name is required, and asked for below
 	f := cmd.Flags()
-	f.StringVar(&o.nodeName, "node-name", hostname, "this node's name in the datastore")
+	f.StringVar(&o.nodeName, "node-name", hostname, "this node's name in the datastore; converted to lower case")
 	f.StringVar(&o.datastore, "datastore", "file:///etc/causeway/manifests",
 		"kubernetes, or a directory of manifests: file:///DIR if only this node uses it, file:///DIR?shared=true if several nodes do")
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file for the Kubernetes API; empty: the pod's service account")
-	f.StringVar(&o.runDir, "run-dir", "/run/causeway", "directory of the sockets and state files; must not survive a reboot")
+	f.StringVar(&o.runDir, "run-dir", "/run/causeway", "directory of the sockets and state files; must survive a restart, but not a reboot")
 	f.StringVar(&o.stateDir, "state-dir", "/var/lib/causeway", "directory of the IPAM journal; must survive a reboot")
 	f.StringVar(&o.secretNamespace, "secret-namespace", "kube-system", "namespace of the Secrets with BGP passwords")
 	f.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
-	f.DurationVar(&o.resync, "resync", 0, "interval of full reads of the kernel, which repair changes by other programs (default 90s; 30s for legacy iptables, which has no change notifications)")
-	f.StringVar(&o.iptablesBackend, "iptables-backend", "auto", "auto, legacy or nft")
+	f.DurationVar(&o.resync, "resync", 0,
+		"interval of full reads of the kernel, which repair changes by other programs; at least 1s (default 90s; 30s for legacy iptables, egress addresses and the balancer). WireGuard waits at most 30s")
+	f.StringVar(&o.iptablesBackend, "iptables-backend", "auto", "auto, legacy or nft; the last two override iptablesBackend of the FelixConfiguration")
 	f.StringVar(&o.ipv4, "ip-autodetection-method", "kubernetes-internal-ip",
 		"source of this node's IPv4 address: kubernetes-internal-ip (the Node object), first-found, can-reach=DEST, interface=REGEX[,...], skip-interface=REGEX[,...], cidr=CIDR[,...], or none; also IP_AUTODETECTION_METHOD")
-	f.StringVar(&o.ipv6, "ip6-autodetection-method", "kubernetes-internal-ip", "the same for IPv6; also IP6_AUTODETECTION_METHOD")
+	f.StringVar(&o.ipv6, "ip6-autodetection-method", "kubernetes-internal-ip", "source of this node's IPv6 address, like --ip-autodetection-method; also IP6_AUTODETECTION_METHOD")
 	f.BoolVar(&o.allowWrites, "gobgp-allow-writes", false, "let the gobgp CLI change the speaker; the agent restores its own peers and routes")
-	f.StringVar(&o.gobgpTCP, "gobgp-tcp", "", "serve the gobgp API on this loopback address too, as 127.0.0.1:50051")
-	f.IntVar(&o.speakerUID, "speaker-uid", 65532, "user and group the BGP speaker runs as")
+	f.StringVar(&o.gobgpTCP, "gobgp-tcp", "", "serve the gobgp API on this loopback address too, as 127.0.0.1:50051; all local users can then read it")
+	f.IntVar(&o.speakerUID, "speaker-uid", 65532, "user and group of the BGP speaker; never root. The DNS parser has 65531")
 	f.StringVar(&o.procSys, "proc-sys", "/proc/sys", "directory of the host's sysctls, for a container whose own /proc/sys is read-only")
 	f.StringVar(&o.healthAddress, "health-address", "", "serve /livez and /readyz on this loopback address, as 127.0.0.1:9099")
 	f.StringVar(&o.metricsAddress, "metrics-address", "", "serve /metrics for Prometheus on this address, as :9091")
@@ -137,7 +138,7 @@ func newAgentCommand() (*options, *cobra.Command) {
 		"kube-proxy's health check; Services are advertised only while it passes. A URL, none for no check, or auto: "+kubeProxyHealth+" with Kubernetes, none with a directory")
 	f.BoolVar(&o.podForwarding, "allow-ip-forwarding", false, "let new pods forward packets, unless container_settings.allow_ip_forwarding of the network configuration is false")
 	f.VarPF(&o.flowOffload, "flow-offload", "", "forward established connections past netfilter: true prefers a flowtable, and ebpf the eBPF path").NoOptDefVal = "true"
-	f.BoolVar(&o.podAnnotations, "pod-annotations", false, "write Calico's annotations podIP, podIPs and containerID to this node's pods")
+	f.BoolVar(&o.podAnnotations, "pod-annotations", false, "write Calico's annotations podIP, podIPs and containerID to this node's pods; costs two API requests for each pod")
 	f.BoolVar(&o.yield, "yield", false, "exit with status 3 when another agent starts on this host, such as the DaemonSet's after a boot")
 	f.BoolVar(&o.cleanup, "cleanup", false, "remove Causeway's links, routes, rules and files from this host, including pods' links, and exit; drain the node first")
 	f.StringVar(&o.cniBinDir, "cni-bin-dir", "", "with --cleanup: remove the CNI plugin binaries from this directory")

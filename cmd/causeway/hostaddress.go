@@ -39,7 +39,7 @@ func hostAddressCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.url, "health-url", "https://127.0.0.1:6443/readyz", "URL on a loopback address that returns status 200 while the server is healthy")
+	f.StringVar(&o.url, "health-url", "https://127.0.0.1:6443/readyz", "URL on a loopback address that returns status 200 while the server is healthy; its certificate is not verified")
 	f.DurationVar(&o.timeout, "health-timeout", 5*time.Second, "how long the check may fail or hang; a refused connection releases the address at once")
 	f.StringVar(&o.cert, "client-cert", "", "PEM file with a client certificate for the check")
 	f.StringVar(&o.key, "client-key", "", "PEM file with the key of --client-cert")

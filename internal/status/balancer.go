@@ -24,7 +24,7 @@ var (
 	descBalancerActive      = desc("balancer_active", "1 while the kernel has the balancer's current rules and routes.")
 	descBalancerAddresses   = desc("balancer_addresses", "Addresses that this node balances.")
 	descBalancerUnreachable = desc("balancer_unreachable_nodes", "Nodes with an endpoint that do not reply through the balancer's tunnel.")
-	descBalancerPackets     = desc("balancer_packets_total", "Packets that the balancer has sent, received or searched for.", "event")
+	descBalancerPackets     = desc("balancer_packets_total", "Packets of the balancer, by event: sent, received, searched, found or search-limited.", "event")
 	descBalancerDropped     = desc("balancer_dropped_total", "Packets that the balancer has dropped.", "reason")
 )
 

@@ -12,7 +12,7 @@ var (
 	descDNSLate        = desc("dns_answers_late_total", "Held DNS answers that were released before their addresses were allowed.")
 	descDNSEvicted     = desc("dns_evicted_total", "Allowed resolutions that a limit has ended or refused.")
 	descDNSOverruns    = desc("dns_overruns_total", "Times that DNS packets passed unread because the agent was too slow.")
-	descDNSRejected    = desc("dns_rejected_total", "Ignored packets of trusted DNS servers.", "reason")
+	descDNSRejected    = desc("dns_rejected_total", "Ignored packets of trusted DNS servers, by reason: malformed, unsolicited, midstream or limit.", "reason")
 )
 
 func collectDNSPolicy(ch chan<- prometheus.Metric, d *DNSPolicy) {

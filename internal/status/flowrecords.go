@@ -48,9 +48,9 @@ var (
 	descFlowRecording   = desc("flow_recording", "1 while flows are recorded, 0 while recording is enabled but inactive.")
 	descFlowStored      = desc("flow_stored_bytes", "Size of the flow history on disk.")
 	descFlowLost        = desc("flow_lost_events_total", "Conntrack events that the kernel has dropped: new or destroy.", "event")
-	descFlowConnections = desc("flow_connections_total", "Connections of local pods.", "namespace", "direction", "action")
-	descFlowPackets     = desc("flow_packets_total", "Packets of these connections, with replies.", "namespace", "direction", "action")
-	descFlowBytes       = desc("flow_bytes_total", "Bytes of these connections, with replies.", "namespace", "direction", "action")
+	descFlowConnections = desc("flow_connections_total", "Connections of local pods. The host has an empty namespace.", "namespace", "direction", "action")
+	descFlowPackets     = desc("flow_packets_total", "Packets of local pods' connections, with replies.", "namespace", "direction", "action")
+	descFlowBytes       = desc("flow_bytes_total", "Bytes of local pods' connections, with replies.", "namespace", "direction", "action")
 )
 
 func collectFlowRecords(ch chan<- prometheus.Metric, f *FlowRecords) {

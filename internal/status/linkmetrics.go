@@ -12,13 +12,13 @@ import (
 const maxFaultSeries = 32
 
 var (
-	descLinkFault       = desc("link_fault_loss_ratio", "Lost share of the probes at a diagnosed fault, with one series for each possible cause.", "fault", "cause", "exact")
+	descLinkFault       = desc("link_fault_loss_ratio", "Lost share of the probes at a diagnosed fault. If exact is false, the fault has several possible causes, and each has a series. At most 32 series.", "fault", "cause", "exact")
 	descDeadPaths       = desc("link_dead_paths", "1 while routed paths deliver no probe, although other paths reach the same node.")
 	descProbesUp        = desc("link_probes_up", "1 while the node can send link probes.")
 	descProbePeers      = desc("link_probe_peers", "Nodes that are selected for link probes, by state: replying or silent.", "state")
 	descProbesSent      = desc("link_probes_sent_total", "Packets that the link probes have sent.")
 	descProbesDiscarded = desc("link_probes_discarded_total", "Probes that were not evaluated, because a node was overloaded.")
-	descUplinkLoss      = desc("uplink_loss_ratio", "Lost share of the recent probes through the interface, on their whole paths.", "interface", "direction")
+	descUplinkLoss      = desc("uplink_loss_ratio", "Lost share of the recent probes through the interface, on their whole paths. The direction is in or out.", "interface", "direction")
 	descUplinkRoundTrip = desc("uplink_round_trip_seconds", "Median round-trip time to other nodes through the interface.", "interface")
 	descUplinkLeft      = desc("uplink_left", "1 while the node avoids the uplink because of packet loss.", "interface")
 )

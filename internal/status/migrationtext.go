@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-net/causeway/internal/text/plural"
 )
 
-var descMigrationPods = desc("migration_pods", "Local pods of virtual machines in a live migration, by the preference of their route.", "route")
+var descMigrationPods = desc("migration_pods", "Local pods of virtual machines in a live migration, by the preference of their route: none, demoted, normal or elevated.", "route")
 
 func collectMigrations(ch chan<- prometheus.Metric, migrations []Migration) {
 	pods := map[string]float64{}

@@ -11,9 +11,9 @@ type KernelTable struct {
 }
 
 var (
-	descTableEntries = desc("kernel_table_entries", "Entries of the conntrack table and of the neighbour tables.", "table")
+	descTableEntries = desc("kernel_table_entries", "Entries of the kernel table: conntrack, neighbour_ipv4 or neighbour_ipv6. Includes permanent neighbours, which have no limit.", "table")
 	descTableLimit   = desc("kernel_table_limit", "The limit of the kernel table: nf_conntrack_max or gc_thresh3.", "table")
-	descTableFull    = desc("kernel_table_full", "1 while the kernel table is full.", "table")
+	descTableFull    = desc("kernel_table_full", "1 while the kernel table is full and refuses entries.", "table")
 )
 
 func collectTables(ch chan<- prometheus.Metric, tables []KernelTable) {

@@ -33,13 +33,13 @@ func (l *Loop) Collect(ch chan<- prometheus.Metric) {
 }
 
 var (
-	descAddresses  = controller.NewDesc("pool_addresses", "Addresses in the claimed blocks of a pool, by state.", "pool", "state")
+	descAddresses  = controller.NewDesc("pool_addresses", "Addresses in the claimed blocks of a pool, by state: in_use, stash (reserved by a node), free or resting (cooldown).", "pool", "state")
 	descCapacity   = controller.NewDesc("pool_capacity_addresses", "Total number of addresses in a pool.", "pool")
 	descBlocks     = controller.NewDesc("pool_blocks", "Claimed blocks of a pool.", "pool")
 	descExhausted  = controller.NewDesc("pool_exhausted", "1 when a pool has no free block and no free address.", "pool")
 	descNodeBlocks = controller.NewDesc("node_blocks", "Blocks that a node owns.", "node")
 	descPending    = controller.NewDesc("loadbalancer_services_lacking", "Services of type LoadBalancer that are missing an address.")
-	descVacant     = controller.NewDesc("controller_vacant_addresses", "Persistent addresses that no pod holds, by state.", "state")
+	descVacant     = controller.NewDesc("controller_vacant_addresses", "Persistent addresses that no pod holds, by state: kept, expiring, or unknown if the owner cannot be checked.", "state")
 	descDeparted   = controller.NewDesc("controller_departed_nodes", "Deleted nodes that still have blocks or addresses.")
 )
 
