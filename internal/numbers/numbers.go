@@ -1,8 +1,8 @@
 // Package numbers is the registry of the marks, routing tables, rule priorities, ports and other numbers that Causeway
 // shares with the host's other software. Released numbers must stay.
 //
-// Each constant needs an entry in Registry. The test fails if two entries overlap, and with -update it writes
-// docs/reference/numbers.md.
+// Each constant needs an entry in Registry. The test fails if two entries overlap. The tables of
+// docs/reference/numbers.md and docs/reference/ports.md are generated from Registry.
 package numbers
 
 // The bits of the packet mark.
@@ -99,17 +99,17 @@ var Registry = []Entry{
 	{Group, LinkProbeGroup, 0, "link probes", ""},
 	{Queue, DNSQueue, 0, "DNS answers", ""},
 	{TCP, BGPPort, 0, "BGP", "listenPort"},
-	{TCP, PodStreamPort, 0, "the controller's pod stream", "--pod-stream-address"},
-	{TCP, MigrationPort, 0, "live migration", ""},
-	{TCP, MetricsPort, 0, "the agent's metrics", "prometheusMetricsPort"},
-	{TCP, ControllerHealthPort, 0, "the controller's health checks", "--health-address"},
-	{TCP, AgentHealthPort, 0, "the agent's health checks", "--health-address"},
+	{TCP, PodStreamPort, 0, "the controller's pod stream, by default from 50 nodes", "--pod-stream-address"},
+	{TCP, MigrationPort, 0, "live migration, on the target node; HostEndpoints need no rule", ""},
+	{TCP, MetricsPort, 0, "the agent's metrics, with prometheusMetricsEnabled", "prometheusMetricsPort"},
+	{TCP, ControllerHealthPort, 0, "the controller's health checks, on 127.0.0.1", "--health-address"},
+	{TCP, AgentHealthPort, 0, "the agent's health checks, on 127.0.0.1", "--health-address"},
 	{UDP, BFDPort, 0, "BFD", ""},
-	{UDP, BFDMultihopPort, 0, "multihop BFD", ""},
+	{UDP, BFDMultihopPort, 0, "multihop BFD; a single-hop session also listens here until it is up", ""},
 	{UDP, VXLANPort, 0, "VXLAN", "vxlanPort"},
 	{UDP, EgressPort, 0, "the tunnel of egress addresses", "egressIPVXLANPort"},
-	{UDP, AnnouncePort, 0, "pod address notifications", "--announce-port"},
+	{UDP, AnnouncePort, 0, "pod address notifications; only in Kubernetes", "--announce-port"},
 	{UDP, BalancerPort, 0, "the balancer's tunnel", "causeway-net.github.io/balance-port"},
-	{UDP, LinkProbePort, 0, "link probes", ""},
-	{UDP, WireGuardPort, WireGuardPort + 1, "WireGuard for IPv4 and IPv6", "wireguardListeningPort"},
+	{UDP, LinkProbePort, 0, "link probes; host firewalls need no rule", ""},
+	{UDP, WireGuardPort, WireGuardPort + 1, "WireGuard for IPv4 and IPv6; wireguardListeningPortV6 changes the second port", "wireguardListeningPort"},
 }

@@ -16,7 +16,7 @@ var (
 )
 
 // TestCalicoOperations checks Causeway's commands, resources and metrics in reference/calico-operations.md. It uses
-// reference/commands.md, which TestFlags compares with the programs.
+// reference/commands.md, which is generated from the programs.
 func TestCalicoOperations(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(name)

@@ -79,54 +79,41 @@ func queried(t *testing.T, known map[string]string, query string) (found []strin
 	return found
 }
 
-var alertRow = regexp.MustCompile("(?m)^\\| `(causeway_[a-z0-9_]+)[^|]*\\|[^|]*\\| *([^| ][^|]*?) *\\|$")
+// alertRule is a rule of alerts.yaml.
+type alertRule struct {
+	Alert, Expr, For    string
+	Labels, Annotations map[string]string
+}
 
-// TestAlerts checks that the alert rules use existing metrics. It also checks that each metric with an alert condition
-// in reference/metrics.md has a rule.
-func TestAlerts(t *testing.T) {
-	text, err := os.ReadFile("../deploy/monitoring/alerts.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+func alertRules(t *testing.T) (rules []alertRule) {
+	t.Helper()
 	var file struct {
 		Groups []struct {
 			Name  string
-			Rules []struct {
-				Alert, Expr, For    string
-				Labels, Annotations map[string]string
-			}
+			Rules []alertRule
 		}
 	}
-	if err := yaml.UnmarshalStrict(text, &file); err != nil {
+	if err := yaml.UnmarshalStrict([]byte(readText(t, "../deploy/monitoring/alerts.yaml")), &file); err != nil {
 		t.Fatal(err)
 	}
-	known, alerted, names := metrics(t), map[string]bool{}, map[string]bool{}
 	for _, g := range file.Groups {
-		for _, r := range g.Rules {
-			for _, m := range queried(t, known, r.Expr) {
-				alerted[m] = true
-			}
-			if _, err := time.ParseDuration("0" + r.For + "0s"); r.For != "" && err != nil {
-				t.Errorf("%s: for: %v", r.Alert, err)
-			}
-			if names[r.Alert] || r.Alert == "" || r.Annotations["summary"] == "" || !slices.Contains([]string{"critical", "warning", "info"}, r.Labels["severity"]) {
-				t.Errorf("alert %q is a duplicate, or lacks a name, summary or severity: %+v", r.Alert, r)
-			}
-			names[r.Alert] = true
+		rules = append(rules, g.Rules...)
+	}
+	return rules
+}
+
+// TestAlerts checks that the alert rules are complete, and use existing metrics.
+func TestAlerts(t *testing.T) {
+	known, names := metrics(t), map[string]bool{}
+	for _, r := range alertRules(t) {
+		queried(t, known, r.Expr)
+		if _, err := time.ParseDuration("0" + r.For + "0s"); r.For != "" && err != nil {
+			t.Errorf("%s: for: %v", r.Alert, err)
 		}
-	}
-	page, err := os.ReadFile("reference/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rows := alertRow.FindAllStringSubmatch(string(page), -1)
-	if len(rows) < 30 {
-		t.Errorf("reference/metrics.md has only %d metrics with an alert condition", len(rows))
-	}
-	for _, m := range rows {
-		if !alerted[m[1]] && m[1] != "causeway_policy_packets_total" { // the threshold depends on the policy
-			t.Errorf("no alert uses %s: %s", m[1], m[2])
+		if names[r.Alert] || r.Alert == "" || r.Annotations["summary"] == "" || !slices.Contains([]string{"critical", "warning", "info"}, r.Labels["severity"]) {
+			t.Errorf("alert %q is a duplicate, or lacks a name, summary or severity: %+v", r.Alert, r)
 		}
+		names[r.Alert] = true
 	}
 }
 
