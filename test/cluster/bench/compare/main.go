@@ -40,7 +40,7 @@ func main() {
 	flag.DurationVar(&o.rest, "rest", time.Minute, "length of the measurement at rest")
 	flag.StringVar(&o.only, "only", "", "measure only these `parts`, and do not write the document: "+strings.Join(partNames(), ","))
 	flag.StringVar(&o.dir, "dir", ".cache/bench-calico", "`directory` for samples.json, and for the logs of a failed round")
-	flag.StringVar(&o.docs, "docs", "docs/reference/comparison.md", "`file` whose table is replaced after each pair; empty for none")
+	flag.StringVar(&o.docs, "docs", comparisonPage, "`file` whose table is replaced after each pair; empty for none. The default also updates README.md")
 	flag.BoolVar(&o.resume, "resume", false, "keep the rounds in samples.json, and run the missing ones")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, unix.SIGTERM)
@@ -110,7 +110,7 @@ func run(ctx context.Context, o options) error {
 			}
 		}
 		if o.only == "" && o.docs != "" {
-			if err := results.Write(o.docs, "bench-calico", all.table()); err != nil {
+			if err := publish(o.docs, all.table()); err != nil {
 				return err
 			}
 		}
