@@ -158,7 +158,7 @@ spec:
                               properties:
                                 preferredDuringSchedulingIgnoredDuringExecution:
                                   description: |-
-                                    The scheduler will prefer to schedule pods to nodes that satisfy
+                                    preferredDuringSchedulingIgnoredDuringExecution specifies that the scheduler will prefer to schedule pods to nodes that satisfy
                                     the affinity expressions specified by this field, but it may choose
                                     a node that violates one or more of the expressions. The node that is
                                     most preferred is the one with the greatest sum of weights, i.e.
@@ -173,26 +173,26 @@ spec:
                                       (i.e. it's a no-op). A null preferred scheduling term matches no objects (i.e. is also a no-op).
                                     properties:
                                       preference:
-                                        description: A node selector term, associated with the corresponding weight.
+                                        description: preference is a node selector term, associated with the corresponding weight.
                                         properties:
                                           matchExpressions:
-                                            description: A list of node selector requirements by node's labels.
+                                            description: matchExpressions is a list of node selector requirements by node's labels.
                                             items:
                                               description: |-
                                                 A node selector requirement is a selector that contains values, a key, and an operator
                                                 that relates the key and values.
                                               properties:
                                                 key:
-                                                  description: The label key that the selector applies to.
+                                                  description: key is the label key that the selector applies to.
                                                   type: string
                                                 operator:
                                                   description: |-
-                                                    Represents a key's relationship to a set of values.
+                                                    operator represents a key's relationship to a set of values.
                                                     Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
                                                   type: string
                                                 values:
                                                   description: |-
-                                                    An array of string values. If the operator is In or NotIn,
+                                                    values is an array of string values. If the operator is In or NotIn,
                                                     the values array must be non-empty. If the operator is Exists or DoesNotExist,
                                                     the values array must be empty. If the operator is Gt or Lt, the values
                                                     array must have a single element, which will be interpreted as an integer.
@@ -208,23 +208,23 @@ spec:
                                             type: array
                                             x-kubernetes-list-type: atomic
                                           matchFields:
-                                            description: A list of node selector requirements by node's fields.
+                                            description: matchFields is a list of node selector requirements by node's fields.
                                             items:
                                               description: |-
                                                 A node selector requirement is a selector that contains values, a key, and an operator
                                                 that relates the key and values.
                                               properties:
                                                 key:
-                                                  description: The label key that the selector applies to.
+                                                  description: key is the label key that the selector applies to.
                                                   type: string
                                                 operator:
                                                   description: |-
-                                                    Represents a key's relationship to a set of values.
+                                                    operator represents a key's relationship to a set of values.
                                                     Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
                                                   type: string
                                                 values:
                                                   description: |-
-                                                    An array of string values. If the operator is In or NotIn,
+                                                    values is an array of string values. If the operator is In or NotIn,
                                                     the values array must be non-empty. If the operator is Exists or DoesNotExist,
                                                     the values array must be empty. If the operator is Gt or Lt, the values
                                                     array must have a single element, which will be interpreted as an integer.
@@ -242,7 +242,7 @@ spec:
                                         type: object
                                         x-kubernetes-map-type: atomic
                                       weight:
-                                        description: Weight associated with matching the corresponding nodeSelectorTerm, in the range 1-100.
+                                        description: weight is the weight associated with matching the corresponding nodeSelectorTerm, in the range 1-100.
                                         format: int32
                                         type: integer
                                     required:
@@ -253,14 +253,16 @@ spec:
                                   x-kubernetes-list-type: atomic
                                 requiredDuringSchedulingIgnoredDuringExecution:
                                   description: |-
-                                    If the affinity requirements specified by this field are not met at
+                                    requiredDuringSchedulingIgnoredDuringExecution specifies that if the affinity requirements specified by this field are not met at
                                     scheduling time, the pod will not be scheduled onto the node.
                                     If the affinity requirements specified by this field cease to be met
                                     at some point during pod execution (e.g. due to an update), the system
                                     may or may not try to eventually evict the pod from its node.
                                   properties:
                                     nodeSelectorTerms:
-                                      description: Required. A list of node selector terms. The terms are ORed.
+                                      description: |-
+                                        nodeSelectorTerms is a list of node selector terms. The terms are ORed.
+                                        Required. A list of node selector terms. The terms are ORed.
                                       items:
                                         description: |-
                                           A null or empty node selector term matches no objects. The requirements of
@@ -268,23 +270,23 @@ spec:
                                           The TopologySelectorTerm type implements a subset of the NodeSelectorTerm.
                                         properties:
                                           matchExpressions:
-                                            description: A list of node selector requirements by node's labels.
+                                            description: matchExpressions is a list of node selector requirements by node's labels.
                                             items:
                                               description: |-
                                                 A node selector requirement is a selector that contains values, a key, and an operator
                                                 that relates the key and values.
                                               properties:
                                                 key:
-                                                  description: The label key that the selector applies to.
+                                                  description: key is the label key that the selector applies to.
                                                   type: string
                                                 operator:
                                                   description: |-
-                                                    Represents a key's relationship to a set of values.
+                                                    operator represents a key's relationship to a set of values.
                                                     Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
                                                   type: string
                                                 values:
                                                   description: |-
-                                                    An array of string values. If the operator is In or NotIn,
+                                                    values is an array of string values. If the operator is In or NotIn,
                                                     the values array must be non-empty. If the operator is Exists or DoesNotExist,
                                                     the values array must be empty. If the operator is Gt or Lt, the values
                                                     array must have a single element, which will be interpreted as an integer.
@@ -300,23 +302,23 @@ spec:
                                             type: array
                                             x-kubernetes-list-type: atomic
                                           matchFields:
-                                            description: A list of node selector requirements by node's fields.
+                                            description: matchFields is a list of node selector requirements by node's fields.
                                             items:
                                               description: |-
                                                 A node selector requirement is a selector that contains values, a key, and an operator
                                                 that relates the key and values.
                                               properties:
                                                 key:
-                                                  description: The label key that the selector applies to.
+                                                  description: key is the label key that the selector applies to.
                                                   type: string
                                                 operator:
                                                   description: |-
-                                                    Represents a key's relationship to a set of values.
+                                                    operator represents a key's relationship to a set of values.
                                                     Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
                                                   type: string
                                                 values:
                                                   description: |-
-                                                    An array of string values. If the operator is In or NotIn,
+                                                    values is an array of string values. If the operator is In or NotIn,
                                                     the values array must be non-empty. If the operator is Exists or DoesNotExist,
                                                     the values array must be empty. If the operator is Gt or Lt, the values
                                                     array must have a single element, which will be interpreted as an integer.
@@ -389,7 +391,7 @@ spec:
                             properties:
                               labelSelector:
                                 description: |-
-                                  LabelSelector is used to find matching pods.
+                                  labelSelector is used to find matching pods.
                                   Pods that match this label selector are counted to determine the number of pods
                                   in their corresponding topology domain.
                                 properties:
@@ -436,7 +438,7 @@ spec:
                                 x-kubernetes-map-type: atomic
                               matchLabelKeys:
                                 description: |-
-                                  MatchLabelKeys is a set of pod label keys to select the pods over which
+                                  matchLabelKeys is a set of pod label keys to select the pods over which
                                   spreading will be calculated. The keys are used to lookup values from the
                                   incoming pod labels, those key-value labels are ANDed with labelSelector
                                   to select the group of existing pods over which spreading will be calculated
@@ -452,7 +454,7 @@ spec:
                                 x-kubernetes-list-type: atomic
                               maxSkew:
                                 description: |-
-                                  MaxSkew describes the degree to which pods may be unevenly distributed.
+                                  maxSkew describes the degree to which pods may be unevenly distributed.
                                   When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference
                                   between the number of matching pods in the target topology and the global minimum.
                                   The global minimum is the minimum number of matching pods in an eligible domain
@@ -473,7 +475,7 @@ spec:
                                 type: integer
                               minDomains:
                                 description: |-
-                                  MinDomains indicates a minimum number of eligible domains.
+                                  minDomains indicates a minimum number of eligible domains.
                                   When the number of eligible domains with matching topology keys is less than minDomains,
                                   Pod Topology Spread treats "global minimum" as 0, and then the calculation of Skew is performed.
                                   And when the number of eligible domains with matching topology keys equals or greater than minDomains,
@@ -496,7 +498,7 @@ spec:
                                 type: integer
                               nodeAffinityPolicy:
                                 description: |-
-                                  NodeAffinityPolicy indicates how we will treat Pod's nodeAffinity/nodeSelector
+                                  nodeAffinityPolicy indicates how we will treat Pod's nodeAffinity/nodeSelector
                                   when calculating pod topology spread skew. Options are:
                                   - Honor: only nodes matching nodeAffinity/nodeSelector are included in the calculations.
                                   - Ignore: nodeAffinity/nodeSelector are ignored. All nodes are included in the calculations.
@@ -505,7 +507,7 @@ spec:
                                 type: string
                               nodeTaintsPolicy:
                                 description: |-
-                                  NodeTaintsPolicy indicates how we will treat node taints when calculating
+                                  nodeTaintsPolicy indicates how we will treat node taints when calculating
                                   pod topology spread skew. Options are:
                                   - Honor: nodes without taints, along with tainted nodes for which the incoming pod
                                   has a toleration, are included.
@@ -515,7 +517,7 @@ spec:
                                 type: string
                               topologyKey:
                                 description: |-
-                                  TopologyKey is the key of node labels. Nodes that have a label with this key
+                                  topologyKey is the key of node labels. Nodes that have a label with this key
                                   and identical values are considered to be in the same topology.
                                   We consider each <key, value> as a "bucket", and try to put balanced number
                                   of pods into each bucket.
@@ -528,7 +530,7 @@ spec:
                                 type: string
                               whenUnsatisfiable:
                                 description: |-
-                                  WhenUnsatisfiable indicates how to deal with a pod if it doesn't satisfy
+                                  whenUnsatisfiable indicates how to deal with a pod if it doesn't satisfy
                                   the spread constraint.
                                   - DoNotSchedule (default) tells the scheduler not to schedule it.
                                   - ScheduleAnyway tells the scheduler to schedule the pod in any location,
@@ -607,6 +609,7 @@ spec:
                         format: date-time
                         type: string
                       message:
+                        default: ""
                         description: |-
                           message is a human readable message indicating details about the transition.
                           This may be an empty string.
@@ -645,7 +648,6 @@ spec:
                         type: string
                     required:
                       - lastTransitionTime
-                      - message
                       - reason
                       - status
                       - type
@@ -1035,19 +1037,19 @@ spec:
                       description: SecretKeyRef selects a key of a Secret in the namespace of the agent.
                       properties:
                         key:
-                          description: The key of the secret to select from.  Must be a valid secret key.
+                          description: key is the key of the secret to select from.  Must be a valid secret key.
                           type: string
                         name:
                           default: ""
                           description: |-
-                            Name of the referent.
+                            name of the referent.
                             This field is effectively required, but due to backwards compatibility is
                             allowed to be empty. Instances of this type with an empty value here are
                             almost certainly wrong.
                             More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names
                           type: string
                         optional:
-                          description: Specify whether the Secret or its key must be defined
+                          description: optional specifies whether the Secret or its key must be defined
                           type: boolean
                       required:
                         - key
@@ -2062,19 +2064,19 @@ spec:
                       description: SecretKeyRef selects a key of a Secret in the namespace of the agent.
                       properties:
                         key:
-                          description: The key of the secret to select from.  Must be a valid secret key.
+                          description: key is the key of the secret to select from.  Must be a valid secret key.
                           type: string
                         name:
                           default: ""
                           description: |-
-                            Name of the referent.
+                            name of the referent.
                             This field is effectively required, but due to backwards compatibility is
                             allowed to be empty. Instances of this type with an empty value here are
                             almost certainly wrong.
                             More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names
                           type: string
                         optional:
-                          description: Specify whether the Secret or its key must be defined
+                          description: optional specifies whether the Secret or its key must be defined
                           type: boolean
                       required:
                         - key
@@ -5324,6 +5326,7 @@ spec:
                         format: date-time
                         type: string
                       message:
+                        default: ""
                         description: |-
                           message is a human readable message indicating details about the transition.
                           This may be an empty string.
@@ -5362,7 +5365,6 @@ spec:
                         type: string
                     required:
                       - lastTransitionTime
-                      - message
                       - reason
                       - status
                       - type
@@ -8972,6 +8974,7 @@ spec:
                         format: date-time
                         type: string
                       message:
+                        default: ""
                         description: |-
                           message is a human readable message indicating details about the transition.
                           This may be an empty string.
@@ -9010,7 +9013,6 @@ spec:
                         type: string
                     required:
                       - lastTransitionTime
-                      - message
                       - reason
                       - status
                       - type
@@ -10434,9 +10436,9 @@ spec:
           - bgpconfigurations
   validations:
     - expression: '!(has(object.spec) && has(object.spec.logSeverityScreen) && !(object.spec.logSeverityScreen in ['''', ''Info'', ''info'', ''INFO'']))'
-      message: 'spec.logSeverityScreen is stored, but Causeway ignores it (Unless Info: the level is the agent''s flag --log-level)'
+      message: spec.logSeverityScreen is stored, but Causeway ignores it (The agent's flag --log-level sets the level)
     - expression: '!(has(object.spec) && has(object.spec.programClusterRoutes) && object.spec.programClusterRoutes != ''Enabled'')'
-      message: spec.programClusterRoutes is stored, but Causeway ignores it (Unless Enabled, which is what happens)
+      message: spec.programClusterRoutes is stored, but Causeway ignores it (Causeway always behaves as with Enabled)
     - expression: '!(object.metadata.name.startsWith(''node.'') && has(object.spec) && has(object.spec.nodeMeshPassword))'
       message: spec.nodeMeshPassword is stored, but Causeway reads it only from the BGPConfiguration default
     - expression: '!(object.metadata.name.startsWith(''node.'') && has(object.spec) && has(object.spec.nodeMeshMaxRestartTime))'

@@ -156,7 +156,7 @@ spec:
                               properties:
                                 preferredDuringSchedulingIgnoredDuringExecution:
                                   description: |-
-                                    The scheduler will prefer to schedule pods to nodes that satisfy
+                                    preferredDuringSchedulingIgnoredDuringExecution specifies that the scheduler will prefer to schedule pods to nodes that satisfy
                                     the affinity expressions specified by this field, but it may choose
                                     a node that violates one or more of the expressions. The node that is
                                     most preferred is the one with the greatest sum of weights, i.e.
@@ -171,26 +171,26 @@ spec:
                                       (i.e. it's a no-op). A null preferred scheduling term matches no objects (i.e. is also a no-op).
                                     properties:
                                       preference:
-                                        description: A node selector term, associated with the corresponding weight.
+                                        description: preference is a node selector term, associated with the corresponding weight.
                                         properties:
                                           matchExpressions:
-                                            description: A list of node selector requirements by node's labels.
+                                            description: matchExpressions is a list of node selector requirements by node's labels.
                                             items:
                                               description: |-
                                                 A node selector requirement is a selector that contains values, a key, and an operator
                                                 that relates the key and values.
                                               properties:
                                                 key:
-                                                  description: The label key that the selector applies to.
+                                                  description: key is the label key that the selector applies to.
                                                   type: string
                                                 operator:
                                                   description: |-
-                                                    Represents a key's relationship to a set of values.
+                                                    operator represents a key's relationship to a set of values.
                                                     Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
                                                   type: string
                                                 values:
                                                   description: |-
-                                                    An array of string values. If the operator is In or NotIn,
+                                                    values is an array of string values. If the operator is In or NotIn,
                                                     the values array must be non-empty. If the operator is Exists or DoesNotExist,
                                                     the values array must be empty. If the operator is Gt or Lt, the values
                                                     array must have a single element, which will be interpreted as an integer.
@@ -206,23 +206,23 @@ spec:
                                             type: array
                                             x-kubernetes-list-type: atomic
                                           matchFields:
-                                            description: A list of node selector requirements by node's fields.
+                                            description: matchFields is a list of node selector requirements by node's fields.
                                             items:
                                               description: |-
                                                 A node selector requirement is a selector that contains values, a key, and an operator
                                                 that relates the key and values.
                                               properties:
                                                 key:
-                                                  description: The label key that the selector applies to.
+                                                  description: key is the label key that the selector applies to.
                                                   type: string
                                                 operator:
                                                   description: |-
-                                                    Represents a key's relationship to a set of values.
+                                                    operator represents a key's relationship to a set of values.
                                                     Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
                                                   type: string
                                                 values:
                                                   description: |-
-                                                    An array of string values. If the operator is In or NotIn,
+                                                    values is an array of string values. If the operator is In or NotIn,
                                                     the values array must be non-empty. If the operator is Exists or DoesNotExist,
                                                     the values array must be empty. If the operator is Gt or Lt, the values
                                                     array must have a single element, which will be interpreted as an integer.
@@ -240,7 +240,7 @@ spec:
                                         type: object
                                         x-kubernetes-map-type: atomic
                                       weight:
-                                        description: Weight associated with matching the corresponding nodeSelectorTerm, in the range 1-100.
+                                        description: weight is the weight associated with matching the corresponding nodeSelectorTerm, in the range 1-100.
                                         format: int32
                                         type: integer
                                     required:
@@ -251,14 +251,16 @@ spec:
                                   x-kubernetes-list-type: atomic
                                 requiredDuringSchedulingIgnoredDuringExecution:
                                   description: |-
-                                    If the affinity requirements specified by this field are not met at
+                                    requiredDuringSchedulingIgnoredDuringExecution specifies that if the affinity requirements specified by this field are not met at
                                     scheduling time, the pod will not be scheduled onto the node.
                                     If the affinity requirements specified by this field cease to be met
                                     at some point during pod execution (e.g. due to an update), the system
                                     may or may not try to eventually evict the pod from its node.
                                   properties:
                                     nodeSelectorTerms:
-                                      description: Required. A list of node selector terms. The terms are ORed.
+                                      description: |-
+                                        nodeSelectorTerms is a list of node selector terms. The terms are ORed.
+                                        Required. A list of node selector terms. The terms are ORed.
                                       items:
                                         description: |-
                                           A null or empty node selector term matches no objects. The requirements of
@@ -266,23 +268,23 @@ spec:
                                           The TopologySelectorTerm type implements a subset of the NodeSelectorTerm.
                                         properties:
                                           matchExpressions:
-                                            description: A list of node selector requirements by node's labels.
+                                            description: matchExpressions is a list of node selector requirements by node's labels.
                                             items:
                                               description: |-
                                                 A node selector requirement is a selector that contains values, a key, and an operator
                                                 that relates the key and values.
                                               properties:
                                                 key:
-                                                  description: The label key that the selector applies to.
+                                                  description: key is the label key that the selector applies to.
                                                   type: string
                                                 operator:
                                                   description: |-
-                                                    Represents a key's relationship to a set of values.
+                                                    operator represents a key's relationship to a set of values.
                                                     Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
                                                   type: string
                                                 values:
                                                   description: |-
-                                                    An array of string values. If the operator is In or NotIn,
+                                                    values is an array of string values. If the operator is In or NotIn,
                                                     the values array must be non-empty. If the operator is Exists or DoesNotExist,
                                                     the values array must be empty. If the operator is Gt or Lt, the values
                                                     array must have a single element, which will be interpreted as an integer.
@@ -298,23 +300,23 @@ spec:
                                             type: array
                                             x-kubernetes-list-type: atomic
                                           matchFields:
-                                            description: A list of node selector requirements by node's fields.
+                                            description: matchFields is a list of node selector requirements by node's fields.
                                             items:
                                               description: |-
                                                 A node selector requirement is a selector that contains values, a key, and an operator
                                                 that relates the key and values.
                                               properties:
                                                 key:
-                                                  description: The label key that the selector applies to.
+                                                  description: key is the label key that the selector applies to.
                                                   type: string
                                                 operator:
                                                   description: |-
-                                                    Represents a key's relationship to a set of values.
+                                                    operator represents a key's relationship to a set of values.
                                                     Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
                                                   type: string
                                                 values:
                                                   description: |-
-                                                    An array of string values. If the operator is In or NotIn,
+                                                    values is an array of string values. If the operator is In or NotIn,
                                                     the values array must be non-empty. If the operator is Exists or DoesNotExist,
                                                     the values array must be empty. If the operator is Gt or Lt, the values
                                                     array must have a single element, which will be interpreted as an integer.
@@ -387,7 +389,7 @@ spec:
                             properties:
                               labelSelector:
                                 description: |-
-                                  LabelSelector is used to find matching pods.
+                                  labelSelector is used to find matching pods.
                                   Pods that match this label selector are counted to determine the number of pods
                                   in their corresponding topology domain.
                                 properties:
@@ -434,7 +436,7 @@ spec:
                                 x-kubernetes-map-type: atomic
                               matchLabelKeys:
                                 description: |-
-                                  MatchLabelKeys is a set of pod label keys to select the pods over which
+                                  matchLabelKeys is a set of pod label keys to select the pods over which
                                   spreading will be calculated. The keys are used to lookup values from the
                                   incoming pod labels, those key-value labels are ANDed with labelSelector
                                   to select the group of existing pods over which spreading will be calculated
@@ -450,7 +452,7 @@ spec:
                                 x-kubernetes-list-type: atomic
                               maxSkew:
                                 description: |-
-                                  MaxSkew describes the degree to which pods may be unevenly distributed.
+                                  maxSkew describes the degree to which pods may be unevenly distributed.
                                   When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference
                                   between the number of matching pods in the target topology and the global minimum.
                                   The global minimum is the minimum number of matching pods in an eligible domain
@@ -471,7 +473,7 @@ spec:
                                 type: integer
                               minDomains:
                                 description: |-
-                                  MinDomains indicates a minimum number of eligible domains.
+                                  minDomains indicates a minimum number of eligible domains.
                                   When the number of eligible domains with matching topology keys is less than minDomains,
                                   Pod Topology Spread treats "global minimum" as 0, and then the calculation of Skew is performed.
                                   And when the number of eligible domains with matching topology keys equals or greater than minDomains,
@@ -494,7 +496,7 @@ spec:
                                 type: integer
                               nodeAffinityPolicy:
                                 description: |-
-                                  NodeAffinityPolicy indicates how we will treat Pod's nodeAffinity/nodeSelector
+                                  nodeAffinityPolicy indicates how we will treat Pod's nodeAffinity/nodeSelector
                                   when calculating pod topology spread skew. Options are:
                                   - Honor: only nodes matching nodeAffinity/nodeSelector are included in the calculations.
                                   - Ignore: nodeAffinity/nodeSelector are ignored. All nodes are included in the calculations.
@@ -503,7 +505,7 @@ spec:
                                 type: string
                               nodeTaintsPolicy:
                                 description: |-
-                                  NodeTaintsPolicy indicates how we will treat node taints when calculating
+                                  nodeTaintsPolicy indicates how we will treat node taints when calculating
                                   pod topology spread skew. Options are:
                                   - Honor: nodes without taints, along with tainted nodes for which the incoming pod
                                   has a toleration, are included.
@@ -513,7 +515,7 @@ spec:
                                 type: string
                               topologyKey:
                                 description: |-
-                                  TopologyKey is the key of node labels. Nodes that have a label with this key
+                                  topologyKey is the key of node labels. Nodes that have a label with this key
                                   and identical values are considered to be in the same topology.
                                   We consider each <key, value> as a "bucket", and try to put balanced number
                                   of pods into each bucket.
@@ -526,7 +528,7 @@ spec:
                                 type: string
                               whenUnsatisfiable:
                                 description: |-
-                                  WhenUnsatisfiable indicates how to deal with a pod if it doesn't satisfy
+                                  whenUnsatisfiable indicates how to deal with a pod if it doesn't satisfy
                                   the spread constraint.
                                   - DoNotSchedule (default) tells the scheduler not to schedule it.
                                   - ScheduleAnyway tells the scheduler to schedule the pod in any location,
@@ -605,6 +607,7 @@ spec:
                         format: date-time
                         type: string
                       message:
+                        default: ""
                         description: |-
                           message is a human readable message indicating details about the transition.
                           This may be an empty string.
@@ -643,7 +646,6 @@ spec:
                         type: string
                     required:
                       - lastTransitionTime
-                      - message
                       - reason
                       - status
                       - type

@@ -20,9 +20,9 @@ spec:
           - bgpconfigurations
   validations:
     - expression: '!(has(object.spec) && has(object.spec.logSeverityScreen) && !(object.spec.logSeverityScreen in ['''', ''Info'', ''info'', ''INFO'']))'
-      message: 'spec.logSeverityScreen is stored, but Causeway ignores it (Unless Info: the level is the agent''s flag --log-level)'
+      message: spec.logSeverityScreen is stored, but Causeway ignores it (The agent's flag --log-level sets the level)
     - expression: '!(has(object.spec) && has(object.spec.programClusterRoutes) && object.spec.programClusterRoutes != ''Enabled'')'
-      message: spec.programClusterRoutes is stored, but Causeway ignores it (Unless Enabled, which is what happens)
+      message: spec.programClusterRoutes is stored, but Causeway ignores it (Causeway always behaves as with Enabled)
     - expression: '!(object.metadata.name.startsWith(''node.'') && has(object.spec) && has(object.spec.nodeMeshPassword))'
       message: spec.nodeMeshPassword is stored, but Causeway reads it only from the BGPConfiguration default
     - expression: '!(object.metadata.name.startsWith(''node.'') && has(object.spec) && has(object.spec.nodeMeshMaxRestartTime))'
