@@ -50,7 +50,7 @@ func failedStream(t *testing.T, fault error, overload time.Duration) *podSource 
 	return p
 }
 
-// TestFallbackTime checks the table of docs/reference/scale.md. The agent's share of the spread is 5 s.
+// TestFallbackTime checks when an agent without a current replica starts its watch. The agent's share of the spread is 5 s.
 func TestFallbackTime(t *testing.T) {
 	for _, tc := range []struct {
 		name               string
