@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-net/causeway/test/sandbox"
 )
 
-// With Config.APIAddress three nodes run a control plane, as in docs/reference/api-server-address.md.
+// With Config.APIAddress three nodes run a control plane, as in docs/guides/api-server-address.md.
 
 // The addresses of the API servers with Config.APIAddress. The first is kubeadm's controlPlaneEndpoint.
 const (

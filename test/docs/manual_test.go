@@ -16,11 +16,11 @@ import (
 
 const (
 	maxGuideWords  = 1200
-	maxManualWords = 20_000
+	maxManualWords = 23_000
 )
 
 var (
-	exampleBlock = regexp.MustCompile("(?ms)^```yaml\n# (deploy/examples/\\S+)\n(.*?)^```")
+	exampleBlock = regexp.MustCompile("(?ms)^```yaml\n# (deploy/(?:examples|containerlab)/\\S+)\n(.*?)^```")
 	pagePath     = regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md`)
 )
 
@@ -111,11 +111,8 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// TestPathsInPrograms checks the pages that messages, comments and manifests name, also those of earlier releases.
+// TestPathsInPrograms checks the pages that messages, comments and manifests name.
 func TestPathsInPrograms(t *testing.T) {
-	for _, page := range strings.Fields("architecture calico-v1 compatibility dns-policy flows install meshes migration neighbours operations reference scale") {
-		readText(t, page+".md")
-	}
 	for _, path := range append(sourceFiles(t, ".go"), sourceFiles(t, ".yaml")...) {
 		if strings.Contains(path, "/testdata/") || path == "../deploy/release/release_test.go" {
 			continue

@@ -36,11 +36,13 @@ var wait = flag.Duration("wait", time.Minute, "time until a command must have th
 
 // pages follow the tutorial in this order. The preview needs the flow records, and GitOps a cluster without Causeway.
 var pages = []string{
-	"guides/metallb.md",
+	"guides/metallb.md", "guides/ipv6.md",
 	"guides/services.md", "guides/ip-pools.md", "guides/statefulsets.md",
 	"guides/network-policy.md", "guides/tiers.md", "guides/host-endpoints.md",
-	"guides/dns-policy.md", "troubleshooting/README.md", "troubleshooting/connections.md", "guides/flows.md",
+	"guides/dns-policy.md", "guides/explain.md",
+	"troubleshooting/README.md", "troubleshooting/problems.md", "troubleshooting/connections.md", "guides/flows.md",
 	"guides/policy-preview.md", "guides/monitoring.md", "guides/egress.md", "guides/backup.md", "guides/upgrade.md",
+	"guides/offload.md", "guides/tunnels.md",
 	"guides/maintenance.md", "guides/encryption.md", "guides/bgp.md", "guides/uninstall.md", "guides/gitops.md",
 }
 
