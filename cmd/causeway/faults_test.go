@@ -64,8 +64,13 @@ func TestFaultAlerts(t *testing.T) {
 			continue
 		}
 		own[k.Severity] = append(own[k.Severity], k.Code)
-		if !strings.Contains(alerts, "- alert: "+k.Alert+"\n") {
+		_, rule, found := strings.Cut(alerts, "- alert: "+k.Alert+"\n")
+		if !found {
 			t.Errorf("%s: alerts.yaml lacks %s", k.Code, k.Alert)
+		}
+		rule, _, _ = strings.Cut(rule, "- alert: ")
+		if k.Severity == fault.Critical && !strings.Contains(rule, "severity: critical") {
+			t.Errorf("%s is critical, but its alert %s is not", k.Code, k.Alert)
 		}
 	}
 	for _, severity := range []fault.Severity{fault.Critical, fault.Warning} {

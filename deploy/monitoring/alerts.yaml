@@ -37,7 +37,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} nodes report the fault {{ $labels.code }}."
-          description: "kubectl causeway problems shows the nodes and the remedy."
+          description: "kubectl causeway problems shows the nodes. docs/reference/faults.md has the remedy for the code."
       - alert: CausewayFault
         # The omitted codes have alerts of their own.
         expr: 'count by (code) (causeway_faults{severity="warning",code!~"balancer-node-unreachable|conntrack-nearly-full|datastore-unavailable|link-probes-down|object-not-applied|packet-loss|path-dead|policy-waiting"})'
@@ -45,7 +45,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes report the fault {{ $labels.code }}."
-          description: "kubectl causeway problems shows the nodes and the remedy."
+          description: "kubectl causeway problems shows the nodes. docs/reference/faults.md has the remedy for the code."
       - alert: CausewayKernelTableFull
         expr: "max_over_time(causeway_kernel_table_full[5m]) == 1"
         labels: {severity: critical}
@@ -218,14 +218,14 @@ groups:
       - alert: CausewayEgressPodsBlocked
         expr: "causeway_egress_blocked_pods > 0"
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations:
           summary: "{{ $value }} pods on {{ $labels.instance }} have no usable egress gateway."
           description: "Their outgoing packets are dropped. kubectl causeway egress shows the reasons."
       - alert: CausewayBalancerInactive
         expr: "causeway_balancer_active == 0"
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} lacks the current rules of the balancer."
           description: "It can drop the balanced connections. kubectl causeway problems shows the reason."
