@@ -243,7 +243,7 @@ test-tunnels: deps build kubernetes-api
 bench-cluster: kubernetes-nodes image plugins
 	$(GO) run ./test/cluster/bench --command 'make bench-cluster'
 
-## bench-calico: compare Causeway with the Calico in CAUSEWAY_CALICO_PREBUILT, and update docs/reference/comparison.md; ARGS=-help for the options
+## bench-calico: compare Causeway with the Calico in CAUSEWAY_CALICO_PREBUILT, and update docs/reference/comparison.md and README; ARGS=-help for the options
 bench-calico:
 	@[ -d "$$CAUSEWAY_CALICO_PREBUILT" ] || { echo "bench-calico: set CAUSEWAY_CALICO_PREBUILT to a checkout of Calico with its programs in bin/ (test/cluster/README.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory plugins kubernetes-nodes image

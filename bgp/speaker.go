@@ -20,8 +20,8 @@ const (
 	DefaultPort        = numbers.BGPPort
 	DefaultHoldTime    = 90 * time.Second
 	DefaultRestartTime = 120 * time.Second
-	// DefaultMaxPrefixes is ten times what fabrics have, and a fifth of the Internet's table. The
-	// speaker needs some 750 MB for so many (docs/reference/benchmarks.md).
+	// DefaultMaxPrefixes is ten times what fabrics have, and a fifth of the Internet's table.
+	// docs/reference/benchmarks.md has the memory that routes need.
 	DefaultMaxPrefixes = 200_000
 	// DefaultWorkloadPrefixes are those of a pod, which speaks for what runs in it.
 	DefaultWorkloadPrefixes = 1_000

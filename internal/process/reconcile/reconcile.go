@@ -1,6 +1,6 @@
-// Package reconcile is the one loop that brings an outside state (the kernel's, the BGP
-// speaker's) to the desired one: poked by changes, backing off on errors, and resyncing
-// now and then to heal what someone else did.
+// Package reconcile is the common loop that brings the kernel or the BGP speaker to a desired state.
+// It runs after each change, backs off after errors, and resyncs periodically to repair foreign changes.
+// Link probes, migrations and Service routes have loops of their own.
 package reconcile
 
 import (
