@@ -72,6 +72,7 @@ func allLabs() (labs []upgradeLab) {
 		upgradeLab{release: "d06be91", variant: "folder/wireguard", setup: campaign.Setup{WireGuard: true}},
 		// A downgrade ends the connections of egress clients (docs/reference/downgrade.md), so this lab is only upgraded.
 		upgradeLab{release: "d06be91", variant: "folder/egress", setup: campaign.Setup{Egress: true, NFTables: true}},
+		upgradeLab{release: "13187ef6", variant: "folder/balancer-links", setup: campaign.Setup{Balancer: true, Links: true}},
 	)
 }
 
