@@ -16,7 +16,7 @@ import (
 
 const (
 	maxGuideWords  = 1200
-	maxManualWords = 23_000
+	maxManualWords = 24_000
 )
 
 var (
