@@ -66,7 +66,7 @@ var adjustments = []adjustment{
 		return e.inMesh(e.source.From) && e.refusedFromNode(e.source)
 	})},
 	{"graceful-shutdown", "GRACEFUL_SHUTDOWN", func(e *entry) {
-		if e.leaving(e.source) && e.want.LocalPref == 100 {
+		if e.leaving(e.source) && e.want.LocalPref == e.source.LocalPref && !e.exportSetsPriority(e.to, e.source) {
 			e.want.LocalPref = 1
 		}
 	}},

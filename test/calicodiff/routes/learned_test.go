@@ -117,6 +117,18 @@ func (s *set) setsOwnPriority(to string, p netip.Prefix) bool {
 	return own.setsPriority
 }
 
+// exportSetsPriority reports whether an export rule for an iBGP neighbour sets the priority of a learned route.
+func (s *set) exportSetsPriority(to string, l learned) bool {
+	out := learned{route: l.route}
+	for _, x := range s.rules(to, ruleList("export", l.Prefix)) {
+		if x.matches(l.route, fmt.Sprint("eth", neighbours[l.From].link), false) {
+			out.apply(x)
+			break
+		}
+	}
+	return out.setsPriority
+}
+
 // matches evaluates all conditions but the source.
 func (x rule) matches(r route, link string, externalPeer bool) bool {
 	onInterface, _ := path.Match(cmp.Or(x.Interface, "*"), link) // the patterns are valid
