@@ -49,9 +49,13 @@ func (d *Diagnostics) Faults() (out fault.List) {
 // blockedProbes returns the cached result of droppedProbes.
 func (d *Diagnostics) blockedProbes() []string {
 	return d.probes.Get(func() []string {
-		v := features.View{Snapshot: d.cfg.Host.Snapshot(), Self: d.cfg.Node, Uplink: append(slices.Clip(d.cfg.Host.Uplinks()), "*")[0]}
-		return droppedProbes(v, d.cfg.Host.Guards(), d.cfg.Host.Features())
+		return droppedProbes(d.view(), d.cfg.Host.Guards(), d.cfg.Host.Features())
 	})
+}
+
+// view returns the input of the probes.
+func (d *Diagnostics) view() features.View {
+	return features.View{Snapshot: d.cfg.Host.Snapshot(), Self: d.cfg.Node, Uplink: append(slices.Clip(d.cfg.Host.Uplinks()), "*")[0]}
 }
 
 // blockedTraffic describes each kind of required traffic that the host's firewall drops.
@@ -81,6 +85,7 @@ func (d *Diagnostics) blockedTraffic() []string {
 			probes = append(probes, firewall.Probe{Packet: in, What: "VXLAN of other nodes"})
 		}
 	}
+	probes = append(probes, transitProbes(d.view())...)
 	if len(probes) == 0 {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -17,7 +16,7 @@ import (
 
 // ipvsWarnings reports the causes of unexpected denials in kube-proxy's IPVS mode.
 func (d *Diagnostics) ipvsWarnings() (out fault.List) {
-	if _, err := net.InterfaceByName("kube-ipvs0"); err != nil {
+	if !usesIPVS() {
 		return nil
 	}
 	flows, _ := d.denied.Flows() // causewayctl denied reports the error

@@ -14,6 +14,8 @@ import (
 type Probe struct {
 	trace.Packet
 	What string // "new connections of pods"
+	// Proxied is set if kube-proxy has translated and masqueraded the packet. A host without kube-proxy has no such packet.
+	Proxied bool
 }
 
 // Checker checks the host's firewall and caches the results, for callers that poll.
@@ -33,6 +35,10 @@ func (w *Checker) Drops(ctx context.Context, probes ...Probe) []string {
 			return []string{fmt.Sprintf("cannot read its rules: %v", err)}
 		}
 		for _, p := range probes {
+			if p.Proxied && !rules.hasKubeProxy() {
+				continue
+			}
+			rules.Masqueraded = p.Proxied
 			for _, f := range rules.Evaluate(p.Packet) {
 				if text := f.Where + " drops " + p.What; f.Drops && !slices.Contains(out, text) {
 					out = append(out, text)
@@ -41,6 +47,16 @@ func (w *Checker) Drops(ctx context.Context, probes ...Probe) []string {
 		}
 		return out
 	})
+}
+
+// hasKubeProxy reports whether the host has kube-proxy's rules, in nftables or in iptables.
+func (r *Rules) hasKubeProxy() bool {
+	for _, c := range r.chains {
+		if c.Name == "KUBE-FORWARD" {
+			return true
+		}
+	}
+	return r.tables[[2]string{"ip", kubeProxyTable}] || r.tables[[2]string{"ip6", kubeProxyTable}]
 }
 
 // ClusterCIDRs returns the result of ClusterCIDR for each IP family that has one.
