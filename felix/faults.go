@@ -22,7 +22,7 @@ var (
 		"Remove disableBGPExport, use VXLAN, or add static routes.")
 	faultNATAddress = fault.Declare("nat-address-missing", fault.Critical,
 		"No interface of the node has natOutgoingAddress, so pods may get no replies.",
-		"Add the address, or set the field for single nodes.")
+		"Set one of the node's addresses in the FelixConfiguration node.NAME, or add the address to the node's loopback.")
 	faultTunnelMTU = fault.Declare("tunnel-mtu-too-large", fault.Warning,
 		"A tunnel's configured MTU does not fit the uplink.", "Remove the setting, or raise the uplink's MTU.")
 )

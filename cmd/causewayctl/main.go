@@ -100,6 +100,12 @@ func command(plugin bool) *cobra.Command {
 	flows.AddCommand(policycmd.ExportCommand(fleet.flowSource))
 	policy.AddCommand(policycmd.Commands(fleet.flowSource, &asJSON)...)
 	root.AddCommand(egressCommand(fleet), flows, query.RawCommand(&socket), dns.Command(fleet.open, &socket, &asJSON))
+	root.AddCommand(&cobra.Command{
+		Use: "version", Short: "Print the version of this program; nodes shows those of the agents", Args: cobra.NoArgs,
+		Run: func(cmd *cobra.Command, _ []string) {
+			fmt.Fprintln(cmd.OutOrStdout(), root.DisplayName(), "version", root.Version)
+		},
+	})
 	root.AddCommand(checkCommand(&asJSON)) // which asks nobody
 	root.AddCommand(backupCommand(fleet), uninstallCommand(fleet), takeoverCommand(fleet))
 	root.AddCommand(helmhook.Command(func() (*rest.Config, error) { return kubeapi.Load(fleet.Kubeconfig, "causewayctl/"+root.Version) }))
@@ -124,7 +130,7 @@ var views = []struct {
 	print       func(io.Writer, status.Status)
 }{
 	{"status", "Show a summary of the node, with its errors and warnings", printStatus},
-	{"peers", "List BGP sessions", printPeers},
+	{"peers", "List BGP sessions; ACCEPTED counts the routes without a loop, before the import filters", printPeers},
 	{"addresses", "List address blocks and pod addresses", printAddresses},
 	{"problems", "List packet loss, warnings, and objects and fields that are rejected or ignored", func(w io.Writer, st status.Status) {
 		for _, f := range st.AllFaults() {

@@ -10,7 +10,7 @@ var (
 	faultBypass = fault.Declare("policy-bypassed", fault.Critical,
 		"With chainInsertMode Append, the host's rules can accept connections that policy forbids.", "Remove those rules, or the setting.")
 	faultForeignRule = fault.Declare("foreign-routing-rule", fault.Critical,
-		"Another program's routing rule diverts traffic of pods.", "Move that rule, or set the priority that the message names.")
+		"Another program's routing rule diverts traffic of pods.", "Add a throw route for each pool to that rule's table, unless the message has another remedy.")
 	faultReversePath = fault.Declare("rp-filter-drops", fault.Critical,
 		"The host's rp_filter drops packets of pods.", "Set the sysctl that the message names.")
 	faultUnroutedLoan = fault.Declare("borrowed-address-unrouted", fault.Critical,

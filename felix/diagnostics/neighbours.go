@@ -74,7 +74,8 @@ func routingWarnings(snap *model.Snapshot, self string, pods []model.Endpoint) (
 				return nil, err
 			}
 			if w.Cause.Foreign() && w.Name != pod.HostInterface {
-				out = append(out, fmt.Sprintf("the foreign %s keeps packets from %s from reaching this node's pods; causewayctl explain %[2]s POD shows the remedy", w.Cause.Rule, from))
+				out = append(out, fmt.Sprintf("the foreign %s keeps packets from %s from reaching this node's pods; "+
+					"if the rule has a table, run ip route add throw POOL table TABLE; causewayctl explain %[2]s POD shows the remedy", w.Cause.Rule, from))
 				break
 			}
 		}

@@ -225,7 +225,7 @@ func (c *converter) writeConfiguration() {
 	if c.aggregates {
 		out.Spec.ServiceLoadBalancerAggregation = v3.ServiceLoadBalancerAggregationEnabled
 	}
-	c.note(first, "", "control plane nodes will advertise too; to exclude a node, set its label node.kubernetes.io/exclude-from-external-load-balancers to true")
+	c.note(first, "", "is converted, but control plane nodes will advertise too; to exclude a node, set its label node.kubernetes.io/exclude-from-external-load-balancers to true")
 	for _, peer := range c.cluster.Peers {
 		if peer.Labels[originLabel] == "" {
 			c.note(first, ".spec.peers", "does not limit the existing BGPPeer %s, which will receive the routes of all pools; to prevent that, give it a BGPFilter", peer.Name)

@@ -55,7 +55,7 @@ var (
 	descWeighted   = desc("service_routes_weighted", "Service routes of this node that have a link bandwidth.")
 	descSelected   = desc("service_routes_selected", "Service routes of this node that only selected nodes advertise.")
 	descDrained    = desc("node_drained", "1 while the node is drained (BGP graceful shutdown).")
-	descPeerRoutes = desc("bgp_peer_routes", "Routes of the BGP session, by direction: received, accepted or advertised.", "peer", "direction")
+	descPeerRoutes = desc("bgp_peer_routes", "Routes of the BGP session, by direction: received, accepted or advertised. Accepted routes have no loop, and import filters can still reject them.", "peer", "direction")
 )
 
 func (c collector) Describe(ch chan<- *prometheus.Desc) {

@@ -76,7 +76,7 @@ func ForeignNATAddress(snap *model.Snapshot, isLocal func(netip.Addr) bool) neti
 }
 
 // RemedyNATAddress is the remedy for a ForeignNATAddress.
-const RemedyNATAddress = "set one of the node's addresses in the FelixConfiguration node.NAME; if routers route the address to this node, add it to the loopback"
+const RemedyNATAddress = "set one of the node's addresses in the FelixConfiguration node.NAME; if the address is meant for this node, add it to the loopback"
 
 // aggregate covers exactly the addresses of ps with as few prefixes as can be, sorted.
 func aggregate(ps []netip.Prefix) []netip.Prefix {

@@ -182,7 +182,7 @@ func (r *Report) Print(w io.Writer) {
 	fmt.Fprintf(w, "Tested %s on %d of %s. %d of %d incoming probes were lost.\n", plural.Count(r.testedUplinks, "uplink", "uplinks"),
 		r.testedNodes, plural.Count(len(r.Nodes), "node", "nodes"), r.received.Lost, r.received.Probes)
 	if r.singlePaths {
-		fmt.Fprintln(w, "Not tested: other paths between the racks, if any. All probes between two nodes took one path. Make the routers hash ports.")
+		fmt.Fprintln(w, "Not tested: other paths between the racks, if any. All probes between two nodes took one path. If there are more, make the routers hash ports.")
 	}
 	if r.Passed {
 		fmt.Fprintln(w, "The test passed.")
