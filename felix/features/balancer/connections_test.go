@@ -135,6 +135,7 @@ func TestAffinity(t *testing.T) {
 	l.endWindows()
 	for i := range l.nodes {
 		l.route(i)
+		l.use(first) // an idle UDP flow may move
 		for k, c := range l.open(clientAddrs, "tcp", "udp") {
 			if c.pod != first[k].pod {
 				t.Fatalf("%s has moved from %s to %s", c.LocalAddr(), first[k].pod, c.pod)
