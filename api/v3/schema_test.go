@@ -44,6 +44,7 @@ var deliberate = []struct {
 	{re(`NetworkPolicy .*\.notNets$`), "x-kubernetes-list-type", "Calico 3.32 accepts duplicates"},
 	{re(`NetworkPolicy .spec.stagedAction$`), "enum", "Calico drops an empty value before it stores the object"},
 	{re(`NetworkPolicy .spec.(types|policyTypes)$`), "minItems", "Calico drops an empty list before it stores the object"},
+	{re(`^(IPPool|Tier) .status.conditions\[\].message$`), "default required", "it is optional in Kubernetes' current metav1.Condition"},
 	{re(`^HostEndpoint .spec.ports\[\].protocol$`), "pattern", "refuses what is no protocol"},
 	{re(`^FelixConfiguration .spec.(bpfPSNATPorts|natPortRange|kubeNodePortRanges\[\])$`), "pattern", "refuses what is no port"},
 }
