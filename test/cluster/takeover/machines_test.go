@@ -71,7 +71,7 @@ func TestMachines(t *testing.T) {
 
 	s.takeover(ctx, "node", "--all")
 	late.start(ctx, "node3")
-	s.must(s.checkCollector())
+	s.must(s.checkCollector(ctx))
 	s.takeover(ctx, "finish", "--yes", "--backup-dir", s.log.dir)
 	s.finished = true
 	db.requireNoLoss(ctx)

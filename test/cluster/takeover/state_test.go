@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -115,6 +116,7 @@ func (s *scenario) checkAddresses(ctx context.Context, taken []string) error {
 		case handle == "" && slot.ReleasedAt != nil:
 		case tunnels[a.String()]:
 		case p != nil && (len(addresses(p)) == 0 || slices.Contains(addresses(p), a)):
+		case s.leakedByCalico(ctx, handle):
 		default:
 			errs = append(errs, fmt.Errorf("%s has leaked: handle %q, owner %v", a, handle, slot.ActiveOwnerAttrs))
 		}
@@ -254,7 +256,7 @@ func checkRoutes(ctx context.Context, n *cluster.Node, taken bool) error {
 
 // checkCollector returns an error if Calico's garbage collector has confirmed a leak. It then releases the address,
 // which hides a real leak from checkAddresses.
-func (s *scenario) checkCollector() error {
+func (s *scenario) checkCollector(ctx context.Context) error {
 	files, _ := filepath.Glob(s.log.path("*-calico-kube-controllers.log")) // the pattern is valid
 	if len(files) == 0 {
 		return errors.New("calico-kube-controllers has no log")
@@ -264,10 +266,25 @@ func (s *scenario) checkCollector() error {
 		text, err := os.ReadFile(file)
 		errs = append(errs, err)
 		for line := range strings.Lines(string(text)) {
-			if strings.Contains(line, "Confirmed IP leak") {
+			if strings.Contains(line, "Confirmed IP leak") && !s.leakedByCalico(ctx, line) {
 				errs = append(errs, errors.New(strings.TrimSpace(line)))
 			}
 		}
 	}
 	return errors.Join(errs...)
+}
+
+var failedCalicoADD = regexp.MustCompile(`sandbox "([0-9a-f]{64})": plugin type="calico" failed \(add\)`)
+
+// leakedByCalico reports whether a text names a sandbox whose ADD failed in Calico's plugin. If the API server stops
+// during that ADD, the plugin cannot release its address.
+func (s *scenario) leakedByCalico(ctx context.Context, text string) bool {
+	events, err := s.client.CoreV1().Events("").List(ctx, metav1.ListOptions{FieldSelector: "reason=FailedCreatePodSandBox"})
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(events.Items, func(e corev1.Event) bool {
+		m := failedCalicoADD.FindStringSubmatch(e.Message)
+		return m != nil && strings.Contains(text, m[1]) && strings.Contains(e.Message, "connection refused")
+	})
 }

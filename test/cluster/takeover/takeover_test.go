@@ -133,7 +133,7 @@ func (s *scenario) checkpoint(ctx context.Context, state string, taken ...string
 			s.fail("%s: %v", state, err)
 		}
 	}
-	if err := s.checkCollector(); err != nil {
+	if err := s.checkCollector(ctx); err != nil {
 		s.fail("%s: %v", state, err)
 	}
 	s.judge(ctx)
