@@ -15,7 +15,8 @@ var builtByConformance = []string{"test/cluster/kubernetes/e2e", "test/cluster/k
 // manualSwitches are the boolean flags of tests that no target sets, with the reason.
 var manualSwitches = map[string]string{
 	"cmd/causeway -update":               "writes the list of faults",
-	"internal/numbers -update":           "writes the list of numbers",
+	"test/cluster/bench/compare -update": "writes the figures of README",
+	"test/docs -update":                  "writes the generated parts of the reference",
 	"test/calicodiff/routes -remedies":   "records Calico's results again",
 	"test/calicodiff/routes -verdicts":   "checks the test data with Calico",
 	"test/cluster/api -calico":           "records Calico's results again",
