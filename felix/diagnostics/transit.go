@@ -15,10 +15,13 @@ import (
 // transitProbes returns a probe for each IP family with a Service range. It is a client's connection that kube-proxy
 // forwards to a pod of another node. Such packets use no pod's link, and also reach a node without pods.
 func transitProbes(v features.View) (out []firewall.Probe) {
-	if v.Snapshot == nil || usesIPVS() { // IPVS does not use the hook forward
+	if v.Snapshot == nil {
 		return nil
 	}
 	ranges := v.BGP.Services.All()
+	if len(ranges) == 0 || usesIPVS() { // IPVS does not use the hook forward
+		return nil
+	}
 	for family := range 2 {
 		v.Family = family
 		at := slices.IndexFunc(ranges, func(p netip.Prefix) bool { return v.Has(p.Addr()) })
