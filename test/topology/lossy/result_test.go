@@ -30,7 +30,8 @@ const (
 	trialSeconds = 70
 	// attemptSeconds is the time for which leaving may do harm (I10).
 	attemptSeconds = 15
-	pairsOfLabs    = 3
+	// One pair needs up to 0.7 cores during a fault. A third pair can saturate 2 cores.
+	pairsOfLabs = 2
 )
 
 // pairedTrial has one or two faults. The second begins after delay, often when the node has left already.
