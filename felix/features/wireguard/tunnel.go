@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// settleTime passes between the removal of the routes and the withdrawal of the key, and between the withdrawal of
-	// the last peer's key and the removal of the device. Queued packets arrive meanwhile.
+	// settleTime passes between the removal of routes and the withdrawal of the key or the removal of a peer. It also
+	// passes between the withdrawal of the last peer's key and the removal of the device. Queued packets arrive meanwhile.
 	settleTime = 2 * time.Second
 	// drainTimeout limits the wait for peers that keep their keys. It is longer than BGP keeps the routes of a node whose
 	// agent is down.
@@ -65,9 +65,10 @@ type tunnel struct {
 	unclaimedDue    time.Time
 	fragmented      int // the uplink's MTU, if it is too small for the device's
 
-	stopped time.Time // when the routes were removed
-	alone   time.Time // when the last peer was removed
-	next    time.Time // when the next pass is due, or the zero time
+	pruneDue time.Time // no peer is removed before this time, because the device drops a removed peer's queued packets
+	stopped  time.Time // when the routes were removed
+	alone    time.Time // when the last peer was removed
+	next     time.Time // when the next pass is due, or the zero time
 }
 
 func newTunnel(family int, cfg *Config, loop *reconcile.Loop, w *watcher) *tunnel {
@@ -194,8 +195,9 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 			probeErr = t.exchangeProbes(confirmed)
 		}
 	}
+	var left bool
 	if growth == nil || len(growth.peers) > 0 || len(p.keyless)+len(t.keyless) > 0 {
-		t.trackPeers()
+		left = t.trackPeers()
 	}
 	if growth != nil {
 		compared = p.part(confirmed, growth.claims)
@@ -205,7 +207,12 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 	if routesErr == nil && p.complete {
 		t.pruneBorrowed(in.local)
 	}
-	if deviceErr == nil && routesErr == nil && t.device != nil && p.complete {
+	if left && !p.required { // the traffic continues in clear text
+		t.pruneDue = time.Now().Add(settleTime)
+	}
+	if time.Now().Before(t.pruneDue) {
+		t.next = earliest(t.next, t.pruneDue)
+	} else if deviceErr == nil && routesErr == nil && t.device != nil && p.complete {
 		if growth == nil {
 			deviceErr = t.device.prunePeers(p, allowed)
 		}
@@ -230,7 +237,8 @@ func (t *tunnel) program(ctx context.Context, in input, resync bool) error {
 
 // trackPeers updates sending and keyless. A peer that changes its key or stops replying remains in sending, so traffic
 // returns to clear text only when a node withdraws its key and no longer replies to probes.
-func (t *tunnel) trackPeers() {
+// It reports whether a peer has left sending.
+func (t *tunnel) trackPeers() (left bool) {
 	p := t.plan
 	if !t.adopted {
 		for _, c := range p.claims {
@@ -248,6 +256,7 @@ func (t *tunnel) trackPeers() {
 	for node := range t.sending {
 		if _, ok := p.peers[node]; !ok && p.complete && !p.missing[node] || !p.enabled {
 			delete(t.sending, node)
+			left = true
 		}
 	}
 	keyless := make(map[string]time.Time, len(p.keyless))
@@ -255,6 +264,7 @@ func (t *tunnel) trackPeers() {
 		keyless[node] = earliest(t.keyless[node], time.Now())
 	}
 	t.keyless = keyless
+	return left
 }
 
 // drain takes the steps of switching off, and reports whether the device can be removed.

@@ -194,6 +194,28 @@ func TestPollFindsDrift(t *testing.T) {
 	sandbox.Until(t, "the peer is back", func() bool { return kernelState(t) == want })
 }
 
+// TestPeerOutlivesRoutes checks that the device can send a peer's queued packets when the traffic returns to clear text.
+func TestPeerOutlivesRoutes(t *testing.T) {
+	for name, enabled := range map[string]bool{"the peer switches off": true, "both nodes switch off": false} {
+		t.Run(name, func(t *testing.T) {
+			provideDevice(t)
+			a := startAgent(t, Config{Env: features.Env{StateDir: t.TempDir()}, holdTime: time.Nanosecond})
+			a.apply(t, cluster(3, true))
+			s := cluster(3, false)
+			s.Nodes[1].WireGuard[0].Key = ""
+			s.Felix.WireGuard.Devices[0].Enabled = enabled
+			began := time.Now()
+			a.apply(t, s)
+			sandbox.Until(t, "the peer is removed", func() bool {
+				return !strings.Contains(sandbox.Run(t, "wg", "show", "all", "peers"), testKey(1).String())
+			})
+			if took := time.Since(began); took < settleTime {
+				t.Errorf("the peer was removed after %s, want at least %s", took, settleTime)
+			}
+		})
+	}
+}
+
 // TestSmallUplink checks that the device of IPv6 keeps that protocol, and that the fragments are reported.
 func TestSmallUplink(t *testing.T) {
 	provideDevice(t)
