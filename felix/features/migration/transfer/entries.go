@@ -246,13 +246,16 @@ func (n *entries) complete(ctx context.Context) bool {
 	if !left && !closed(n.x.live) {
 		return false
 	}
-	n.rewrite(ctx, slices.Collect(maps.Values(n.oneWay)), func(e *conntrack.Entry) bool { return e.OneWay })
+	if !n.rewrite(ctx, slices.Collect(maps.Values(n.oneWay)), func(e *conntrack.Entry) bool { return e.OneWay }) {
+		return false
+	}
 	clear(n.oneWay)
 	return true
 }
 
 // rewrite creates entries again as ordinary ones, from their current state, if that is due. It is called with mu held.
-func (n *entries) rewrite(ctx context.Context, wanted []conntrack.Entry, due func(*conntrack.Entry) bool) {
+// It returns false if ctx has ended, as when a session breaks. A later call must then repeat the work.
+func (n *entries) rewrite(ctx context.Context, wanted []conntrack.Entry, due func(*conntrack.Entry) bool) bool {
 	current, err := n.editor.Lookup(ctx, wanted)
 	n.warn(ctx, err)
 	var edits []conntrack.Edit
@@ -263,6 +266,7 @@ func (n *entries) rewrite(ctx context.Context, wanted []conntrack.Entry, due fun
 		}
 	}
 	n.apply(ctx, edits)
+	return ctx.Err() == nil
 }
 
 // apply is write for the node's own entries. A failure affects single connections and does not end the session.

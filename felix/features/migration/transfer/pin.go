@@ -24,11 +24,15 @@ func (n *entries) pinLocked(ctx context.Context, found []conntrack.Entry) {
 	var wanted []conntrack.Entry
 	for _, e := range found {
 		if e.SNAT() && !n.x.has(e.Source.Addr()) && stable(&e) && !n.pinned[e.Tuples] {
-			n.pinned[e.Tuples] = true
 			wanted = append(wanted, e)
 		}
 	}
-	n.rewrite(ctx, wanted, stable)
+	if !n.rewrite(ctx, wanted, stable) {
+		return
+	}
+	for _, e := range wanted {
+		n.pinned[e.Tuples] = true
+	}
 }
 
 // noteRecent records a connection that the target may have masqueraded. It is called with mu held.

@@ -171,6 +171,28 @@ func TestMasqueradedConnectionIsReset(t *testing.T) {
 	})
 }
 
+// TestSessionEndsDuringScan checks that the next scan pins a connection that an interrupted scan has missed.
+func TestSessionEndsDuringScan(t *testing.T) {
+	bothFamilies(t, func(t *testing.T, r *rig) {
+		source := r.nodes[0]
+		p := r.connect("tcp", r.router, r.guest, r.addr(netServices, 4), r.addr(netGuest, 0))
+		x := &transfer{Machine: source.machine, node: source.Transfers, log: source.cfg.Log}
+		r.must(x.openEntries())
+		defer x.entries.close(t.Context())
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		x.entries.pin(ended, r.entriesOf(source))
+		_, err := x.entries.scan(t.Context())
+		r.must(err)
+
+		r.sh(r.guest, 0, "ip link set port0 nomaster; ip link set port1 master eth0")
+		r.sh(r.nodes[1].ns, 0, "ip route add @30 dev calivm")
+		r.sh(r.router, 0, "ip route replace @30 via @12")
+		r.sh(source.ns, 0, "ip route del @30")
+		r.must(p.exchange(0))
+	})
+}
+
 // entry returns an established connection from a port of an outside client to the same port of the guest.
 func (r *rig) entry(port uint16) conntrack.Entry {
 	from, to := netip.AddrPortFrom(r.addr(netOutside, 1), port), netip.AddrPortFrom(r.addr(netGuest, 0), port)
