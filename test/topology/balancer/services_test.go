@@ -143,6 +143,7 @@ func (b *bed) failsClosed(t *testing.T) {
 		namespace, secondClient[0], secondClient[1])
 	b.awaitSecondClient(t, false)
 	b.awaitKubeProxies(t)
+	b.deleteMasqueraded(t)
 	obstruct := func(nodes []*lab.Node) {
 		for _, n := range nodes {
 			b.create(t, "hostendpoints", `{%s, kind: HostEndpoint, metadata: {name: %s}, spec: {node: %[2]s, interfaceName: eth1, profiles: [projectcalico-default-allow]}}`, calico, n)
@@ -180,6 +181,21 @@ func (b *bed) failsClosed(t *testing.T) {
 	}))
 	if served.Load() == 0 {
 		t.Error("n3 does not serve the connections that arrive on it")
+	}
+}
+
+// deleteMasqueraded runs the manual's command for the entries that "rehash-off" has left. A node never sees the end of a
+// connection that has moved to another node, and it demotes no route while it has such an entry.
+func (b *bed) deleteMasqueraded(t *testing.T) {
+	for _, n := range b.nodes {
+		for _, prefix := range ranges {
+			// conntrack fails if no entry matches.
+			out, _ := n.Exec(b.labContext(), "sh", "-c", "conntrack -D -p tcp --state ESTABLISHED --src-nat --orig-dst "+prefix+" 2>&1 >/dev/null || true")
+			if !strings.Contains(out, "have been deleted") {
+				t.Fatalf("%s: %s", n, out)
+			}
+			t.Logf("%s, %s: %s", n, prefix, strings.TrimSpace(out))
+		}
 	}
 }
 
