@@ -218,7 +218,7 @@ func nftablesLines(text string) (out []string, _ error) {
 					delete(fields, "comment") // a digest that depends on the index of the link
 				}
 				if kind == "rule" {
-					chain := fmt.Sprint(fields["table"], fields["chain"])
+					chain := fmt.Sprintln(fields["family"], fields["table"], fields["chain"])
 					position[chain]++
 					fields["position"] = position[chain]
 				}
