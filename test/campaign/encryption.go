@@ -53,7 +53,7 @@ func (b *testbed) startEncryption(ctx context.Context) error {
 		}
 	}
 	if b.has(optionalEncryption) {
-		return nil // the traffic is clear until the tunnels are up
+		return nil // the traffic is clear until the tunnels are up, and until WireGuard's rule precedes the foreign rules
 	}
 	return b.startCaptures()
 }

@@ -23,7 +23,7 @@ const optionalEncryption, secondAddress, unusualRoutes, strictRPFilter = "option
 
 // allSurroundings are installed in this order. A new one goes to the end, so that a seed keeps its choice of the others.
 var allSurroundings = []surrounding{
-	{name: optionalEncryption, wireGuard: true, install: func(_ context.Context, b *testbed) error { return b.startCaptures() }},
+	{name: optionalEncryption, wireGuard: true}, // see startEncryption
 	{name: "node-pool", install: addNodePool, probes: probeNeighbour},
 	{name: "server-pool", egress: true, install: addServerPool},
 	{name: "foreign-rules", install: addForeignRules},

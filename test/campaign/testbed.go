@@ -218,6 +218,11 @@ func (b *testbed) start(ctx context.Context) (err error) {
 	if err := b.installSurroundings(ctx); err != nil {
 		return err
 	}
+	if b.has(optionalEncryption) {
+		if err := b.startCaptures(); err != nil {
+			return err
+		}
+	}
 	if err := b.checkPodStream(ctx); err != nil {
 		return err
 	}
