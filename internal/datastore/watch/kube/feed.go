@@ -136,13 +136,16 @@ func (f *feed) noted(err error) bool {
 	return apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || f.failing != nil && errors.Is(err, f.failing)
 }
 
-// wait lets d pass, or less: until ctx ends, or, while this feed gets no answer, until
-// another one gets one.
+// wait sleeps for d, or until ctx ends. Unless the API server has refused this feed, the wait also ends when the server
+// responds to another feed again. If the watch has only ended, a CNI ADD ends the wait too.
 func (f *feed) wait(ctx context.Context, d time.Duration) {
 	f.s.mu.Lock()
-	back := f.s.back
-	if !f.awayCounted {
+	back, urged := f.s.back, f.s.urged
+	if refused(f.failing) {
 		back = nil
+	}
+	if f.failing != nil {
+		urged = nil
 	}
 	if (!refused(f.failing) || apierrors.IsUnauthorized(f.failing)) && d > 2*lastWait {
 		// lastIgnoredWait is for the refusal of one kind. After an outage the NodeShards must return in time, and after the
@@ -159,6 +162,7 @@ func (f *feed) wait(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-back:
+	case <-urged:
 	case <-t.C:
 	}
 }
