@@ -256,5 +256,6 @@ func TestLongManyBlocks(t *testing.T) {
 	if err := assign("c", func(q *model.AddressRequest) { q.IPv4Pools = []string{"full"} }); err != nil {
 		t.Fatal(err)
 	}
-	step("borrowing from a full pool", others*nameBytes+8*30_000, map[string]int{"LIST": 1, "NAMES": 2, "GET": 8})
+	// The two lists are of the node's own blocks, and of the blocks without an owner.
+	step("borrowing from a full pool", others*nameBytes+8*30_000, map[string]int{"LIST": 2, "NAMES": 2, "GET": 8})
 }
