@@ -24,14 +24,15 @@ func (n *entries) pinLocked(ctx context.Context, found []conntrack.Entry) {
 	var wanted []conntrack.Entry
 	for _, e := range found {
 		if e.SNAT() && !n.x.has(e.Source.Addr()) && stable(&e) && !n.pinned[e.Tuples] {
+			n.pinned[e.Tuples] = true // found can list a connection twice
 			wanted = append(wanted, e)
 		}
 	}
-	if !n.rewrite(ctx, wanted, stable) {
+	if n.rewrite(ctx, wanted, stable) {
 		return
 	}
 	for _, e := range wanted {
-		n.pinned[e.Tuples] = true
+		delete(n.pinned, e.Tuples)
 	}
 }
 
