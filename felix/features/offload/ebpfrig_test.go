@@ -132,7 +132,16 @@ func awaitNoLeases(t *testing.T, conns ...*conn) {
 		}
 		return nil
 	}
-	wait.Succeeds(t, check)
+	// A notification of the kernel suspends all leases for two ticks, and a whole check can fit into them.
+	// The leases then resume until the agent has handled the change.
+	const suspension = 30 * time.Millisecond // more than two ticks at 100 Hz
+	wait.Succeeds(t, func() error {
+		if err := check(); err != nil {
+			return err
+		}
+		time.Sleep(suspension)
+		return check()
+	})
 	wait.Consistently(t, 1500*time.Millisecond, check)
 }
 
