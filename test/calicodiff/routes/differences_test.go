@@ -143,7 +143,11 @@ func (f *facts) coversNodes(to string, l learned) bool {
 	return neighbours[to].node && overlapsNodes(l.Prefix)
 }
 
+// Calico also advertises a route inside a block if its priority is higher than normal, as for a migrated virtual machine.
 func (f *facts) insideBlock(_ string, l learned) bool {
+	if l.priority() < f.priority(l.Prefix.Addr().Is6()) {
+		return false
+	}
 	inside := func(block netip.Prefix) bool { return within(l.Prefix, block) }
 	return slices.ContainsFunc(f.podRoutes(), inside) && !f.poolOf(l.Prefix).DisableBGPExport
 }
