@@ -16,13 +16,13 @@ import (
 	"github.com/causeway-net/causeway/internal/process/reconcile"
 )
 
-const (
-	// refreshAgain is the time after which a refresh is repeated once, because its packets can be lost.
-	refreshAgain = 500 * time.Millisecond
-	// refreshInterval is below nf_conntrack_tcp_timeout_unacknowledged (5 minutes), after which a holder forgets a
-	// connection of which it has seen one direction.
-	refreshInterval = 4 * time.Minute
-)
+// refreshInterval is below nf_conntrack_tcp_timeout_unacknowledged (5 minutes), after which a holder forgets a
+// connection of which it has seen one direction.
+const refreshInterval = 4 * time.Minute
+
+// refreshRepeats are the times after a change of the holder at which the refresh is repeated, because its packets can be
+// lost. The last one follows a WireGuard handshake that is repeated after 5 s.
+var refreshRepeats = []time.Duration{500 * time.Millisecond, 2 * time.Second, 6 * time.Second}
 
 // flows does the work that needs a dump of the conntrack table, so that neither a failover nor a new pod waits for one.
 type flows struct {
@@ -34,7 +34,7 @@ type flows struct {
 	mu       sync.Mutex // guards the fields below
 	sweep    bool
 	released map[familySlot]bool
-	moved    map[familySlot]int // each slot whose holder has ever changed, with the number of refreshes that are due
+	moved    map[familySlot]bool // each slot whose holder has ever changed; true if a refresh is due
 }
 
 type familySlot struct {
@@ -44,7 +44,7 @@ type familySlot struct {
 
 // newFlows needs a function that returns a test for the connections of pods that must be deleted.
 func newFlows(cfg *Config, stale func() func(*conntrack.Flow) bool) *flows {
-	f := &flows{cfg: cfg, table: conntrack.NewTableIn(cfg.Within), stale: stale, released: map[familySlot]bool{}, moved: map[familySlot]int{}}
+	f := &flows{cfg: cfg, table: conntrack.NewTableIn(cfg.Within), stale: stale, released: map[familySlot]bool{}, moved: map[familySlot]bool{}}
 	f.loop = (&reconcile.Loop{Name: "egress connections", Log: cfg.Log, Apply: f.apply, Resync: refreshInterval}).Init()
 	return f
 }
@@ -58,7 +58,11 @@ func (f *flows) schedule(of family, moved, released []slot, sweep bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, s := range moved {
-		f.moved[familySlot{of, s}] = 2
+		key := familySlot{of, s}
+		f.moved[key] = true
+		for _, delay := range refreshRepeats {
+			time.AfterFunc(delay, func() { f.repeatRefresh(key) })
+		}
 	}
 	for _, s := range released {
 		f.released[familySlot{of, s}] = true
@@ -66,6 +70,30 @@ func (f *flows) schedule(of family, moved, released []slot, sweep bool) {
 	}
 	f.sweep = f.sweep || sweep
 	f.loop.Poke()
+}
+
+// repeatRefresh requests another refresh, unless the slot has been released.
+func (f *flows) repeatRefresh(s familySlot) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, inUse := f.moved[s]; inUse {
+		f.moved[s] = true
+		f.loop.Poke()
+	}
+}
+
+// takeRefreshes returns the slots whose refresh is due, and clears their requests.
+func (f *flows) takeRefreshes(periodic bool) map[familySlot]bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	due := map[familySlot]bool{}
+	for s, requested := range f.moved {
+		if requested || periodic {
+			due[s] = true
+			f.moved[s] = false
+		}
+	}
+	return due
 }
 
 // emptyZones requests the deletion of the connections that this node has translated. It does not see the end of those
@@ -81,19 +109,11 @@ func (f *flows) emptyZones(of family, slots []slot) {
 
 func (f *flows) apply(ctx context.Context, periodic bool) error {
 	f.mu.Lock()
-	sweep, released, due := f.sweep, f.released, map[familySlot]bool{}
+	sweep, released := f.sweep, f.released
 	f.sweep, f.released = false, map[familySlot]bool{}
-	for s, n := range f.moved {
-		if n > 0 || periodic {
-			due[s], f.moved[s] = true, max(n-1, 0)
-		}
-		if n > 1 {
-			time.AfterFunc(refreshAgain, f.loop.Poke)
-		}
-	}
 	f.mu.Unlock()
 
-	refreshErr := f.refresh(ctx, due)
+	refreshErr := f.refresh(ctx, f.takeRefreshes(periodic))
 	if !sweep && len(released) == 0 {
 		return refreshErr
 	}
