@@ -47,6 +47,7 @@ func TestLongWireGuard(t *testing.T) {
 	f.configure(t, "causeway-net.github.io/wireguard-required: 'true'", "")
 	stop := f.capture(t)
 	f.start(t)
+	f.awaitHandshakes(t)
 	f.run(t,
 		step{"clients have the egress address, and other pods their node's", sources},
 		step{"large packets pass both tunnels", largePackets},
@@ -67,6 +68,22 @@ func TestLongWireGuard(t *testing.T) {
 			return err
 		})
 	}})
+}
+
+// awaitHandshakes waits until all nodes have a WireGuard session with each other. The clients' traffic proves only those
+// with the active holder. A failed handshake is repeated after 5 s, which would be during the drain.
+func (f *fabric) awaitHandshakes(t *testing.T) {
+	t.Helper()
+	want := len(pair{}) * (len(f.Agents()) - 1)
+	for _, n := range f.Agents() {
+		scenario.Eventually(t, time.Minute, "the handshakes of "+n.Name(), func() error {
+			peers := sh(t, n, "wg show all latest-handshakes")
+			if strings.Count(peers, "\n") != want || strings.Contains(peers, "\t0\n") {
+				return fmt.Errorf("want %d peers with a handshake:\n%s", want, peers)
+			}
+			return nil
+		})
+	}
 }
 
 // expireAtHolder sends GRE packets whose TTL ends on the holder. They keep the pod's source, so the holder sends its ICMP
