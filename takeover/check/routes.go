@@ -155,7 +155,7 @@ func (c *checker) checkReadvertising(n *bgpNode, s session) {
 	reflects := s.internal && n.RouteReflectorClusterID.IsValid()
 	if reflects || n.hasOther(s, func(o session) bool { return o.external || s.external }) {
 		c.differ("Nodes will re-advertise more than Calico: learned routes inside a node's own block, such as addresses that other nodes have borrowed.",
-			"To prevent it, reject the pools' host routes with source: RemotePeers in an export rule.", s.String())
+			"To prevent it, reject the pools' host routes with source: RemotePeers in an export rule. That also rejects the elevated routes of migrated machines.", s.String())
 	}
 }
 
