@@ -49,6 +49,9 @@ func TestMachines(t *testing.T) {
 	stopped := s.newMachine(ctx, kv, "stopped", "node1")
 	stopped.stop(ctx)
 	db := s.newMachine(ctx, kv, "db", "node1")
+	// Packets that are lost while Calico alone starts the machine do not count against the takeover.
+	pause(ctx, 2*time.Second)
+	db.checkTraffic(ctx)
 
 	s.takeover(ctx, "start", "--image", image)
 	s.takeover(ctx, "node", "node1")
