@@ -3,6 +3,7 @@ package gitops
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -142,6 +143,9 @@ spec:
 `
 
 func (a argo) start(t *testing.T) {
+	if _, err := os.Stat("/usr/bin/git-verify-wrapper.sh"); err != nil {
+		t.Fatalf("install this script of Argo CD (test/cluster/README.md): %v", err)
+	}
 	a.sh(t, `kubectl apply --server-side -f %q/argocd-crds && kubectl wait --for condition=Established crd --all
 		kubectl create namespace argocd`, a.programs)
 	must(t, a.Apply(t.Context(), argoSettings))
