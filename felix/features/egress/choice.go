@@ -32,7 +32,7 @@ type choice struct {
 	active  string // replies to the probes; empty if none does
 	other   string // the last active holder other than this node
 	changes uint64 // of via
-	// moves counts the events after which via may lack this node's connections: a change, or a reply after silence.
+	// moves counts the events after which via may lack this node's connections: a change, a reply after silence, or a restart.
 	moves uint64
 	// handovers counts the periods as the active holder that have ended. remaining is the number of replies until the next.
 	handovers uint64
@@ -42,6 +42,16 @@ type choice struct {
 	sequence, answered uint32    // of the last probe, and of the last one with a reply
 	sent, waiting      time.Time // when the last probe was sent, and the first one since the last reply
 	lost               int       // probes since the last reply
+}
+
+// newChoice begins with the holder of the previous agent's route, if inherited is not empty.
+// That counts as a move, because the previous agent may have had refreshes to send.
+func newChoice(self, inherited string) choice {
+	c := choice{self: self, via: inherited}
+	if inherited != "" {
+		c.moves++
+	}
+	return c
 }
 
 // setHolders replaces the holders. A choice that is no longer among them falls back to the preferred one.

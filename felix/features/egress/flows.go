@@ -34,7 +34,7 @@ type flows struct {
 	mu       sync.Mutex // guards the fields below
 	sweep    bool
 	released map[familySlot]bool
-	moved    map[familySlot]bool // each slot whose holder has ever changed; true if a refresh is due
+	moved    map[familySlot]bool // each slot that has had a move (see choice.moves); true if a refresh is due
 }
 
 type familySlot struct {

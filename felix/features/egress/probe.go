@@ -58,7 +58,7 @@ func (p *prober) set(addresses map[netip.Addr]address, initial func(netip.Addr) 
 	for addr, a := range addresses {
 		t := p.targets[addr]
 		if t == nil {
-			t = &target{choice: choice{self: p.self, via: initial(addr)}}
+			t = &target{choice: newChoice(p.self, initial(addr))}
 		}
 		t.responders = a.responders
 		t.setHolders(a.Holders)

@@ -62,3 +62,26 @@ func TestLostRefresh_Slow(t *testing.T) {
 		c.exchange(t, 1000) // the server sends first
 	}
 }
+
+// TestRefreshAfterRestart_Slow ends the client's agent after a failover, before a refresh has reached the new holder.
+func TestRefreshAfterRestart_Slow(t *testing.T) {
+	l := newLab(t)
+	l.c.addPod(via(first))
+	l.awaitHolder(l.a, l.nodes()...)
+	idle := l.openConnections()
+	run(t, l.b.ns, fmt.Sprintf(`table inet lose { chain c { type filter hook prerouting priority -400;
+		meta l4proto tcp ip ttl %[1]d drop
+		meta l4proto tcp ip6 hoplimit %[1]d drop
+	}; }`, refreshTTL), "nft", "-f", "-")
+	l.setReachable(l.a, false)
+	l.deliverTo(l.b)
+	l.awaitHolder(l.b, l.c)
+
+	l.c.stop()
+	run(t, l.b.ns, "delete table inet lose", "nft", "-f", "-")
+	l.c.start()
+	l.c.sync(l.snap, true)
+	for _, c := range idle {
+		c.exchange(t, 1000) // the server sends first
+	}
+}
