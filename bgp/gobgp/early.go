@@ -22,7 +22,6 @@ const deferralPoll = 250 * time.Millisecond
 // earlyUpdate records the messages that a session has carried ahead of GoBGP's deferral.
 type earlyUpdate struct {
 	ownRoutes bool
-	endOfRIB  bool
 	deferred  bool // GoBGP may still suppress the withdrawals of those routes
 }
 
@@ -51,7 +50,7 @@ func (l *life) advertiseEarly(ctx context.Context) error {
 			continue
 		}
 		l.mu.Lock()
-		s.early = earlyUpdate{ownRoutes: true, endOfRIB: complete, deferred: true}
+		s.early = earlyUpdate{ownRoutes: true, deferred: true}
 		if complete {
 			l.endOfRIBAt = time.Now()
 		}
