@@ -137,8 +137,12 @@ func (a *Allocator) planMigration(req model.AddressRequest, slots []placedSlot) 
 	p := plan{standby: true}
 	held := false
 	for _, s := range slots {
-		if a.runsElsewhere(s.Slot, req.Owner) {
+		switch {
+		case a.runsElsewhere(s.Slot, req.Owner):
 			p.reuse = append(p.reuse, s)
+		case a.isRemote(s.Alternate) && s.Alternate[AttrVMIUID] == req.Owner.UID:
+			// Promote writes each block separately, and the target needs the addresses of all.
+			return plan{}, heldError{errNotPromoted(s), s}
 		}
 		held = held || s.Attrs[AttrVMIUID] == req.Owner.UID || s.Alternate[AttrVMIUID] == req.Owner.UID
 	}
@@ -241,6 +245,11 @@ func (a *Allocator) checkHolders(s placedSlot, owner model.AddressOwner, standby
 func errHeld(addr netip.Addr, holder map[string]string) error {
 	return errPending("Pod %s/%s on node %s still holds %s; delete that pod. If the node is down, power it off, then delete its Node or taint it node.kubernetes.io/out-of-service",
 		holder[AttrNamespace], holder[AttrPod], holder[AttrNode], addr)
+}
+
+func errNotPromoted(s placedSlot) error {
+	return errPending("node %s has not recorded the machine's previous migration for %s yet; check that its agent reaches the API server",
+		s.Alternate[AttrNode], s.addr)
 }
 
 // errPending returns an ErrAddressInUse that retryWhilePending retries.

@@ -172,6 +172,32 @@ func TestPersistentMigration(t *testing.T) {
 	}
 }
 
+// TestPersistentPartlyPromoted starts a second migration while only one block names the first target as active.
+func TestPersistentPartlyPromoted(t *testing.T) {
+	for _, lateIPv4 := range []bool{true, false} {
+		n1, n2 := pair(t)
+		addrs := n1.add(machine("a"))
+		ep := n2.gets(target("b"), addrs)
+		n1.leave("a")
+
+		h := n2.hook()
+		h.update = func(b *ipam.Block) error {
+			if b.CIDR.Addr().Is4() == lateIPv4 {
+				return errors.New("no response")
+			}
+			return h.Store.Update(ctx, b)
+		}
+		if n2.Promote(ctx, ep.Key) == nil {
+			t.Fatal("Promote has written both blocks")
+		}
+		n1.refuses(target("c"), ipam.ErrAddressInUse, "node n2 has not recorded the machine's previous migration")
+
+		n2.client.Store = h.Store
+		n2.ok(n2.Promote(ctx, ep.Key))
+		n1.gets(target("c"), addrs)
+	}
+}
+
 // TestPersistentRace runs n2's whole ADD before each write of n1's.
 func TestPersistentRace(t *testing.T) {
 	t.Run("dual stack", func(t *testing.T) { raceForHandle(t, 2) })

@@ -41,6 +41,9 @@ func (m *Model) assignedPersistent(h Holder, req model.AddressRequest, ep model.
 			if i > 0 || other.Node == h.Node || !migrates {
 				return fmt.Errorf("I1: %s of %s has two holders: %v and %v", addr, handle, other, h)
 			}
+			if source := m.live[other].Addresses; ep.Standby && len(ep.Addresses) < len(source) {
+				return fmt.Errorf("the target %v got %v, but its source has %v", h, ep.Addresses, source)
+			}
 		}
 		m.kept[addr] = handle
 	}
