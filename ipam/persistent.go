@@ -234,6 +234,8 @@ func (a *Allocator) checkHolders(s placedSlot, owner model.AddressOwner, standby
 	switch {
 	case !s.Persistent():
 		return errPending("node %s is allocating %s to another of its pods; if that node is down, delete its Node", s.Attrs[AttrNode], s.addr)
+	case standby && a.isRemote(s.Alternate) && s.Alternate[AttrVMIUID] == owner.UID:
+		return heldError{errEarlierMigration(s), s}
 	case a.isRemote(s.Alternate):
 		return heldError{errHeld(s.addr, s.Alternate), s}
 	case a.isRemote(s.Attrs) && (!standby || !a.runsElsewhere(s.Slot, owner)):
@@ -245,6 +247,12 @@ func (a *Allocator) checkHolders(s placedSlot, owner model.AddressOwner, standby
 func errHeld(addr netip.Addr, holder map[string]string) error {
 	return errPending("Pod %s/%s on node %s still holds %s; delete that pod. If the node is down, power it off, then delete its Node or taint it node.kubernetes.io/out-of-service",
 		holder[AttrNamespace], holder[AttrPod], holder[AttrNode], addr)
+}
+
+// errEarlierMigration names two remedies, because the alternate holder has the guest until Promote writes the slot.
+func errEarlierMigration(s placedSlot) error {
+	return errPending("Pod %s/%s on node %s still holds %s after an earlier migration; delete that pod only if it does not run the guest. Otherwise check that the node's agent reaches the API server",
+		s.Alternate[AttrNamespace], s.Alternate[AttrPod], s.Alternate[AttrNode], s.addr)
 }
 
 func errNotPromoted(s placedSlot) error {

@@ -198,6 +198,24 @@ func TestPersistentPartlyPromoted(t *testing.T) {
 	}
 }
 
+// TestPersistentEarlierTarget starts a second migration while the first source is the active holder. The slot does not
+// show whether the first target runs the guest, so the error must not advise its deletion without that condition.
+func TestPersistentEarlierTarget(t *testing.T) {
+	p := pool(t, "a", "10.0.0.0/24", 28)
+	n1, n2 := pair(t, p)
+	n3 := open(t, "n3", n1.client.Store, withNodes(snapshot(p), "n3"))
+	addrs := n1.add(machine("a"))
+	ep := n2.gets(target("b"), addrs)
+	n3.refuses(target("c"), ipam.ErrAddressInUse,
+		"Pod ns/pod-b on node n2 still holds "+addrs[0]+" after an earlier migration; delete that pod only if it does not run the guest")
+
+	n2.ok(n2.Promote(ctx, ep.Key))
+	n3.refuses(target("c"), ipam.ErrAddressInUse, "Pod ns/pod-a on node n1 still holds "+addrs[0]+" after an earlier migration")
+
+	n1.leave("a")
+	n3.gets(target("c"), addrs)
+}
+
 // TestPersistentRace runs n2's whole ADD before each write of n1's.
 func TestPersistentRace(t *testing.T) {
 	t.Run("dual stack", func(t *testing.T) { raceForHandle(t, 2) })
