@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	api "github.com/osrg/gobgp/v3/api"
 	packet "github.com/osrg/gobgp/v3/pkg/packet/bgp"
 
 	"github.com/causeway-net/causeway/bgp"
@@ -40,6 +41,12 @@ func downReason(inst Instance, p *bgp.Peer, s *session, now time.Time) string {
 			notes = append(notes, fmt.Sprintf("the peer accepts the connection and then closes it: check its log, and that it expects AS %d for this node", p.LocalASN))
 		}
 	case s.since.IsZero() || now.Sub(s.since) < noResponseAfter:
+	case s.state == api.PeerState_OPENSENT && p.TTLSecurity > 0: // BIRD sends its SYN-ACK with TTL 255 even without TTL security
+		notes = append(notes, "TCP is connected, but no OPEN has arrived: ttlSecurity drops packets with a low TTL; set TTL security on both sides")
+	case s.state == api.PeerState_OPENSENT:
+		notes = append(notes, "TCP is connected, but no OPEN has arrived: check the peer's log")
+	case s.state == api.PeerState_OPENCONFIRM:
+		notes = append(notes, "TCP is connected, but no KEEPALIVE has arrived: check the peer's log")
 	case p.Port != bgp.DefaultPort:
 		notes = append(notes, fmt.Sprintf("no response on TCP port %d: by default only 179 is a failsafe port of HostEndpoints, so allow this port in "+
 			"host policies (ingress and egress) and firewalls; also check the peer's address, port and password", p.Port))

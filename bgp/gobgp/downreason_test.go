@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	api "github.com/osrg/gobgp/v3/api"
+
 	"github.com/causeway-net/causeway/bgp"
 	"github.com/causeway-net/causeway/bgp/child"
 )
@@ -23,6 +25,25 @@ func TestOtherPort(t *testing.T) {
 	got := downReason(fakeNotifications{}, &bgp.Peer{Port: 1790}, &session{since: now.Add(-time.Hour)}, now)
 	if !strings.Contains(got, "TCP port 1790: by default only 179 is a failsafe port of HostEndpoints") {
 		t.Error(got)
+	}
+}
+
+// TestSilentPeer checks that a peer with a TCP connection is not reported as unreachable.
+func TestSilentPeer(t *testing.T) {
+	now := time.Now()
+	for _, x := range []struct {
+		state api.PeerState_SessionState
+		peer  bgp.Peer
+		want  string
+	}{
+		{api.PeerState_OPENSENT, bgp.Peer{Port: 179, TTLSecurity: 1}, "no OPEN has arrived: ttlSecurity drops"},
+		{api.PeerState_OPENSENT, bgp.Peer{Port: 1790}, "no OPEN has arrived: check the peer's log"},
+		{api.PeerState_OPENCONFIRM, bgp.Peer{Port: 179, TTLSecurity: 1}, "no KEEPALIVE has arrived"},
+	} {
+		got := downReason(fakeNotifications{}, &x.peer, &session{state: x.state, since: now.Add(-time.Minute)}, now)
+		if !strings.Contains(got, x.want) {
+			t.Errorf("%v: %q, want %q", x.state, got, x.want)
+		}
 	}
 }
 

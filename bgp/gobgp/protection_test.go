@@ -283,18 +283,37 @@ func TestTTLSecurityOfIncomingConnection(t *testing.T) {
 // TestTTLSecurityOfLinkLocalPeer_Slow checks that, in both directions, a session comes up only if the router sends TTL 255.
 func TestTTLSecurityOfLinkLocalPeer_Slow(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	r := l.directRouter("link-local", func(p *bgp.Peer) { p.TTLSecurity, p.Multihop = 1, false })
-	r.configure("")
-	r.startBird()
-	l.start()
-	l.eventually("attempts in both directions", func() bool {
-		return strings.Contains(l.status(r.addr).Why, "TTL 1,") && r.counter("TcpPassiveOpens")+r.counter("TcpActiveOpens") >= 4
+	t.Run("incoming", func(t *testing.T) {
+		t.Parallel()
+		l := newLab(t)
+		r := l.directRouter("link-local", func(p *bgp.Peer) { p.TTLSecurity, p.Multihop, p.Port = 1, false, closedPort })
+		r.configure("")
+		r.startBird()
+		l.start()
+		l.eventually("the reason", func() bool { return strings.Contains(l.status(r.addr).Why, "TTL 1,") })
+		if strings.Contains(l.log.String(), "session is up") {
+			t.Fatal("a session with TTL 1")
+		}
+		r.configure("ttl security on;")
+		r.birdc("configure")
+		l.eventually("a route with TTL 255", func() bool { return l.routes.via(r.route) != nil })
 	})
-	if strings.Contains(l.log.String(), "session is up") {
-		t.Fatal("a session with TTL 1")
-	}
-	r.configure("ttl security on;")
-	r.birdc("configure")
-	l.eventually("a route with TTL 255", func() bool { return l.routes.via(r.route) != nil })
+	// The node waits 4 minutes for an OPEN (RFC 4271, section 8.2.2), so a second router has the correct setting.
+	t.Run("outgoing", func(t *testing.T) {
+		t.Parallel()
+		l := newLab(t)
+		secured := func(p *bgp.Peer) { p.TTLSecurity, p.Multihop = 1, false }
+		wrong := l.directRouter("link-local", secured)
+		wrong.configure("passive on;")
+		wrong.startBird()
+		right := l.directRouter("link-local", secured)
+		right.configure("passive on; ttl security on;")
+		right.startBird()
+		l.start()
+		l.eventually("a route with TTL 255", func() bool { return l.routes.via(right.route) != nil })
+		l.eventually("the reason", func() bool { return strings.Contains(l.status(wrong.addr).Why, "set TTL security on both sides") })
+		if s := l.status(wrong.addr); s.State != "OpenSent" || s.Flaps > 0 {
+			t.Fatalf("a session with TTL 1: %+v", s)
+		}
+	})
 }
