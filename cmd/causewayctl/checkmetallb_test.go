@@ -39,7 +39,7 @@ func convert(t *testing.T, manifest string) (objects, problems string, err error
 		cmd.SetErr(&stderr)
 		err = cmd.Execute()
 		objects = stdout.String()
-		problems = stderr.String()
+		problems = strings.ReplaceAll(stderr.String(), path, "x.yaml") // the path has random digits
 		if strings.Contains(objects+problems, "hunter2") {
 			t.Fatalf("the password is shown:\n%s%s", objects, problems)
 		}
