@@ -93,7 +93,7 @@ func (w *walk) compare(ctx context.Context) error {
 			}
 		}
 	}
-	return w.ping(ctx)
+	return w.ping(ctx, all)
 }
 
 // comparePods checks that each pod has kept its addresses, and that no other address or unusable block is held.
@@ -192,6 +192,34 @@ func deviceTo(p *pool) string {
 	return "eth1"
 }
 
+// lacksTunnelAddress reports whether a pool uses an IPv4 tunnel for which a node has no address.
+func (w *walk) lacksTunnelAddress(node string, all allocations) bool {
+	handles := slices.Collect(maps.Values(all.handles))
+	for _, t := range []model.Tunnel{model.TunnelIPIP, model.TunnelVXLAN4} {
+		needed := slices.ContainsFunc(w.pools, func(p *pool) bool { return w.carries(p, t) })
+		if needed && !slices.Contains(handles, ipam.TunnelHandle(t, node)) {
+			return true
+		}
+	}
+	return false
+}
+
+var awaitedNodes = regexp.MustCompile(`^the tunnel device on (.*);`)
+
+// awaited returns the nodes that n's status lists as awaited, and whose tunnel device has no address. The IPv4 routes
+// to them keep their previous path for up to 5 minutes.
+func (w *walk) awaited(ctx context.Context, n *lab.Node, all allocations) ([]string, error) {
+	st, err := fabric.Status(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	match := awaitedNodes.FindStringSubmatch(st.Encapsulation.Waiting)
+	if match == nil {
+		return nil, nil
+	}
+	return slices.DeleteFunc(strings.Split(match[1], ", "), func(node string) bool { return !w.lacksTunnelAddress(node, all) }), nil
+}
+
 // compareRoutes checks the blackholes and the routes to blocks, and that each host route leads to the address's holder.
 func (w *walk) compareRoutes(ctx context.Context, n *lab.Node, all allocations) error {
 	want := map[netip.Prefix]string{}
@@ -222,6 +250,19 @@ func (w *walk) compareRoutes(ctx context.Context, n *lab.Node, all allocations) 
 			}
 		}
 	}
+	awaited, err := w.awaited(ctx, n, all)
+	if err != nil {
+		return err
+	}
+	keepsPath := func(p netip.Prefix, _ string) bool {
+		holder := all.owners[p]
+		if p.IsSingleIP() {
+			holder = all.nodes[p.Addr()]
+		}
+		return p.Addr().Is4() && slices.Contains(awaited, holder)
+	}
+	maps.DeleteFunc(got, keepsPath)
+	maps.DeleteFunc(want, keepsPath)
 	if !maps.Equal(got, want) {
 		return fmt.Errorf("the routes are %v, want %v", got, want)
 	}
@@ -263,10 +304,21 @@ func (w *walk) compareNAT(ctx context.Context, n *lab.Node, all allocations) err
 }
 
 // ping checks that all pods of a routed pool reach each other.
-func (w *walk) ping(ctx context.Context) error {
+func (w *walk) ping(ctx context.Context, all allocations) error {
+	waiting := false
+	for _, n := range w.Agents() {
+		awaited, err := w.awaited(ctx, n, all)
+		if err != nil {
+			return err
+		}
+		waiting = waiting || len(awaited) > 0
+	}
 	for _, p := range w.pools {
 		if p.deleted || deviceTo(p) == "" {
 			continue
+		}
+		if waiting && p.withheld && p.cidr.Addr().Is4() {
+			continue // the pool may have had no previous path
 		}
 		var pods []traffic.Endpoint
 		for _, pod := range w.Pods {

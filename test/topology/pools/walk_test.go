@@ -225,6 +225,38 @@ func TestLongWalk(t *testing.T) {
 	w.run(t, *steps)
 }
 
+// switchOnWithoutAddresses switches VXLAN on while no pool has addresses for its devices, and then provides them.
+func (w *walk) switchOnWithoutAddresses(t *testing.T) {
+	for _, stage := range []struct {
+		vxlan, uses string
+		awaited     []string // by n1
+	}{
+		{"Never", "Workload", nil},
+		{"Always", "Workload", []string{"n2", "n3"}},
+		{"Always", "Workload, Tunnel", nil},
+	} {
+		for _, p := range w.pools {
+			p.vxlan = stage.vxlan
+			p.uses = stage.uses
+		}
+		w.write(t)
+		scenario.Eventually(t, time.Minute, fmt.Sprintf("vxlanMode %s, allowedUses %s", stage.vxlan, stage.uses), func() error {
+			if err := w.compare(t.Context()); err != nil {
+				return err
+			}
+			all, err := w.readAllocations()
+			if err != nil {
+				return err
+			}
+			awaited, err := w.awaited(t.Context(), w.Node("n1"), all)
+			if err == nil && !slices.Equal(awaited, stage.awaited) {
+				return fmt.Errorf("n1 waits for %v, want %v", awaited, stage.awaited)
+			}
+			return err
+		})
+	}
+}
+
 // run makes random edits while pods come and go and agents crash.
 func (w *walk) run(t *testing.T, steps int) {
 	for _, n := range w.Agents() {
@@ -235,6 +267,8 @@ func (w *walk) run(t *testing.T, steps int) {
 	w.AddPods(t, 1)
 	compare := func() error { return w.compare(t.Context()) }
 	scenario.Eventually(t, time.Minute, "the start", compare)
+
+	w.switchOnWithoutAddresses(t)
 
 	// n1 loses its tunnel addresses without a replacement. The other nodes have pods, and keep theirs.
 	w.deletePod(t, 0)
