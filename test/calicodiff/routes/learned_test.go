@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"testing"
 )
 
 // This file has a small model of the routes that Calico's node imports and originates. It only selects where a
@@ -151,11 +152,36 @@ func (s *set) best() map[netip.Prefix]learned {
 	for _, r := range s.Routes {
 		l, ok := s.imported(r)
 		other, second := out[r.Prefix]
-		if ok && (!second || cmp.Or(cmp.Compare(other.LocalPref, l.LocalPref), cmp.Compare(len(l.Path), len(other.Path))) < 0) {
+		if ok && (!second || l.preferredTo(other.route)) {
 			out[r.Prefix] = l
 		}
 	}
 	return out
+}
+
+// preferredTo compares LLGR_STALE (RFC 9494, section 4.4), then LOCAL_PREF, then the length of the AS path.
+func (r route) preferredTo(other route) bool {
+	stale := slices.Contains(r.Communities, llgrStale)
+	if stale != slices.Contains(other.Communities, llgrStale) {
+		return !stale
+	}
+	if r.LocalPref != other.LocalPref {
+		return r.LocalPref > other.LocalPref
+	}
+	return len(r.Path) < len(other.Path)
+}
+
+// Calico 3.32.1 advertises the longer path here.
+func TestModelAvoidsStalePath(t *testing.T) {
+	prefix := netip.MustParsePrefix("10.244.0.0/16")
+	stale := route{From: "tor2", Prefix: prefix, Communities: []string{llgrStale}}
+	longer := route{From: "ibgp1", Prefix: prefix, Path: []uint32{65300, 65300}, LocalPref: 100}
+	for _, routes := range [][]route{{stale, longer}, {longer, stale}} {
+		s := set{Peers: map[string]peer{"tor2": {}, "ibgp1": {}}, Routes: routes}
+		if from := s.best()[prefix].From; from != longer.From {
+			t.Errorf("the best path is from %q, want %q", from, longer.From)
+		}
+	}
 }
 
 // podRoutes returns the node's blocks and borrowed addresses.
