@@ -243,13 +243,18 @@ func (g generator) routes(s *set, v6 bool) {
 			continue
 		}
 		r := g.route(pick(g, names...), mapped(v6, text))
-		s.Routes = append(s.Routes, r)
-		// A second path is longer than any prepending can make the first, because ties are broken differently.
 		second := g.route(pick(g, names...), r.Prefix)
-		if g.chance(15) && second.From != r.From && !neighbours[r.From].node && !neighbours[second.From].node {
-			second.Path = append(second.Path, slices.Repeat([]uint32{65300}, 12)...)
-			s.Routes = append(s.Routes, second)
+		if !g.chance(15) || second.From == r.From || neighbours[r.From].node || neighbours[second.From].node {
+			s.Routes = append(s.Routes, r)
+			continue
 		}
+		// A second path is longer than any prepending can make the first, because ties are broken differently.
+		second.Path = append(second.Path, slices.Repeat([]uint32{65300}, 12)...)
+		// If a better path has a peer as its next hop, Calico's BIRD does not withdraw the previous path from that peer.
+		// The result would depend on the order in which the paths arrive.
+		r.ViaToR = false
+		second.ViaToR = false
+		s.Routes = append(s.Routes, r, second)
 	}
 }
 
